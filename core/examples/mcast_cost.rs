@@ -4,11 +4,11 @@
 use std::hint::black_box;
 
 use evensong_core::config::NodeConfig;
-use evensong_core::ids::{ClientId, GroupName, NodeId};
-use evensong_core::input::{Guarantee, Input, Payload, Request};
-use evensong_core::ipc::Service;
+use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::time::Instant;
+use evensong_proto::ids::{ClientId, GroupName, NodeId};
+use evensong_proto::{Guarantee, Payload, Request, Service};
 
 const MESSAGES: u64 = 20_000_000;
 

@@ -5,8 +5,9 @@ pub mod quorum;
 
 pub use faults::{faults, Bound, Fault};
 
+use evensong_proto::ids::NodeId;
+
 use self::quorum::QuorumOptions;
-use crate::ids::NodeId;
 use crate::time::Span;
 
 /// Configuration of one node.

@@ -21,7 +21,7 @@
 //!
 //! What is written here has the format `%s`.
 
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 const MARK: [u32; 5] = [0, 0xccbb_ccbb, 0xbbcc_bbcc, 2, 0];
 const VERSION: u32 = 1;

@@ -10,8 +10,8 @@ use std::cell::OnceCell;
 use std::ops::Range;
 
 use bytes::Bytes;
+use evensong_proto::Payload;
 
-use crate::input::Payload;
 use crate::pack::{is_same, Chain};
 
 /// Where a message lies that came in frames.

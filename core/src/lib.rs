@@ -7,9 +7,7 @@
 pub mod config;
 pub mod flight;
 pub mod frames;
-pub mod ids;
 pub mod input;
-pub mod ipc;
 pub mod links;
 pub mod map;
 pub mod node;

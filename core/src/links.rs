@@ -6,9 +6,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::ids::{LinkId, NodeId};
-use crate::ipc::coded::coded_struct;
-use crate::ipc::event::NODES_MAX;
+use evensong_proto::coded_struct;
+use evensong_proto::ids::{LinkId, NodeId, NODES_MAX};
 
 coded_struct! {
     /// One node on one link, this node's own links among them.

@@ -5,12 +5,10 @@
 //! what has changed, out of which the cmap service makes notifications and other services learn
 //! what concerns them.
 
-mod value;
-
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-pub use value::{Value, VALUE_MAX};
+use evensong_proto::{Value, VALUE_MAX};
 
 /// Shortest and longest name, in bytes.
 pub const NAME_MIN: usize = 3;

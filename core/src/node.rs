@@ -14,19 +14,20 @@ mod views;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::request::evs_fits;
+use evensong_proto::{Guarantee, Payload, Reply, ReplyBody, Request, Service, Status};
+
 use crate::config::NodeConfig;
 use crate::frames::Frames;
-use crate::ids::{ClientId, NodeId};
-use crate::input::{Guarantee, Input, Payload, Placement, Request};
-use crate::ipc::request::evs_fits;
-use crate::ipc::Service;
+use crate::input::{Input, Placement};
 use crate::links::{self, Link};
-use crate::output::{LogEvent, LogLevel, Output, Reply, ReplyBody};
+use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::{Event, Ring};
 use crate::service::control::{Control, Exec, Maps};
 use crate::service::cpg::{self, Cpg};
 use crate::service::evs::Evs;
-use crate::service::{Message, Status};
+use crate::service::Message;
 use crate::sync::{Step, Sync};
 use crate::time::Instant;
 

@@ -1,13 +1,12 @@
 //! Everything a node can ask its caller to do. Drain after every input, in order.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::ids::{ClientId, GroupName, LinkId, NodeId, RingId};
-use crate::input::{Part, Payload};
-use crate::ipc::control::{ControlAnswer, ControlEvent};
+use evensong_proto::control::ControlEvent;
+use evensong_proto::ids::{ClientId, LinkId, NodeId};
+use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
+
 use crate::run::Run;
-use crate::service::Status;
 
 /// One effect. Small on purpose: the hot ones are moved millions of times a second.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -223,103 +222,6 @@ impl Cleared {
         let cleared = Cleared { totem: is("totem"), knet: is("knet"), ipc: is("ipc"), schedmiss: is("schedmiss") };
         (cleared != Cleared::default()).then_some(cleared)
     }
-}
-
-/// One process of a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CpgMember {
-    /// Its node.
-    pub node: NodeId,
-    /// Its process id.
-    pub pid: u32,
-    /// Why it is in this list (`cpg_reason_t`): 0 undefined, 1 join, 2 leave, 3 nodedown,
-    /// 4 nodeup, 5 procdown.
-    pub reason: u32,
-}
-
-/// A change of a process group.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CpgConfchg {
-    /// The group.
-    pub group: GroupName,
-    /// Members after the change, sorted by node and pid.
-    pub members: Vec<CpgMember>,
-    /// Who left.
-    pub left: Vec<CpgMember>,
-    /// Who joined.
-    pub joined: Vec<CpgMember>,
-}
-
-/// A change of the ring's configuration.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TotemConfchg {
-    /// Transitional or regular.
-    pub transitional: bool,
-    /// The ring.
-    pub ring: RingId,
-    /// Its members, sorted.
-    pub members: Vec<NodeId>,
-    /// Who left (transitional only).
-    pub left: Vec<NodeId>,
-    /// Who joined (regular only).
-    pub joined: Vec<NodeId>,
-}
-
-/// Answer to a synchronous request: an error code and what belongs to it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reply {
-    /// A `cs_error_t` value, 1 = OK.
-    pub error: u32,
-    /// What was asked for.
-    pub body: ReplyBody,
-}
-
-impl From<Result<ReplyBody, Status>> for Reply {
-    fn from(answer: Result<ReplyBody, Status>) -> Reply {
-        match answer {
-            Ok(body) => Reply { error: Status::Ok as u32, body },
-            Err(status) => Reply { error: status as u32, body: ReplyBody::None },
-        }
-    }
-}
-
-impl From<Option<ControlAnswer>> for ReplyBody {
-    fn from(answer: Option<ControlAnswer>) -> ReplyBody {
-        answer.map_or(ReplyBody::None, |answer| ReplyBody::Control(Box::new(answer)))
-    }
-}
-
-/// The data of a [`Reply`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ReplyBody {
-    /// Nothing but the code.
-    None,
-    /// Members of a group.
-    CpgMembership(Vec<CpgMember>),
-    /// The local node id.
-    NodeId(NodeId),
-    /// Number of a new iteration.
-    Iteration(u64),
-    /// One step of an iteration.
-    IterationItem {
-        /// Group.
-        group: GroupName,
-        /// Node, 0 when only names are wanted.
-        node: NodeId,
-        /// Process, 0 when only names are wanted.
-        pid: u32,
-    },
-    /// The answer of cmap.
-    Control(Box<ControlAnswer>),
-    /// Local node and members of the last configuration that evs clients were told.
-    EvsMembership {
-        /// Local node id.
-        local: NodeId,
-        /// Members.
-        members: Vec<NodeId>,
-    },
-    /// Nodes and their addresses, as far as they are known.
-    EvsAddresses(Vec<(NodeId, IpAddr)>),
 }
 
 /// Severity of a log event, syslog's order.

@@ -5,15 +5,16 @@
 //! strings start with a count of 32 bits. Messages of clients are recorded by length; their
 //! bytes make no difference to what a node does.
 
+use evensong_proto::coded::{Coded, Field};
+use evensong_proto::control::{self, ControlRequest};
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::{ClientId, EvsGroup, GroupName, LinkId, NodeId};
+use evensong_proto::{Guarantee, IterationKind, Part, Payload, Request, Service};
+
 use crate::config::quorum::QuorumOptions;
 use crate::config::{NodeConfig, TotemConfig};
-use crate::ids::{ClientId, EvsGroup, GroupName, LinkId, NodeId};
-use crate::input::{Guarantee, Input, IterationKind, MapEdit, Part, Payload, Reload, Request};
-use crate::ipc::coded::{Coded, Field};
-use crate::ipc::control::{self, ControlRequest};
-use crate::ipc::Service;
+use crate::input::{Input, MapEdit, Reload};
 use crate::time::Span;
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 /// Longest list, string or packet that is read back.
 const LIST_MAX: usize = 1 << 20;

@@ -9,7 +9,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::ids::{NodeId, RingId};
+use evensong_proto::ids::{NodeId, RingId};
+
 use crate::service::sync_wire::{SyncMessage, SERVICES_MAX};
 
 /// What the node has to do next, in this order.

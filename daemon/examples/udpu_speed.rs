@@ -7,8 +7,8 @@
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
-use evensong_core::ids::NodeId;
 use evensong_daemon::net::{IpVersion, Net, NetConfig, Outbox, Peer, Transport};
+use evensong_proto::ids::NodeId;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sys::resource::{getrusage, UsageWho};
 use nix::sys::time::TimeValLike;

@@ -22,12 +22,12 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use evensong_core::ids::ClientId;
 use evensong_core::input::{Input, Placement};
 use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
 use evensong_core::time::Instant as CoreInstant;
+use evensong_proto::ids::ClientId;
 use evensong_ring::Body;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::signal::Signal;

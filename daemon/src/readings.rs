@@ -3,8 +3,8 @@
 use std::fs::read_to_string;
 
 use evensong_core::input::MapEdit;
-use evensong_core::map::Value;
 use evensong_core::output::Reading;
+use evensong_proto::Value;
 use nix::time::{clock_gettime, ClockId};
 
 /// What the map is to say of a resource now; nothing where it cannot be read.

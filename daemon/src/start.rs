@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use evensong_core::input::{Input, MapEdit};
-use evensong_core::ipc::SOCKET_NAME;
-use evensong_core::map::{Map, Value};
+use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
 use evensong_core::time::Instant;
+use evensong_proto::{Value, SOCKET_NAME};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::stat::{umask, Mode};

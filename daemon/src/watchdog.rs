@@ -15,8 +15,9 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use evensong_core::map::{Map, Value};
+use evensong_core::map::Map;
 use evensong_core::output::Recovery;
+use evensong_proto::Value;
 use nix::sys::eventfd::EventFd;
 use nix::sys::reboot::{reboot, RebootMode};
 

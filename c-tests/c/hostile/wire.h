@@ -1,6 +1,6 @@
 /*
  * The socket handshake and the shared memory, spoken by hand: what a program can do that does not
- * use the library. Numbers are those of core/src/ipc/layout.rs.
+ * use the library. Numbers are those of ipc/proto/src/layout.rs.
  */
 #ifndef WIRE_H
 #define WIRE_H

@@ -9,13 +9,16 @@
 use std::collections::BTreeMap;
 
 use evensong_core::config::NodeConfig;
-use evensong_core::ids::{ClientId, EvsGroup, GroupName, NodeId};
-use evensong_core::input::{Guarantee, Input, IterationKind, Part, Payload, Placement, Request};
-use evensong_core::ipc::{event, reply, request, RecordHeader, Service, MAX_BODY, REPLY_SIZE};
+use evensong_core::input::{Input, Placement};
 use evensong_core::node::Node;
-use evensong_core::output::{CpgConfchg, Output};
+use evensong_core::output::Output;
 use evensong_core::time::Instant;
-use evensong_core::wire::cursor::{Order, Writer};
+use evensong_proto::cursor::{Order, Writer};
+use evensong_proto::ids::{ClientId, EvsGroup, GroupName, NodeId};
+use evensong_proto::{
+    event, reply, request, CpgConfchg, Guarantee, IterationKind, Part, Payload, RecordHeader, Request, Service,
+    MAX_BODY, REPLY_SIZE,
+};
 
 /// Kinds in the order in which the script names them.
 const KINDS: [u16; 15] = [

@@ -1,8 +1,8 @@
 //! The section `quorum` and the votes in the list of nodes, as they stand in a file. What counts
 //! is derived by the votequorum service (`service/votequorum/settings.rs`).
 
-use crate::ids::NodeId;
-use crate::ipc::coded::coded_struct;
+use evensong_proto::coded_struct;
+use evensong_proto::ids::NodeId;
 
 coded_struct! {
     /// A node of the list.

@@ -4,9 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use evensong_proto::cursor::{DecodeError, Order};
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
+
 use super::Node;
-use crate::ids::{NodeId, RingId};
-use crate::output::{LogEvent, LogLevel, Output, TotemConfchg};
+use crate::output::{LogEvent, LogLevel, Output};
 use crate::service::capability::{self, Capability};
 use crate::service::cpg;
 use crate::service::cpg::wire::Exec;
@@ -14,7 +17,6 @@ use crate::service::sync_wire::SyncMessage;
 use crate::service::wire::Incoming;
 use crate::sync::Step;
 use crate::time::Span;
-use crate::wire::cursor::{DecodeError, Order};
 
 /// Services of this node that take part in the synchronization, besides those of [`Control`].
 ///

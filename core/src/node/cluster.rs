@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use evensong_proto::control::ControlEvent;
+use evensong_proto::ids::{EvsGroup, LinkId, RingId};
+use evensong_proto::votequorum;
 
 use super::*;
 use crate::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
-use crate::ids::{EvsGroup, LinkId, RingId};
-use crate::ipc::control::ControlEvent;
-use crate::ipc::votequorum;
 use crate::node::tests::name;
 use crate::run::Run;
 use crate::time::Span;
@@ -105,7 +105,7 @@ impl Cluster {
                     seen.push(format!("{}:{text}", from.0));
                 }
                 Output::CpgConfchg { change, .. } => {
-                    let list = |members: &[crate::output::CpgMember]| {
+                    let list = |members: &[evensong_proto::CpgMember]| {
                         members.iter().map(|m| format!("{}/{}", m.node.0, m.reason)).collect::<Vec<_>>().join(" ")
                     };
                     seen.push(format!("[{}] -{} +{}", list(&change.members), list(&change.left), list(&change.joined)));

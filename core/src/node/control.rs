@@ -1,13 +1,14 @@
 //! The services around the configuration map, quorum and control: giving them what concerns them,
 //! and doing what they leave.
 
+use evensong_proto::cmap::Request;
+use evensong_proto::control::ControlRequest;
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::Value;
+
 use super::figures::is_own;
 use super::Node;
-use crate::ids::{ClientId, NodeId};
 use crate::input::{MapEdit, Reload};
-use crate::ipc::cmap::Request;
-use crate::ipc::control::ControlRequest;
-use crate::map::Value;
 use crate::output::{Cleared, Output};
 use crate::service::control::{Context, Control, Exec, Outcome};
 use crate::service::Message;

@@ -4,7 +4,9 @@
 
 mod links;
 
-use crate::map::{Map, Value};
+use evensong_proto::Value;
+
+use crate::map::Map;
 use crate::ring::RingCounters;
 use crate::time::{Instant, Span};
 

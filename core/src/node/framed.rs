@@ -3,16 +3,17 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use evensong_proto::cursor::{DecodeError, Order};
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::Payload;
+
 use super::Node;
-use crate::ids::{ClientId, NodeId};
-use crate::input::Payload;
 use crate::ring::Delivery;
 use crate::service::control::Exec;
 use crate::service::cpg::wire::{Exec as CpgExec, Piece};
 use crate::service::sync_wire::SyncMessage;
 use crate::service::wire::Incoming;
 use crate::service::{cpg, evs, pload, wire, Message};
-use crate::wire::cursor::{DecodeError, Order};
 
 /// Stands in a decoded message until its data are held.
 const NOT_YET: Payload = Payload::Frame { key: u64::MAX, len: 0 };

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use evensong_proto::ids::{EvsGroup, GroupName, LinkId, RingId};
+use evensong_proto::{CpgMember, IterationKind, Part, TotemConfchg};
 use proptest::prelude::*;
 
 use super::*;
-use crate::ids::{EvsGroup, GroupName, LinkId, RingId};
-use crate::input::{IterationKind, Part};
-use crate::output::{CpgMember, TotemConfchg};
 
 /// A node and the bytes of messages that stay with the caller.
 pub(crate) struct Bench {

@@ -3,7 +3,9 @@
 //! Counting is all that happens on the way of a message. The keys get their values when somebody
 //! reads them, so nobody who tracks them is told of each message, as the original's clients are.
 
-use crate::map::{Map, Value};
+use evensong_proto::Value;
+
+use crate::map::Map;
 use crate::service::control::Exec;
 use crate::service::{cpg, pload, Message};
 
@@ -121,7 +123,7 @@ fn of_control(exec: &Exec) -> (u32, u32) {
 
 /// The same for a message as it goes out.
 pub fn of_bytes(bytes: &[u8]) -> (u32, u32) {
-    let incoming = crate::service::wire::decode(bytes, crate::wire::cursor::Order::NATIVE);
+    let incoming = crate::service::wire::decode(bytes, evensong_proto::cursor::Order::NATIVE);
     incoming.ok().flatten().map_or((u32::MAX, 0), |incoming| (incoming.service, incoming.function))
 }
 

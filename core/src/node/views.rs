@@ -1,7 +1,8 @@
 //! What others ask a node, which changes nothing.
 
+use evensong_proto::ids::NodeId;
+
 use super::{Counters, Node};
-use crate::ids::NodeId;
 use crate::map::Map;
 use crate::ring::RingCounters;
 use crate::time::Span;

@@ -8,9 +8,9 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use evensong_proto::cursor::{DecodeError, Order};
 
 use super::{Packed, PACK_HEADER, PIECE_COST};
-use crate::wire::cursor::{DecodeError, Order};
 
 /// Largest message put together: 1 MiB and room for headers, as in the original.
 pub const ASSEMBLY_MAX: usize = (1 << 20) + (64 << 10);

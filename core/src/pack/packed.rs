@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader};
+
 use super::{PACK_HEADER, PIECE_COST};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader};
 use crate::wire::frame::{FrameHeader, FrameType, Mcast, MCAST_HEADER, RECOVERY};
 
 /// A payload whose lengths were found to add up.

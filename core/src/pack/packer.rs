@@ -6,11 +6,11 @@
 //! frames until one ends with a message, and would lose all that was packed in between.
 
 use bytes::BytesMut;
+use evensong_proto::cursor::{Order, Writer};
 
 use super::batch::Batch;
 use super::blocks::Blocks;
 use super::{PACK_HEADER, PAYLOAD_MAX, PAYLOAD_MIN, PIECE_COST};
-use crate::wire::cursor::{Order, Writer};
 
 /// Most bytes, and most frames, of a batch: what the kernel takes in one call.
 const BATCH_BYTES: usize = 65_487;

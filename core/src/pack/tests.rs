@@ -1,10 +1,10 @@
 //! Round trips through both halves, loss in the middle of chains, hostile bytes.
 
 use bytes::Bytes;
+use evensong_proto::cursor::{DecodeError, Order};
 use proptest::prelude::*;
 
 use super::*;
-use crate::wire::cursor::{DecodeError, Order};
 
 /// The messages that a payload completes, and whether something was thrown away.
 fn take(assembler: &mut Assembler, payload: &[u8], order: Order) -> Result<(Vec<Bytes>, bool), DecodeError> {
@@ -130,8 +130,8 @@ fn every_prefix_of_a_payload_is_refused() {
 /// A frame, and copies of it within copies: whole is taken, any part of it is not.
 #[test]
 fn frames_cut_on_their_way() {
-    use crate::ids::{NodeId, RingId};
     use crate::wire::frame::{Mcast, ORDINARY, RECOVERY};
+    use evensong_proto::ids::{NodeId, RingId};
     let mut frame = pack(200, &[vec![1; 20], vec![2; 30]]).swap_remove(0);
     for encapsulated in [ORDINARY, RECOVERY, RECOVERY] {
         let (from, seq, ring) = (NodeId(1), crate::seq::Seq(1), RingId::default());

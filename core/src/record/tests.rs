@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
+use evensong_proto::Value;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::*;
 use crate::config::quorum::{DeviceOptions, NodeVotes};
 use crate::links::Link;
-use crate::map::Value;
 
 fn group() -> impl Strategy<Value = Box<GroupName>> {
     vec(any::<u8>(), 0..=128).prop_map(|bytes| Box::new(GroupName::new(&bytes).expect("short enough")))

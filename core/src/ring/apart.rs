@@ -16,11 +16,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use evensong_proto::ids::{NodeId, RingId};
 
 use super::forming::Forming;
 use super::timers::Timer;
 use super::{Outputs, Ring};
-use crate::ids::{NodeId, RingId};
 use crate::output::LogLevel;
 use crate::time::{Instant, Span};
 use crate::wire::frame;

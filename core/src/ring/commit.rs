@@ -2,17 +2,17 @@
 //! its old ring, the second tells everyone all of it.
 
 use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
 
 use super::flow::Flow;
 use super::mutation::Mutation;
 use super::timers::Timer;
 use super::{number, Outputs, Ring, State};
-use crate::ids::{NodeId, RingId};
 use crate::output::Output;
 use crate::seq::Seq;
 use crate::time::Instant;
 use crate::wire::commit::{CommitEntry, CommitToken};
-use crate::wire::cursor::Order;
 
 impl<M> Ring<M> {
     /// This node, the lowest, founds a ring of `members` (sorted, several).

@@ -6,8 +6,8 @@
 //! or in another partition meanwhile) is in both lists of the same change. Both carry the new
 //! ring's id.
 
-use crate::ids::{NodeId, RingId};
-use crate::output::TotemConfchg;
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
 
 /// Transitional and regular change from `old` members to `new` ones, of whom `together` come
 /// from the same ring as this node. All lists are sorted.

@@ -2,11 +2,11 @@
 //! what it misses and what it sends again for others, when the token must be sent again.
 
 use bytes::Bytes;
+use evensong_proto::ids::NodeId;
 
 use super::mutation::Mutation;
 use super::window::{live, Window};
 use super::{Outputs, Ring, State};
-use crate::ids::NodeId;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::wire::token::{Token, RTR_MAX};

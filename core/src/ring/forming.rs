@@ -19,10 +19,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::ids::NodeId;
+use evensong_proto::ids::{NodeId, NODES_MAX};
+
 use crate::time::{Instant, Span};
 use crate::wire::hearing::Hearing;
-use crate::wire::join::{Join, NODES_MAX};
+use crate::wire::join::Join;
 
 /// The last join of a node.
 #[derive(Debug)]

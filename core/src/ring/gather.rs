@@ -3,14 +3,14 @@
 //! `forming`.
 
 use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
 
 use super::mutation::Mutation;
 use super::timers::Timer;
 use super::{number, Outputs, Ring, State};
-use crate::ids::{NodeId, RingId};
 use crate::output::LogLevel;
 use crate::time::{Instant, Span};
-use crate::wire::cursor::Order;
 use crate::wire::frame::FrameHeader;
 use crate::wire::hearing::Hearing;
 use crate::wire::join::Join;

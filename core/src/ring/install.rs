@@ -9,14 +9,16 @@
 
 use std::sync::Arc;
 
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
+
 use super::flow::Flow;
 use super::mutation::Mutation;
 use super::recovery::Recovery;
 use super::timers::Timer;
 use super::window::Window;
 use super::{confchg, Event, Outputs, Pending, Ring, State};
-use crate::ids::{NodeId, RingId};
-use crate::output::{LogEvent, LogLevel, Output, TotemConfchg};
+use crate::output::{LogEvent, LogLevel, Output};
 use crate::seq::Seq;
 use crate::time::Instant;
 

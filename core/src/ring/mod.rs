@@ -33,6 +33,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{LinkId, NodeId, RingId};
+use evensong_proto::TotemConfchg;
 
 use self::apart::Apart;
 use self::flow::Flow;
@@ -44,13 +47,11 @@ use self::recovery::Recovery;
 use self::timers::{Timer, Timers};
 use self::window::{Entry, Window};
 use crate::config::{NodeConfig, TotemConfig};
-use crate::ids::{LinkId, NodeId, RingId};
-use crate::output::{LogEvent, LogLevel, Output, TotemConfchg};
+use crate::output::{LogEvent, LogLevel, Output};
 use crate::pack::{Assembler, Piece};
 use crate::run::Run;
 use crate::seq::Seq;
 use crate::time::Instant;
-use crate::wire::cursor::Order;
 use crate::wire::frame::{FrameHeader, FrameType, MCAST_HEADER};
 
 /// What the outputs of the ring go into.

@@ -6,17 +6,17 @@
 //! frames would have taken are used up all the same.
 
 use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::NodeId;
 
 use super::mutation::Mutation;
 use super::window::{Entry, Share};
 use super::{Delivery, Event, Opened, Outputs, Ring, State};
 use crate::frames::Found;
-use crate::ids::NodeId;
 use crate::pack::{check_mcast, frames_for, Packed, Piece};
 use crate::run::Run;
 use crate::seq::Seq;
 use crate::time::Instant;
-use crate::wire::cursor::Order;
 use crate::wire::frame::{follows, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, RECOVERY};
 
 /// Guarantee of a safe frame on the wire (agreed is 0).

@@ -12,9 +12,10 @@
 
 use std::collections::VecDeque;
 
+use evensong_proto::cursor::Order;
+
 use crate::pack::{chain_payload, next_step, Batch, Packed, Packer, PACK_HEADER, PIECE_COST};
 use crate::run::Run;
-use crate::wire::cursor::Order;
 use crate::wire::frame::MCAST_HEADER;
 
 /// Bytes of payload after which a queue takes no more from clients.
@@ -278,8 +279,8 @@ mod tests {
 
     fn send(queue: &mut Queue) -> Option<Bytes> {
         let waiting = queue.pop(1)?;
-        let (from, seq) = (crate::ids::NodeId(1), crate::seq::Seq(1));
-        let ring = crate::ids::RingId::default();
+        let (from, seq) = (evensong_proto::ids::NodeId(1), crate::seq::Seq(1));
+        let ring = evensong_proto::ids::RingId::default();
         let mut frame = Vec::new();
         Mcast { encapsulated: ORDINARY, from, seq, sent: 0, ring, guarantee: 0 }.encode(Order::NATIVE, &mut frame);
         frame.extend_from_slice(&waiting.batch.bytes[MCAST_HEADER..]);

@@ -4,13 +4,13 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use evensong_proto::ids::NodeId;
 
 use super::mutation::{Mutation, Switch};
 use super::operational::Content;
 use super::timers::Timer;
 use super::window::Window;
 use super::{Outputs, Ring, State};
-use crate::ids::NodeId;
 use crate::seq::Seq;
 use crate::time::Instant;
 use crate::wire::commit::CommitToken;

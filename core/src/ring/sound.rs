@@ -4,9 +4,10 @@
 //! has put into it once would go around for as long as the ring does, and most of it keeps everybody from sending,
 //! while the token comes in time and nobody sees a reason for a new ring. Here it is compared with what this node knows.
 
+use evensong_proto::ids::NodeId;
+
 use super::window::{live, WINDOW};
 use super::{Ring, State};
-use crate::ids::NodeId;
 use crate::wire::token::{Token, RTR_MAX};
 
 /// Visits without a new frame after which nobody can have copies of old frames left.

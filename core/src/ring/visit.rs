@@ -2,6 +2,8 @@
 //! the token learns what this node has and goes on.
 
 use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
 
 use super::commit::next_of;
 use super::mutation::Mutation;
@@ -9,13 +11,11 @@ use super::operational::{guarantee, Content};
 use super::timers::Timer;
 use super::window::{live, Entry, WINDOW};
 use super::{Outputs, Ring, State};
-use crate::ids::{NodeId, RingId};
 use crate::output::LogLevel;
 use crate::pack::Batch;
 use crate::run::Run;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
-use crate::wire::cursor::Order;
 use crate::wire::frame::{self, Mcast, MCAST_HEADER, ORDINARY, RECOVERY};
 use crate::wire::token::{Token, RTR_MAX};
 

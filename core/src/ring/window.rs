@@ -8,7 +8,8 @@
 
 use std::collections::VecDeque;
 
-use crate::ids::NodeId;
+use evensong_proto::ids::NodeId;
+
 use crate::seq::Seq;
 
 /// The window that the token goes around for. A macro, because callers change other parts of the

@@ -18,9 +18,10 @@
 //! sender for a node of the original. The ring is in it because a message may wait in a queue
 //! until the ring after the one that it was made for.
 
-use crate::ids::RingId;
+use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
+use evensong_proto::ids::RingId;
+
 use crate::service::wire::{begin, SERVICE_HEADER};
-use crate::wire::cursor::{DecodeError, Order, Reader, Writer};
 use crate::wire::frame::{read_ring, write_ring, RING_ID};
 
 /// Number of the service, shared with evs.

@@ -1,7 +1,7 @@
 //! The local clients of a service, sorted by number. Few and looked up often, so numbers and
 //! states lie in two flat lists.
 
-use crate::ids::ClientId;
+use evensong_proto::ids::ClientId;
 
 /// Clients with a state of type `T` each.
 #[derive(Debug)]

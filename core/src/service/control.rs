@@ -9,6 +9,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
+use evensong_proto::cursor::{DecodeError, Order};
+use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::{Reply, ReplyBody, Service, Status, TotemConfchg};
+
 use super::cfg::{self, Cfg, CfgExec};
 use super::cmap::wire::ConfigVersion;
 use super::cmap::{self, Cmap};
@@ -16,17 +21,12 @@ use super::pload::{self, wire::LoadExec, Pload};
 use super::quorum::Quorum;
 use super::resources::Resources;
 use super::votequorum::{self, Votequorum};
-use super::Status;
 use crate::config::NodeConfig;
-use crate::ids::{ClientId, NodeId, RingId};
 use crate::input::{MapEdit, Reload};
-use crate::ipc::control::{ControlAnswer, ControlEvent, ControlRequest};
-use crate::ipc::Service;
 use crate::links::Link;
 use crate::map::{Change, Map};
-use crate::output::{LogEvent, LogLevel, Output, Reply, ReplyBody, TotemConfchg};
+use crate::output::{LogEvent, LogLevel, Output};
 use crate::time::Instant;
-use crate::wire::cursor::{DecodeError, Order};
 
 /// Rounds in which services answer each other's changes of the map before that is cut off.
 const ROUNDS_MAX: u32 = 16;

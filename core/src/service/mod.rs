@@ -19,54 +19,8 @@ pub mod wire;
 
 use std::sync::Arc;
 
-use crate::ids::{EvsGroup, GroupName};
-use crate::input::{Part, Payload};
-
-/// Answers to requests, values of `cs_error_t`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u32)]
-pub enum Status {
-    /// Done.
-    Ok = 1,
-    /// No such iteration.
-    Library = 2,
-    /// Not now.
-    TryAgain = 6,
-    /// The request makes no sense.
-    InvalidParam = 7,
-    /// The connection is not for this service, or was finalized.
-    BadHandle = 9,
-    /// A join or leave is under way.
-    Busy = 10,
-    /// Not a member.
-    NotExist = 12,
-    /// A member already.
-    Exist = 14,
-    /// The membership changed between the pieces of a message.
-    Interrupt = 16,
-    /// The key is not for clients to write.
-    Access = 11,
-    /// The name of a key is not one.
-    NameTooLong = 13,
-    /// The map is full.
-    NoMemory = 8,
-    /// It cannot be found out.
-    FailedOperation = 21,
-    /// There is no such node.
-    NameNotFound = 17,
-    /// A limit per client is reached.
-    NoResources = 18,
-    /// That cannot be done with this key.
-    NotSupported = 19,
-    /// It is about a ring that is no more.
-    MessageError = 22,
-    /// An iteration is at its end.
-    NoSections = 27,
-    /// A message for which there never is enough memory.
-    TooBig = 26,
-    /// More groups than one call may name.
-    TooManyGroups = 30,
-}
+use evensong_proto::ids::{EvsGroup, GroupName};
+use evensong_proto::{Part, Payload};
 
 /// Place of a group in the table of the cpg service; valid while the group is in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

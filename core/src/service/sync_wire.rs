@@ -14,9 +14,10 @@
 //! A barrier ends at 32. The original converts none of this between byte orders; the decoder
 //! does. Like the original it looks at no size field.
 
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::RingId;
+
 use super::wire::{message_for, SERVICE_HEADER};
-use crate::ids::RingId;
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use crate::wire::frame::{read_ring, write_ring, RING_ID};
 
 /// Name of the totempg group.

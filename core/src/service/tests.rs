@@ -1,6 +1,9 @@
 //! Messages of the services and of the sync engine on the wire: round trips in both byte orders,
 //! prefixes, limits, captures of the original, hostile bytes.
 
+use evensong_proto::cursor::{Fault, Order};
+use evensong_proto::ids::{EvsGroup, GroupName, NodeId, RingId, NODES_MAX};
+use evensong_proto::Part;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -11,10 +14,6 @@ use super::cpg::wire::{Downlist, Exec, Piece};
 use super::sync_wire::SyncMessage;
 use super::votequorum::wire::Message;
 use super::{cfg, cmap, cpg, evs, sync_wire, votequorum, wire, Membership};
-use crate::ids::{EvsGroup, GroupName, NodeId, RingId};
-use crate::input::Part;
-use crate::wire::cursor::{Fault, Order};
-use crate::wire::join::NODES_MAX;
 
 /// The byte order that this machine does not have.
 const OTHER: Order = match Order::NATIVE {

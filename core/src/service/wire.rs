@@ -14,9 +14,10 @@
 //! size is checked too, but only where the service is one we know: of messages for others
 //! nothing is demanded, they are passed over (some of the original's never set the size).
 
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::{GroupName, GROUP_NAME_MAX};
+
 use super::{cfg, cmap, cpg, evs, votequorum};
-use crate::ids::{GroupName, GROUP_NAME_MAX};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 /// Group header of a service message from this machine.
 pub const GROUP_HEADER: [u8; 5] = match Order::NATIVE {

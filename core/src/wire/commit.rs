@@ -15,10 +15,10 @@
 //! frame comes from a machine of the other byte order (nobody has filled it in yet); the same
 //! here. Bytes behind the entries are passed over.
 
-use super::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
+
 use super::frame::{read_nodes, read_ring, write_nodes, write_ring, FrameHeader, FrameType, HEADER, RING_ID};
-use super::join::NODES_MAX;
-use crate::ids::{NodeId, RingId};
 use crate::seq::Seq;
 
 /// Size of a commit token without members.

@@ -18,8 +18,9 @@
 //! Hold cancel (type 5): ring id @13; 25 in all. Receivers of the original compare its ring id
 //! as bytes, so between machines of unlike byte order it never fits there; here it is converted.
 
-use super::cursor::{DecodeError, Fault, Order, Reader, Writer};
-use crate::ids::{NodeId, RingId};
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::{NodeId, RingId};
+
 use crate::seq::Seq;
 
 const MAGIC: u16 = 0xc070;

@@ -19,10 +19,11 @@
 //! | ... | 4 | how many nodes follow, at most 384 |
 //! | ... | 4 each | members of the sender's ring |
 
-use super::cursor::{Order, Reader, Writer};
+use evensong_proto::cursor::{Order, Reader, Writer};
+use evensong_proto::ids::{NodeId, NODES_MAX};
+
 use super::frame::{read_nodes, write_nodes, MERGE_DETECT};
-use super::join::{Join, NODES_MAX};
-use crate::ids::NodeId;
+use super::join::Join;
 
 const MARK: [u8; 4] = *b"eve1";
 
@@ -101,8 +102,8 @@ impl Surroundings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::RingId;
     use crate::wire::frame::{decode_merge_detect, merge_detect};
+    use evensong_proto::ids::RingId;
 
     fn nodes(ids: impl IntoIterator<Item = u32>) -> Vec<NodeId> {
         ids.into_iter().map(NodeId).collect()

@@ -12,12 +12,11 @@
 //!
 //! Bytes behind the lists are passed over, as the original does.
 
-use super::cursor::{DecodeError, Fault, Order, Reader, Writer};
-use super::frame::{read_nodes, write_nodes, FrameHeader, FrameType, HEADER};
-use crate::ids::NodeId;
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::{NodeId, NODES_MAX};
 
-/// Most nodes on a ring, and in any list of a frame.
-pub const NODES_MAX: usize = 384;
+use super::frame::{read_nodes, write_nodes, FrameHeader, FrameType, HEADER};
+
 /// Size of a join with empty lists.
 pub const JOIN: usize = 33;
 const _: () = assert!(HEADER + 3 * 4 + 8 == JOIN);

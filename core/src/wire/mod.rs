@@ -2,7 +2,6 @@
 //! and messages of the ring. Nothing here keeps state.
 
 pub mod commit;
-pub mod cursor;
 pub mod frame;
 pub mod hearing;
 pub mod join;

@@ -1,14 +1,14 @@
 //! Frames of every type: round trips in both byte orders, prefixes, limits, hostile bytes.
 
+use evensong_proto::cursor::{DecodeError, Fault, Order};
+use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::commit::{CommitEntry, CommitToken, COMMIT, COMMIT_ENTRY};
-use super::cursor::{DecodeError, Fault, Order};
 use super::frame::{decode_hold_cancel, decode_merge_detect, FrameHeader, FrameType, Mcast, HEADER};
-use super::join::{Join, JOIN, NODES_MAX};
+use super::join::{Join, JOIN};
 use super::token::{Token, RTR_ENTRY, RTR_MAX, TOKEN, TOKEN_FRAME_MAX};
-use crate::ids::{NodeId, RingId};
 use crate::seq::Seq;
 
 const ORDERS: [Order; 2] = [Order::Little, Order::Big];

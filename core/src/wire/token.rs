@@ -17,9 +17,10 @@
 //! Bytes behind the requests are passed over, as the original does; a frame above 1500 bytes is
 //! refused, as its later versions do.
 
-use super::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::{NodeId, RingId};
+
 use super::frame::{read_ring, write_ring, FrameHeader, FrameType, HEADER, RING_ID};
-use crate::ids::{NodeId, RingId};
 use crate::seq::Seq;
 
 /// Most retransmit requests that a token carries.

@@ -1,7 +1,6 @@
 //! What the decoders make of a frame or a message, in the words of the annotations, and the
 //! same value encoded again.
 
-use evensong_core::ids::{GroupName, NodeId, RingId};
 use evensong_core::pack::Packed;
 use evensong_core::service::cfg::wire::{self as cfg, CfgExec};
 use evensong_core::service::cmap::wire::ConfigVersion;
@@ -10,10 +9,11 @@ use evensong_core::service::sync_wire::SyncMessage;
 use evensong_core::service::votequorum::wire::{self as votequorum, Message};
 use evensong_core::service::{cmap, wire};
 use evensong_core::wire::commit::CommitToken;
-use evensong_core::wire::cursor::DecodeError;
 use evensong_core::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER, RECOVERY};
 use evensong_core::wire::join::Join;
 use evensong_core::wire::token::Token;
+use evensong_proto::cursor::DecodeError;
+use evensong_proto::ids::{GroupName, NodeId, RingId};
 
 use crate::annotation::{Line, Value};
 

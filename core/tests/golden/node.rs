@@ -3,12 +3,12 @@
 
 use bytes::Bytes;
 use evensong_core::config::NodeConfig;
-use evensong_core::ids::{LinkId, NodeId};
 use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::output::Output;
 use evensong_core::time::Instant;
 use evensong_core::wire::frame::FrameType;
+use evensong_proto::ids::{LinkId, NodeId};
 use proptest::prelude::*;
 
 use crate::annotation;

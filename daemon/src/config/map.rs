@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use evensong_core::ids::NodeId;
 use evensong_core::input::MapEdit;
-use evensong_core::map::{is_name, Map, Value};
+use evensong_core::map::{is_name, Map};
+use evensong_proto::ids::NodeId;
+use evensong_proto::Value;
 
 use super::check::{parse_int, parse_size};
 use super::keys::{kind, Kind};

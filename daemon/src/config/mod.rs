@@ -33,12 +33,12 @@ use std::sync::Arc;
 
 use evensong_core::config::quorum::QuorumOptions;
 use evensong_core::config::{NodeConfig, TotemConfig};
-use evensong_core::ids::NodeId;
+use evensong_proto::ids::NodeId;
 
 pub use host::Host;
 pub use logging::from_map as log;
 pub use map::{edits, Keys};
-pub use nodes::{Node, NODES_MAX};
+pub use nodes::Node;
 use parse::Section;
 use parse::Tree;
 pub use problem::{Place, Problem, Problems, Severity};

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use evensong_core::ids::NodeId;
+use evensong_proto::ids::NodeId;
 
 use super::check::parse_int;
 use super::host::Host;

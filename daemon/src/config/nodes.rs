@@ -7,11 +7,10 @@ use super::host::Host;
 use super::network::id_of;
 use super::parse::Section;
 use super::problem::{Place, Problems, Severity};
+use evensong_proto::ids::NODES_MAX;
 
 /// Most links between nodes.
 pub const LINKS_MAX: usize = 8;
-/// Most nodes (`PROCESSOR_COUNT_MAX`).
-pub const NODES_MAX: usize = 384;
 
 /// A node as listed.
 #[derive(Clone, Debug, PartialEq, Eq)]

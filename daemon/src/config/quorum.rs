@@ -2,8 +2,8 @@
 //! say; here it gets its place in the file.
 
 use evensong_core::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
-use evensong_core::ids::NodeId;
 use evensong_core::service::votequorum::settings::Settings;
+use evensong_proto::ids::NodeId;
 
 use super::nodes::Node;
 use super::parse::Section;

@@ -6,8 +6,9 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use evensong_core::ids::NodeId;
-use evensong_core::map::{Map, Value};
+use evensong_core::map::Map;
+use evensong_proto::ids::NodeId;
+use evensong_proto::Value;
 
 use super::host::Host;
 use super::map::{value, Keys};

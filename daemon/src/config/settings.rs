@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use evensong_core::ipc::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
+use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
 
 use super::check::{parse_int, parse_mode, parse_priority, parse_size};
 use super::parse::Section;

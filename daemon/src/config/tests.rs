@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use evensong_core::map::Value;
+use evensong_proto::Value;
 
 use super::*;
 use crate::error::Error;

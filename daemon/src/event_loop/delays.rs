@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use evensong_core::input::{Input, MapEdit};
-use evensong_core::map::Value;
 use evensong_core::output::LogLevel;
+use evensong_proto::Value;
 
 use super::{EventLoop, Surroundings};
 use crate::ipc::Now;

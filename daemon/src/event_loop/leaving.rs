@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use evensong_core::ids::ClientId;
 use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
+use evensong_proto::ids::ClientId;
 
 use super::{EventLoop, Surroundings};
 use crate::ipc::{serve, Served, TURN_LEAST};

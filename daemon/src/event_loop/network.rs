@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use evensong_core::ids::LinkId;
 use evensong_core::input::{Input, MapEdit};
-use evensong_core::map::Value;
 use evensong_core::output::LogLevel;
 use evensong_core::run::Run;
 use evensong_core::wire::frame::{FrameHeader, FrameType};
+use evensong_proto::ids::LinkId;
+use evensong_proto::Value;
 use evensong_ring::Body;
 
 use super::{ship, EventLoop, Surroundings};

@@ -1,10 +1,10 @@
 //! What frames say, in short.
 
-use evensong_core::ids::{NodeId, RingId};
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{decode_hold_cancel, decode_merge_detect, FrameHeader, FrameType};
 use evensong_core::wire::join::Join;
 use evensong_core::wire::token;
+use evensong_proto::ids::{NodeId, RingId};
 
 use super::{Traffic, Way};
 

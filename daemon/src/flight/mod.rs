@@ -14,8 +14,8 @@ use std::sync::{mpsc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use evensong_core::flight::Entry;
-use evensong_core::ids::NodeId;
 use evensong_core::wire::frame::FrameType;
+use evensong_proto::ids::NodeId;
 
 use crate::log::{Level, Subsystem};
 
@@ -176,11 +176,11 @@ fn entries() -> Vec<Entry> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use evensong_core::ids::RingId;
     use evensong_core::seq::Seq;
-    use evensong_core::wire::cursor::Order;
     use evensong_core::wire::frame::merge_detect;
     use evensong_core::wire::token::Token as Frame;
+    use evensong_proto::cursor::Order;
+    use evensong_proto::ids::RingId;
 
     /// One test: there is one recorder.
     #[test]

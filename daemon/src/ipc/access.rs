@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use evensong_core::map::{Map, Value};
+use evensong_core::map::Map;
+use evensong_proto::Value;
 use nix::unistd::{geteuid, Gid, Uid};
 
 /// The users and groups that a file lets in.

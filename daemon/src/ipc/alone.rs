@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use evensong_core::ids::ClientId;
+use evensong_proto::ids::ClientId;
 
 use super::clients::Clients;
 use super::link::ALONE_MAX;

@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use evensong_core::ids::ClientId;
-use evensong_core::ipc::event::kind;
-use evensong_core::ipc::{RecordHeader, RECORD_HEADER};
+use evensong_proto::event::kind;
+use evensong_proto::ids::ClientId;
+use evensong_proto::{RecordHeader, RECORD_HEADER};
 use evensong_ring::{Body, Corrupt};
 
 use super::clients::{Client, Clients, Fault};

@@ -7,12 +7,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Instant;
 
-use evensong_core::ids::{ClientId, NodeId};
-use evensong_core::input::Payload;
-use evensong_core::ipc::{event, RecordHeader, Service};
 use evensong_core::node::Node;
-use evensong_core::output::{Output, Reply};
-use evensong_core::wire::cursor::{Order, Writer};
+use evensong_core::output::Output;
+use evensong_proto::cursor::{Order, Writer};
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::{event, Payload, RecordHeader, Reply, Service};
 use evensong_ring::{Body, Corrupt};
 
 use super::backlog::{Account, Backlog};

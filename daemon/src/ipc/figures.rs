@@ -3,9 +3,9 @@
 //! Counting is all that happens while clients work. A connection gets its keys when somebody is
 //! about to read or track them, and they go when it goes.
 
-use evensong_core::ids::ClientId;
 use evensong_core::input::MapEdit;
-use evensong_core::map::Value;
+use evensong_proto::ids::ClientId;
+use evensong_proto::Value;
 
 use super::clients::{Client, Clients};
 

@@ -9,12 +9,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use evensong_core::ids::{ClientId, GroupName, NodeId};
-use evensong_core::input::{Part, Payload};
-use evensong_core::ipc::event;
 use evensong_core::node::Node;
-use evensong_core::output::CpgConfchg;
-use evensong_core::service::Status;
+use evensong_proto::ids::{ClientId, GroupName, NodeId};
+use evensong_proto::{event, CpgConfchg, Part, Payload, Status};
 use evensong_ring::Body;
 
 use super::backlog::Bundle;
@@ -296,10 +293,11 @@ mod tests {
     use std::sync::atomic::Ordering;
 
     use evensong_core::config::NodeConfig;
-    use evensong_core::input::{Input, Request};
-    use evensong_core::ipc::{RecordHeader, Service, Welcome};
-    use evensong_core::output::CpgMember;
+    use evensong_core::input::Input;
     use evensong_core::time::Instant as CoreInstant;
+    use evensong_proto::CpgMember;
+    use evensong_proto::Request;
+    use evensong_proto::{RecordHeader, Service, Welcome};
     use evensong_ring::{Control, Memory};
 
     use super::super::backlog::Account;

@@ -9,8 +9,7 @@ use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
-use evensong_core::ipc::{event_share, reply, RecordHeader};
-use evensong_core::output::Reply;
+use evensong_proto::{event_share, reply, RecordHeader, Reply};
 use evensong_ring::{
     futex_wake, record_size, signal, Body, Consumer, Control, Corrupt, Memory, Producer, Reach, Record, Return,
 };

@@ -12,8 +12,8 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use evensong_core::ipc::{Hello, Service, Welcome, HELLO_SIZE, VERSION};
 use evensong_core::map::Map;
+use evensong_proto::{Hello, Service, Welcome, HELLO_SIZE, VERSION};
 use evensong_ring::Memory;
 use nix::sys::socket::{getsockopt, sendmsg, sockopt::PeerCredentials, ControlMessage, MsgFlags, UnixAddr};
 

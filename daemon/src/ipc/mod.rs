@@ -49,14 +49,14 @@ pub struct Limits {
 impl Limits {
     /// Shared memory of one connection, in bytes.
     pub fn connection_size(&self) -> u64 {
-        u64::from(evensong_core::ipc::Welcome::accept(self.ring_size).size)
+        u64::from(evensong_proto::Welcome::accept(self.ring_size).size)
     }
 }
 
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
-            ring_size: evensong_core::ipc::DEFAULT_RING,
+            ring_size: evensong_proto::DEFAULT_RING,
             clients_max: 1024,
             memory_max: 32 << 30,
             kept_max: u64::MAX,

@@ -12,7 +12,7 @@
 
 use std::time::{Duration, Instant};
 
-use evensong_core::ids::ClientId;
+use evensong_proto::ids::ClientId;
 use evensong_ring::Corrupt;
 
 use super::clients::{Client, Clients};

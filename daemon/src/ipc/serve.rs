@@ -7,13 +7,11 @@
 
 use std::time::Instant;
 
-use evensong_core::ids::ClientId;
-use evensong_core::input::{Input, Part, Payload, Placement, Request};
-use evensong_core::ipc::{event, request, RecordHeader, LOAN_LEAST, RECORD_HEADER};
+use evensong_core::input::{Input, Placement};
 use evensong_core::node::Node;
-use evensong_core::output::Reply;
-use evensong_core::service::Status;
 use evensong_core::time::Instant as CoreInstant;
+use evensong_proto::ids::ClientId;
+use evensong_proto::{event, request, Part, Payload, RecordHeader, Reply, Request, Status, LOAN_LEAST, RECORD_HEADER};
 use evensong_ring::{Body, Corrupt, Memory};
 
 use super::clients::{Clients, Fault, Lent};

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use evensong_core::ids::{LinkId, NodeId};
 use evensong_core::links::Link;
+use evensong_proto::ids::{LinkId, NodeId};
 
 use super::Transport;
 use crate::config::{DaemonConfig, Host};

@@ -1,7 +1,7 @@
 //! Frames on their way out, in the order in which the node asked for them.
 
-use evensong_core::ids::NodeId;
 use evensong_core::run::Run;
+use evensong_proto::ids::NodeId;
 
 /// What one turn wants sent. Emptied by the transport; the memory is used again.
 #[derive(Debug, Default)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use evensong_core::ids::NodeId;
+use evensong_proto::ids::NodeId;
 
 use super::plan::{IpVersion, NetConfig};
 use super::port::Destination;

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-use evensong_core::ids::NodeId;
+use evensong_proto::ids::NodeId;
 
 /// How nodes talk to each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use std::os::fd::{AsFd, BorrowedFd};
 
-use evensong_core::ids::NodeId;
+use evensong_proto::ids::NodeId;
 use socket2::Socket;
 
 use super::plan::{NetConfig, Transport};

@@ -9,11 +9,12 @@ use std::net::IpAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
-use evensong_core::ids::NodeId;
 use evensong_core::links::Link;
-use evensong_core::map::{Map, Value};
+use evensong_core::map::Map;
 use evensong_core::output::LogLevel;
 use evensong_core::run::Run;
+use evensong_proto::ids::NodeId;
+use evensong_proto::Value;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use evensong_core::ipc::{DEFAULT_RUN_DIR, RUN_DIR_ENV, SOCKET_NAME};
+use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV, SOCKET_NAME};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 

@@ -7,9 +7,10 @@ use std::path::Path;
 use nix::sys::mman::{mlockall, MlockAllFlags};
 use nix::sys::resource::{getrlimit, setrlimit, Resource, RLIM_INFINITY};
 
-use crate::config::{RootCgroup, SystemConfig, NODES_MAX};
+use crate::config::{RootCgroup, SystemConfig};
 use crate::log::{self, Subsystem};
 use crate::sys::scheduling::{set_nice, set_round_robin};
+use evensong_proto::ids::NODES_MAX;
 
 /// Descriptors that do not belong to clients: with udpu one for each of the other nodes, and some.
 const OWN_DESCRIPTORS: u64 = 64 + NODES_MAX as u64;

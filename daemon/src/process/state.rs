@@ -11,8 +11,8 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use evensong_core::ids::NodeId;
 use evensong_core::ring::number;
+use evensong_proto::ids::NodeId;
 
 use crate::log::{self, Subsystem};
 

@@ -167,7 +167,7 @@ mod tests {
     use std::path::Path;
     use std::time::Instant;
 
-    use evensong_core::ids::NodeId;
+    use evensong_proto::ids::NodeId;
     use nix::sys::stat::Mode;
     use nix::unistd::mkfifo;
 

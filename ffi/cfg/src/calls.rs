@@ -7,9 +7,9 @@ use std::thread::LocalKey;
 use evensong_client::arguments::{answer, needed, status};
 use evensong_client::control::{Instance, Library, Turn};
 use evensong_client::{code, guard, Handles, Service, Turns};
-use evensong_core::ids::NodeId;
-use evensong_core::ipc::cfg::{Answer, Event, Request};
-use evensong_core::ipc::control::{ControlAnswer, ControlEvent};
+use evensong_proto::cfg::{Answer, Event, Request};
+use evensong_proto::control::{ControlAnswer, ControlEvent};
+use evensong_proto::ids::NodeId;
 
 use crate::address::socket_address;
 use crate::types::*;

@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_uint};
 
 use evensong_client::arguments::{self, needed};
 use evensong_client::code;
-use evensong_core::ipc::cfg::{Answer, LinkText, Request};
+use evensong_proto::cfg::{Answer, LinkText, Request};
 
 use crate::{ask, text};
 

@@ -15,7 +15,7 @@ use evensong_cfg::types::*;
 use evensong_cfg::{tell, Cfg, Ways, Words};
 use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED};
-use evensong_core::ipc::cfg::Request;
+use evensong_proto::cfg::Request;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 type NodeNumber = c_uint;

@@ -16,7 +16,7 @@ use evensong_cfg::{tell, Ways, Words};
 use evensong_client::arguments::needed;
 use evensong_client::code;
 use evensong_client::control::{Active, Step, FINALIZED};
-use evensong_core::ipc::cfg::Request;
+use evensong_proto::cfg::Request;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use types::*;

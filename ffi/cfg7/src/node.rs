@@ -3,8 +3,8 @@
 use std::ffi::{c_char, c_uint};
 
 use evensong_client::code;
-use evensong_core::ids::NodeId;
-use evensong_core::ipc::cfg::{Answer, LinkStatus, Request};
+use evensong_proto::cfg::{Answer, LinkStatus, Request};
+use evensong_proto::ids::NodeId;
 
 use crate::types::*;
 

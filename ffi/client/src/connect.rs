@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use evensong_core::ipc::{Hello, Service, Welcome, DEFAULT_RUN_DIR, SOCKET_NAME, VERSION, WELCOME_SIZE};
+use evensong_proto::{Hello, Service, Welcome, DEFAULT_RUN_DIR, SOCKET_NAME, VERSION, WELCOME_SIZE};
 use evensong_ring::Memory;
 use nix::errno::Errno;
 use nix::sys::socket::{

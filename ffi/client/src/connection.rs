@@ -13,7 +13,7 @@ use std::os::fd::RawFd;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use evensong_core::ipc::{RecordHeader, Service, MAX_BODY};
+use evensong_proto::{RecordHeader, Service, MAX_BODY};
 use evensong_ring::{futex_wait, signal, Area, Body, Control, Memory, Producer, Reach, Return};
 use parking_lot::{Mutex, MutexGuard};
 

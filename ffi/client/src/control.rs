@@ -26,8 +26,8 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::Arc;
 use std::thread::LocalKey;
 
-use evensong_core::ipc::control::{ControlAnswer, ControlEvent, ControlRequest};
-use evensong_core::ipc::Service;
+use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
+use evensong_proto::Service;
 
 use crate::turns::{self, Turns};
 use crate::{code, guard_quick, Connection, Course, Extent, Handles, Next};

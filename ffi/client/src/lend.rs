@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use evensong_core::ipc::{request, RecordHeader, LOAN_LEAST};
+use evensong_proto::{request, RecordHeader, LOAN_LEAST};
 use evensong_ring::loans::{self, Loan};
 use evensong_ring::{futex_wait, futex_wake, signal};
 

@@ -22,7 +22,7 @@ mod turns;
 
 pub use connection::Connection;
 pub use course::{Course, Extent, Next};
-pub use evensong_core::ipc::Service;
+pub use evensong_proto::Service;
 pub use guard::{guard, guard_quick};
 pub use handles::Handles;
 pub use known::{Holding, Known};

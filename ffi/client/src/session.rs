@@ -4,8 +4,8 @@
 use std::os::fd::{AsFd, BorrowedFd, RawFd};
 use std::time::{Duration, Instant};
 
-use evensong_core::ipc::control::{fields, ControlAnswer, ControlEvent, ControlRequest};
-use evensong_core::ipc::Service;
+use evensong_proto::control::{fields, ControlAnswer, ControlEvent, ControlRequest};
+use evensong_proto::Service;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
 use crate::{code, Connection, Take};

@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use evensong_core::ipc::event::{self, kind};
-use evensong_core::ipc::{event_share, RecordHeader};
+use evensong_proto::event::{self, kind};
+use evensong_proto::{event_share, RecordHeader};
 use evensong_ring::loans::Loan;
 use evensong_ring::{signal, Area, Consumer, Record};
 
@@ -26,7 +26,7 @@ pub struct Ticket(u64);
 /// An event: the record's header fields and its body in the ring, valid until released.
 #[derive(Clone, Copy, Debug)]
 pub struct Event {
-    /// What it is ([`evensong_core::ipc::event::kind`]).
+    /// What it is ([`evensong_proto::event::kind`]).
     pub kind: u16,
     /// Kind-specific.
     pub flags: u16,

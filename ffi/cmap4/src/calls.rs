@@ -2,9 +2,9 @@
 
 use evensong_client::code;
 use evensong_client::control::Instance;
-use evensong_core::ipc::cmap::{Answer, Request};
-use evensong_core::ipc::control::ControlAnswer;
-use evensong_core::map::{Value, VALUE_MAX};
+use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::{Value, VALUE_MAX};
 
 use crate::notice::{Cmap, Trackers};
 

@@ -24,8 +24,8 @@ use std::sync::atomic::Ordering;
 use evensong_client::arguments::{answer, done, needed, store};
 use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED};
-use evensong_core::ipc::cmap::Request;
-use evensong_core::map::Value;
+use evensong_proto::cmap::Request;
+use evensong_proto::Value;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use arguments::{key, status};

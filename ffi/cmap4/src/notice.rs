@@ -9,9 +9,9 @@ use std::thread::LocalKey;
 use evensong_client::arguments::aligned;
 use evensong_client::control::{Instance, Library, Turn};
 use evensong_client::{code, Handles, Service, Turns};
-use evensong_core::ipc::cmap::{Event, Request};
-use evensong_core::ipc::control::ControlEvent;
-use evensong_core::map::Value;
+use evensong_proto::cmap::{Event, Request};
+use evensong_proto::control::ControlEvent;
+use evensong_proto::Value;
 use parking_lot::Mutex;
 
 use crate::types::{cmap_handle_t, cmap_notify_fn_t, cmap_notify_value, cmap_value_types_t};

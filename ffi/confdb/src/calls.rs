@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use evensong_client::control::Instance;
 use evensong_client::{code, Service, Session};
-use evensong_core::ipc::cfg;
-use evensong_core::map::{Value, VALUE_MAX};
+use evensong_proto::{cfg, Value, VALUE_MAX};
 
 use crate::notice::Confdb;
 use crate::view::{self, Type, MARK};

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use evensong_client::code;
 use evensong_client::control::Instance;
-use evensong_core::ipc::cmap::Request;
-use evensong_core::map::Value;
+use evensong_proto::cmap::Request;
+use evensong_proto::Value;
 
 use crate::connections::{self, Connection};
 use crate::notice::Confdb;

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-use evensong_core::map::Value;
+use evensong_proto::Value;
 
 /// The object that they are in.
 pub const AROUND: &str = "runtime.connections";

@@ -8,8 +8,8 @@ use std::thread::LocalKey;
 use evensong_client::arguments::aligned;
 use evensong_client::control::{Instance, Library, Turn};
 use evensong_client::{code, guard, Handles, Service, Session, Turns};
-use evensong_core::ipc::cmap::Event;
-use evensong_core::ipc::control::ControlEvent;
+use evensong_proto::cmap::Event;
+use evensong_proto::control::ControlEvent;
 use once_cell::sync::OnceCell;
 use parking_lot::Mutex;
 

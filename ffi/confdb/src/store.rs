@@ -2,9 +2,9 @@
 
 use evensong_client::control::Instance;
 use evensong_client::{code, Service, Session};
-use evensong_core::ipc::cmap::{Answer, Request};
-use evensong_core::ipc::control::ControlAnswer;
-use evensong_core::map::Value;
+use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::Value;
 
 use crate::connections::{self, Connection, Found};
 use crate::notice::Confdb;

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-use evensong_core::map::Value;
+use evensong_proto::Value;
 
 use crate::connections::{self, Connection, AROUND};
 

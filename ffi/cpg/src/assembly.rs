@@ -3,7 +3,7 @@
 //! The daemon hands out the pieces of a message one behind the other, once it has all of them and they add up.
 //! So there is one message at a time, and memory for all of it can be had at its beginning.
 
-use evensong_core::input::Part;
+use evensong_proto::Part;
 
 /// What a piece led to.
 #[derive(Debug, PartialEq, Eq)]

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use evensong_client::{code, guard, Connection, Service};
-use evensong_core::ids::GroupName;
-use evensong_core::ipc::{reply, request};
+use evensong_proto::ids::GroupName;
+use evensong_proto::{reply, request};
 
 use crate::instance::{with, Generation, Instance};
 use crate::names;
@@ -221,7 +221,7 @@ fn members<G: Generation>(instance: &Instance<G>, group: &GroupName) -> Result<(
         return Ok((error, Vec::new()));
     }
     let members = reply::decode_cpg_membership(&body).map_err(|_| code::LIBRARY)?;
-    let address = |member: &evensong_core::output::CpgMember| cpg_address {
+    let address = |member: &evensong_proto::CpgMember| cpg_address {
         nodeid: member.node.0,
         pid: member.pid,
         reason: member.reason,

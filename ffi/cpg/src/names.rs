@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ffi::c_char;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use evensong_core::ids::GroupName;
+use evensong_proto::ids::GroupName;
 use parking_lot::Mutex;
 
 use crate::types::{cpg_name, CPG_MAX_NAME_LENGTH};

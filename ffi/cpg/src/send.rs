@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use evensong_client::{code, guard, guard_quick};
-use evensong_core::input::{Guarantee, Part};
-use evensong_core::ipc::request;
+use evensong_proto::{request, Guarantee, Part};
 
 use crate::instance::{with, Generation, Instance};
 

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use evensong_client::{code, lock_shortly, Handles};
-use evensong_core::ids::GroupName;
-use evensong_core::input::IterationKind;
-use evensong_core::ipc::{reply, request};
 use evensong_cpg::{c_name, Generation, Instance};
+use evensong_proto::ids::GroupName;
+use evensong_proto::{reply, request, IterationKind};
 
 use crate::generation::Callbacks;
 use crate::types::cpg_iteration_description_t;

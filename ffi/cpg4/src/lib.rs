@@ -13,9 +13,9 @@ use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
 use evensong_client::{code, guard, guard_quick};
-use evensong_core::ids::GroupName;
-use evensong_core::input::IterationKind;
 use evensong_cpg::{answer, group_of, with, Extent, NAME_TOO_LONG};
+use evensong_proto::ids::GroupName;
+use evensong_proto::IterationKind;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use libc::iovec;
 

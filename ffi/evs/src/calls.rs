@@ -4,8 +4,8 @@ use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 
 use evensong_client::{code, guard, guard_quick, Connection, Service};
-use evensong_core::ids::{EvsGroup, NodeId};
-use evensong_core::ipc::{reply, request, MAX_BODY};
+use evensong_proto::ids::{EvsGroup, NodeId};
+use evensong_proto::{reply, request, MAX_BODY};
 
 use crate::instance::{with, Generation, Instance};
 use crate::types::evs_group;

@@ -11,8 +11,8 @@ use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use evensong_client::{code, guard_quick, Active, Connection, Course, Event, Extent, Next};
-use evensong_core::ids::RingId;
-use evensong_core::ipc::event::{self, kind};
+use evensong_proto::event::{self, kind};
+use evensong_proto::ids::RingId;
 
 use crate::instance::{Generation, Instance};
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use evensong_core::ids::EvsGroup;
+use evensong_proto::ids::EvsGroup;
 
 /// Each group with how often it was joined.
 #[derive(Default)]

@@ -3,9 +3,8 @@
 use std::sync::atomic::Ordering;
 
 use evensong_client::{code, guard_quick};
-use evensong_core::ids::EvsGroup;
-use evensong_core::input::Guarantee;
-use evensong_core::ipc::request;
+use evensong_proto::ids::EvsGroup;
+use evensong_proto::{request, Guarantee};
 use libc::iovec;
 
 use crate::calls::{entries, groups_of};

@@ -3,9 +3,9 @@
 use std::ffi::{c_int, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_core::ipc::event::NODES_MAX;
 use evensong_evs::openais::evs_address;
 use evensong_evs::{Configuration, List, Message};
+use evensong_proto::ids::NODES_MAX;
 
 /// Gets a message; `msg` may be written to and is valid until the function returns.
 pub type evs_deliver_fn_t =

@@ -9,9 +9,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use evensong_client::{code, guard};
-use evensong_core::ipc::{reply, request};
 use evensong_evs::openais::evs_address;
 use evensong_evs::{Configuration, Instance};
+use evensong_proto::{reply, request};
 use libc::in_addr;
 use parking_lot::Mutex;
 

@@ -12,8 +12,8 @@ use std::thread::LocalKey;
 use evensong_client::arguments::{answer, done, status};
 use evensong_client::control::{Instance, Library, Turn};
 use evensong_client::{code, guard, Handles, Service, Turns};
-use evensong_core::ipc::control::ControlEvent;
-use evensong_core::ipc::pload::Request;
+use evensong_proto::control::ControlEvent;
+use evensong_proto::pload::Request;
 use evensong_types::openais;
 
 /// Handle of a connection, from `pload_initialize`. 0 is never valid.

@@ -19,8 +19,8 @@ use std::sync::atomic::Ordering;
 
 use evensong_client::code;
 use evensong_client::control::Instance;
-use evensong_core::ipc::control::ControlAnswer;
-use evensong_core::ipc::quorum::{Answer, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::quorum::{Answer, Request};
 
 use model::{QUORUM_FREE, QUORUM_SET};
 pub use notice::{Callbacks, Notice, Quorum};

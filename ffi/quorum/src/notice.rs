@@ -4,9 +4,9 @@ use std::thread::LocalKey;
 
 use evensong_client::control::{Instance, Library, Turn};
 use evensong_client::{Handles, Service, Turns};
-use evensong_core::ids::{NodeId, RingId};
-use evensong_core::ipc::control::ControlEvent;
-use evensong_core::ipc::quorum::Event;
+use evensong_proto::control::ControlEvent;
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::quorum::Event;
 
 use crate::model::*;
 use crate::types::*;

@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use evensong_client::arguments::{self, answer, done};
 use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
-use evensong_core::ipc::quorum::{Answer, Request};
+use evensong_proto::quorum::{Answer, Request};
 use evensong_quorum::types::*;
 use evensong_quorum::{ask, connect, Callbacks, Quorum};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use evensong_core::ipc::{offset, LOAN_LARGE_WORDS, LOAN_SMALL_WORDS};
+use evensong_proto::{offset, LOAN_LARGE_WORDS, LOAN_SMALL_WORDS};
 
 use crate::memory::Memory;
 

@@ -2,7 +2,7 @@
 //!
 //! One connection has two rings of variable-length records, each with one producer and one
 //! consumer: requests (client to daemon) and events (daemon to client). Layout and words are
-//! [`evensong_core::ipc`]'s; this crate holds what needs `unsafe`: the mapping, the copies in
+//! [`evensong_proto`]'s; this crate holds what needs `unsafe`: the mapping, the copies in
 //! and out, the atomics, the futex. Neither side trusts the other: positions are kept privately
 //! and only the peer's are read, checked before use; record headers are copied once, then
 //! judged. A peer that lies gets [`Corrupt`] on the other side and loses its connection.

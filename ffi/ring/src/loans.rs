@@ -9,7 +9,7 @@
 
 use std::sync::atomic::Ordering;
 
-use evensong_core::ipc::{LOAN_LARGE, LOAN_LARGE_WORDS, LOAN_SMALL, LOAN_SMALL_WORDS};
+use evensong_proto::{LOAN_LARGE, LOAN_LARGE_WORDS, LOAN_SMALL, LOAN_SMALL_WORDS};
 
 use crate::control::Control;
 use crate::memory::Memory;
@@ -101,7 +101,7 @@ pub fn give_back(memory: &Memory, loan: Loan) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use evensong_core::ipc::Welcome;
+    use evensong_proto::Welcome;
 
     use super::*;
 

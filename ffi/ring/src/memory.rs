@@ -8,7 +8,7 @@ use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::ptr::NonNull;
 
-use evensong_core::ipc::{offset, Welcome, CONTROL_SIZE, MAGIC, RECORD_HEADER};
+use evensong_proto::{offset, Welcome, CONTROL_SIZE, MAGIC, RECORD_HEADER};
 use nix::fcntl::{fcntl, FcntlArg, SealFlag};
 use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
 
@@ -121,7 +121,7 @@ impl Memory {
         Area { offset: self.layout.loan_offset, size: self.layout.loan_size }
     }
 
-    /// A word of the control page; `at` is one of [`evensong_core::ipc::offset`].
+    /// A word of the control page; `at` is one of [`evensong_proto::offset`].
     pub fn word(&self, at: usize) -> &Word {
         assert!(at + 4 <= CONTROL_SIZE as usize && at.is_multiple_of(4), "not a control word");
         // SAFETY: inside the mapping (a mapping is never smaller than the control page, checked

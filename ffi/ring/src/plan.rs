@@ -5,7 +5,7 @@
 //! sends the consumer back to offset 0. Positions are offsets; head == tail means empty, so
 //! the producer never lets the tail catch up with the head from behind.
 
-use evensong_core::ipc::RECORD_HEADER;
+use evensong_proto::RECORD_HEADER;
 
 /// Bytes that a record with a body of `len` takes in a ring.
 pub const fn record_size(len: u32) -> u32 {

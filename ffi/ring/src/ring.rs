@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use evensong_core::ipc::{RecordHeader, KIND_JUMP, RECORD_HEADER};
+use evensong_proto::{RecordHeader, KIND_JUMP, RECORD_HEADER};
 
 use crate::copy::copy;
 use crate::memory::{Area, Memory};
@@ -346,7 +346,7 @@ impl Consumer {
 
 #[cfg(test)]
 mod tests {
-    use evensong_core::ipc::Welcome;
+    use evensong_proto::Welcome;
 
     use super::*;
 

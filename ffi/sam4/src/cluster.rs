@@ -6,10 +6,9 @@ use std::thread::LocalKey;
 
 use evensong_client::control::{Active, Instance, Library, Step, Turn, FINALIZED};
 use evensong_client::{code, Handles, Service, Turns};
-use evensong_core::ipc::cmap::{Answer, Request};
-use evensong_core::ipc::control::{ControlAnswer, ControlEvent};
-use evensong_core::ipc::quorum;
-use evensong_core::map::Value;
+use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::control::{ControlAnswer, ControlEvent};
+use evensong_proto::{quorum, Value};
 
 /// `CS_TRACK_CHANGES`: the present state comes first, then each change.
 const TRACK_CHANGES: u32 = 2;

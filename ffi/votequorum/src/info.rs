@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_int, c_uint};
 
-use evensong_core::ipc::votequorum::Info;
+use evensong_proto::votequorum::Info;
 
 /// One of two nodes is enough.
 pub const VOTEQUORUM_INFO_TWONODE: c_int = 1;

@@ -24,9 +24,9 @@ use std::ffi::{c_char, CStr};
 use evensong_client::arguments::done;
 use evensong_client::code;
 use evensong_client::control::Instance;
-use evensong_core::ids::NodeId;
-use evensong_core::ipc::control::ControlAnswer;
-use evensong_core::ipc::votequorum::{Answer, Info, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::ids::NodeId;
+use evensong_proto::votequorum::{Answer, Info, Request};
 
 pub use notice::{Callbacks, Notice, OfQuorum, Votequorum};
 

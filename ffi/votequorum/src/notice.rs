@@ -4,8 +4,8 @@ use std::thread::LocalKey;
 
 use evensong_client::control::{Instance, Library, Turn};
 use evensong_client::{Handles, Service, Turns};
-use evensong_core::ipc::control::ControlEvent;
-use evensong_core::ipc::votequorum::{Event, NodeState};
+use evensong_proto::control::ControlEvent;
+use evensong_proto::votequorum::{Event, NodeState};
 
 use crate::callbacks::*;
 use crate::ring::votequorum_ring_id_t;

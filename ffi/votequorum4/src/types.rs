@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_int, c_uint};
 
-use evensong_core::ipc::votequorum::Info;
+use evensong_proto::votequorum::Info;
 
 /// Room for the name of a quorum device, its final NUL included.
 pub const VOTEQUORUM_MAX_QDISK_NAME_LEN: usize = 255;

@@ -2,7 +2,7 @@
 
 use std::ffi::{c_int, c_uint};
 
-use evensong_core::ipc::votequorum::Info;
+use evensong_proto::votequorum::Info;
 
 /// One of two nodes is enough.
 pub const VOTEQUORUM_INFO_FLAG_TWONODE: c_int = 1;

@@ -11,9 +11,9 @@ use chrono::{DateTime, Local};
 use clap::Parser;
 use evensong_command::{code_name, print, print_json, Failure, Maps};
 use evensong_core::flight::{self, Entry};
-use evensong_core::ipc::cmap::{Answer, Request};
-use evensong_core::ipc::control::ControlAnswer;
-use evensong_core::map::Value;
+use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::Value;
 use serde::Serialize;
 
 /// Words for priorities, from 0 on.

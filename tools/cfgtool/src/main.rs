@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
 use evensong_command::{code_name, complain, print, print_json, Failure, Service, Session};
-use evensong_core::ids::NodeId;
-use evensong_core::ipc::cfg::{Answer, Request};
-use evensong_core::ipc::control::ControlAnswer;
+use evensong_proto::cfg::{Answer, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::ids::NodeId;
 use serde::Serialize;
 
 /// What a node that is killed writes into its log.

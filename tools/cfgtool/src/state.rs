@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use evensong_command::{complain, print, print_json, Failure, Maps};
-use evensong_core::ids::NodeId;
-use evensong_core::ipc::cfg::{Answer, LinkStatus, Request};
+use evensong_proto::cfg::{Answer, LinkStatus, Request};
+use evensong_proto::ids::NodeId;
 use serde::Serialize;
 
 use crate::{ask, connect};
@@ -211,7 +211,7 @@ impl State {
 /// What each link of knet runs over.
 fn below(maps: &Maps) -> BTreeMap<u8, String> {
     let keys = maps.all("totem.interface.").unwrap_or_default();
-    let transport = |(key, value): &(String, evensong_core::map::Value)| {
+    let transport = |(key, value): &(String, evensong_proto::Value)| {
         let link = key.strip_prefix("totem.interface.")?.strip_suffix(".knet_transport")?;
         Some((link.parse().ok()?, value.as_text()?.to_owned()))
     };

@@ -5,9 +5,9 @@ use std::os::fd::AsFd;
 use std::time::Duration;
 
 use evensong_command::{code_name, value, Failure, Maps};
-use evensong_core::ipc::cmap::{Answer, Event, Request};
-use evensong_core::ipc::control::{ControlAnswer, ControlEvent};
-use evensong_core::map::Value;
+use evensong_proto::cmap::{Answer, Event, Request};
+use evensong_proto::control::{ControlAnswer, ControlEvent};
+use evensong_proto::Value;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
 use crate::{line, put, Style};

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 use evensong_command::{code_name, complain, print_json, value, Failure, Maps};
-use evensong_core::ipc::cmap::Request;
-use evensong_core::map::Value;
+use evensong_proto::cmap::Request;
+use evensong_proto::Value;
 
 /// Value of `cs_error_t`.
 const TRY_AGAIN: u32 = 6;

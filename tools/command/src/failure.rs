@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use evensong_core::ipc::{DEFAULT_RUN_DIR, RUN_DIR_ENV, SOCKET_NAME};
+use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV, SOCKET_NAME};
 use evensong_types::text;
 
 /// Why a command ends early.

@@ -3,9 +3,8 @@
 use std::fmt::Write;
 
 use evensong_client::Session;
-use evensong_core::ids::{GroupName, NodeId};
-use evensong_core::input::IterationKind;
-use evensong_core::ipc::{reply, request};
+use evensong_proto::ids::{GroupName, NodeId};
+use evensong_proto::{reply, request, IterationKind};
 
 /// `cs_error_t` values: the end of an iteration, and an answer that makes no sense.
 const NO_SECTIONS: u32 = 27;

@@ -1,9 +1,9 @@
 //! Reading the daemon's maps.
 
 use evensong_client::{Service, Session};
-use evensong_core::ipc::cmap::{Answer, Request};
-use evensong_core::ipc::control::ControlAnswer;
-use evensong_core::map::Value;
+use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::Value;
 
 /// Keys that do not exist, and ends of iterations.
 const NOT_EXIST: u32 = 12;

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use evensong_client::{Service, Session};
-use evensong_core::ids::{NodeId, RingId};
-use evensong_core::ipc::control::{ControlAnswer, ControlEvent};
-use evensong_core::ipc::{cfg, quorum, votequorum};
+use evensong_proto::control::{ControlAnswer, ControlEvent};
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::{cfg, quorum, votequorum};
 
 use crate::{code_name, Failure, Maps};
 
@@ -148,7 +148,7 @@ impl Cluster {
 /// Names of the listed nodes by id.
 fn names(maps: &Maps) -> BTreeMap<u32, String> {
     let keys: BTreeMap<_, _> = maps.all("nodelist.node.").unwrap_or_default().into_iter().collect();
-    let named = |(key, id): (&String, &evensong_core::map::Value)| {
+    let named = |(key, id): (&String, &evensong_proto::Value)| {
         let name = keys.get(&format!("{}.name", key.strip_suffix(".nodeid")?))?.as_text()?;
         Some((u32::try_from(id.as_u64()?).ok()?, name.to_owned()))
     };

@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use evensong_core::map::Value;
+use evensong_proto::Value;
 use serde_json::json;
 
 use crate::Failure;

@@ -8,10 +8,10 @@ use std::process::ExitCode;
 use clap::Parser;
 use evensong_command::groups::{self, escaped, Member};
 use evensong_command::{print_json, Failure, Service, Session};
-use evensong_core::ids::{GroupName, NodeId};
-use evensong_core::input::IterationKind;
-use evensong_core::ipc::cfg::{Answer, Request};
-use evensong_core::ipc::control::ControlAnswer;
+use evensong_proto::cfg::{Answer, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::ids::{GroupName, NodeId};
+use evensong_proto::IterationKind;
 use serde::Serialize;
 
 /// Shows process groups and their members

@@ -6,8 +6,9 @@ use std::path::Path;
 
 use evensong_command::{print, print_json, value, Failure};
 use evensong_core::input::MapEdit;
-use evensong_core::map::{Map, Value};
+use evensong_core::map::Map;
 use evensong_daemon::compare::{compare, Comparison, FILE_FIGURE};
+use evensong_proto::Value;
 use serde_json::json;
 
 use crate::picture::Picture;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use evensong_core::map::Value;
+use evensong_proto::Value;
 
 /// Something that happened, on this node or to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use std::os::fd::AsFd;
 use std::time::Duration;
 
 use evensong_command::{code_name, Failure, Maps, Service, Session};
-use evensong_core::ipc::control::{ControlAnswer, ControlEvent};
-use evensong_core::ipc::{cfg, cmap, quorum};
+use evensong_proto::control::{ControlAnswer, ControlEvent};
+use evensong_proto::{cfg, cmap, quorum};
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};

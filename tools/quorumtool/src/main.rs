@@ -9,8 +9,8 @@ use std::time::Duration;
 use clap::{Parser, ValueEnum};
 use evensong_command::quorum::{flag, Cluster};
 use evensong_command::{code_name, print, Failure};
-use evensong_core::ids::NodeId;
-use evensong_core::ipc::votequorum::Request;
+use evensong_proto::ids::NodeId;
+use evensong_proto::votequorum::Request;
 
 use show::Style;
 

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, complain, print, print_json, Failure};
-use evensong_core::ipc::votequorum::Info;
+use evensong_proto::votequorum::Info;
 use serde::Serialize;
 
 use crate::Order;

@@ -3,9 +3,9 @@
 //! A program connects once the services of its node have agreed for the first time, as a
 //! daemon lets it. It goes by its node's room as the daemon does: what it sends was taken.
 
-use evensong_core::ids::{ClientId, EvsGroup, GroupName, NodeId};
-use evensong_core::input::{Guarantee, Input, Part, Payload, Placement, Request};
-use evensong_core::ipc::{quorum, Service};
+use evensong_core::input::{Input, Placement};
+use evensong_proto::ids::{ClientId, EvsGroup, GroupName, NodeId};
+use evensong_proto::{quorum, Guarantee, Part, Payload, Request, Service};
 
 use crate::check::quorum::OBSERVER;
 use crate::check::{Property, Wrong};

@@ -4,8 +4,8 @@
 //! does a certain thing (stores a ring number, sends a commit token, sends a recovery copy) and
 //! strikes between two of its outputs.
 
-use evensong_core::ids::NodeId;
 use evensong_core::output::Output;
+use evensong_proto::ids::NodeId;
 
 use crate::queue::Event;
 use crate::world::World;

@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use evensong_core::ids::{LinkId, NodeId};
 use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::run::Run;
+use evensong_proto::ids::{LinkId, NodeId};
 
 use crate::faults::Trap;
 

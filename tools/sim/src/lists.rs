@@ -5,8 +5,8 @@
 //! they are: `expected_votes` would be set in the file.
 
 use evensong_core::config::{NodeConfig, TotemConfig};
-use evensong_core::ids::NodeId;
 use evensong_core::input::Input;
+use evensong_proto::ids::NodeId;
 
 use crate::queue::Event;
 use crate::world::World;

@@ -4,8 +4,7 @@
 //! who has not heard, delivers everything in the end, but late. So there is a bound that no timer of the ring has a part
 //! in, see [`World::time_for`].
 
-use evensong_core::input::Request;
-use evensong_core::ipc::Service;
+use evensong_proto::{Request, Service};
 
 use crate::check::{Property, Wrong};
 use crate::clients::{group_name, State};

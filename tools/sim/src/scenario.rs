@@ -2,7 +2,7 @@
 //! checkers watch as in any run.
 
 use evensong_core::config::{TotemConfig, TotemOptions};
-use evensong_core::ids::NodeId;
+use evensong_proto::ids::NodeId;
 
 use crate::check::Wrong;
 use crate::options::{Load, Options, Profile};

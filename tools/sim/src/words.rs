@@ -1,7 +1,8 @@
 //! Inputs and outputs in words, for traces.
 
-use evensong_core::input::{Input, Payload};
+use evensong_core::input::Input;
 use evensong_core::output::Output;
+use evensong_proto::Payload;
 
 use crate::payload::Content;
 
@@ -89,7 +90,7 @@ pub fn output<'a>(output: &Output, bytes: impl Fn(Payload) -> &'a [u8]) -> Optio
         }
         Output::Log(event) => format!("log {}: {}", event.subsystem, event.text),
         Output::CpgConfchg { to, change } => {
-            let list = |members: &[evensong_core::output::CpgMember]| {
+            let list = |members: &[evensong_proto::CpgMember]| {
                 members
                     .iter()
                     .map(|member| format!("{}.{}/{}", member.node.0, member.pid, member.reason))

@@ -3,11 +3,12 @@
 
 use bytes::Bytes;
 use evensong_core::config::TotemConfig;
-use evensong_core::ids::{LinkId, NodeId};
-use evensong_core::input::{Input, Payload, Placement, Request};
+use evensong_core::input::{Input, Placement};
 use evensong_core::node::Node;
 use evensong_core::output::Output;
 use evensong_core::time::Instant;
+use evensong_proto::ids::{LinkId, NodeId};
+use evensong_proto::{Payload, Request};
 
 use crate::check::quorum::OBSERVER;
 use crate::check::{Checker, Property, Wrong};
@@ -399,7 +400,7 @@ impl World {
                 trace.line(self.now, &format!("{}: -> {text}", host.id.0));
             }
         }
-        let number = |client: evensong_core::ids::ClientId| daemon.clients[client.0 as usize - 1];
+        let number = |client: evensong_proto::ids::ClientId| daemon.clients[client.0 as usize - 1];
         let checked = match output {
             Output::Send { to, frames, .. } => {
                 let frame = frames.bytes().clone();
@@ -429,7 +430,7 @@ impl World {
             Output::Reply { client: OBSERVER, .. } => Ok(()),
             Output::Reply { client, reply } => {
                 self.answer = Some((number(client), reply.error));
-                if let evensong_core::output::ReplyBody::CpgMembership(members) = reply.body {
+                if let evensong_proto::ReplyBody::CpgMembership(members) = reply.body {
                     self.clients[number(client) as usize].membership =
                         members.iter().map(|member| (member.node, member.pid)).collect();
                 }

@@ -1,10 +1,10 @@
 //! Reports from the field about daemons that start, stop and die (`docs/CASES.md`), on virtual time.
 
 use bytes::Bytes;
-use evensong_core::ids::{NodeId, RingId};
 use evensong_core::ring::number;
-use evensong_core::wire::cursor::Order;
 use evensong_core::wire::join::Join;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
 use evensong_sim::queue::Event;
 use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::world::World;

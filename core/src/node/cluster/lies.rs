@@ -1,9 +1,10 @@
 //! Frames that are whole and say what is not so: each costs itself, or the ring, and never more.
 
+use evensong_proto::cursor::Order;
+
 use super::*;
 use crate::seq::Seq;
 use crate::wire::commit::CommitToken;
-use crate::wire::cursor::Order;
 use crate::wire::frame::{FrameHeader, Mcast};
 use crate::wire::token::{Token, RTR_MAX};
 

@@ -7,8 +7,10 @@
 
 use std::collections::BTreeMap;
 
+use evensong_proto::Value;
+
 use crate::links::Link;
-use crate::map::{Map, Value};
+use crate::map::Map;
 
 const LINKS: &str = "stats.knet.node";
 const HANDLE: &str = "stats.knet.handle.";

@@ -11,14 +11,14 @@ pub mod wire;
 use vote::{Verdict, Vote};
 pub use wire::CfgExec;
 
+use evensong_proto::cfg::{Answer, Event, Request};
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::{Reply, ReplyBody, Status, Value};
+
 use super::clients::Clients;
 use super::control::{Context, ControlService, Exec, Outcome};
-use super::Status;
-use crate::ids::{ClientId, NodeId};
 use crate::input::Reload;
-use crate::ipc::cfg::{Answer, Event, Request};
-use crate::map::Value;
-use crate::output::{LogLevel, Output, Reply, ReplyBody};
+use crate::output::{LogLevel, Output};
 use crate::time::{Instant, Span};
 
 const LOG: &str = "CFG";

@@ -1,12 +1,13 @@
 //! What programs are told about nodes and links.
 
+use evensong_proto::cfg::{Answer, LinkStatus, LinkText};
+use evensong_proto::ids::NodeId;
+use evensong_proto::Status;
+
 use crate::config::NodeConfig;
-use crate::ids::NodeId;
-use crate::ipc::cfg::{Answer, LinkStatus, LinkText};
 use crate::links::{self, Link};
 use crate::ring;
 use crate::service::control::Context;
-use crate::service::Status;
 
 /// Versions of the transport's packets; udp and udpu have none.
 const NO_VERSIONS: [u8; 3] = [0; 3];

@@ -1,11 +1,12 @@
 //! The service on a node that is alone: what programs are answered, votes, reading again.
 
+use evensong_proto::cfg::LinkStatus;
+use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
+use evensong_proto::{Request as Asked, Service};
+
 use super::*;
 use crate::config::NodeConfig;
-use crate::input::{Input, MapEdit, Request as Asked};
-use crate::ipc::cfg::LinkStatus;
-use crate::ipc::control::{ControlAnswer, ControlEvent, ControlRequest};
-use crate::ipc::Service;
+use crate::input::{Input, MapEdit};
 use crate::links::Link;
 use crate::node::Node;
 

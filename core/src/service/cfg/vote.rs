@@ -4,7 +4,8 @@
 //! in time, or nothing happens; whoever goes away agrees. With the flag "regardless" they are heard,
 //! but what they say makes no difference.
 
-use crate::ids::ClientId;
+use evensong_proto::ids::ClientId;
+
 use crate::time::{Instant, Span};
 
 /// Opinions are heard, but do not count.

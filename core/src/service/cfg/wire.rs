@@ -9,9 +9,10 @@
 //!
 //! The length of a reason counts its final NUL. Function 0 is not sent by any node any more.
 
-use crate::ids::NodeId;
+use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
+use evensong_proto::ids::NodeId;
+
 use crate::service::wire::{begin, SERVICE_HEADER};
-use crate::wire::cursor::{DecodeError, Order, Reader, Writer};
 
 /// Number of the service.
 pub const SERVICE: u32 = 1;

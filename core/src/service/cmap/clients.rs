@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::Status;
+
 use super::guarded::is_guarded;
-use crate::ipc::cmap::{Answer, Request};
 use crate::map::{Map, Refused};
 use crate::output::Cleared;
 use crate::service::control::Maps;
-use crate::service::Status;
 
 /// Number of the configuration map.
 pub const CONFIG: u32 = 0;

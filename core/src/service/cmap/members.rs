@@ -1,8 +1,9 @@
 //! `runtime.members.NODE`: who is and was on the ring, as this node sees it.
 
-use crate::ids::NodeId;
+use evensong_proto::ids::NodeId;
+use evensong_proto::Value;
+
 use crate::links;
-use crate::map::Value;
 use crate::service::control::Context;
 
 fn key(node: NodeId, what: &str) -> String {

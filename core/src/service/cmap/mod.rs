@@ -13,17 +13,18 @@ pub mod wire;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use evensong_proto::cmap::{Answer, Event, Request};
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::{Reply, ReplyBody, Status, TotemConfchg, Value};
+
 use self::clients::{Client, Tracker};
 pub use self::clients::{CONFIG, STATS};
 use self::wire::{ConfigVersion, Reason};
 use super::clients::Clients;
 use super::control::{Context, ControlService, Exec, Outcome};
-use super::Status;
-use crate::ids::{ClientId, NodeId};
-use crate::ipc::cmap::{Answer, Event, Request};
-use crate::ipc::control::ControlAnswer;
-use crate::map::{Change, Value};
-use crate::output::{Follower, LogLevel, Output, Reply, ReplyBody, TotemConfchg};
+use crate::map::Change;
+use crate::output::{Follower, LogLevel, Output};
 use crate::time::{Instant, Span};
 
 /// The key of the version.

@@ -4,9 +4,11 @@
 //!
 //! Values that no ring can run on are not taken on, and the log says why.
 
+use evensong_proto::Value;
+
 use crate::config::quorum::{DeviceOptions, QuorumOptions};
 use crate::config::{faults, NodeConfig, TotemConfig, TotemOptions};
-use crate::map::{Map, Value};
+use crate::map::Map;
 use crate::output::LogLevel;
 use crate::service::control::Context;
 use crate::time::Span;

@@ -1,12 +1,13 @@
 //! The service on a node that is alone: settings that follow from keys, members, versions.
 
+use evensong_proto::control::{ControlEvent, ControlRequest};
+use evensong_proto::ids::LinkId;
+use evensong_proto::{Request as Asked, Service};
+
 use super::*;
 use crate::config::quorum::{NodeVotes, QuorumOptions};
 use crate::config::NodeConfig;
-use crate::ids::LinkId;
-use crate::input::{Input, MapEdit, Reload, Request as Asked};
-use crate::ipc::control::{ControlEvent, ControlRequest};
-use crate::ipc::Service;
+use crate::input::{Input, MapEdit, Reload};
 use crate::links::Link;
 use crate::node::Node;
 use crate::time::Instant;

@@ -20,8 +20,9 @@
 //! The original only ever sends one item, `totem.config_version`: 336 bytes in all, 328 where
 //! the file names no version. Other items are passed over.
 
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+
 use crate::service::wire::{begin, SERVICE_HEADER};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 /// Number of the service.
 pub const SERVICE: u32 = 0;

@@ -8,11 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use evensong_proto::ids::{GroupName, NodeId};
+use evensong_proto::{CpgMember, TotemConfchg};
+
 use super::groups::PROCESSES_MAX;
 use super::wire::{self, Downlist};
 use super::{listed, Cpg, REASON_NODEDOWN, REASON_NODEUP, REASON_PROCDOWN};
-use crate::ids::{GroupName, NodeId};
-use crate::output::{CpgMember, Output, TotemConfchg};
+use crate::output::Output;
 use crate::service::{GroupIndex, Membership};
 
 /// A change of the ring that is being worked off.

@@ -4,11 +4,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use evensong_proto::event::CPG_MEMBERS_MAX;
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::{CpgConfchg, CpgMember, Part, Payload};
+
 use super::{listed, Cpg, State, REASON_JOIN, REASON_UNDEFINED};
-use crate::ids::{ClientId, NodeId};
-use crate::input::{Part, Payload};
-use crate::ipc::event::CPG_MEMBERS_MAX;
-use crate::output::{CpgConfchg, CpgMember, LogEvent, LogLevel, Output};
+use crate::output::{LogEvent, LogLevel, Output};
 use crate::service::{GroupIndex, Membership};
 
 /// A piece of a large message.

@@ -7,7 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::ids::{ClientId, GroupName, NodeId};
+use evensong_proto::ids::{ClientId, GroupName, NodeId};
+
 use crate::service::GroupIndex;
 
 /// A process group.

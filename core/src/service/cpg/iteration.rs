@@ -4,9 +4,10 @@
 //! within a group the first process stays first and each later one goes right behind it.
 //! The step after the last answers `NO_SECTIONS`, and the one after that begins anew.
 
+use evensong_proto::ids::{GroupName, NodeId};
+use evensong_proto::IterationKind;
+
 use super::groups::Groups;
-use crate::ids::{GroupName, NodeId};
-use crate::input::IterationKind;
 
 /// One thing an iteration shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,15 +15,15 @@ pub mod wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use evensong_proto::event::CPG_MEMBERS_MAX;
+use evensong_proto::ids::{ClientId, GroupName, NodeId, RingId};
+use evensong_proto::{CpgMember, IterationKind, Part, Status, TotemConfchg};
+
 pub use self::deliver::Piece;
 use self::groups::Groups;
 use self::iteration::{Item, Iteration};
 use super::clients::Clients;
-use super::{GroupIndex, Membership, Message, Status};
-use crate::ids::{ClientId, GroupName, NodeId, RingId};
-use crate::input::{IterationKind, Part};
-use crate::ipc::event::CPG_MEMBERS_MAX;
-use crate::output::{CpgMember, TotemConfchg};
+use super::{GroupIndex, Membership, Message};
 
 /// Most iterations that one client may have under way; each holds a copy of what it shows.
 pub const ITERATIONS_MAX: usize = 32;

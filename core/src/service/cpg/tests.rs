@@ -3,14 +3,15 @@
 
 use std::collections::VecDeque;
 
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::{CpgConfchg, CpgMember, IterationKind, Part, ReplyBody, Request, Service, Status};
+
 use super::groups::PROCESSES_MAX;
 use super::Cpg;
-use crate::ids::{ClientId, NodeId};
-use crate::input::{Input, IterationKind, Part, Request};
-use crate::ipc::Service;
+use crate::input::Input;
 use crate::node::tests::{answer, deliver, first_config, member, name, reply, Bench, Seen};
-use crate::output::{CpgConfchg, CpgMember, Output, ReplyBody};
-use crate::service::{Membership, Status};
+use crate::output::Output;
+use crate::service::Membership;
 
 fn confchg(to: u32, group: &str, members: &[u32], left: &[(u32, u32)], joined: &[u32]) -> Seen {
     let change = CpgConfchg {
@@ -185,7 +186,7 @@ fn membership_and_local() {
         assert_eq!(bench.ask(3, asked), [answer(3, ReplyBody::CpgMembership(members))]);
         let asked = Request::CpgMembership { group: name("none") };
         assert_eq!(bench.ask(3, asked), [answer(3, ReplyBody::CpgMembership(vec![]))]);
-        assert_eq!(bench.ask(3, Request::CpgLocalGet), [answer(3, ReplyBody::NodeId(crate::ids::NodeId(1)))]);
+        assert_eq!(bench.ask(3, Request::CpgLocalGet), [answer(3, ReplyBody::NodeId(evensong_proto::ids::NodeId(1)))]);
     });
 }
 

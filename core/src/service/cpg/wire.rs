@@ -13,13 +13,13 @@
 
 use std::ops::Range;
 
-use crate::ids::{GroupName, NodeId, GROUP_NAME_MAX};
-use crate::input::Part;
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX, NODES_MAX};
+use evensong_proto::Part;
+
 use crate::service::wire::{begin, message_for, read_name, write_name, GROUP_HEADER, NAME, SERVICE_HEADER};
 use crate::service::Membership;
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use crate::wire::frame::{read_nodes, write_nodes};
-use crate::wire::join::NODES_MAX;
 
 /// Number of the service.
 pub const SERVICE: u32 = 2;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::ids::{ClientId, EvsGroup};
+use evensong_proto::ids::{ClientId, EvsGroup};
 
 /// Receivers are put in order whenever so many more have come together, so that many groups with
 /// many clients take no more memory than that.

@@ -11,13 +11,13 @@ pub mod wire;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use evensong_proto::ids::{ClientId, EvsGroup, NodeId, RingId};
+use evensong_proto::request::{EVS_JOIN_GROUPS_MAX, EVS_MCAST_GROUPS_MAX};
+use evensong_proto::{Payload, Status, TotemConfchg};
+
 use self::index::Index;
 use super::clients::Clients;
-use super::Status;
-use crate::ids::{ClientId, EvsGroup, NodeId, RingId};
-use crate::input::Payload;
-use crate::ipc::request::{EVS_JOIN_GROUPS_MAX, EVS_MCAST_GROUPS_MAX};
-use crate::output::{Output, TotemConfchg};
+use crate::output::Output;
 
 /// Most groups that one client may be in, counted as often as it joined them. The original
 /// has no limit, but its messages carry all of them and have to fit.

@@ -1,9 +1,10 @@
 //! Groups of a client up to the limit, and messages that carry so many.
 
+use evensong_proto::request::EVS_BYTES_MAX;
+use evensong_proto::{Guarantee, Request, Service};
+
 use super::*;
-use crate::input::{Guarantee, Input, Request};
-use crate::ipc::request::EVS_BYTES_MAX;
-use crate::ipc::Service;
+use crate::input::Input;
 use crate::node::tests::{evs_deliver, reply, Bench};
 
 fn group(key: usize) -> EvsGroup {
@@ -47,6 +48,6 @@ fn as_many_groups_as_a_message_carries() {
         assert_eq!(bench.ask(1, Request::EvsLeave { groups: asked }), [reply(1, Status::NotExist)]);
         let payload = bench.message(b"nobody");
         assert_eq!(bench.ask(1, Request::EvsMcastJoined { guarantee: Guarantee::Agreed, payload }), []);
-        assert_eq!(bench.feed(Input::Disconnect { client: crate::ids::ClientId(1) }), []);
+        assert_eq!(bench.feed(Input::Disconnect { client: evensong_proto::ids::ClientId(1) }), []);
     }
 }

@@ -13,9 +13,10 @@
 
 use std::ops::Range;
 
-use crate::ids::EvsGroup;
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::EvsGroup;
+
 use crate::service::wire::{begin, SERVICE_HEADER};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 /// Number of the service.
 pub const SERVICE: u32 = 20;

@@ -8,13 +8,14 @@ pub mod wire;
 
 use std::sync::Arc;
 
+use evensong_proto::control::ControlAnswer;
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::pload::Request;
+use evensong_proto::{Status, TotemConfchg};
+
 use self::wire::LoadExec;
 use super::control::{Context, ControlService, Exec, Outcome};
-use super::Status;
-use crate::ids::{ClientId, NodeId};
-use crate::ipc::control::ControlAnswer;
-use crate::ipc::pload::Request;
-use crate::output::{LogLevel, TotemConfchg};
+use crate::output::LogLevel;
 use crate::time::Instant;
 
 /// Largest message, as in the original.

@@ -1,10 +1,11 @@
 //! The load test on a node that is alone.
 
+use evensong_proto::control::ControlRequest;
+use evensong_proto::{Request as Asked, Service};
+
 use super::*;
 use crate::config::NodeConfig;
-use crate::input::{Input, Request as Asked};
-use crate::ipc::control::ControlRequest;
-use crate::ipc::Service;
+use crate::input::Input;
 use crate::node::Node;
 use crate::output::Output;
 use crate::time::Span;

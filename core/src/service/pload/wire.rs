@@ -6,8 +6,9 @@
 //! | 2 | 24 | all nodes begin | messages for each u32 at 16, their size u32 at 20 |
 //! | 3 | 16 and more | load | as many zeros as its size says |
 
+use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
+
 use crate::service::wire::{begin, SERVICE_HEADER};
-use crate::wire::cursor::{DecodeError, Order, Reader, Writer};
 
 /// Number of the service, shared with evs.
 pub const SERVICE: u32 = crate::service::evs::wire::SERVICE;

@@ -6,13 +6,15 @@
 
 use std::sync::Arc;
 
+use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::quorum::{Answer, Event, Request};
+use evensong_proto::{Status, TotemConfchg};
+
 use super::clients::Clients;
 use super::control::{Context, ControlService, Outcome, Verdict};
-use super::{track, Status};
+use super::track;
 use crate::config::NodeConfig;
-use crate::ids::{ClientId, NodeId, RingId};
-use crate::ipc::quorum::{Answer, Event, Request};
-use crate::output::{LogLevel, TotemConfchg};
+use crate::output::LogLevel;
 
 /// Number of the service.
 pub const SERVICE: u32 = 3;

@@ -2,9 +2,10 @@
 
 use std::collections::VecDeque;
 
+use evensong_proto::control::ControlEvent;
+
 use super::*;
 use crate::config::quorum::QuorumOptions;
-use crate::ipc::control::ControlEvent;
 use crate::output::Output;
 use crate::service::control::Maps;
 use crate::time::Instant;

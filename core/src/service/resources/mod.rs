@@ -10,9 +10,11 @@
 mod monitor;
 mod watch;
 
+use evensong_proto::ids::ClientId;
+use evensong_proto::Value;
+
 use super::control::{Context, ControlService};
-use crate::ids::ClientId;
-use crate::map::{Change, Value};
+use crate::map::Change;
 use crate::output::{Follower, LogLevel, Output};
 use crate::time::{Instant, Span};
 

@@ -1,7 +1,9 @@
 //! Memory and load of the machine, and what they may be at most (`mon`).
 
+use evensong_proto::Value;
+
 use super::{period, put};
-use crate::map::{Change, Value};
+use crate::map::Change;
 use crate::output::{LogLevel, Output, Reading};
 use crate::service::control::Context;
 use crate::time::{Instant, Span};

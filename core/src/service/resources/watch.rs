@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use evensong_proto::Value;
+
 use super::monitor::{FAILED, STOPPED};
 use super::{period, PREFIX};
-use crate::map::{Change, Value};
+use crate::map::Change;
 use crate::output::{LogLevel, Output, Recovery};
 use crate::service::control::Context;
 use crate::time::{Instant, Span};

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use evensong_proto::ids::NodeId;
+use evensong_proto::TotemConfchg;
+
 use super::nodes::{flag, State};
 use super::wire::Message;
 use super::{log_remarks, say, Votequorum};
-use crate::ids::NodeId;
-use crate::output::TotemConfchg;
 use crate::service::control::Context;
 
 impl Votequorum {

@@ -1,11 +1,12 @@
 //! Counting: how many votes are needed now, whether they are here, and who has to know.
 
+use evensong_proto::ids::NodeId;
+use evensong_proto::votequorum::{Event, NodeState};
+use evensong_proto::Value;
+
 use super::decision::{needed, Bounds, Half};
 use super::nodes::flag;
 use super::{show, Votequorum};
-use crate::ids::NodeId;
-use crate::ipc::votequorum::{Event, NodeState};
-use crate::map::Value;
 use crate::output::{LogLevel, Output};
 use crate::service::control::{Context, Verdict};
 

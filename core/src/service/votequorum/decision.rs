@@ -2,8 +2,9 @@
 //! partition has them. Follows votequorum(5); the number is that of OpenVMS clusters, more than
 //! half of what is expected and more than half of what is there.
 
+use evensong_proto::ids::NodeId;
+
 use super::settings::TieBreaker;
-use crate::ids::NodeId;
 
 /// The votes in this partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

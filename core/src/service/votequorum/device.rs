@@ -4,13 +4,14 @@
 //! It registers by name, which all nodes then know, and gives signs of life. While the
 //! membership changes everybody waits for its word on the new ring, for a time.
 
+use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::Status;
+
 use super::nodes::flag;
 use super::wire::Message;
 use super::{say, Votequorum, DEVICE_NAME_MAX};
-use crate::ids::{ClientId, NodeId, RingId};
 use crate::output::LogLevel;
 use crate::service::control::Context;
-use crate::service::Status;
 use crate::time::Instant;
 
 /// What is known of it.
@@ -182,7 +183,7 @@ impl Votequorum {
         self.check_device(name)?;
         self.set_device_flags(flag::DEVICE_WINS, if wins { flag::DEVICE_WINS } else { 0 }, context);
         self.device.wins = wins;
-        super::show(context, "qdevice_master_wins", crate::map::Value::U8(u8::from(wins)));
+        super::show(context, "qdevice_master_wins", evensong_proto::Value::U8(u8::from(wins)));
         Ok(())
     }
 

@@ -1,11 +1,12 @@
 //! What nodes tell each other. Everyone hears the same in the same order and draws the same
 //! conclusions: what a node says about itself counts here too when the message comes back.
 
+use evensong_proto::ids::NodeId;
+
 use super::count::Change;
 use super::nodes::{flag, Known, State};
 use super::wire::Message;
 use super::Votequorum;
-use crate::ids::NodeId;
 use crate::output::LogLevel;
 use crate::service::control::Context;
 

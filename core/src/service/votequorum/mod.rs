@@ -19,6 +19,10 @@ pub mod wire;
 
 use std::sync::Arc;
 
+use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::votequorum::{Answer, Request};
+use evensong_proto::{Status, TotemConfchg, Value};
+
 use self::device::Device;
 use self::nodes::Nodes;
 use self::settings::Settings;
@@ -26,13 +30,10 @@ use self::wire::Message;
 use super::cfg::{READING, STATUS as READ};
 use super::clients::Clients;
 use super::control::{Context, ControlService, Exec, Outcome};
-use super::Status;
 use crate::config::quorum::QuorumOptions;
 use crate::config::NodeConfig;
-use crate::ids::{ClientId, NodeId, RingId};
-use crate::ipc::votequorum::{Answer, Request};
-use crate::map::{Change, Value};
-use crate::output::{LogLevel, Output, TotemConfchg};
+use crate::map::Change;
+use crate::output::{LogLevel, Output};
 use crate::time::Instant;
 
 /// Longest name of a quorum device, in bytes.

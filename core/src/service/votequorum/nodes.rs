@@ -1,7 +1,8 @@
 //! Every node that was ever heard of, with what it said about itself.
 
+use evensong_proto::ids::NodeId;
+
 use super::decision::Votes;
-use crate::ids::NodeId;
 
 /// Bits of `flags` in a node's message about itself.
 pub mod flag {

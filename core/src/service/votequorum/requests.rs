@@ -1,13 +1,15 @@
 //! Requests of votequorum clients.
 
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::votequorum::{Answer, Info, Request};
+use evensong_proto::Status;
+
 use super::decision::{needed, Bounds};
 use super::nodes::flag;
 use super::wire::Message;
 use super::{say, Votequorum};
-use crate::ids::{ClientId, NodeId};
-use crate::ipc::votequorum::{Answer, Info, Request};
 use crate::service::control::{Context, Outcome};
-use crate::service::{track, Status};
+use crate::service::track;
 
 /// `VOTEQUORUM_INFO_*`.
 mod info {

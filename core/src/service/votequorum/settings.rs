@@ -4,8 +4,9 @@
 //! the list, with how many votes, `expected_votes`, `two_node` and the device. Options that
 //! contradict each other keep a node from starting; at run time the device is what gives way.
 
+use evensong_proto::ids::NodeId;
+
 use crate::config::quorum::QuorumOptions;
-use crate::ids::NodeId;
 use crate::time::Span;
 
 /// Milliseconds without a sign of life of the device, where nothing is set.

@@ -6,11 +6,12 @@ mod scenarios;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use evensong_proto::control::ControlEvent;
+use evensong_proto::votequorum::{Event, Info, NodeState};
+use evensong_proto::{Reply, ReplyBody};
+
 use super::*;
 use crate::config::quorum::{DeviceOptions, NodeVotes};
-use crate::ipc::control::ControlEvent;
-use crate::ipc::votequorum::{Event, Info, NodeState};
-use crate::output::{Reply, ReplyBody};
 use crate::service::control::{Maps, Verdict};
 use crate::time::Span;
 

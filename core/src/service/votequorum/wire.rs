@@ -9,10 +9,11 @@
 //!
 //! Names end with a NUL, what follows may be anything.
 
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::NodeId;
+
 use super::DEVICE_NAME_MAX;
-use crate::ids::NodeId;
 use crate::service::wire::{begin, SERVICE_HEADER};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 /// Number of the service.
 pub const SERVICE: u32 = 5;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use evensong_core::ids::NodeId;
 use evensong_core::output::LogLevel;
+use evensong_proto::ids::NodeId;
 
 use super::Net;
 

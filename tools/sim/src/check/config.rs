@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use evensong_core::ids::{NodeId, RingId};
-use evensong_core::output::TotemConfchg;
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
 
 use super::{wrong, Checked, Checker, Place, Property};
 

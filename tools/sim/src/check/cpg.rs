@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use evensong_core::ids::NodeId;
-use evensong_core::output::{CpgConfchg, CpgMember, TotemConfchg};
+use evensong_proto::ids::NodeId;
+use evensong_proto::{CpgConfchg, CpgMember, TotemConfchg};
 
 use super::order::CHANGE;
 use super::{wrong, Checked, Checker, Place, Property};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use evensong_core::ids::NodeId;
-use evensong_core::output::TotemConfchg;
+use evensong_proto::ids::NodeId;
+use evensong_proto::TotemConfchg;
 
 use super::order::short_key;
 use super::{wrong, Checked, Checker, Message, Property, Wrong, NONE, NOWHERE};

@@ -37,9 +37,9 @@ pub mod token;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use evensong_core::ids::{NodeId, RingId};
-use evensong_core::output::TotemConfchg;
 use evensong_core::seq::Seq;
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
 
 use self::config::Config;
 use self::cpg::Stream;

@@ -9,9 +9,9 @@
 use std::collections::BTreeMap;
 
 use evensong_core::config::quorum::{NodeVotes, QuorumOptions};
-use evensong_core::ids::{ClientId, NodeId, RingId};
-use evensong_core::ipc::control::ControlEvent;
-use evensong_core::ipc::quorum::Event;
+use evensong_proto::control::ControlEvent;
+use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::quorum::Event;
 
 use super::{wrong, Checked, Checker, Property};
 use crate::rng::Rng;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use evensong_core::ids::NodeId;
+use evensong_proto::ids::NodeId;
 
 use super::config::Next;
 use super::order::SHORT;

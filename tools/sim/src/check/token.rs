@@ -1,8 +1,8 @@
 //! One token a ring: every hop of it is made by one node, to one node, with one content; what
 //! goes out again is the same frame.
 
-use evensong_core::ids::NodeId;
 use evensong_core::seq::Seq;
+use evensong_proto::ids::NodeId;
 
 use super::{wrong, Checked, Property};
 use crate::trace::hash;

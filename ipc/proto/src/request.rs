@@ -26,9 +26,9 @@ use super::cfg;
 use super::control::{self, ControlRequest};
 use super::fields::{self, EVS_GROUP_SIZE};
 use super::layout::{RecordHeader, Service, MAX_ATOMIC};
+use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use crate::ids::{EvsGroup, GroupName};
-use crate::input::{Guarantee, IterationKind, Part, Payload, Request};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use crate::{Guarantee, IterationKind, Part, Payload, Request};
 
 /// Whether groups and a message of `len` bytes fit into one evs message.
 pub fn evs_fits(groups: usize, len: usize) -> bool {

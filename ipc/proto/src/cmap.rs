@@ -1,7 +1,6 @@
 //! Requests, answers and events of cmap clients.
 
-use super::coded::coded;
-use crate::map::Value;
+use crate::{coded, Value};
 
 coded! {
     /// What a program asks of the map that its connection is for.

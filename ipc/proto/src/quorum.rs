@@ -1,6 +1,6 @@
 //! Requests, answers and events of quorum clients.
 
-use super::coded::coded;
+use crate::coded;
 use crate::ids::{NodeId, RingId};
 
 coded! {

@@ -7,8 +7,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use crate::cursor::{DecodeError, Fault, Reader, Writer};
 use crate::ids::{LinkId, NodeId, RingId};
-use crate::wire::cursor::{DecodeError, Fault, Reader, Writer};
 
 /// Most items of a list, most bytes of a text.
 const ITEMS_MAX: usize = 1 << 20;
@@ -157,6 +157,7 @@ impl Field for RingId {
 }
 
 /// Declares an enum of requests, answers or events together with its layout.
+#[macro_export]
 macro_rules! coded {
     (
         $(#[$about:meta])*
@@ -173,7 +174,7 @@ macro_rules! coded {
             $( $(#[$what])* $variant $({ $( $(#[$which])* $field: $type ),+ })? ),+
         }
 
-        impl $crate::ipc::coded::Coded for $name {
+        impl $crate::coded::Coded for $name {
             fn kind(&self) -> u16 {
                 match self {
                     $( $name::$variant { .. } => $kind ),+
@@ -181,10 +182,10 @@ macro_rules! coded {
             }
 
             #[allow(unused_variables, reason = "an enum may have no fields at all")]
-            fn write_fields(&self, writer: &mut $crate::wire::cursor::Writer<'_>) {
+            fn write_fields(&self, writer: &mut $crate::cursor::Writer<'_>) {
                 match self {
                     $( $name::$variant $({ $($field),+ })? => {
-                        $( $( $crate::ipc::coded::Field::write($field, writer); )+ )?
+                        $( $( $crate::coded::Field::write($field, writer); )+ )?
                     } ),+
                 }
             }
@@ -192,11 +193,11 @@ macro_rules! coded {
             #[allow(unused_variables, reason = "an enum may have no fields at all")]
             fn read_fields(
                 kind: u16,
-                reader: &mut $crate::wire::cursor::Reader<'_>,
-            ) -> Result<Option<Self>, $crate::wire::cursor::DecodeError> {
+                reader: &mut $crate::cursor::Reader<'_>,
+            ) -> Result<Option<Self>, $crate::cursor::DecodeError> {
                 Ok(Some(match kind {
                     $( $kind => $name::$variant $({
-                        $( $field: $crate::ipc::coded::Field::read(reader, stringify!($field))? ),+
+                        $( $field: $crate::coded::Field::read(reader, stringify!($field))? ),+
                     })?, )+
                     _ => return Ok(None),
                 }))
@@ -204,9 +205,9 @@ macro_rules! coded {
         }
     };
 }
-pub(crate) use coded;
 
 /// Declares a plain struct that can be a field.
+#[macro_export]
 macro_rules! coded_struct {
     (
         $(#[$about:meta])*
@@ -216,18 +217,17 @@ macro_rules! coded_struct {
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
         pub struct $name { $( $(#[$which])* pub $field: $type ),+ }
 
-        impl $crate::ipc::coded::Field for $name {
-            fn write(&self, writer: &mut $crate::wire::cursor::Writer<'_>) {
-                $( $crate::ipc::coded::Field::write(&self.$field, writer); )+
+        impl $crate::coded::Field for $name {
+            fn write(&self, writer: &mut $crate::cursor::Writer<'_>) {
+                $( $crate::coded::Field::write(&self.$field, writer); )+
             }
 
             fn read(
-                reader: &mut $crate::wire::cursor::Reader<'_>,
+                reader: &mut $crate::cursor::Reader<'_>,
                 _field: &'static str,
-            ) -> Result<Self, $crate::wire::cursor::DecodeError> {
-                Ok($name { $( $field: $crate::ipc::coded::Field::read(reader, stringify!($field))? ),+ })
+            ) -> Result<Self, $crate::cursor::DecodeError> {
+                Ok($name { $( $field: $crate::coded::Field::read(reader, stringify!($field))? ),+ })
             }
         }
     };
 }
-pub(crate) use coded_struct;

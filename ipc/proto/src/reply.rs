@@ -15,12 +15,12 @@
 use std::net::IpAddr;
 
 use super::coded::Field;
-use super::event::{CPG_MEMBERS_MAX, NODES_MAX};
+use super::event::CPG_MEMBERS_MAX;
 use super::fields;
 use super::layout::REPLY_SIZE;
-use crate::ids::{GroupName, NodeId};
-use crate::output::{CpgMember, Reply, ReplyBody};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use crate::ids::{GroupName, NodeId, NODES_MAX};
+use crate::{CpgMember, Reply, ReplyBody};
 
 /// Size of a reply's header.
 pub const REPLY_HEADER: usize = 16;

@@ -1,7 +1,7 @@
 //! Requests, answers and events of votequorum clients.
 
-use super::coded::{coded, coded_struct};
 use crate::ids::{NodeId, RingId};
+use crate::{coded, coded_struct};
 
 coded_struct! {
     /// A node and its state.

@@ -1,6 +1,6 @@
 //! Requests of pload clients.
 
-use super::coded::coded;
+use crate::coded;
 
 coded! {
     /// What a program asks.

@@ -1,5 +1,8 @@
 //! Identities: nodes, rings, links, local clients, groups.
 
+/// Maximum number of nodes in a ring (corosync's `PROCESSOR_COUNT_MAX`).
+pub const NODES_MAX: usize = 384;
+
 /// A node's id as configured (`nodeid`), never 0 on a ring.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u32);

@@ -3,20 +3,30 @@
 //! them owns the memory and the sockets. All numbers are in host byte order: both ends run on
 //! one machine.
 
+#![forbid(unsafe_code)]
+
 pub mod cfg;
 pub mod cmap;
 pub mod coded;
 pub mod control;
+pub mod cursor;
 pub mod event;
 mod fields;
+pub mod ids;
 mod layout;
 pub mod pload;
 pub mod quorum;
 pub mod reply;
 pub mod request;
+mod status;
+mod types;
+mod value;
 pub mod votequorum;
 
 pub use layout::*;
+pub use status::Status;
+pub use types::*;
+pub use value::{Value, VALUE_MAX};
 
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,7 @@
 use super::coded::Coded;
 use super::layout::{Service, KIND_JUMP};
 use super::{cfg, cmap, pload, quorum, votequorum};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 /// Most bytes of a request's fields: a key and the largest value, with room to spare.
 pub const ARGUMENTS_MAX: u32 = 32 * 1024;
@@ -129,7 +129,7 @@ pub fn fields(write: impl FnOnce(&mut Writer<'_>)) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::map::Value;
+    use crate::Value;
 
     fn requests() -> Vec<ControlRequest> {
         let (key, value) = ("totem.token".to_owned(), Value::U32(1000));

@@ -2,9 +2,9 @@
 //!
 //! A group name takes 132 bytes: its length (4), its bytes, zeros up to 128.
 
+use crate::cursor::{DecodeError, Fault, Reader, Writer};
 use crate::ids::{EvsGroup, GroupName, NodeId, GROUP_NAME_MAX};
-use crate::output::CpgMember;
-use crate::wire::cursor::{DecodeError, Fault, Reader, Writer};
+use crate::CpgMember;
 
 /// Size of a group name in a record.
 pub(super) const NAME_SIZE: usize = 4 + GROUP_NAME_MAX;

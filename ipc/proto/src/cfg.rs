@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use super::coded::{coded, coded_struct};
 use crate::ids::{LinkId, NodeId};
+use crate::{coded, coded_struct};
 
 coded! {
     /// What a program asks.

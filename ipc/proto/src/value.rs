@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use crate::ipc::coded::Field;
-use crate::wire::cursor::{DecodeError, Fault, Reader, Writer};
+use crate::coded::Field;
+use crate::cursor::{DecodeError, Fault, Reader, Writer};
 
 /// Most bytes of a value, as in the original.
 pub const VALUE_MAX: usize = 16 * 1024;

@@ -6,8 +6,7 @@ use proptest::prelude::*;
 use super::request::{self, kind, BadRequest};
 use super::{event, reply, RecordHeader, MAX_ATOMIC};
 use crate::ids::{EvsGroup, GroupName, NodeId, RingId};
-use crate::input::{Guarantee, IterationKind, Part, Payload, Request};
-use crate::output::{CpgConfchg, CpgMember, Reply, ReplyBody, TotemConfchg};
+use crate::{CpgConfchg, CpgMember, Guarantee, IterationKind, Part, Payload, Reply, ReplyBody, Request, TotemConfchg};
 
 const PAYLOAD: Payload = Payload::Caller { key: 3, len: 5 };
 

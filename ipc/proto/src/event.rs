@@ -15,10 +15,9 @@
 
 use super::fields;
 use super::layout::RecordHeader;
-use crate::ids::{NodeId, RingId};
-use crate::input::Part;
-use crate::output::{CpgConfchg, TotemConfchg};
-use crate::wire::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use crate::ids::{NodeId, RingId, NODES_MAX};
+use crate::{CpgConfchg, Part, TotemConfchg};
 
 /// Kinds of events.
 #[allow(missing_docs)]
@@ -34,8 +33,6 @@ pub mod kind {
 
 /// Most members that a list of processes shows (`CPG_MEMBERS_MAX`).
 pub const CPG_MEMBERS_MAX: usize = 128;
-/// Most nodes of a ring (`PROCESSOR_COUNT_MAX`).
-pub const NODES_MAX: usize = 384;
 /// Bytes before the piece in the body of `CPG_PARTIAL_DELIVER`.
 pub const PARTIAL_PREFIX: usize = 16;
 

@@ -1,0 +1,43 @@
+//! Configuration changes of a process group and of the ring, as clients receive them.
+
+use crate::ids::{GroupName, NodeId, RingId};
+
+/// One process of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CpgMember {
+    /// Its node.
+    pub node: NodeId,
+    /// Its process id.
+    pub pid: u32,
+    /// Why it is in this list (`cpg_reason_t`): 0 undefined, 1 join, 2 leave, 3 nodedown,
+    /// 4 nodeup, 5 procdown.
+    pub reason: u32,
+}
+
+/// A change of a process group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CpgConfchg {
+    /// The group.
+    pub group: GroupName,
+    /// Members after the change, sorted by node and pid.
+    pub members: Vec<CpgMember>,
+    /// Who left.
+    pub left: Vec<CpgMember>,
+    /// Who joined.
+    pub joined: Vec<CpgMember>,
+}
+
+/// A change of the ring's configuration.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TotemConfchg {
+    /// Transitional or regular.
+    pub transitional: bool,
+    /// The ring.
+    pub ring: RingId,
+    /// Its members, sorted.
+    pub members: Vec<NodeId>,
+    /// Who left (transitional only).
+    pub left: Vec<NodeId>,
+    /// Who joined (regular only).
+    pub joined: Vec<NodeId>,
+}

@@ -1,0 +1,9 @@
+//! Typed requests, replies and configuration changes. Every IPC dialect decodes to and encodes from these.
+
+mod confchg;
+mod reply;
+mod request;
+
+pub use confchg::{CpgConfchg, CpgMember, TotemConfchg};
+pub use reply::{Reply, ReplyBody};
+pub use request::{Guarantee, IterationKind, Part, Payload, Request};
