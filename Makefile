@@ -90,7 +90,7 @@ mutations:
 
 # loom replaces the atomics of the ring, so it has a target folder of its own
 loom:
-	RUSTFLAGS='--cfg loom' $(CARGO) test -p evensong-ring --test loom --profile plain --target-dir target/loom
+	RUSTFLAGS='--cfg loom' $(CARGO) test -p evensong-shm --test loom --profile plain --target-dir target/loom
 
 fuzz:
 	@sh core/fuzz/run.sh $(FUZZ_SECONDS)

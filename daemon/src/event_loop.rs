@@ -28,7 +28,7 @@ use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
 use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::ids::ClientId;
-use evensong_ring::Body;
+use evensong_shm::Body;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;

@@ -9,7 +9,7 @@ use evensong_core::run::Run;
 use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_proto::ids::LinkId;
 use evensong_proto::Value;
-use evensong_ring::Body;
+use evensong_shm::Body;
 
 use super::{ship, EventLoop, Surroundings};
 use crate::effects::Effects;

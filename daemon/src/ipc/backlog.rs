@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use evensong_proto::event::kind;
 use evensong_proto::ids::ClientId;
 use evensong_proto::{RecordHeader, RECORD_HEADER};
-use evensong_ring::{Body, Corrupt};
+use evensong_shm::{Body, Corrupt};
 
 use super::clients::{Client, Clients, Fault};
 use super::link::{Follows, Link};

@@ -12,7 +12,7 @@ use evensong_core::output::Output;
 use evensong_proto::cursor::{Order, Writer};
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{event, Payload, RecordHeader, Reply, Service};
-use evensong_ring::{Body, Corrupt};
+use evensong_shm::{Body, Corrupt};
 
 use super::backlog::{Account, Backlog};
 use super::figures::Work;

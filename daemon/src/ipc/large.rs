@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use evensong_core::node::Node;
 use evensong_proto::ids::{ClientId, GroupName, NodeId};
 use evensong_proto::{event, CpgConfchg, Part, Payload, Status};
-use evensong_ring::Body;
+use evensong_shm::Body;
 
 use super::backlog::Bundle;
 use super::clients::{Clients, Fault};
@@ -298,7 +298,7 @@ mod tests {
     use evensong_proto::CpgMember;
     use evensong_proto::Request;
     use evensong_proto::{RecordHeader, Service, Welcome};
-    use evensong_ring::{Control, Memory};
+    use evensong_shm::{Control, Memory};
 
     use super::super::backlog::Account;
     use super::super::{Limits, Link};

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use evensong_proto::{event_share, reply, RecordHeader, Reply};
-use evensong_ring::{
+use evensong_shm::{
     futex_wake, record_size, signal, Body, Consumer, Control, Corrupt, Memory, Producer, Reach, Record, Return,
 };
 use nix::errno::Errno;
@@ -136,7 +136,7 @@ impl Link {
     }
 
     /// The area that [`Body::of_area`] needs for bodies of requests.
-    pub fn request_area(&self) -> evensong_ring::Area {
+    pub fn request_area(&self) -> evensong_shm::Area {
         self.requests.area()
     }
 

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use evensong_core::map::Map;
 use evensong_proto::{Hello, Service, Welcome, HELLO_SIZE, VERSION};
-use evensong_ring::Memory;
+use evensong_shm::Memory;
 use nix::sys::socket::{getsockopt, sendmsg, sockopt::PeerCredentials, ControlMessage, MsgFlags, UnixAddr};
 
 use super::{may_connect, Limits};

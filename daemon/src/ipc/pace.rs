@@ -22,7 +22,7 @@
 use std::time::{Duration, Instant};
 
 use evensong_proto::ids::ClientId;
-use evensong_ring::{Corrupt, Reach};
+use evensong_shm::{Corrupt, Reach};
 
 use super::clients::{Client, Clients, Fault};
 

@@ -13,7 +13,7 @@
 use std::time::{Duration, Instant};
 
 use evensong_proto::ids::ClientId;
-use evensong_ring::Corrupt;
+use evensong_shm::Corrupt;
 
 use super::clients::{Client, Clients};
 

@@ -12,7 +12,7 @@ use evensong_core::node::Node;
 use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::ids::ClientId;
 use evensong_proto::{event, request, Part, Payload, RecordHeader, Reply, Request, Status, LOAN_LEAST, RECORD_HEADER};
-use evensong_ring::{Body, Corrupt, Memory};
+use evensong_shm::{Body, Corrupt, Memory};
 
 use super::clients::{Clients, Fault, Lent};
 use super::link::Incoming;

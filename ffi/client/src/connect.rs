@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use evensong_proto::{Hello, Service, Welcome, DEFAULT_RUN_DIR, SOCKET_NAME, VERSION, WELCOME_SIZE};
-use evensong_ring::Memory;
+use evensong_shm::Memory;
 use nix::errno::Errno;
 use nix::sys::socket::{
     connect, recvmsg, send, socket, AddressFamily, ControlMessageOwned, MsgFlags, SockFlag, SockType, UnixAddr,

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use evensong_proto::{RecordHeader, Service, MAX_BODY};
-use evensong_ring::{futex_wait, signal, Area, Body, Control, Memory, Producer, Reach, Return};
+use evensong_shm::{futex_wait, signal, Area, Body, Control, Memory, Producer, Reach, Return};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::known::{Holding, Known};

@@ -7,7 +7,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use evensong_ring::{futex_wait, futex_wake_one};
+use evensong_shm::{futex_wait, futex_wake_one};
 
 use crate::lock::{Owner, CHILD_WAIT};
 use crate::sys;

@@ -1,12 +1,12 @@
 //! Sending a large message out of memory that is lent, not copied by the daemon (see
-//! [`evensong_ring::loans`]). Only while the daemon says that this program is alone in its group here.
+//! [`evensong_shm::loans`]). Only while the daemon says that this program is alone in its group here.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use evensong_proto::{request, RecordHeader, LOAN_LEAST};
-use evensong_ring::loans::{self, Loan};
-use evensong_ring::{futex_wait, futex_wake, signal};
+use evensong_shm::loans::{self, Loan};
+use evensong_shm::{futex_wait, futex_wake, signal};
 
 use crate::connection::{bytes, Connection};
 

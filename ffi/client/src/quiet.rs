@@ -6,7 +6,7 @@
 
 use std::sync::atomic::Ordering;
 
-use evensong_ring::signal;
+use evensong_shm::signal;
 
 use crate::connection::Connection;
 use crate::sys;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use evensong_proto::event::{self, kind};
 use evensong_proto::{event_share, RecordHeader};
-use evensong_ring::loans::Loan;
-use evensong_ring::{signal, Area, Consumer, Record};
+use evensong_shm::loans::Loan;
+use evensong_shm::{signal, Area, Consumer, Record};
 
 use crate::connection::Connection;
 use crate::sys;

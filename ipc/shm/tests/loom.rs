@@ -1,12 +1,12 @@
 //! Every interleaving of the ring's positions and of its two sleep handshakes, by loom.
 //!
-//! Run with `RUSTFLAGS="--cfg loom" cargo test -p evensong-ring --test loom --profile plain`.
+//! Run with `RUSTFLAGS="--cfg loom" cargo test -p evensong-shm --test loom --profile plain`.
 //! The model uses the real handshake (`signal`) and the real placement (`plan`); record
 //! contents are loom cells, so that a read that is not ordered after its write is an error.
 
 #![cfg(loom)]
 
-use evensong_ring::{place, record_size, signal, Place, Return};
+use evensong_shm::{place, record_size, signal, Place, Return};
 use loom::cell::UnsafeCell;
 use loom::sync::atomic::{AtomicU32, Ordering};
 use loom::sync::Arc;
