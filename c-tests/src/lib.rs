@@ -14,6 +14,7 @@ pub mod daemon;
 pub mod dice;
 pub mod expected;
 pub mod generation;
+pub mod json;
 pub mod lab;
 pub mod original;
 pub mod process;

@@ -1,0 +1,173 @@
+//! Files that release 0.1.0 stored still open, and its JSON fields and cmap keys are still there.
+//! `fixtures/0.1.0/README.md` says how the fixtures were recorded.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use c_tests::json::Fields;
+use c_tests::lab::{Config, Engine, Group, Lab, Node};
+use c_tests::{stage, Program, Setup};
+use serde_json::Value;
+
+/// Names a directory that receives the output and files of this build, as fixtures for later ones.
+const RECORD: &str = "EVENSONG_RECORD_FIXTURES";
+const TRACKING: &str = "provider: corosync_votequorum\n  expected_votes_tracking: 1";
+
+/// Fixture and command, in the order in which they run.
+const COMMANDS: [(&str, &str); 17] = [
+    ("status", "evensong status"),
+    ("report", "evensong report -c /run/edited.conf"),
+    ("cmapctl", "corosync-cmapctl"),
+    ("cmapctl-stats", "corosync-cmapctl -m stats"),
+    ("cfgtool-links", "corosync-cfgtool -s"),
+    ("cfgtool-nodes", "corosync-cfgtool -n"),
+    ("cfgtool-addresses", "corosync-cfgtool -a 2"),
+    ("cpgtool", "corosync-cpgtool"),
+    ("cpgtool-names", "corosync-cpgtool -n"),
+    ("quorumtool-status", "corosync-quorumtool -s"),
+    ("quorumtool-nodes", "corosync-quorumtool -l"),
+    ("keygen", "corosync-keygen -k /run/key"),
+    ("cfgtool-reload", "corosync-cfgtool -R"),
+    ("cfgtool-reopen", "corosync-cfgtool -L"),
+    ("cfgtool-kill-unknown", "corosync-cfgtool -k 9"),
+    ("cfgtool-kill", "corosync-cfgtool -k 2"),
+    ("cfgtool-halt", "corosync-cfgtool -H"),
+];
+
+fn fixture(name: &str) -> PathBuf {
+    stage::root().join("c-tests/fixtures/0.1.0").join(name)
+}
+
+fn read(name: &str) -> String {
+    fs::read_to_string(fixture(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+}
+
+fn parse(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+#[test]
+fn state_files_are_read_and_keep_their_format() {
+    if cfg!(target_endian = "big") {
+        c_tests::skip!("state files use host byte order, and the fixtures are little-endian");
+    }
+    let config = c_tests::daemon::CONFIG.replace("provider: corosync_votequorum", TRACKING);
+    let mut daemon = Setup::default().config(&config).prepare();
+    for name in ["ringid_1", "ev_tracking"] {
+        fs::copy(fixture(name), daemon.dir().join(name)).expect("a writable directory");
+    }
+    let stored = |path: PathBuf| u64::from_le_bytes(fs::read(path).expect("a file").try_into().expect("8 bytes"));
+    daemon.restart();
+    let status =
+        parse(&daemon.client(&stage::usr().join("sbin/corosync-quorumtool")).args(["-s", "--json"]).run().stdout);
+    // With one node in the nodelist, only ev_tracking can make the daemon expect three votes.
+    assert!(status["highest_expected"] == 3 && status["quorate"] == false, "{status}");
+    assert!(daemon.stop().0.success());
+
+    let (before, after) = (stored(fixture("ringid_1")), stored(daemon.dir().join("ringid_1")));
+    let seq = status["ring"].as_str().and_then(|id| u64::from_str_radix(id.strip_prefix("1.")?, 16).ok());
+    let seq = seq.expect("a ring id");
+    assert!((before + 1..=before + 8).contains(&seq), "ring sequence number {seq} does not follow {before}");
+    // The daemon reserves sequence numbers ahead of their use.
+    assert!((seq..=seq + 256).contains(&after), "{after} is stored for ring sequence number {seq}");
+    assert_eq!(fs::read(daemon.dir().join("ev_tracking")).expect("a file"), 3u32.to_le_bytes());
+}
+
+#[test]
+fn every_record_of_a_blackbox_file_is_read() {
+    let command = Program::new(stage::usr().join("bin/corosync-blackbox")).arg(fixture("fdata")).env("TZ", "UTC");
+    assert_eq!(command.run().expect_success().stdout, read("fdata.txt"));
+    let records = |text: &str| {
+        let fields = |record: &Value| ["time", "priority", "place", "text"].map(|name| record[name].clone());
+        parse(text).as_array().expect("a list").iter().map(fields).collect::<Vec<_>>()
+    };
+    assert_eq!(records(&command.arg("--json").run().expect_success().stdout), records(&read("json/blackbox.json")));
+}
+
+/// Also covers fields that the recorded cluster did not have, such as those of a quorum device.
+#[test]
+fn the_schema_keeps_every_field() {
+    let old = parse(&read("json/schema.json"));
+    let new = parse(&Program::new(stage::usr().join("bin/evensong")).arg("schema").run().expect_success().stdout);
+    let mut broken = Vec::new();
+    for name in old["$defs"].as_object().expect("definitions").keys() {
+        let lines = Fields::of_schema(&old, name).broken_by(&Fields::of_schema(&new, name));
+        broken.extend(lines.iter().map(|line| format!("{name}: {line}")));
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+fn command(node: &Node, line: &str) -> Program {
+    let path = format!("{0}/bin:{0}/sbin:/usr/bin:/bin", stage::usr().display());
+    node.program("sh").args(["-c", line]).env("PATH", path).env("TZ", "UTC")
+}
+
+/// The tracker does not report when it is ready, so the key changes until it prints.
+fn tracked_change(node: &Node) -> String {
+    let mut tracker = command(node, "corosync-cmapctl --json -t tests.key").spawn();
+    let change = (0..200).find_map(|value| {
+        command(node, &format!("corosync-cmapctl -s tests.key u8 {value}")).run().expect_success();
+        tracker.line_within(Duration::from_millis(50))
+    });
+    change.expect("a tracked change") + "\n"
+}
+
+/// Names and types of cmap keys, without the ids of IPC connections and the record of scheduling pauses.
+fn keys(list: &Value) -> BTreeSet<String> {
+    let describe = |entry: &Value| match entry["key"].as_str()?.split('.').collect::<Vec<_>>()[..] {
+        ["stats", "schedmiss", ..] => None,
+        ["stats", "ipcs", _service, _pid, _connection, name] => Some(format!("stats.ipcs.*.{name} {}", entry["type"])),
+        ref parts => Some(format!("{} {}", parts.join("."), entry["type"])),
+    };
+    list.as_array().into_iter().flatten().filter_map(describe).collect()
+}
+
+fn record(directory: &Path, node: &Node, outputs: &[(&str, String)]) {
+    fs::create_dir_all(directory.join("json")).expect("a writable directory");
+    for (name, text) in outputs {
+        fs::write(directory.join(format!("json/{name}.json")), text).expect("a writable directory");
+    }
+    let script = "set -e; for name in ringid_1 ev_tracking fdata; do cat /var/lib/corosync/$name >\"$0/$name\"; done
+        corosync-blackbox \"$0/fdata\" >\"$0/fdata.txt\"; evensong schema >\"$0/json/schema.json\"";
+    command(node, script).arg(directory).run().expect_success();
+}
+
+#[test]
+fn commands_keep_every_json_field_and_cmap_key() {
+    let Some(lab) = Lab::new(3) else { return };
+    // An absent node and an edited file fill the lists of problems and differences.
+    let config = Config::default().token(5000).section(&format!("quorum {{\n  {TRACKING}\n}}"));
+    let node = lab.node(1);
+    node.write("/run/edited.conf", config.clone().token(6000).totem("unknown_key: 1").text(3));
+    lab.configure(config);
+    lab.form(&[Engine::Evensong; 2]);
+    let _group = Group::join(&lab, "group", &[1, 2]);
+    let run = |(name, line): (&'static str, &str)| (name, command(node, &format!("{line} --json")).run().stdout);
+    let mut outputs = vec![run(("blackbox", "corosync-blackbox")), ("cmapctl-track", tracked_change(node))];
+    outputs.extend(COMMANDS.map(run));
+    if let Some(directory) = std::env::var_os(RECORD) {
+        record(Path::new(&directory), node, &outputs);
+    }
+    let mut broken = Vec::new();
+    for (name, text) in outputs {
+        assert!(!text.is_empty(), "{name} printed nothing");
+        let (mut old, mut new) = (parse(&read(&format!("json/{name}.json"))), parse(&text));
+        broken.extend(keys(&old).difference(&keys(&new)).map(|key| format!("{name}: key {key} is missing")));
+        drop_floats(&mut old);
+        drop_floats(&mut new);
+        let lines = Fields::of_document(&old).broken_by(&Fields::of_document(&new));
+        broken.extend(lines.iter().map(|line| format!("{name}: {line}")));
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+/// Removes floating-point cmap entries: scheduling pauses add them, so they exist only on a busy host.
+fn drop_floats(value: &mut Value) {
+    match value {
+        Value::Array(entries) => entries.retain(|entry| entry["type"] != "flt" && entry["type"] != "dbl"),
+        Value::Object(fields) => fields.values_mut().for_each(drop_floats),
+        _ => {}
+    }
+}

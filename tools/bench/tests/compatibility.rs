@@ -1,0 +1,41 @@
+//! Benchmark reports of release 0.1.0 still open, and today's reports have all of their fields.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use c_tests::json::Fields;
+use c_tests::{stage, Program};
+
+fn fixture(name: &str) -> PathBuf {
+    stage::root().join("c-tests/fixtures/0.1.0").join(name)
+}
+
+fn bench() -> Program {
+    Program::new(env!("CARGO_BIN_EXE_evensong-bench")).timeout(std::time::Duration::from_secs(120))
+}
+
+/// The numbers in each row of a Markdown table. The wording around them may change.
+fn results(table: &str) -> Vec<Vec<&str>> {
+    let rows = table.lines().filter(|line| line.starts_with('|'));
+    let rows = rows.map(|row| row.split(|c: char| !c.is_ascii_digit()).filter(|digits| !digits.is_empty()));
+    rows.map(Vec::from_iter).filter(|row| !row.is_empty()).collect()
+}
+
+#[test]
+fn an_old_report_opens_with_all_its_results() {
+    let old = fs::read_to_string(fixture("bench-compared.md")).expect("a fixture");
+    let done = bench().arg("--table").arg(fixture("bench-compared.json")).run();
+    assert!(!results(&old).is_empty());
+    assert_eq!(results(&done.expect_success().stdout), results(&old));
+}
+
+#[test]
+fn a_new_report_has_every_old_field() {
+    let fields =
+        |path: &Path| Fields::of_document(&serde_json::from_slice(&fs::read(path).expect("a report")).expect("JSON"));
+    let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-compatibility");
+    let bench = bench().args(["--quick", "--seconds", "0.05", "--sched", "other", "--only", "cpg", "--vs", "none"]);
+    bench.arg("--root").arg(stage::root()).arg("--output").arg(&output).run().expect_success();
+    let broken = fields(&fixture("bench.json")).broken_by(&fields(&output.join("bench.json")));
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
