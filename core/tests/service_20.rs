@@ -1,10 +1,10 @@
 //! Version 1 of the messages of service 20 (evs and capabilities), as release 0.1.0 put them on the
 //! ring. `c-tests/fixtures/0.1.0/README.md` says how the fixture was recorded.
 
-use evensong_core::ids::{EvsGroup, NodeId, RingId};
 use evensong_core::service::capability::Capability;
 use evensong_core::service::evs;
-use evensong_core::wire::cursor::Order;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{EvsGroup, NodeId, RingId};
 
 const FIXTURE: &str = include_str!("fixtures/service-20.txt");
 /// Size of the totempg group header that precedes the service header.

@@ -6,15 +6,13 @@
 
 use std::net::IpAddr;
 
-use evensong_core::ids::{EvsGroup, GroupName, LinkId, NodeId, RingId};
-use evensong_core::input::{Guarantee, IterationKind, Part, Payload, Request};
-use evensong_core::ipc as proto;
-use evensong_core::map::Value;
-use evensong_core::output::{CpgConfchg, CpgMember, Reply, ReplyBody, TotemConfchg};
-use evensong_core::service::Status;
+use evensong_proto as proto;
 use proto::control::{self, ControlAnswer, ControlEvent, ControlRequest};
+use proto::ids::{EvsGroup, GroupName, LinkId, NodeId, RingId};
 use proto::request::{self, kind};
 use proto::{cfg, cmap, event, pload, quorum, reply, votequorum, Hello, RecordHeader, Service, Welcome};
+use proto::{CpgConfchg, CpgMember, Reply, ReplyBody, Status, TotemConfchg, Value};
+use proto::{Guarantee, IterationKind, Part, Payload, Request};
 
 const FIXTURE: &str = include_str!("fixtures/ipc-version-1.txt");
 
