@@ -1,18 +1,18 @@
 #!/bin/sh
-# deps.sh [--original] - install the Debian packages that building and testing need.
+# deps.sh [--check] [--corosync] - install the Debian packages that building and testing need.
 #
-# Only what is missing is installed. Without root, or where apt-get does not
-# exist, it prints exactly what to install and exits with 1.
-#   --check      change nothing; exit with 1 when something required is missing
-#   --original   also Debian's corosync, which the comparison needs, and the programs that
-#                stand on it; never installed unasked, because these packages start daemons
+# Only missing packages are installed. Without root or apt-get, it prints what to install,
+# and exits with 1 unless only single tests depend on those packages.
+#   --check      change nothing; exit with 1 when a package is missing
+#   --corosync   also Debian's corosync, for comparisons, and the programs that use it; only on
+#                request, because these packages start daemons (--original is a synonym)
 set -u
 
-check=no original=no
+check=no corosync=no
 for arg in "$@"; do
 	case $arg in
 	--check) check=yes ;;
-	--original) original=yes ;;
+	--corosync | --original) corosync=yes ;;
 	*) sed -n '2,9s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 	esac
 done
@@ -29,6 +29,13 @@ have_lld() {
 
 have_libc_headers() { echo '#include <stdio.h>' | cc -E - >/dev/null 2>&1; }
 
+# sbin is not in the PATH of ordinary users
+have_admin() { have "$1" || [ -x "/usr/sbin/$1" ] || [ -x "/sbin/$1" ]; }
+
+have_multilib() {
+	printf '#include <errno.h>\nint main(void) { return errno; }\n' | cc -m32 -static -x c -o /dev/null - 2>/dev/null
+}
+
 have_libclang() {
 	# libclang-cpp is another library
 	for folder in "${LIBCLANG_PATH:-/nonexistent}" /usr/lib/llvm-*/lib /usr/lib/* /usr/lib /usr/lib64; do
@@ -37,15 +44,18 @@ have_libclang() {
 	return 1
 }
 
-missing='' wanted=''
-# need PACKAGE WHY TEST...
-need() {
+missing='' wanted='' required=no
+# want PACKAGE WHY TEST...: single tests depend on it
+want() {
 	package=$1 why=$2; shift 2
 	"$@" && return
 	missing="$missing $package"
 	wanted="$wanted
   $package	$why"
+	return 1
 }
+# need PACKAGE WHY TEST...: the test suite cannot run without it
+need() { want "$@" || required=yes; }
 
 need gcc 'C compiler and linker' have cc
 need libc6-dev 'C headers' have_libc_headers
@@ -55,42 +65,47 @@ need lld 'linker that writes symbol versions for Rust libraries' have_lld
 need libclang-dev 'bindgen reads the generated headers back in a layout test' have_libclang
 need pkg-config 'the tests link programs the way users do' have pkg-config
 need procps 'ps and pkill, for the tests on processes' have ps
-need iproute2 'ip, for the tests with several nodes' have ip
-need nftables 'nft, which cuts and damages their network' have nft
-need dbus-daemon 'a bus for the test of signals' have dbus-daemon
-need dbus-bin 'dbus-monitor, which listens there' have dbus-monitor
-if [ "$original" = yes ]; then
-	need corosync 'the original daemon, to compare with' test -x /usr/sbin/corosync
-	need libcpg-dev "the original's headers and libcpg" test -e /usr/include/corosync/cpg.h
-	need libcmap-dev "the original's headers and libcmap" test -e /usr/include/corosync/cmap.h
-	need libcfg-dev 'its libcfg' test -e /usr/include/corosync/cfg.h
-	need libsam-dev 'its libsam' test -e /usr/include/corosync/sam.h
-	need libquorum-dev 'its libquorum' test -e /usr/include/corosync/quorum.h
-	need libvotequorum-dev 'its libvotequorum' test -e /usr/include/corosync/votequorum.h
-	need pacemaker 'a program that stands on the engine, run unchanged' test -x /usr/sbin/pacemakerd
-	need pacemaker-cli-utils 'its commands' test -x /usr/sbin/crm_mon
-	need pacemaker-resource-agents 'its resource for tests' test -e /usr/lib/ocf/resource.d/pacemaker/Dummy
-	need corosync-qdevice 'the same: votes of an arbiter' test -x /usr/sbin/corosync-qdevice
-	need corosync-qnetd 'the arbiter' test -x /usr/bin/corosync-qnetd
-	need corosync-notifyd 'the same: events for operators' test -x /usr/sbin/corosync-notifyd
-	need dlm-controld 'the same: the lock manager of the kernel' test -x /usr/sbin/dlm_controld
-	need sbd 'the same: fencing by a shared disk' test -x /usr/sbin/sbd
-	need booth 'tickets for several clusters, through pacemaker' test -x /usr/sbin/boothd
+want iproute2 'ip, for multi-node tests' have_admin ip
+want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
+want dbus-daemon "a bus for the test of corosync-notifyd's D-Bus signals" have dbus-daemon
+want dbus-bin 'dbus-monitor, for the same test' have dbus-monitor
+if [ "$(uname -m 2>/dev/null)" = x86_64 ]; then
+	want gcc-multilib 'statically linked 32-bit test clients' have_multilib
+fi
+if [ "$corosync" = yes ]; then
+	need corosync 'the corosync daemon, for comparisons and mixed rings' test -x /usr/sbin/corosync
+	need libcpg-dev "corosync's headers and libcpg" test -e /usr/include/corosync/cpg.h
+	need libcmap-dev "corosync's headers and libcmap" test -e /usr/include/corosync/cmap.h
+	need libcfg-dev "corosync's libcfg" test -e /usr/include/corosync/cfg.h
+	need libsam-dev "corosync's libsam" test -e /usr/include/corosync/sam.h
+	need libquorum-dev "corosync's libquorum" test -e /usr/include/corosync/quorum.h
+	need libvotequorum-dev "corosync's libvotequorum" test -e /usr/include/corosync/votequorum.h
+	need libqb-tools 'qb-blackbox, which must read our blackbox files' test -x /usr/sbin/qb-blackbox
+	need pacemaker 'cluster resource manager, run unchanged on evensong' test -x /usr/sbin/pacemakerd
+	need pacemaker-cli-utils "pacemaker's commands" test -x /usr/sbin/crm_mon
+	need pacemaker-resource-agents "pacemaker's Dummy resource agent" test -e /usr/lib/ocf/resource.d/pacemaker/Dummy
+	need corosync-qdevice 'quorum device client' test -x /usr/sbin/corosync-qdevice
+	need corosync-qnetd 'quorum device server' test -x /usr/bin/corosync-qnetd
+	need corosync-notifyd 'cluster event notifications' test -x /usr/sbin/corosync-notifyd
+	need dlm-controld 'control daemon of the kernel lock manager' test -x /usr/sbin/dlm_controld
+	need sbd 'storage-based fencing' test -x /usr/sbin/sbd
+	need booth 'ticket manager for multi-site clusters' test -x /usr/sbin/boothd
 fi
 
 if ! have cargo; then
 	echo 'deps: cargo is not in PATH: install Rust 1.90 or newer' >&2
 	exit 1
 fi
-if [ ! -x /usr/sbin/corosync ] && [ "$original" = no ] && [ "$check" = no ]; then
-	echo "deps: optional: corosync and libcpg-dev, to compare with the original ('make deps ORIGINAL=1' installs them)"
+if [ ! -x /usr/sbin/corosync ] && [ "$corosync" = no ] && [ "$check" = no ]; then
+	echo "deps: optional: corosync and libcpg-dev, for comparisons ('make deps COROSYNC=1' installs them)"
 fi
 [ -n "$missing" ] || exit 0
 
 if [ "$check" = yes ] || [ "$(id -u)" != 0 ] || ! have apt-get; then
 	printf 'deps: missing:%s\n' "$wanted" >&2
 	printf 'deps: install as root:\n  apt-get install --no-install-recommends%s\n' "$missing" >&2
-	exit 1
+	[ "$check" = no ] && [ "$required" = no ]
+	exit
 fi
 
 echo "deps: installing$missing"
