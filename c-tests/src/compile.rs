@@ -32,14 +32,15 @@ impl Against {
         }
     }
 
-    fn arguments(self, command: &mut Command) {
+    /// Adds the compiler arguments; `usr` is the staged tree, which `System` does not use.
+    pub fn arguments(self, usr: &Path, command: &mut Command) {
         match self {
             Against::Staged => {
-                command.arg("-I").arg(stage::include()).arg("-L").arg(stage::lib());
+                command.arg("-I").arg(usr.join("include")).arg("-L").arg(usr.join("lib"));
                 command.args(["-Wl,--as-needed", "-levs"]).args(LIBRARIES).arg("-lpthread");
             }
             Against::Archives => {
-                command.arg("-I").arg(stage::include()).arg("-L").arg(stage::lib());
+                command.arg("-I").arg(usr.join("include")).arg("-L").arg(usr.join("lib"));
                 command.args(["-Wl,-Bstatic", "-levs"]).args(LIBRARIES).arg("-Wl,-Bdynamic");
                 command.args(["-lutil", "-lrt", "-lpthread", "-lm", "-ldl"]);
             }
@@ -62,7 +63,7 @@ pub fn compiler(cpp: bool) -> Command {
 /// Compiles one C or C++ file into a program of the same name, unless that was done already. Headers
 /// beside the source are found. Panics with what the compiler says when it does not compile.
 pub fn compile(source: &Path, against: Against) -> PathBuf {
-    compile_as(source, against.folder(), |command| against.arguments(command))
+    compile_as(source, against.folder(), |command| against.arguments(&stage::usr(), command))
 }
 
 /// The same with arguments of the caller's, which belong to a folder of this name.
@@ -127,8 +128,12 @@ fn is_cpp(source: &Path) -> bool {
 
 /// The C and C++ files of a folder below `c-tests/c`, in order of their names.
 pub fn sources(folder: &str) -> Vec<PathBuf> {
-    let folder = source_folder(folder);
-    let entries = fs::read_dir(&folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
+    sources_in(&source_folder(folder))
+}
+
+/// The same for any directory.
+pub fn sources_in(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
     let mut sources: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     sources.retain(|path| path.extension() == Some(OsStr::new("c")) || is_cpp(path));
     sources.sort();

@@ -31,6 +31,7 @@ pub const CONFIG: &str = "totem {\n  version: 2\n  cluster_name: tests\n  transp
 /// How a daemon is to be started.
 #[derive(Clone, Debug)]
 pub struct Setup {
+    executable: Option<PathBuf>,
     config: Option<String>,
     args: Vec<OsString>,
     env: Vec<(OsString, OsString)>,
@@ -48,11 +49,23 @@ pub struct Daemon {
 
 impl Default for Setup {
     fn default() -> Setup {
-        Setup { config: Some(CONFIG.to_owned()), args: Vec::new(), env: Vec::new(), wrapper: Vec::new() }
+        Setup {
+            executable: None,
+            config: Some(CONFIG.to_owned()),
+            args: Vec::new(),
+            env: Vec::new(),
+            wrapper: Vec::new(),
+        }
     }
 }
 
 impl Setup {
+    /// Another build of the daemon, in place of the staged one.
+    pub fn executable(mut self, path: PathBuf) -> Setup {
+        self.executable = Some(path);
+        self
+    }
+
     /// The text of its configuration file, in place of `CONFIG`; `@DIR@` is its directory.
     pub fn config(mut self, text: &str) -> Setup {
         self.config = Some(text.to_owned());
@@ -136,7 +149,7 @@ impl Daemon {
     /// are to fail.
     pub fn program_line(&self) -> Program {
         let wrapper: Vec<&str> = self.setup.wrapper.iter().map(String::as_str).collect();
-        let mut program = Program::new(stage::daemon()).arg("-f");
+        let mut program = Program::new(self.setup.executable.clone().unwrap_or_else(stage::daemon)).arg("-f");
         if self.setup.config.is_some() {
             program = program.arg("-c").arg(self.config_path());
         }

@@ -35,7 +35,7 @@ impl Kind {
 
 /// Compares what a program printed on the original.
 pub fn original(name: &str, done: &Finished) {
-    let (path, got) = (file(name, "txt"), transcript(done));
+    let (path, got) = (file(&directory(), name, "txt"), transcript(done));
     if recording() {
         return write(&path, &got);
     }
@@ -46,12 +46,17 @@ pub fn original(name: &str, done: &Finished) {
 
 /// Compares what a program printed on ours.
 pub fn ours(name: &str, kind: Kind, done: &Finished) {
-    let (path, got) = (file(name, "txt"), transcript(done));
+    ours_in(&directory(), name, kind, done);
+}
+
+/// The same with the expected output in another directory, such as that of an earlier release.
+pub fn ours_in(directory: &Path, name: &str, kind: Kind, done: &Finished) {
+    let (path, got) = (file(directory, name, "txt"), transcript(done));
     if recording() && kind == Kind::Ours {
         return write(&path, &got);
     }
     let report = text::difference(&read(&path), &got).unwrap_or_default();
-    let path = file(name, "differences");
+    let path = file(directory, name, "differences");
     let wanted = fs::read_to_string(&path).unwrap_or_default();
     let is_reason = |line: &&str| line.starts_with('#');
     let reasons: String = wanted.lines().filter(is_reason).map(|line| format!("{line}\n")).collect();
@@ -80,8 +85,12 @@ fn recording() -> bool {
     std::env::var_os(RECORD).is_some_and(|value| value == "1")
 }
 
-fn file(name: &str, extension: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("expected").join(format!("{name}.{extension}"))
+fn directory() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("expected")
+}
+
+fn file(directory: &Path, name: &str, extension: &str) -> PathBuf {
+    directory.join(format!("{name}.{extension}"))
 }
 
 fn read(path: &Path) -> String {

@@ -2,6 +2,7 @@
 //! all of it is compared: see [`super::stream`] for what must hold.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::compare;
@@ -48,9 +49,13 @@ impl Group {
 
     /// One more member; it joins as soon as the node's daemon lets it. Returns its number.
     pub fn add(&mut self, node: &Node) -> usize {
+        self.add_executable(node, &compile(&source(self.program), Against::Staged))
+    }
+
+    /// As `add`, with another build of the member program.
+    pub fn add_executable(&mut self, node: &Node, executable: &Path) -> usize {
         let stream = Stream { original: node.engine() == Some(Engine::Corosync), ..Stream::default() };
-        let program = compile(&source(self.program), Against::Staged);
-        let running = node.client(&program).arg(&self.name).timeout(Duration::from_secs(3600)).spawn();
+        let running = node.client(executable).arg(&self.name).timeout(Duration::from_secs(3600)).spawn();
         self.members.push(Member { node: node.number(), running, stream });
         self.members.len() - 1
     }

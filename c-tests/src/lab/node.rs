@@ -1,6 +1,6 @@
 //! One node of a lab: a machine of its own, with a daemon of either kind.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -37,7 +37,7 @@ impl Engine {
     pub fn is_here(self) -> bool {
         let here = self.is_installed();
         if !here {
-            original::not_here("the original is not installed (`make deps ORIGINAL=1` installs it)");
+            original::not_here("corosync is not installed (`make deps COROSYNC=1` installs it)");
         }
         here
     }
@@ -153,8 +153,13 @@ impl Node {
 
     /// Starts a daemon and does not wait. One that ran before is killed.
     pub fn launch(&self, engine: Engine) {
+        self.launch_executable(engine, &engine.path());
+    }
+
+    /// As `launch`, with another build of that daemon.
+    pub fn launch_executable(&self, engine: Engine, executable: &Path) {
         self.kill();
-        let running = self.program(engine.path()).arg("-f").env_remove("LD_LIBRARY_PATH").timeout(ALWAYS).spawn();
+        let running = self.program(executable).arg("-f").env_remove("LD_LIBRARY_PATH").timeout(ALWAYS).spawn();
         let mut state = self.state();
         (state.engine, state.running) = (Some(engine), Some(running));
     }

@@ -1,0 +1,209 @@
+//! Release 0.1.0 together with this build: the clients of each on the daemon of the other, and both
+//! daemons in one ring. `make test-upgrade` builds the release and runs these tests.
+
+use std::fs;
+use std::panic::catch_unwind;
+use std::path::{Path, PathBuf};
+
+use c_tests::compile::{compile_as, Against};
+use c_tests::expected::{self, Kind};
+use c_tests::lab::{Config, Engine, Group, Lab};
+use c_tests::{stage, Setup};
+
+use Build::{Current, Release};
+
+#[derive(Clone, Copy, Debug)]
+enum Build {
+    Release,
+    Current,
+}
+
+fn release_tree() -> PathBuf {
+    let tree = PathBuf::from(std::env::var_os("EVENSONG_RELEASE_TREE").expect("`make test-upgrade` sets it"));
+    let built = tree.join("target/stage/usr/sbin/evensongd").exists();
+    assert!(built, "{} is not a built checkout of 0.1.0: run make there", tree.display());
+    tree
+}
+
+impl Build {
+    fn usr(self) -> PathBuf {
+        match self {
+            Release => release_tree().join("target/stage/usr"),
+            Current => stage::usr(),
+        }
+    }
+
+    fn daemon(self) -> PathBuf {
+        self.usr().join("sbin/evensongd")
+    }
+
+    /// Compiles one of the release's C programs with the headers and libraries of this build.
+    fn compile(self, source: impl AsRef<Path>, linkage: Against) -> PathBuf {
+        let source = release_tree().join("c-tests/c").join(source);
+        compile_as(&source, &format!("upgrade/{self:?}-{linkage:?}"), |cc| linkage.arguments(&self.usr(), cc))
+    }
+}
+
+/// The release's API test programs must print what the release expected of them.
+fn api_programs(client: Build, linkage: Against, daemon: Build) {
+    let tests = release_tree().join("c-tests");
+    let libraries = if linkage == Against::Archives { client } else { daemon }.usr().join("lib");
+    let mut failed = Vec::new();
+    for kind in [Kind::Both, Kind::Ours] {
+        let sources = c_tests::compile::sources_in(&tests.join("c").join(kind.folder()));
+        assert!(!sources.is_empty());
+        for source in sources {
+            let name = source.file_stem().expect("a file").to_string_lossy().into_owned();
+            let run = || {
+                let program = client.compile(&source, linkage);
+                let daemon = Setup::default().executable(daemon.daemon()).start();
+                let done = daemon.client(&program).env("LD_LIBRARY_PATH", &libraries).run();
+                expected::ours_in(&tests.join("expected"), &name, kind, &done);
+            };
+            if catch_unwind(run).is_err() {
+                failed.push(name);
+            }
+        }
+    }
+    assert!(failed.is_empty(), "unexpected output of {failed:?}");
+}
+
+#[test]
+#[ignore = "needs release 0.1.0: make test-upgrade"]
+fn old_static_clients_run_on_the_current_daemon() {
+    api_programs(Release, Against::Archives, Current);
+}
+
+#[test]
+#[ignore = "needs release 0.1.0: make test-upgrade"]
+fn old_dynamic_clients_run_on_the_current_libraries() {
+    api_programs(Release, Against::Staged, Current);
+}
+
+#[test]
+#[ignore = "needs release 0.1.0: make test-upgrade"]
+fn current_clients_run_on_the_old_daemon() {
+    api_programs(Current, Against::Archives, Release);
+}
+
+fn config() -> Config {
+    Config::default().section("quorum {\n  provider: corosync_votequorum\n  expected_votes_tracking: 1\n}")
+}
+
+fn start(lab: &Lab, number: usize, build: Build) {
+    let node = lab.node(number);
+    node.launch_executable(Engine::Evensong, &build.daemon());
+    node.ready();
+    let running = fs::read_link(format!("/proc/{}/exe", node.pid())).expect("a running daemon");
+    assert_eq!(running, build.daemon().canonicalize().expect("an installed daemon"));
+}
+
+/// A cpg group and an evs group with one statically linked member on each node. Both number their members alike.
+struct Traffic {
+    groups: [Group; 2],
+    present: Vec<usize>,
+}
+
+impl Traffic {
+    fn new(lab: &Lab) -> Traffic {
+        Traffic { groups: [Group::join(lab, "upgrade", &[]), Group::join_evs(lab, &[])], present: Vec::new() }
+    }
+
+    fn join(&mut self, lab: &Lab, number: usize, client: Build) {
+        let [cpg, evs] = &mut self.groups;
+        let member = cpg.add_executable(lab.node(number), &client.compile("lab/member.c", Against::Archives));
+        evs.add_executable(lab.node(number), &client.compile("lab/evs.c", Against::Archives));
+        self.present.push(member);
+    }
+
+    /// Waits until these members see exactly each other and have received further messages. They keep sending.
+    fn exchange(&mut self, members: &[usize]) {
+        for group in &mut self.groups {
+            group.wait_for_members(members);
+            group.talk(members, 200, 0);
+            for member in members {
+                let count = group.stream(*member).count();
+                group.wait_for_messages(&[*member], count + 100);
+            }
+        }
+    }
+
+    /// Checks for one total order, no gap, no corruption, and virtual synchrony.
+    fn check(mut self) {
+        for group in &mut self.groups {
+            group.settle(&self.present);
+            group.check();
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs release 0.1.0: make test-upgrade"]
+fn a_mixed_ring_keeps_one_order_through_a_partition() {
+    for (transport, a, b) in [("udpu", Release, Current), ("udp", Current, Release)] {
+        let Some(lab) = Lab::new(3) else { return };
+        lab.configure(config().transport(transport));
+        (1..).zip([a, b, a]).for_each(|(number, daemon)| start(&lab, number, daemon));
+        lab.wait_for_ring(&[1, 2, 3]);
+        let mut traffic = Traffic::new(&lab);
+        (1..).zip([b, a, a]).for_each(|(number, client)| traffic.join(&lab, number, client));
+        traffic.exchange(&[0, 1, 2]);
+        lab.split(&[&[1], &[2, 3]]);
+        traffic.exchange(&[0]);
+        traffic.exchange(&[1, 2]);
+        lab.heal();
+        traffic.exchange(&[0, 1, 2]);
+        traffic.check();
+    }
+}
+
+#[test]
+#[ignore = "needs release 0.1.0: make test-upgrade"]
+fn a_ring_is_upgraded_and_downgraded_node_by_node_under_load() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config());
+    (1..=3).for_each(|number| start(&lab, number, Release));
+    lab.wait_for_ring(&[1, 2, 3]);
+    let mut traffic = Traffic::new(&lab);
+    (1..=3).for_each(|number| traffic.join(&lab, number, Release));
+    traffic.exchange(&[0, 1, 2]);
+    for build in [Current, Release] {
+        for number in 1..=3 {
+            assert!(lab.node(number).stop().0.success());
+            traffic.present.remove(0);
+            let stayed = traffic.present.clone();
+            traffic.exchange(&stayed);
+            start(&lab, number, build);
+            lab.wait_for_ring(&[1, 2, 3]);
+            traffic.join(&lab, number, Release);
+            traffic.exchange(&traffic.present.clone());
+            let cpg = &mut traffic.groups[0];
+            for (member, other) in [(stayed[0], stayed[1]), (stayed[1], stayed[0])] {
+                let other = cpg.stream(other).own;
+                assert!(!cpg.stream(member).departures().contains(&other), "{other:?} was dropped from the group");
+            }
+        }
+    }
+    traffic.check();
+}
+
+/// The node is alone, so only its state directory can tell it the ring sequence number and expected votes.
+#[test]
+#[ignore = "needs release 0.1.0: make test-upgrade"]
+fn the_state_directory_is_carried_over_both_ways() {
+    let Some(lab) = Lab::new(1) else { return };
+    lab.configure(config());
+    let mut last_seq = 0;
+    for (votes, build) in (1..).zip([Release, Current, Release]) {
+        start(&lab, 1, build);
+        let seq = lab.wait_for_ring(&[1]).seq;
+        assert!(seq > last_seq, "{build:?}: ring sequence number {seq} after {last_seq}");
+        last_seq = seq;
+        let quorumtool = lab.node(1).program(Release.usr().join("sbin/corosync-quorumtool"));
+        let status = quorumtool.clone().args(["-s", "--json"]).run().stdout;
+        let status: serde_json::Value = serde_json::from_str(&status).expect("JSON");
+        assert_eq!(status["highest_expected"], votes, "{build:?}");
+        quorumtool.args(["-v", &(votes + 1).to_string()]).run().expect_success();
+        assert!(lab.node(1).stop().0.success());
+    }
+}
