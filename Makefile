@@ -19,42 +19,56 @@ FUZZ_SECONDS ?= 120
 SOAK_SECONDS ?= 14400
 STORM_SECONDS ?= 1800
 
+# ORIGINAL=1 is a synonym of COROSYNC=1
+COROSYNC   ?= $(ORIGINAL)
+
+# the release that test-upgrade runs against; RELEASE_TREE may name a checkout of it in which make has run
+RELEASE_COMMIT := 51d588703750921627201afacb449fb5173e18da
+RELEASE_BUILD  := target/release-0.1.0
+RELEASE_TREE   ?= $(RELEASE_BUILD)
+
+RUN_TESTS := bash tools/run-tests.sh
 STAGE := target/stage
 TOOL  := $(STAGE)/evensong-stage
 DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbindir '$(SBINDIR)' \
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
-.PHONY: all help deps need bench test loom fuzz sim sim-check soak mutations watchdog stage install uninstall abi compare clean
+.PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check soak mutations watchdog \
+        stage install uninstall abi compare clean
 
 all: stage
 
 help:
 	@echo 'make               build everything into $(STAGE)/usr (the same as make stage)'
-	@echo 'make bench         the classic tables, next to Debian'\''s corosync where it is installed'
-	@echo '                   (BENCH_ARGS=--quick for a short run, BENCH_ARGS=--help for all options)'
-	@echo 'make test          every test (ORIGINAL=1: fail where the original is missing)'
-	@echo 'make sim           300 simulated clusters with faults (SIM_ARGS=--help for all options)'
-	@echo 'make sim-check     what must hold before a change goes in: scripted cases, fixed seeds, the commit'\''s own'
-	@echo 'make soak          seeds that nobody has seen yet, and storms, for SOAK_SECONDS=14400;'
-	@echo '                   before that, real daemons in storms, for STORM_SECONDS=1800'
-	@echo 'make mutations     the simulator without one rule of the protocol at a time: must be noticed'
-	@echo 'make loom          every interleaving of the shared-memory ring'\''s sleep protocol'
-	@echo 'make fuzz          fuzz what a client or a peer can send, FUZZ_SECONDS=120 for each target'
-	@echo 'make watchdog      in an emulated machine: it restarts when the daemon hangs or dies, and only then'
+	@echo 'make bench         throughput and latency, compared with corosync if it is installed; about two minutes'
+	@echo '                   (BENCH_ARGS=--full for the long run, BENCH_ARGS=--help for all options)'
+	@echo 'make check         unit, golden-frame and short simulator tests; no root, under a minute once built'
+	@echo 'make test          the whole test suite, then a list of skipped tests; multi-node tests need root'
+	@echo '                   (COROSYNC=1: install corosync, and fail if the comparisons with it cannot run)'
+	@echo 'make test-upgrade  build release 0.1.0 from git history and run its clients and daemon with this build'
+	@echo '                   (RELEASE_TREE=DIR: use a checkout of 0.1.0 that is already built)'
+	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
+	@echo 'make sim-check     the simulator runs of CI: scripted cases, fixed seeds, seeds from the commit id'
+	@echo 'make soak          real daemons under restarts and partitions for STORM_SECONDS=1800,'
+	@echo '                   then the simulator with new seeds for SOAK_SECONDS=14400'
+	@echo 'make mutations     disable one protocol rule at a time; the simulator must detect each'
+	@echo 'make loom          model-check the wake-up protocol of the shared-memory ring buffers'
+	@echo 'make fuzz          fuzz the IPC and wire decoders, FUZZ_SECONDS=120 for each target'
+	@echo 'make watchdog      test in a virtual machine that only a hung or crashed daemon resets the host'
 	@echo 'make abi           only the tests of symbols, headers and layouts'
-	@echo 'make compare       only the tests that run one C program here and on the original'
-	@echo 'make deps          install the Debian packages that are missing (ORIGINAL=1: the original too)'
+	@echo 'make compare       only the tests that run the same C programs on evensong and on corosync'
+	@echo 'make deps          install missing Debian packages (COROSYNC=1 or ORIGINAL=1: also corosync and pacemaker)'
 	@echo 'make install       install (DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR)'
 	@echo '                   (GENERATIONS=current: without the libraries of openais and corosync 1 and 2)'
 	@echo 'make uninstall     remove what install put there (same variables)'
 	@echo 'make clean         remove everything that was built'
 
 deps:
-	@sh tools/deps.sh $(if $(ORIGINAL),--original)
+	@sh tools/deps.sh $(if $(COROSYNC),--corosync)
 
 # quiet when nothing is missing, so that bench and test can always ask
 need:
-	@sh tools/deps.sh --check $(if $(ORIGINAL),--original) 2>/dev/null || sh tools/deps.sh $(if $(ORIGINAL),--original)
+	@sh tools/deps.sh --check $(if $(COROSYNC),--corosync) 2>/dev/null || sh tools/deps.sh $(if $(COROSYNC),--corosync)
 
 stage:
 	@$(CARGO) run -q -p evensong-stage -- stage --generations '$(GENERATIONS)'
@@ -62,15 +76,34 @@ stage:
 bench: need stage
 	$(CARGO) run -q -p evensong-bench -- $(BENCH_ARGS)
 
+check:
+	@$(RUN_TESTS) $(MAKE) --no-print-directory check-tests
+
+# the integration tests of three packages need the staged tree or take long
+check-tests:
+	$(CARGO) test --workspace --exclude c-tests --exclude evensong-bench --exclude evensong-sim --tests $(TEST_ARGS)
+	$(CARGO) test -p c-tests -p evensong-bench -p evensong-sim --lib --bins --test prompt --test traffic $(TEST_ARGS)
+
 test: need stage
-	$(if $(ORIGINAL),EVENSONG_REQUIRE_ORIGINAL=1 )$(CARGO) test --workspace $(TEST_ARGS)
+	$(if $(COROSYNC),EVENSONG_REQUIRE_ORIGINAL=1 )$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS)
+
+test-upgrade: need stage $(if $(filter $(RELEASE_BUILD),$(RELEASE_TREE)),$(RELEASE_BUILD)/built)
+	EVENSONG_RELEASE_TREE='$(abspath $(RELEASE_TREE))' $(RUN_TESTS) $(CARGO) test -p c-tests --test upgrade -- --ignored
+
+$(RELEASE_BUILD)/built:
+	@git cat-file -e $(RELEASE_COMMIT) || { \
+	    echo 'release 0.1.0 is not in the git history: run git fetch --unshallow, or set RELEASE_TREE' >&2; exit 1; }
+	mkdir -p $(@D)
+	git archive $(RELEASE_COMMIT) | tar -x -C $(@D)
+	env -u CARGO_TARGET_DIR $(MAKE) -C $(@D) stage
+	touch $@
 
 sim:
 	$(CARGO) run -q --profile plain -p evensong-sim -- $(if $(SIM_ARGS),$(SIM_ARGS),--seeds 300 --keep-going)
 
 # the commit's seed: every change is tried with runs of its own, and anyone can repeat them
 sim-check:
-	$(CARGO) test -q --profile plain -p evensong-sim --tests
+	$(CARGO) test --profile plain -p evensong-sim --tests
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed 1 --seeds 200 --keep-going
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(git rev-parse HEAD)" --seeds 200 --time 60 --keep-going
 

@@ -30,9 +30,14 @@ pub use process::{Finished, Program, Running};
 #[macro_export]
 macro_rules! skip {
     ($($why:tt)*) => {{
-        $crate::note(&format!("SKIPPED: {}", format!($($why)*)));
+        $crate::skipped(&format!($($why)*));
         return;
     }};
+}
+
+/// Reports that a test, or part of it, cannot run here. `tools/run-tests.sh` lists these reports at the end.
+pub fn skipped(why: &str) {
+    note(&format!("SKIPPED: {}", why.trim_end().replace('\n', "; ")));
 }
 
 /// Writes a line past the capture of test output: a test that did not run must not look like one
@@ -40,6 +45,6 @@ macro_rules! skip {
 pub fn note(line: &str) {
     use std::io::Write;
     let name = std::thread::current().name().unwrap_or("test").to_owned();
-    // Without a standard error there is nobody to tell.
-    let _told = writeln!(std::io::stderr(), "{name}: {line}");
+    // One write on a line of its own: other tests and the harness print at the same time.
+    let _written = std::io::stderr().write_all(format!("\n{name}: {line}\n").as_bytes());
 }

@@ -54,11 +54,11 @@ impl Original {
 
     fn possible() -> Result<(), String> {
         if !Path::new(DAEMON).exists() || !Path::new("/usr/include/corosync/cpg.h").exists() {
-            return Err("the original is not installed (`make deps ORIGINAL=1` installs it)".to_owned());
+            return Err("corosync is not installed (`make deps COROSYNC=1` installs it)".to_owned());
         }
         match nix::unistd::geteuid().is_root() {
             true => Ok(()),
-            false => Err("the original runs only as root".to_owned()),
+            false => Err("corosync needs root".to_owned()),
         }
     }
 
@@ -147,7 +147,7 @@ fn shared_files() -> BTreeSet<String> {
 /// Says that a test cannot compare with the original, or fails where it must.
 pub fn not_here(why: &str) {
     assert!(std::env::var_os(REQUIRE).is_none_or(|value| value != "1"), "{REQUIRE}=1, but {why}");
-    crate::note(&format!("SKIPPED: {why}"));
+    crate::skipped(why);
 }
 
 fn lock() -> Flock<File> {

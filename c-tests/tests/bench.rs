@@ -145,7 +145,7 @@ fn a_group_beside_one_that_stands_still_has_both_lines() {
 #[test]
 fn the_plain_loop_of_the_original_verifies_every_byte() {
     if !std::path::Path::new("/usr/include/corosync/cpg.h").exists() {
-        return c_tests::note("the original's headers are not installed: the plain loop was not compiled");
+        return c_tests::original::not_here("corosync's headers are not installed");
     }
     let daemon = Daemon::start();
     let loop_program = compile(&source("bench/plainloop.c"), Against::System);

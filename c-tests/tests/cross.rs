@@ -48,7 +48,7 @@ fn library(program: Program) -> String {
 fn what_was_built_on_the_system_runs_on_ours() {
     if !Path::new("/usr/include/corosync/cpg.h").exists() {
         assert!(std::env::var_os(c_tests::original::REQUIRE).is_none_or(|value| value != "1"), "no libcpg-dev");
-        skip!("libcpg-dev is not installed (`make deps ORIGINAL=1` installs it)");
+        skip!("libcpg-dev is not installed (`make deps COROSYNC=1` installs it)");
     }
     let daemon = Daemon::start();
     let member = compile(&source("life/member.c"), Against::System);

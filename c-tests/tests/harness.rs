@@ -64,3 +64,20 @@ fn the_original_serves_a_program_of_the_system() {
     let program = compile(&source("harness/hello.c"), Against::System);
     assert_eq!(original.client(&program).run().expect_success().stdout, "hello: world\n");
 }
+
+#[test]
+fn skipped_tests_are_listed_also_after_a_failure_and_can_be_made_to_fail() {
+    let run = |output: &str, status: &str, strict: &str| {
+        let script = c_tests::Program::new("bash").arg(c_tests::stage::root().join("tools/run-tests.sh"));
+        script.args(["sh", "-c", "echo \"$0\" >&2; exit $1", output, status]).env("EVENSONG_REQUIRE_ALL", strict).run()
+    };
+    let ignored = "  Running tests/ring.rs (target/debug/deps/ring-0a1b)\ntest slow ... ignored, make soak";
+    let skipped = format!("{ignored}\nloss::heavy: SKIPPED: needs root");
+    for (status, strict, expected) in [("0", "", 0), ("101", "", 101), ("0", "1", 1)] {
+        let done = run(&skipped, status, strict);
+        assert_eq!(done.code(), Some(expected));
+        let list = "Ignored: make soak\n    ring: slow\nSkipped: needs root\n    ring: loss::heavy\n1 skipped";
+        assert!(done.stdout.contains(list), "{}", done.stdout);
+    }
+    assert_eq!(run(ignored, "0", "1").code(), Some(0));
+}

@@ -71,7 +71,7 @@ fn a_killed_test_leaves_nothing() {
 
 /// Run by the test above, to be killed.
 #[test]
-#[ignore = "only for another test"]
+#[ignore = "runs as a child process of a_killed_test_leaves_nothing"]
 fn held() {
     let Some(lab) = Lab::new(1) else { return };
     println!("first {}", lab.node(1).first_pid());

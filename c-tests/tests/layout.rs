@@ -221,7 +221,7 @@ fn our_headers_are_as_our_types() {
 #[test]
 fn the_original_s_headers_are_as_our_types() {
     if !Path::new("/usr/include/corosync/cpg.h").exists() {
-        return original::not_here("the original's headers are not installed");
+        return original::not_here("corosync's headers are not installed");
     }
     let names = ["corotypes.h", "corodefs.h", "cpg.h", "cmap.h", "quorum.h", "votequorum.h"];
     let (theirs, ours) = (read_back(None, &names), ours());

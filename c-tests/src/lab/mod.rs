@@ -100,7 +100,7 @@ impl Lab {
             Ok(lab) => Some(lab),
             Err(why) => {
                 assert!(std::env::var_os(REQUIRE).is_none_or(|value| value != "1"), "{REQUIRE}=1, but {why}");
-                crate::note(&format!("SKIPPED: no lab: {why}"));
+                crate::skipped(&why);
                 None
             }
         }
@@ -110,7 +110,7 @@ impl Lab {
     pub fn build(nodes: usize, mtu: u32) -> Result<Lab, String> {
         assert!((1..=99).contains(&nodes), "a lab has 1 to 99 nodes");
         if !nix::unistd::geteuid().is_root() {
-            return Err("only root can make networks".to_owned());
+            return Err("network namespaces need root".to_owned());
         }
         for tool in ["ip", "nft"] {
             let found = std::env::var_os("PATH")

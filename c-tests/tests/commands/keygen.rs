@@ -21,6 +21,9 @@ fn makes_the_same_key_as_the_original_from_the_same_source() {
     };
     let ours = stage::usr().join("sbin/corosync-keygen");
     let original = Path::new("/usr/sbin/corosync-keygen");
+    if !original.exists() {
+        c_tests::original::not_here("corosync's corosync-keygen is not installed");
+    }
     for (n, switches) in [&[][..], &["-s", "1024", "-l"], &["--size", "127"], &["-s", "x"], &["-X"]].iter().enumerate()
     {
         let got = make(&ours, &format!("ours{n}"), switches);

@@ -40,7 +40,7 @@ fn is_root() -> bool {
 #[test]
 fn others_are_refused_with_access_and_can_tell_that_from_a_missing_daemon() {
     if !is_root() {
-        skip!("only root can become somebody else");
+        skip!("switching users needs root");
     }
     let mut daemon = Daemon::start();
     let socket = std::fs::metadata(daemon.run_dir().join("ipc.sock")).expect("the socket is there");
@@ -57,7 +57,7 @@ fn others_are_refused_with_access_and_can_tell_that_from_a_missing_daemon() {
 #[test]
 fn who_tries_again_and_again_does_not_fill_the_log() {
     if !is_root() {
-        skip!("only root can become somebody else");
+        skip!("switching users needs root");
     }
     let daemon = Daemon::start();
     let began = Instant::now();
@@ -75,7 +75,7 @@ fn who_tries_again_and_again_does_not_fill_the_log() {
 #[test]
 fn a_mask_that_the_daemon_was_started_with_keeps_nobody_out() {
     if !is_root() {
-        skip!("only root can become somebody else");
+        skip!("switching users needs root");
     }
     let with = format!("{}uidgid {{\n  uid: 65534\n}}\n", c_tests::daemon::CONFIG);
     let daemon = Setup::default().config(&with).under(&["sh", "-c", "umask 077; exec \"$@\"", "sh"]).start();
@@ -85,7 +85,7 @@ fn a_mask_that_the_daemon_was_started_with_keeps_nobody_out() {
 #[test]
 fn uidgid_lets_a_user_or_a_group_in_at_start_and_later() {
     if !is_root() {
-        skip!("only root can become somebody else");
+        skip!("switching users needs root");
     }
     let with = |section: &str| format!("{}uidgid {{\n  {section}\n}}\n", c_tests::daemon::CONFIG);
     let daemon = Setup::default().config(&with("uid: 65534")).start();
@@ -105,7 +105,7 @@ fn uidgid_lets_a_user_or_a_group_in_at_start_and_later() {
 #[test]
 fn a_key_of_the_map_lets_a_group_in_at_once_and_as_long_as_it_is_there() {
     if !is_root() {
-        skip!("only root can become somebody else");
+        skip!("switching users needs root");
     }
     let daemon = Daemon::start();
     let map = |arguments: &[&str]| {
@@ -138,7 +138,7 @@ fn set_uid_programs_do_not_listen_to_the_environment() {
         skip!("only root can make a set-uid program of another user");
     }
     if Path::new("/run/evensong/ipc.sock").exists() {
-        skip!("an instance runs at the usual place");
+        skip!("a daemon uses the default run directory");
     }
     let daemon = Setup::default().config(&format!("{}uidgid {{\n  uid: 65534\n}}\n", c_tests::daemon::CONFIG)).start();
     let program = public(&daemon);

@@ -43,7 +43,7 @@ fn who_has_to_read_first_learns_that_the_daemon_is_gone() {
 #[test]
 fn a_limit_of_file_sizes_costs_connections_and_not_the_daemon() {
     if !nix::unistd::geteuid().is_root() {
-        skip!("rights can be taken away only from root");
+        skip!("dropping capabilities needs root");
     }
     // The memory of a connection is a file to the kernel.
     let none = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"];
@@ -85,7 +85,7 @@ fn in_a_crowd_nobody_has_more_than_its_share_under_way() {
 #[test]
 fn case_b87_without_descriptors_new_connections_are_refused_and_nobody_spins() {
     if !nix::unistd::geteuid().is_root() {
-        skip!("as an ordinary user the limit may be lower than this test wants");
+        skip!("dropping capabilities needs root");
     }
     // Without the right to raise the limit again.
     let limit = ["prlimit", "--nofile=40:40", "setpriv", "--bounding-set=-all", "--inh-caps=-all"];
@@ -108,7 +108,7 @@ fn case_b87_without_descriptors_new_connections_are_refused_and_nobody_spins() {
 #[test]
 fn case_b87_without_rights_it_warns_and_serves() {
     if !nix::unistd::geteuid().is_root() {
-        skip!("rights can be taken away only from root");
+        skip!("dropping capabilities needs root");
     }
     let text = c_tests::daemon::CONFIG.replace("sched_rr: no", "sched_rr: yes");
     let none = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"];
@@ -132,7 +132,7 @@ fn case_b87_without_rights_it_warns_and_serves() {
 #[test]
 fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
     if !nix::unistd::geteuid().is_root() {
-        skip!("the whole run is that of an ordinary user");
+        skip!("switching users needs root");
     }
     use std::os::unix::fs::PermissionsExt;
     let user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];

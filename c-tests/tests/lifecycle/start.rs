@@ -53,7 +53,7 @@ fn a_join_succeeds_soon_after_the_start() {
 #[test]
 fn without_a_file_one_node_runs_and_the_log_says_so() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
-        skip!("hiding the machine's own file takes root and a mount namespace");
+        skip!("mount namespaces need root");
     }
     // The machine may have a file of the original: hide it.
     let hide = "[ ! -e /etc/corosync ] || mount -t tmpfs none /etc/corosync || exit 99; exec \"$@\"";
@@ -78,7 +78,7 @@ const OTHER_SYSTEM_LOG: [&str; 6] = [
 #[test]
 fn the_log_goes_where_the_file_says() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
-        skip!("another system log takes root and a mount namespace");
+        skip!("mount namespaces need root");
     }
     let targets = "to_stderr: no\n  to_syslog: yes\n  syslog_facility: local3\n  to_logfile: yes\n  logfile: @DIR@/log";
     let text = c_tests::daemon::CONFIG.replace("to_stderr: yes\n  to_syslog: no\n  to_logfile: no", targets);
@@ -103,7 +103,7 @@ fn the_log_goes_where_the_file_says() {
 #[test]
 fn why_it_does_not_start_is_in_the_system_log() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
-        skip!("another system log takes root and a mount namespace");
+        skip!("mount namespaces need root");
     }
     let text = c_tests::daemon::CONFIG.replace("version: 2", "version: 3");
     let daemon = Setup::default().config(&text).under(&OTHER_SYSTEM_LOG).prepare();
@@ -149,7 +149,7 @@ fn in_the_background_the_first_process_ends_when_clients_can_connect() {
 #[test]
 fn in_the_background_it_starts_while_no_name_server_answers() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
-        skip!("a name server that is silent takes root and a network namespace");
+        skip!("network namespaces need root");
     }
     let nodes = "nodelist {\n  node {\n    name: a\n    nodeid: 1\n    ring0_addr: own.example\n  }\n  \
                  node {\n    name: b\n    nodeid: 2\n    ring0_addr: other.example\n  }\n}\n";

@@ -25,14 +25,14 @@ fn installed(programs: &[&str]) -> bool {
     let folders: Vec<_> = std::env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]).collect();
     let absent = programs.iter().find(|name| !folders.iter().any(|folder| folder.join(name).exists()));
     let Some(name) = absent else { return true };
-    missing(&format!("{name} is not installed (`make deps ORIGINAL=1` installs it)"));
+    missing(&format!("{name} is not installed (`make deps COROSYNC=1` installs it)"));
     false
 }
 
 /// Says why a test does not run, or fails where labs are required.
 fn missing(why: &str) {
     assert!(std::env::var_os(lab::REQUIRE).is_none_or(|value| value != "1"), "{}=1, but {why}", lab::REQUIRE);
-    c_tests::note(&format!("SKIPPED: {why}"));
+    c_tests::skipped(why);
 }
 
 fn quorum(more: &str) -> Config {

@@ -119,9 +119,12 @@ fn until(net: &mut Net, done: impl Fn(&Net) -> bool) {
 
 /// Runs a test in a thread with a network of its own; nothing without the privilege.
 fn in_own_network(test: impl FnOnce() + Send + 'static) {
-    let thread = std::thread::spawn(|| {
+    let name = std::thread::current().name().unwrap_or("test").to_owned();
+    let thread = std::thread::spawn(move || {
         if unshare(CloneFlags::CLONE_NEWNET).is_err() {
-            println!("skipped: not allowed to make a network namespace");
+            // Written past the harness's capture, for tools/run-tests.sh.
+            let report = format!("\n{name}: SKIPPED: network namespaces need root\n");
+            std::io::Write::write_all(&mut std::io::stderr(), report.as_bytes()).expect("standard error is open");
             return;
         }
         ip("link set lo up");
