@@ -13,7 +13,6 @@ pub mod map;
 pub mod node;
 pub mod output;
 pub mod pack;
-pub mod record;
 pub mod ring;
 pub mod run;
 pub mod seq;

@@ -1,10 +1,9 @@
-//! What peers and files can send: any bytes through every decoder of frames and messages.
+//! What peers can send: any bytes through every decoder of frames and messages.
 //!
 //! Wrong is: a panic; a value that is another one after it was encoded and decoded again;
 //! messages of a frame that lie outside of it or grow beyond the limit.
 
 use evensong_core::pack::{Assembler, ASSEMBLY_MAX};
-use evensong_core::record;
 use evensong_core::service::{cpg, evs, wire};
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER};
@@ -20,7 +19,7 @@ pub fn run(data: &[u8]) -> bool {
         taken |= message_of(data, order);
         taken |= pieces_of(data, order);
     }
-    taken | recording_of(data)
+    taken
 }
 
 fn frame_of(data: &[u8]) -> bool {
@@ -86,14 +85,4 @@ fn pieces_of(data: &[u8], order: Order) -> bool {
         assert!(messages.iter().all(|message| message.len() <= ASSEMBLY_MAX), "the message is too long");
     }
     taken
-}
-
-/// A recording: what was read is written as the same bytes.
-fn recording_of(data: &[u8]) -> bool {
-    let Ok((input, len)) = record::read(data) else { return false };
-    let mut again = Vec::new();
-    record::write(&input, &mut again);
-    assert_eq!(record::read(&again), Ok((input, again.len())));
-    assert!(len <= data.len());
-    true
 }
