@@ -1,7 +1,7 @@
 //! Everything that can happen to a node, as plain values: a run is the list of its inputs.
 
 use bytes::Bytes;
-use evensong_proto::ids::{ClientId, LinkId};
+use evensong_proto::ids::ClientId;
 use evensong_proto::{coded, Request, Service, Value};
 
 use crate::config::NodeConfig;
@@ -17,15 +17,11 @@ pub enum Input {
     Tick,
     /// A datagram arrived from the network.
     Packet {
-        /// Link it came over.
-        link: LinkId,
         /// Its bytes.
         bytes: Bytes,
     },
     /// Several datagrams arrived, one behind the other: the same as each by itself.
     Packets {
-        /// Link they came over.
-        link: LinkId,
         /// The datagrams.
         run: Run,
     },

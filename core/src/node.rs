@@ -146,11 +146,11 @@ impl Node {
                 self.control(|control, context| control.tick(context));
                 self.read_tracked();
             }
-            Input::Packet { bytes, .. } => {
+            Input::Packet { bytes } => {
                 self.figures.received(&bytes, self.ring.waiting().0, now);
                 self.ring.packet(bytes, now, &mut self.outputs);
             }
-            Input::Packets { run, .. } => {
+            Input::Packets { run } => {
                 let waiting = self.ring.waiting().0;
                 run.frames().for_each(|frame| self.figures.received(frame, waiting, now));
                 self.ring.packets(&run, now, &mut self.outputs);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use evensong_proto::control::ControlEvent;
-use evensong_proto::ids::{ClientId, LinkId, NodeId};
+use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
 
 use crate::run::Run;
@@ -13,8 +13,6 @@ use crate::run::Run;
 pub enum Output {
     /// Send frames to peers.
     Send {
-        /// Link to use.
-        link: LinkId,
         /// Who gets them; 0: every peer.
         to: NodeId,
         /// The frames, immutable and shareable (retransmission, send workers).

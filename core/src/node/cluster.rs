@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use evensong_proto::control::ControlEvent;
-use evensong_proto::ids::{EvsGroup, LinkId, RingId};
+use evensong_proto::ids::{EvsGroup, RingId};
 use evensong_proto::votequorum;
 
 use super::*;
@@ -92,7 +92,7 @@ impl Cluster {
         let seen = self.seen.get_mut(&id).expect("a started node");
         while let Some(output) = node.poll_output() {
             match output {
-                Output::Send { to, frames, .. } => {
+                Output::Send { to, frames } => {
                     sends.extend(frames.frames().map(|frame| (to.0, frames.bytes().slice_ref(frame))));
                 }
                 Output::Reply { client, .. } => self.answered.push((id, client)),
@@ -157,7 +157,7 @@ impl Cluster {
             self.now = self.now.max(next);
             if packet == Some(next) {
                 let (_, to, bytes) = self.wire.pop_front().expect("it is there");
-                self.feed(to, Input::Packet { link: LinkId(0), bytes });
+                self.feed(to, Input::Packet { bytes });
             } else if let Some((_, id)) = due {
                 self.feed(id, Input::Tick);
             }
@@ -418,7 +418,7 @@ fn what_was_confirmed_on_the_old_ring_comes_before_the_change_everywhere() {
         let leave = frame_to_second(&mut cluster, FrameType::Join).expect("node 3 leaves");
         let run = Run::new(Bytes::from([&token[..], &leave].concat()), token.len());
         assert_eq!(run.len(), 2);
-        cluster.feed(2, Input::Packets { link: LinkId(0), run });
+        cluster.feed(2, Input::Packets { run });
         cluster.run(3000);
         let seen = cluster.take(1);
         assert_eq!(seen, cluster.take(2), "after {steps} steps");

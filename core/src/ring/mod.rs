@@ -34,7 +34,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
-use evensong_proto::ids::{LinkId, NodeId, RingId};
+use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
 use self::apart::Apart;
@@ -475,7 +475,7 @@ impl<M> Ring<M> {
     }
 
     fn send(outputs: &mut Outputs, to: NodeId, frames: impl Into<Run>) {
-        outputs.push_back(Output::Send { link: LinkId(0), to, frames: Box::new(frames.into()) });
+        outputs.push_back(Output::Send { to, frames: Box::new(frames.into()) });
     }
 
     /// Restates all invariants.

@@ -8,7 +8,7 @@ use evensong_core::node::Node;
 use evensong_core::output::Output;
 use evensong_core::time::Instant;
 use evensong_core::wire::frame::FrameType;
-use evensong_proto::ids::{LinkId, NodeId};
+use evensong_proto::ids::NodeId;
 use proptest::prelude::*;
 
 use crate::annotation;
@@ -32,7 +32,7 @@ fn alone() -> Node {
 }
 
 fn feed(node: &mut Node, frame: &[u8]) -> Vec<Output> {
-    node.handle(Input::Packet { link: LinkId(0), bytes: Bytes::copy_from_slice(frame) }, ALONE);
+    node.handle(Input::Packet { bytes: Bytes::copy_from_slice(frame) }, ALONE);
     node.check();
     let mut outputs = Vec::new();
     while let Some(output) = node.poll_output() {
@@ -94,7 +94,7 @@ proptest! {
             let mut bytes = pick.get(&all).bytes.clone();
             let at = at.index(bytes.len());
             bytes[at] = value;
-            node.handle(Input::Packet { link: LinkId(0), bytes: bytes.into() }, now);
+            node.handle(Input::Packet { bytes: bytes.into() }, now);
             node.check();
             while node.poll_output().is_some() {}
             now.0 += pause;

@@ -7,7 +7,6 @@ use evensong_core::input::{Input, MapEdit};
 use evensong_core::output::LogLevel;
 use evensong_core::run::Run;
 use evensong_core::wire::frame::{FrameHeader, FrameType};
-use evensong_proto::ids::LinkId;
 use evensong_proto::Value;
 use evensong_shm::Body;
 
@@ -88,7 +87,7 @@ impl<S: Surroundings> EventLoop<S> {
                     self.fill_up(now);
                 }
                 let Some(run) = self.without_token(run, now.system) else { continue };
-                self.node.handle(Input::Packets { link: LinkId(0), run }, now.core);
+                self.node.handle(Input::Packets { run }, now.core);
                 let (network, around) = (&mut self.network, &mut self.around);
                 let send = |effects: &mut Effects| ship(effects, network, around);
                 self.clients.carry_out_later(&mut self.node, Body::of_slice(&[]), &mut self.scratch.effects, send);
@@ -137,7 +136,7 @@ impl<S: Surroundings> EventLoop<S> {
         }
         let token = self.network.as_mut().and_then(|network| network.token.take());
         if let Some((bytes, _)) = token {
-            self.input(Input::Packet { link: LinkId(0), bytes });
+            self.input(Input::Packet { bytes });
             self.clients.flush();
         }
     }

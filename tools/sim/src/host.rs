@@ -6,7 +6,7 @@ use bytes::Bytes;
 use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::run::Run;
-use evensong_proto::ids::{LinkId, NodeId};
+use evensong_proto::ids::NodeId;
 
 use crate::faults::Trap;
 
@@ -107,7 +107,7 @@ impl Host {
     /// one piece, with a shorter one at the end; a slow daemon is one that works on them one by one.
     pub fn read(&mut self) -> Option<Input> {
         let first = self.inbox.pop_front()?;
-        let (link, stride) = (LinkId(0), first.len());
+        let stride = first.len();
         let mut bytes = first.to_vec();
         while self.slow == 0 && bytes.len().is_multiple_of(stride.max(1)) {
             match self.inbox.front().filter(|next| !next.is_empty() && next.len() <= stride) {
@@ -118,9 +118,9 @@ impl Host {
         }
         self.inbox_bytes -= bytes.len();
         if bytes.len() == stride {
-            return Some(Input::Packet { link, bytes: first });
+            return Some(Input::Packet { bytes: first });
         }
-        Some(Input::Packets { link, run: Run::new(bytes.into(), stride) })
+        Some(Input::Packets { run: Run::new(bytes.into(), stride) })
     }
 
     /// A machine that was never started.

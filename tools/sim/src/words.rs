@@ -57,8 +57,8 @@ pub fn frame(bytes: &[u8]) -> String {
 /// An input in words.
 pub fn input(input: &Input) -> String {
     match input {
-        Input::Packet { bytes, .. } => format!("<- {}", frame(bytes)),
-        Input::Packets { run, .. } => {
+        Input::Packet { bytes } => format!("<- {}", frame(bytes)),
+        Input::Packets { run } => {
             run.frames().map(|bytes| format!("<- {}", frame(bytes))).collect::<Vec<_>>().join(", ")
         }
         Input::Request { client, request } => {
@@ -78,7 +78,7 @@ pub fn output<'a>(output: &Output, bytes: impl Fn(Payload) -> &'a [u8]) -> Optio
         format!("{number} ({} bytes)", bytes.len())
     };
     Some(match output {
-        Output::Send { to, frames, .. } => format!("to {}: {}", to.0, frame(frames.bytes())),
+        Output::Send { to, frames } => format!("to {}: {}", to.0, frame(frames.bytes())),
         Output::CpgDeliver { to, node, pid, payload } => {
             format!("client {}: cpg message {} of {}.{pid}", to.0, message(*payload), node.0)
         }

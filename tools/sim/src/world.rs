@@ -7,7 +7,7 @@ use evensong_core::input::{Input, Placement};
 use evensong_core::node::Node;
 use evensong_core::output::Output;
 use evensong_core::time::Instant;
-use evensong_proto::ids::{LinkId, NodeId};
+use evensong_proto::ids::NodeId;
 use evensong_proto::{Payload, Request};
 
 use crate::check::quorum::OBSERVER;
@@ -207,7 +207,7 @@ impl World {
         }
         let frame = if host.plain { network::disguised(frame) } else { frame };
         if host.busy_until <= self.now && host.inbox.is_empty() && host.slow == 0 {
-            self.feed(at, Input::Packet { link: LinkId(0), bytes: frame });
+            self.feed(at, Input::Packet { bytes: frame });
             return;
         }
         if host.inbox_bytes + frame.len() <= INBOX {
@@ -319,9 +319,9 @@ impl World {
         while let Some(output) = self.hosts[at].daemon.as_mut().and_then(|daemon| daemon.node.poll_output()) {
             match output {
                 // Anything may happen between two frames.
-                Output::Send { link, to, frames } => frames.frames().for_each(|frame| {
+                Output::Send { to, frames } => frames.frames().for_each(|frame| {
                     let frames = Box::new(frames.bytes().slice_ref(frame).into());
-                    self.carry_out(at, Output::Send { link, to, frames });
+                    self.carry_out(at, Output::Send { to, frames });
                 }),
                 output => self.carry_out(at, output),
             }
@@ -402,7 +402,7 @@ impl World {
         }
         let number = |client: evensong_proto::ids::ClientId| daemon.clients[client.0 as usize - 1];
         let checked = match output {
-            Output::Send { to, frames, .. } => {
+            Output::Send { to, frames } => {
                 let frame = frames.bytes().clone();
                 trace.step(hash(&frame), u64::from(to.0));
                 let frame = if host.plain { network::disguised(frame) } else { frame };

@@ -169,7 +169,7 @@ fn a_change_that_stands_still_is_begun_anew() {
             } else {
                 cluster.run_for(Span(1));
                 let (_, to, bytes) = cluster.wire.remove(at).expect("it is there");
-                cluster.feed(to, Input::Packet { link: LinkId(0), bytes });
+                cluster.feed(to, Input::Packet { bytes });
             }
             seen += 1;
         }

@@ -110,7 +110,7 @@ fn a_process_that_dies_amid_a_change_stays_dead() {
         while cluster.nodes[&dying].in_process != Some(cpg::wire::SERVICE) {
             let (at, to, bytes) = cluster.wire.pop_front().expect("the token goes around");
             cluster.now = at;
-            cluster.feed(to, Input::Packet { link: LinkId(0), bytes });
+            cluster.feed(to, Input::Packet { bytes });
         }
         let mut leave = Vec::new();
         let membership = crate::service::Membership { group: *name("g"), pid: dying, reason: 5 };
