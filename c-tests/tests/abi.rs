@@ -26,11 +26,10 @@ fn libraries() -> Vec<Library> {
     let rows = text.lines().filter(|line| !line.starts_with('#') && !line.is_empty());
     let libraries = rows.map(|row| {
         let columns: Vec<&str> = row.split('\t').collect();
-        let [package, _, full_name, soname, link, archive, ..] = columns[..] else { panic!("six columns: {row}") };
-        let folder = package.strip_prefix("evensong-").expect("our package").replace('-', "_");
+        let [_, _, full_name, soname, link, archive, folder, ..] = columns[..] else { panic!("seven columns: {row}") };
         let [link, archive] = [link, archive].map(|name| (name != "-").then(|| name.to_owned()));
         let (full_name, soname) = (full_name.to_owned(), soname.to_owned());
-        Library { folder: stage::root().join("ffi").join(folder), full_name, soname, link, archive }
+        Library { folder: stage::root().join(folder), full_name, soname, link, archive }
     });
     libraries.collect()
 }

@@ -10,13 +10,13 @@ use std::path::Path;
 use c_tests::{original, stage};
 
 #[allow(dead_code, non_camel_case_types)]
-#[path = "../../ffi/cmap4/src/types.rs"]
+#[path = "../../ffi/cmap/so4/src/types.rs"]
 mod cmap;
 #[allow(dead_code, non_camel_case_types)]
-#[path = "../../ffi/cpg4/src/types.rs"]
+#[path = "../../ffi/cpg/so4/src/types.rs"]
 mod cpg;
 #[allow(dead_code, non_camel_case_types)]
-#[path = "../../ffi/evs4/src/types.rs"]
+#[path = "../../ffi/evs/so4/src/types.rs"]
 mod evs;
 mod quorum {
     pub use evensong_quorum::model::*;

@@ -39,10 +39,11 @@ pub fn read(root: &Path) -> Result<Families, String> {
         library.functions.insert(function.clone(), State::Missing);
     }
     for columns in rows(&root.join("ffi/abi/libraries.tsv"))? {
-        let [package, _, _, soname, ..] = &columns[..] else { return Err(format!("four columns: {columns:?}")) };
-        let folder = package.strip_prefix("evensong-").unwrap_or(package).replace('-', "_");
+        let [_, _, _, soname, _, _, directory, ..] = &columns[..] else {
+            return Err(format!("seven columns: {columns:?}"));
+        };
         let stem = soname.split(".so.").next().unwrap_or(soname);
-        let path = root.join("ffi").join(folder).join(format!("{stem}.versions"));
+        let path = root.join(directory).join(format!("{stem}.versions"));
         let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         let library = of(&mut families, soname)?;
         library.is_served = true;

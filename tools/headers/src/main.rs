@@ -19,69 +19,69 @@ const fn header(file: &'static str, config: &'static str, sources: &'static [&'s
     Header { file, config, sources }
 }
 
-const COROTYPES: &[&str] = &["ffi/types/src/corotypes.rs", "ffi/corosync_common4/src/lib.rs"];
-const CPG4: &[&str] = &["ffi/cpg/src/types.rs", "ffi/cpg4/src/types.rs", "ffi/cpg4/src/lib.rs"];
-const EVS4: &[&str] = &["ffi/evs/src/types.rs", "ffi/evs4/src/types.rs", "ffi/evs4/src/lib.rs"];
+const COROTYPES: &[&str] = &["ffi/types/src/corotypes.rs", "ffi/corosync_common/so4/src/lib.rs"];
+const CPG4: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/so4/src/types.rs", "ffi/cpg/so4/src/lib.rs"];
+const EVS4: &[&str] = &["ffi/evs/shared/src/types.rs", "ffi/evs/so4/src/types.rs", "ffi/evs/so4/src/lib.rs"];
 
-const SAM4: &[&str] = &["ffi/sam4/src/types.rs", "ffi/sam4/src/lib.rs"];
+const SAM4: &[&str] = &["ffi/sam/so4/src/types.rs", "ffi/sam/so4/src/lib.rs"];
 
-const CFG_TYPES: &str = "ffi/cfg/src/types.rs";
-const CFG_CALLBACKS: &str = "ffi/cfg/src/callbacks.rs";
-const CFG_ENTRIES: &str = "ffi/cfg/src/entries.rs";
+const CFG_TYPES: &str = "ffi/cfg/shared/src/types.rs";
+const CFG_CALLBACKS: &str = "ffi/cfg/shared/src/callbacks.rs";
+const CFG_ENTRIES: &str = "ffi/cfg/shared/src/entries.rs";
 
 const VOTEQUORUM8: &[&str] = &[
-    "ffi/votequorum/src/info.rs",
-    "ffi/votequorum/src/types.rs",
-    "ffi/votequorum/src/ring.rs",
-    "ffi/votequorum/src/callbacks.rs",
-    "ffi/votequorum8/src/lib.rs",
-    "ffi/votequorum/src/entries.rs",
-    "ffi/votequorum/src/devices.rs",
-    "ffi/votequorum/src/poll.rs",
+    "ffi/votequorum/shared/src/info.rs",
+    "ffi/votequorum/shared/src/types.rs",
+    "ffi/votequorum/shared/src/ring.rs",
+    "ffi/votequorum/shared/src/callbacks.rs",
+    "ffi/votequorum/so8/src/lib.rs",
+    "ffi/votequorum/shared/src/entries.rs",
+    "ffi/votequorum/shared/src/devices.rs",
+    "ffi/votequorum/shared/src/poll.rs",
 ];
 /// With the callbacks that the library has by default left out.
 const VOTEQUORUM7_EARLY: &[&str] = &[
-    "ffi/votequorum/src/info.rs",
-    "ffi/votequorum/src/types.rs",
-    "ffi/votequorum/src/ring.rs",
-    "ffi/votequorum7/src/early.rs",
-    "ffi/votequorum7/src/lib.rs",
-    "ffi/votequorum/src/entries.rs",
-    "ffi/votequorum/src/devices.rs",
-    "ffi/votequorum/src/poll.rs",
+    "ffi/votequorum/shared/src/info.rs",
+    "ffi/votequorum/shared/src/types.rs",
+    "ffi/votequorum/shared/src/ring.rs",
+    "ffi/votequorum/so7/src/early.rs",
+    "ffi/votequorum/so7/src/lib.rs",
+    "ffi/votequorum/shared/src/entries.rs",
+    "ffi/votequorum/shared/src/devices.rs",
+    "ffi/votequorum/shared/src/poll.rs",
 ];
 const VOTEQUORUM6: &[&str] = &[
-    "ffi/votequorum/src/info.rs",
-    "ffi/votequorum/src/types.rs",
-    "ffi/votequorum/src/early.rs",
-    "ffi/votequorum6/src/lib.rs",
-    "ffi/votequorum/src/entries.rs",
-    "ffi/votequorum/src/devices.rs",
+    "ffi/votequorum/shared/src/info.rs",
+    "ffi/votequorum/shared/src/types.rs",
+    "ffi/votequorum/shared/src/early.rs",
+    "ffi/votequorum/so6/src/lib.rs",
+    "ffi/votequorum/shared/src/entries.rs",
+    "ffi/votequorum/shared/src/devices.rs",
 ];
 const VOTEQUORUM5: &[&str] = &[
-    "ffi/votequorum5/src/types.rs",
-    "ffi/votequorum/src/types.rs",
-    "ffi/votequorum/src/early.rs",
-    "ffi/votequorum5/src/lib.rs",
-    "ffi/votequorum/src/entries.rs",
+    "ffi/votequorum/so5/src/types.rs",
+    "ffi/votequorum/shared/src/types.rs",
+    "ffi/votequorum/shared/src/early.rs",
+    "ffi/votequorum/so5/src/lib.rs",
+    "ffi/votequorum/shared/src/entries.rs",
 ];
 const VOTEQUORUM4: &[&str] = &[
-    "ffi/votequorum4/src/types.rs",
-    "ffi/votequorum/src/types.rs",
-    "ffi/votequorum/src/early.rs",
-    "ffi/votequorum4/src/lib.rs",
-    "ffi/votequorum/src/entries.rs",
+    "ffi/votequorum/so4/src/types.rs",
+    "ffi/votequorum/shared/src/types.rs",
+    "ffi/votequorum/shared/src/early.rs",
+    "ffi/votequorum/so4/src/lib.rs",
+    "ffi/votequorum/shared/src/entries.rs",
 ];
-const CFG6: &[&str] = &[CFG_TYPES, CFG_CALLBACKS, CFG_ENTRIES, "ffi/cfg6/src/lib.rs"];
+const CFG6: &[&str] = &[CFG_TYPES, CFG_CALLBACKS, CFG_ENTRIES, "ffi/cfg/so6/src/lib.rs"];
 
 /// What `evs.h` of openais always shows.
-const EVS_COMMON: &str = "ffi/evs/src/types.rs";
-const EVS_OPENAIS: &str = "ffi/evs/src/openais/types.rs";
+const EVS_COMMON: &str = "ffi/evs/shared/src/types.rs";
+const EVS_OPENAIS: &str = "ffi/evs/shared/src/openais/types.rs";
 /// The callbacks with node ids, and the structure that came before them.
-const EVS_NODE_ID: &str = "ffi/evs/src/openais/callbacks.rs";
-const EVS_ADDRESS: &str = "ffi/evs/src/openais/address.rs";
-const CPG1: &[&str] = &["ffi/cpg/src/types.rs", "ffi/cpg/src/openais.rs", "ffi/cpg1/src/lib.rs"];
-const CPG2: &[&str] = &["ffi/cpg/src/types.rs", "ffi/cpg/src/openais.rs", "ffi/cpg2/src/lib.rs"];
+const EVS_NODE_ID: &str = "ffi/evs/shared/src/openais/callbacks.rs";
+const EVS_ADDRESS: &str = "ffi/evs/shared/src/openais/address.rs";
+const CPG1: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/shared/src/openais.rs", "ffi/cpg/so1/src/lib.rs"];
+const CPG2: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/shared/src/openais.rs", "ffi/cpg/so2/src/lib.rs"];
 
 /// Programs of openais include it for its error numbers, whatever else they use.
 const SAAIS: &[&str] = &["ffi/types/src/saais.rs"];
@@ -90,21 +90,26 @@ const SAAIS_CONFIG: &str = "ffi/types/cbindgen-saais.toml";
 const HEADERS: &[Header] = &[
     header("corosync/corotypes.h", "ffi/types/cbindgen-corotypes.toml", COROTYPES),
     header("corosync/corodefs.h", "ffi/types/cbindgen-corodefs.toml", &["ffi/types/src/corodefs.rs"]),
-    header("corosync/cpg.h", "ffi/cpg4/cbindgen.toml", CPG4),
-    header("corosync/evs.h", "ffi/evs4/cbindgen.toml", EVS4),
-    header("corosync/cmap.h", "ffi/cmap4/cbindgen.toml", &["ffi/cmap4/src/types.rs", "ffi/cmap4/src/lib.rs"]),
-    header("corosync/sam.h", "ffi/sam4/cbindgen.toml", SAM4),
+    header("corosync/cpg.h", "ffi/cpg/so4/cbindgen.toml", CPG4),
+    header("corosync/evs.h", "ffi/evs/so4/cbindgen.toml", EVS4),
+    header("corosync/cmap.h", "ffi/cmap/so4/cbindgen.toml", &["ffi/cmap/so4/src/types.rs", "ffi/cmap/so4/src/lib.rs"]),
+    header("corosync/sam.h", "ffi/sam/so4/cbindgen.toml", SAM4),
     header(
         "corosync/cfg.h",
-        "ffi/cfg7/cbindgen.toml",
-        &[CFG_TYPES, CFG_CALLBACKS, "ffi/cfg7/src/types.rs", CFG_ENTRIES, "ffi/cfg7/src/lib.rs"],
+        "ffi/cfg/so7/cbindgen.toml",
+        &[CFG_TYPES, CFG_CALLBACKS, "ffi/cfg/so7/src/types.rs", CFG_ENTRIES, "ffi/cfg/so7/src/lib.rs"],
     ),
     header(
         "corosync/quorum.h",
-        "ffi/quorum5/cbindgen.toml",
-        &["ffi/quorum/src/types.rs", "ffi/quorum/src/model.rs", "ffi/quorum5/src/lib.rs", "ffi/quorum/src/entries.rs"],
+        "ffi/quorum/so5/cbindgen.toml",
+        &[
+            "ffi/quorum/shared/src/types.rs",
+            "ffi/quorum/shared/src/model.rs",
+            "ffi/quorum/so5/src/lib.rs",
+            "ffi/quorum/shared/src/entries.rs",
+        ],
     ),
-    header("corosync/votequorum.h", "ffi/votequorum8/cbindgen.toml", VOTEQUORUM8),
+    header("corosync/votequorum.h", "ffi/votequorum/so8/cbindgen.toml", VOTEQUORUM8),
     header(
         "legacy/corosync-1.4/corosync/corotypes.h",
         "ffi/types/cbindgen-corotypes-1.4.toml",
@@ -115,70 +120,79 @@ const HEADERS: &[Header] = &[
         "ffi/types/cbindgen-corodefs-1.4.toml",
         &["ffi/types/src/corodefs1.rs"],
     ),
-    header("legacy/corosync-1.4/corosync/cpg.h", "ffi/cpg4/cbindgen.toml", CPG4),
-    header("legacy/corosync-1.4/corosync/evs.h", "ffi/evs4/cbindgen.toml", EVS4),
+    header("legacy/corosync-1.4/corosync/cpg.h", "ffi/cpg/so4/cbindgen.toml", CPG4),
+    header("legacy/corosync-1.4/corosync/evs.h", "ffi/evs/so4/cbindgen.toml", EVS4),
     header(
         "legacy/corosync-1.4/corosync/cfg.h",
-        "ffi/cfg4/cbindgen.toml",
-        &[CFG_TYPES, "ffi/cfg4/src/types.rs", CFG_ENTRIES, "ffi/cfg4/src/lib.rs"],
+        "ffi/cfg/so4/cbindgen.toml",
+        &[CFG_TYPES, "ffi/cfg/so4/src/types.rs", CFG_ENTRIES, "ffi/cfg/so4/src/lib.rs"],
     ),
     header(
         "legacy/corosync-1.4/corosync/quorum.h",
-        "ffi/quorum4/cbindgen.toml",
-        &["ffi/quorum4/src/types.rs", "ffi/quorum/src/types.rs", "ffi/quorum4/src/lib.rs", "ffi/quorum/src/entries.rs"],
+        "ffi/quorum/so4/cbindgen.toml",
+        &[
+            "ffi/quorum/so4/src/types.rs",
+            "ffi/quorum/shared/src/types.rs",
+            "ffi/quorum/so4/src/lib.rs",
+            "ffi/quorum/shared/src/entries.rs",
+        ],
     ),
-    header("legacy/corosync-1.4/corosync/sam.h", "ffi/sam4/cbindgen-1.4.toml", SAM4),
+    header("legacy/corosync-1.4/corosync/sam.h", "ffi/sam/so4/cbindgen-1.4.toml", SAM4),
     header(
         "legacy/corosync-1.4/corosync/confdb.h",
-        "ffi/confdb4/cbindgen.toml",
-        &["ffi/confdb/src/types.rs", "ffi/confdb4/src/lib.rs", "ffi/confdb4/src/keys.rs"],
+        "ffi/confdb/so4/cbindgen.toml",
+        &["ffi/confdb/shared/src/types.rs", "ffi/confdb/so4/src/lib.rs", "ffi/confdb/so4/src/keys.rs"],
     ),
-    header("legacy/corosync-1.4/corosync/pload.h", "ffi/pload4/cbindgen.toml", &["ffi/pload4/src/lib.rs"]),
-    header("legacy/corosync-1.4/corosync/coroipcc.h", "ffi/coroipcc4/cbindgen.toml", &["ffi/coroipcc4/src/lib.rs"]),
-    header("legacy/corosync-1.4/corosync/votequorum.h", "ffi/votequorum4/cbindgen.toml", VOTEQUORUM4),
-    header("legacy/corosync-2.0/corosync/cfg.h", "ffi/cfg6/cbindgen.toml", CFG6),
-    header("legacy/corosync-2.0/corosync/votequorum.h", "ffi/votequorum5/cbindgen.toml", VOTEQUORUM5),
-    header("legacy/corosync-2.3.3/corosync/cfg.h", "ffi/cfg6/cbindgen.toml", CFG6),
-    header("legacy/corosync-2.3.3/corosync/votequorum.h", "ffi/votequorum6/cbindgen.toml", VOTEQUORUM6),
-    header("legacy/corosync-2.3.6/corosync/cfg.h", "ffi/cfg6/cbindgen.toml", CFG6),
-    header("legacy/corosync-2.3.6/corosync/votequorum.h", "ffi/votequorum7/cbindgen.toml", VOTEQUORUM7_EARLY),
-    header("legacy/corosync-2.4/corosync/cfg.h", "ffi/cfg6/cbindgen.toml", CFG6),
+    header("legacy/corosync-1.4/corosync/pload.h", "ffi/pload/so4/cbindgen.toml", &["ffi/pload/so4/src/lib.rs"]),
+    header(
+        "legacy/corosync-1.4/corosync/coroipcc.h",
+        "ffi/coroipcc/so4/cbindgen.toml",
+        &["ffi/coroipcc/so4/src/lib.rs"],
+    ),
+    header("legacy/corosync-1.4/corosync/votequorum.h", "ffi/votequorum/so4/cbindgen.toml", VOTEQUORUM4),
+    header("legacy/corosync-2.0/corosync/cfg.h", "ffi/cfg/so6/cbindgen.toml", CFG6),
+    header("legacy/corosync-2.0/corosync/votequorum.h", "ffi/votequorum/so5/cbindgen.toml", VOTEQUORUM5),
+    header("legacy/corosync-2.3.3/corosync/cfg.h", "ffi/cfg/so6/cbindgen.toml", CFG6),
+    header("legacy/corosync-2.3.3/corosync/votequorum.h", "ffi/votequorum/so6/cbindgen.toml", VOTEQUORUM6),
+    header("legacy/corosync-2.3.6/corosync/cfg.h", "ffi/cfg/so6/cbindgen.toml", CFG6),
+    header("legacy/corosync-2.3.6/corosync/votequorum.h", "ffi/votequorum/so7/cbindgen.toml", VOTEQUORUM7_EARLY),
+    header("legacy/corosync-2.4/corosync/cfg.h", "ffi/cfg/so6/cbindgen.toml", CFG6),
     header(
         "legacy/openais-0.80/openais/evs.h",
-        "ffi/evs2/cbindgen.toml",
-        &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs2/src/lib.rs"],
+        "ffi/evs/so2/cbindgen.toml",
+        &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs/so2/src/lib.rs"],
     ),
-    header("legacy/openais-0.80/openais/cpg.h", "ffi/cpg2/cbindgen.toml", CPG2),
+    header("legacy/openais-0.80/openais/cpg.h", "ffi/cpg/so2/cbindgen.toml", CPG2),
     header("legacy/openais-0.80/openais/saAis.h", SAAIS_CONFIG, SAAIS),
     header("legacy/openais-0.78/openais/saAis.h", SAAIS_CONFIG, SAAIS),
     header("legacy/openais-0.74/openais/saAis.h", SAAIS_CONFIG, SAAIS),
     header("legacy/openais-2005/saAis.h", SAAIS_CONFIG, SAAIS),
     header(
         "legacy/openais-0.80/openais/cfg.h",
-        "ffi/cfg2/cbindgen.toml",
-        &["ffi/cfg2/src/types.rs", "ffi/cfg2/src/lib.rs"],
+        "ffi/cfg/so2/cbindgen.toml",
+        &["ffi/cfg/so2/src/types.rs", "ffi/cfg/so2/src/lib.rs"],
     ),
     header(
         "legacy/openais-0.80/openais/confdb.h",
-        "ffi/cfg2/cbindgen-confdb.toml",
-        &["ffi/cfg2/src/objects.rs", "ffi/cfg2/src/confdb.rs"],
+        "ffi/cfg/so2/cbindgen-confdb.toml",
+        &["ffi/cfg/so2/src/objects.rs", "ffi/cfg/so2/src/confdb.rs"],
     ),
     header(
         "legacy/openais-0.78/openais/evs.h",
-        "ffi/evs1/cbindgen-0.78.toml",
-        &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs1/src/lib.rs"],
+        "ffi/evs/so1/cbindgen-0.78.toml",
+        &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs/so1/src/lib.rs"],
     ),
-    header("legacy/openais-0.78/openais/cpg.h", "ffi/cpg1/cbindgen.toml", CPG1),
+    header("legacy/openais-0.78/openais/cpg.h", "ffi/cpg/so1/cbindgen.toml", CPG1),
     header(
         "legacy/openais-0.74/openais/evs.h",
-        "ffi/evs1/cbindgen-0.74.toml",
-        &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, "ffi/evs1/src/address.rs", "ffi/evs1/src/lib.rs"],
+        "ffi/evs/so1/cbindgen-0.74.toml",
+        &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, "ffi/evs/so1/src/address.rs", "ffi/evs/so1/src/lib.rs"],
     ),
-    header("legacy/openais-0.74/openais/cpg.h", "ffi/cpg1/cbindgen.toml", CPG1),
+    header("legacy/openais-0.74/openais/cpg.h", "ffi/cpg/so1/cbindgen.toml", CPG1),
     header(
         "legacy/openais-2005/evs.h",
-        "ffi/evs1/cbindgen-2005.toml",
-        &[EVS_COMMON, EVS_OPENAIS, "ffi/evs1/src/ipv4.rs", "ffi/evs1/src/lib.rs"],
+        "ffi/evs/so1/cbindgen-2005.toml",
+        &[EVS_COMMON, EVS_OPENAIS, "ffi/evs/so1/src/ipv4.rs", "ffi/evs/so1/src/lib.rs"],
     ),
 ];
 

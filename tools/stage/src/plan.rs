@@ -105,10 +105,11 @@ pub fn libraries(root: &Path, generations: Generations) -> Result<Vec<Library>, 
                 soname: next()?,
                 development_link: next().map(|name| (name != "-").then_some(name))?,
                 archive: next().map(|name| (name != "-").then_some(name))?,
-                is_old: next().is_some_and(|generation| generation == "old"),
+                // The directory column is skipped: cargo finds a package by name.
+                is_old: next().map(|_directory| next())?.is_some_and(|generation| generation == "old"),
             })
         })();
-        libraries.push(row.ok_or_else(|| format!("{}:{}: six columns expected", path.display(), number + 1))?);
+        libraries.push(row.ok_or_else(|| format!("{}:{}: seven columns expected", path.display(), number + 1))?);
     }
     libraries.retain(|library| generations == Generations::All || !library.is_old);
     Ok(libraries)

@@ -1,0 +1,131 @@
+// Entry points that every libcfg of corosync has. A library includes this file in its `lib.rs`, with
+// the callbacks, `WAYS`, `NodeNumber` (what node ids are here) and `FINALIZED` in scope. What pointers may be is said in `ffi/cfg/shared/src/lib.rs`.
+
+/// Connects to the daemon. `cfg_callbacks` may be NULL, and so may what is in it.
+#[no_mangle]
+pub unsafe extern "C" fn corosync_cfg_initialize(
+    cfg_handle: *mut corosync_cfg_handle_t,
+    cfg_callbacks: *const corosync_cfg_callbacks_t,
+) -> cs_error_t {
+    // SAFETY: NULL or the callbacks.
+    let callbacks = unsafe { cfg_callbacks.as_ref() };
+    let call = callbacks.and_then(|callbacks| callbacks.corosync_cfg_shutdown_callback);
+    // SAFETY: the program's pointer.
+    cs_error_t::from_number(unsafe { evensong_cfg::initialize(cfg_handle, call, &WAYS) })
+}
+
+/// Closes the connection; the handle is bad from now on.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_finalize(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
+    cs_error_t::from_number(evensong_cfg::finalize(cfg_handle))
+}
+
+/// A descriptor to poll: readable while `corosync_cfg_dispatch` has something to do. Not to be
+/// read from, not to be closed.
+#[no_mangle]
+pub unsafe extern "C" fn corosync_cfg_fd_get(cfg_handle: corosync_cfg_handle_t, selection_fd: *mut i32) -> cs_error_t {
+    // SAFETY: the program's pointer.
+    cs_error_t::from_number(unsafe { evensong_cfg::fd_get(cfg_handle, selection_fd) })
+}
+
+/// Calls the program's function for what is due, and waits if `dispatch_flags` says so. The
+/// function may call anything of this library, `corosync_cfg_finalize` too.
+#[no_mangle]
+pub extern "C-unwind" fn corosync_cfg_dispatch(
+    cfg_handle: corosync_cfg_handle_t,
+    dispatch_flags: MaybeUninit<cs_dispatch_flags_t>,
+) -> cs_error_t {
+    // SAFETY: arguments of a C call are initialized.
+    let mut active = match Active::<evensong_cfg::Cfg>::begin(cfg_handle, unsafe { number(dispatch_flags) }, FINALIZED)
+    {
+        Ok(active) => active,
+        Err(error) => return cs_error_t::from_number(error),
+    };
+    loop {
+        match active.step() {
+            Step::Call(ask) => ask.run(cfg_handle),
+            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Return(error) => return cs_error_t::from_number(error),
+        }
+    }
+}
+
+/// The id of this node.
+#[no_mangle]
+pub unsafe extern "C" fn corosync_cfg_local_get(
+    handle: corosync_cfg_handle_t,
+    local_nodeid: *mut c_uint,
+) -> cs_error_t {
+    // SAFETY: the program's pointer.
+    cs_error_t::from_number(unsafe { evensong_cfg::local_get(handle, local_nodeid) })
+}
+
+/// This node's links: for each a name with its address, and a status. Both lists and all texts in them are
+/// for the program to free.
+#[no_mangle]
+pub unsafe extern "C" fn corosync_cfg_ring_status_get(
+    cfg_handle: corosync_cfg_handle_t,
+    interface_names: *mut *mut *mut c_char,
+    status: *mut *mut *mut c_char,
+    interface_count: *mut c_uint,
+) -> cs_error_t {
+    // SAFETY: the program's pointers.
+    let told = unsafe { evensong_cfg::ring_status(cfg_handle, interface_names, status, interface_count, WAYS.links) };
+    cs_error_t::from_number(told)
+}
+
+/// The addresses of a node, 0 for this one: as many as there is room for; `num_addrs` gets how many
+/// there are.
+#[no_mangle]
+pub unsafe extern "C" fn corosync_cfg_get_node_addrs(
+    cfg_handle: corosync_cfg_handle_t,
+    nodeid: NodeNumber,
+    max_addrs: usize,
+    num_addrs: *mut c_int,
+    addrs: *mut corosync_cfg_node_address_t,
+) -> cs_error_t {
+    let node = nodeid as c_uint;
+    // SAFETY: the program's pointers.
+    let told = unsafe { evensong_cfg::node_addresses(cfg_handle, node, max_addrs, num_addrs, addrs, &WAYS) };
+    cs_error_t::from_number(told)
+}
+
+/// Ends the daemon of a member; `reason` goes to its log. `CS_ERR_NOT_EXIST`, since corosync 3: it is no
+/// member.
+#[no_mangle]
+pub unsafe extern "C" fn corosync_cfg_kill_node(
+    cfg_handle: corosync_cfg_handle_t,
+    nodeid: c_uint,
+    reason: *const c_char,
+) -> cs_error_t {
+    // SAFETY: the program's text.
+    cs_error_t::from_number(unsafe { evensong_cfg::kill(cfg_handle, nodeid, reason, &WAYS) })
+}
+
+/// Stops this node, and returns when that is decided. `CS_ERR_BUSY`: somebody refuses, or does not
+/// answer; `CS_ERR_EXIST`: somebody else is asking just now.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_try_shutdown(
+    cfg_handle: corosync_cfg_handle_t,
+    flags: MaybeUninit<corosync_cfg_shutdown_flags_t>,
+) -> cs_error_t {
+    // SAFETY: arguments of a C call are initialized.
+    let flags = unsafe { number(flags) };
+    status(|| tell(cfg_handle, Request::TryShutdown { flags }))
+}
+
+/// Answers the question of the shutdown callback. It is no error when nobody wants to know any more.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_replyto_shutdown(
+    cfg_handle: corosync_cfg_handle_t,
+    flags: MaybeUninit<corosync_cfg_shutdown_reply_flags_t>,
+) -> cs_error_t {
+    // SAFETY: arguments of a C call are initialized.
+    let yes = unsafe { number(flags) } != 0;
+    cs_error_t::from_number(evensong_cfg::reply_to_shutdown(cfg_handle, yes))
+}
+
+/// Runs the body of an entry point inside the guard.
+fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
+    cs_error_t::from_number(evensong_client::arguments::status(body))
+}

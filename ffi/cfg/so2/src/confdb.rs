@@ -1,0 +1,128 @@
+// Entry points of the object database, included by `lib.rs`: the versions of symbols are given where functions are
+// defined. Objects go by numbers of 32 bits; 0 is the one that all others are in.
+
+/// Runs the body of an entry point inside the guard.
+fn outcome(body: impl FnOnce() -> Result<(), u32>) -> confdb_error_t {
+    confdb_error_t::from_number(arguments::status(body))
+}
+
+/// Connects to the daemon. `callbacks` may be NULL: nothing in it is ever called. `CONFDB_ERR_TRY_AGAIN`: there is no
+/// daemon yet.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_initialize(
+    handle: *mut confdb_handle_t,
+    callbacks: *mut confdb_callbacks_t,
+) -> confdb_error_t {
+    let _ = callbacks;
+    let absent = |error| if error == code::LIBRARY { code::TRY_AGAIN } else { error };
+    let connect = || Instance::<evensong_confdb::Confdb>::initialize(Default::default()).map_err(absent);
+    // SAFETY: NULL is refused, else writable.
+    outcome(|| unsafe { arguments::answer(handle, connect) })
+}
+
+/// Closes the connection; the handle is bad from now on.
+#[no_mangle]
+pub extern "C" fn confdb_finalize(handle: confdb_handle_t) -> confdb_error_t {
+    let end = || Instance::<evensong_confdb::Confdb>::finalize(handle);
+    confdb_error_t::from_number(evensong_client::guard(end))
+}
+
+/// Makes an object, also where others have the same name. Names are made of letters, digits and `_-/:`.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_object_create(
+    handle: confdb_handle_t,
+    parent_object_handle: c_uint,
+    object_name: *mut c_void,
+    object_name_len: c_int,
+    object_handle: *mut c_uint,
+) -> confdb_error_t {
+    // SAFETY: the program's name and place.
+    outcome(|| unsafe {
+        let name = evensong_confdb::bytes(object_name, length(object_name_len))?;
+        arguments::answer(object_handle, || evensong_confdb::create(handle, parent_object_handle, name))
+    })
+}
+
+/// Destroys an object with its keys, and all objects in it.
+#[no_mangle]
+pub extern "C" fn confdb_object_destroy(handle: confdb_handle_t, object_handle: c_uint) -> confdb_error_t {
+    outcome(|| evensong_confdb::destroy(handle, object_handle))
+}
+
+/// Sets a key of an object, which may be new.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_key_create(
+    handle: confdb_handle_t,
+    parent_object_handle: c_uint,
+    key_name: *mut c_void,
+    key_name_len: c_int,
+    value: *mut c_void,
+    value_len: c_int,
+) -> confdb_error_t {
+    // SAFETY: the program's name and value.
+    outcome(|| unsafe {
+        let name = evensong_confdb::bytes(key_name, length(key_name_len))?;
+        let value = evensong_confdb::bytes(value, length(value_len))?;
+        evensong_confdb::key_create(handle, parent_object_handle, name, value, evensong_confdb::Type::Any as u32)
+    })
+}
+
+/// The value of a key. There has to be room for 256 bytes; one that has more is refused.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_key_get(
+    handle: confdb_handle_t,
+    parent_object_handle: c_uint,
+    key_name: *mut c_void,
+    key_name_len: c_int,
+    value: *mut c_void,
+    value_len: *mut c_int,
+) -> confdb_error_t {
+    // SAFETY: the program's name, and enough room.
+    outcome(|| unsafe {
+        let name = evensong_confdb::bytes(key_name, length(key_name_len))?;
+        let (value, value_len) = (arguments::needed(value)?, arguments::needed(value_len)?);
+        let seen = evensong_confdb::key_get(handle, parent_object_handle, name)?.small()?;
+        value.cast::<u8>().copy_from_nonoverlapping(seen.bytes.as_ptr(), seen.bytes.len());
+        value_len.write(seen.bytes.len() as c_int);
+        Ok(())
+    })
+}
+
+/// Begins to look for objects in an object.
+#[no_mangle]
+pub extern "C" fn confdb_object_find_start(handle: confdb_handle_t, parent_object_handle: c_uint) -> confdb_error_t {
+    outcome(|| {
+        evensong_confdb::name_of(handle, parent_object_handle)?;
+        evensong_confdb::start_walk(handle, parent_object_handle, evensong_confdb::Which::Find)
+    })
+}
+
+/// The next object with this name, the latest first; after the last one it begins anew.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_object_find(
+    handle: confdb_handle_t,
+    parent_object_handle: c_uint,
+    object_name: *mut c_void,
+    object_name_len: c_int,
+    object_handle: *mut c_uint,
+) -> confdb_error_t {
+    // SAFETY: the program's name and place.
+    outcome(|| unsafe {
+        let name = evensong_confdb::bytes(object_name, length(object_name_len))?;
+        let start = || evensong_confdb::start_walk(handle, parent_object_handle, evensong_confdb::Which::Find);
+        let find =
+            || match evensong_confdb::find(handle, parent_object_handle, evensong_confdb::Which::FindLatest, name) {
+                Err(evensong_confdb::NOT_BEGUN) => {
+                    start()?;
+                    evensong_confdb::find(handle, parent_object_handle, evensong_confdb::Which::FindLatest, name)
+                }
+                found => found,
+            };
+        arguments::answer(object_handle, || {
+            find().or_else(|error| {
+                start()?;
+                Err(error)
+            })
+        })
+    })
+}

@@ -1,0 +1,44 @@
+//! `libcfg.so.6` of corosync 2: nodes, links, and stopping them; entry points only. What they do, and
+//! the rules for pointers, is in `ffi/cfg/shared`.
+//!
+//! This generation has a callback for shutdowns, but no function by which a program says that it wants to
+//! be asked: nobody is.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cfg/shared")]
+
+use std::ffi::{c_char, c_int, c_uint};
+use std::mem::MaybeUninit;
+
+use evensong_cfg::callbacks::corosync_cfg_callbacks_t;
+use evensong_cfg::types::*;
+use evensong_cfg::{tell, Cfg, Ways, Words};
+use evensong_client::code;
+use evensong_client::control::{Active, Instance, Step, FINALIZED};
+use evensong_proto::cfg::Request;
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+
+type NodeNumber = c_uint;
+
+const WAYS: Ways =
+    Ways { links: Words::Rings, no_daemon: code::LIBRARY, killed_stranger: code::OK, unknown_node: code::NOT_EXIST };
+
+include!("../../shared/src/entries.rs");
+
+/// Links that had a fault were used again from here on. They are by themselves now, so there is nothing to do.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_ring_reenable(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
+    status(|| Instance::<Cfg>::get(cfg_handle).map(|_| ()))
+}
+
+/// Lets all nodes read their configuration again, and returns when this one has. `CS_ERR_LIBRARY`: its
+/// file has errors, which are in its log, and nothing has changed.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
+    status(|| {
+        tell(handle, Request::Reload).map_err(|error| if error == code::INVALID_PARAM { code::LIBRARY } else { error })
+    })
+}
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -1,0 +1,82 @@
+//! `libcfg.so.7` of corosync 3: nodes, links, and stopping them; entry points only. What they do, and
+//! the rules for pointers, is in `ffi/cfg/shared`.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cfg/shared")]
+
+mod node;
+pub mod types;
+
+use std::ffi::{c_char, c_int, c_uint};
+use std::mem::MaybeUninit;
+
+use evensong_cfg::callbacks::corosync_cfg_callbacks_t;
+use evensong_cfg::types::*;
+use evensong_cfg::{tell, Ways, Words};
+use evensong_client::arguments::needed;
+use evensong_client::code;
+use evensong_client::control::{Active, Step, FINALIZED};
+use evensong_proto::cfg::Request;
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+
+use types::*;
+
+type NodeNumber = c_uint;
+
+const WAYS: Ways = Ways {
+    links: Words::Links,
+    no_daemon: code::LIBRARY,
+    killed_stranger: code::NOT_EXIST,
+    unknown_node: code::NOT_EXIST,
+};
+
+include!("../../shared/src/entries.rs");
+
+/// The state of a node and its links. `node_status` leads to the structure that `version` names.
+#[no_mangle]
+pub unsafe extern "C" fn corosync_cfg_node_status_get(
+    cfg_handle: corosync_cfg_handle_t,
+    nodeid: c_uint,
+    version: MaybeUninit<corosync_cfg_node_status_version_t>,
+    node_status: *mut std::ffi::c_void,
+) -> cs_error_t {
+    status(|| {
+        let place = needed(node_status)?.cast::<corosync_cfg_node_status_v1>();
+        // SAFETY: arguments of a C call are initialized.
+        if unsafe { number(version) } != corosync_cfg_node_status_version_t::CFG_NODE_STATUS_V1 as u32 {
+            return Err(code::INVALID_PARAM);
+        }
+        // SAFETY: not NULL, so writable, and the structure of this version.
+        unsafe { place.write(node::status(cfg_handle, nodeid)?) };
+        Ok(())
+    })
+}
+
+/// This program is asked, from now on, before the node stops. `track_flags` has no meaning yet.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_trackstart(cfg_handle: corosync_cfg_handle_t, track_flags: u8) -> cs_error_t {
+    let _ = track_flags;
+    status(|| tell(cfg_handle, Request::TrackStart))
+}
+
+/// This program is not asked any more.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_trackstop(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
+    status(|| tell(cfg_handle, Request::TrackStop))
+}
+
+/// Lets all nodes read their configuration again, and returns when this one has.
+/// `CS_ERR_INVALID_PARAM`: its file has errors, which are in its log, and nothing has changed.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
+    status(|| tell(handle, Request::Reload))
+}
+
+/// Lets this node open the files of its log again.
+#[no_mangle]
+pub extern "C" fn corosync_cfg_reopen_log_files(handle: corosync_cfg_handle_t) -> cs_error_t {
+    status(|| tell(handle, Request::ReopenLogs))
+}
+
+#[cfg(not(any(test, feature = "unversioned")))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

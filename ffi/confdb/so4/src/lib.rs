@@ -1,0 +1,302 @@
+//! `libconfdb.so.4` of corosync 1: the object database; entry points only, those for keys in `keys.rs`. What they
+//! do, and the rules for pointers, is in `ffi/confdb/shared`.
+//!
+//! Whatever the database has against something is `CS_ERR_ACCESS`: an object or a key that is not there, a name
+//! that cannot be, a value that does not fit its type.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/confdb/shared")]
+
+mod places;
+
+use std::ffi::{c_char, c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+use std::sync::atomic::Ordering;
+
+use evensong_client::arguments::{answer, needed};
+use evensong_client::code;
+use evensong_client::control::{Active, Instance, Step, FINALIZED_1};
+use evensong_confdb::types::*;
+use evensong_confdb::{bytes, handle_of, number_of, Confdb, Seen, State, Type, Which};
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+
+use places::{put, put_anywhere, put_name, put_type, text};
+
+/// Runs the body of an entry point inside the guard.
+fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
+    cs_error_t::from_number(evensong_client::arguments::status(body))
+}
+
+/// Connects to the daemon. `callbacks` may be NULL, and so may what is in it. `CS_ERR_TRY_AGAIN`: there is no daemon yet.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_initialize(
+    handle: *mut confdb_handle_t,
+    callbacks: *mut confdb_callbacks_t,
+) -> cs_error_t {
+    // SAFETY: NULL or the callbacks.
+    let state = State::from(unsafe { callbacks.as_ref() }.copied().unwrap_or_default());
+    let connect = || {
+        let absent = |error| if error == code::LIBRARY { code::TRY_AGAIN } else { error };
+        Instance::<Confdb>::initialize(state).map_err(absent)
+    };
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(handle, connect) })
+}
+
+/// Closes the connection; the handle is bad from now on.
+#[no_mangle]
+pub extern "C" fn confdb_finalize(handle: confdb_handle_t) -> cs_error_t {
+    cs_error_t::from_number(evensong_client::guard(|| Instance::<Confdb>::finalize(handle)))
+}
+
+/// Wrote the configuration to where it came from, if that could be written to. A file never could: `CS_OK`, and
+/// nothing is written.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_write(
+    handle: confdb_handle_t,
+    error_text: *mut c_char,
+    errbuf_len: usize,
+) -> cs_error_t {
+    let _ = (error_text, errbuf_len);
+    status(|| Instance::<Confdb>::get(handle).map(|_| ()))
+}
+
+/// Has all nodes read their configuration file again. `CS_ERR_ACCESS`: it has errors, and `error_text` says where
+/// to look. `flush` never had a meaning.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_reload(
+    handle: confdb_handle_t,
+    flush: c_int,
+    error_text: *mut c_char,
+    errbuf_len: usize,
+) -> cs_error_t {
+    let _ = flush;
+    status(|| {
+        let done = evensong_confdb::reload(handle);
+        if done == Err(code::ACCESS) && !error_text.is_null() && errbuf_len > 0 {
+            let text = b"The configuration was not taken on; the daemon's log says why";
+            let len = text.len().min(errbuf_len - 1);
+            // SAFETY: the program's buffer has this length.
+            unsafe {
+                error_text.cast::<u8>().copy_from_nonoverlapping(text.as_ptr(), len);
+                error_text.add(len).write(0);
+            }
+        }
+        done
+    })
+}
+
+/// A descriptor to poll: readable while `confdb_dispatch` has something to do. Not to be read from, not to be closed.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_fd_get(handle: confdb_handle_t, fd: *mut c_int) -> cs_error_t {
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(fd, || Ok(Instance::<Confdb>::get(handle)?.connection.fd())) })
+}
+
+/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A function may call
+/// anything of this library, `confdb_finalize` too.
+#[no_mangle]
+pub extern "C-unwind" fn confdb_dispatch(
+    handle: confdb_handle_t,
+    dispatch_types: MaybeUninit<cs_dispatch_flags_t>,
+) -> cs_error_t {
+    // SAFETY: arguments of a C call are initialized.
+    let mut active = match Active::<Confdb>::begin(handle, unsafe { number(dispatch_types) }, FINALIZED_1) {
+        Ok(active) => active,
+        Err(error) => return cs_error_t::from_number(error),
+    };
+    loop {
+        match active.step() {
+            // SAFETY: what they point to holds until the next step.
+            Step::Call(notices) => unsafe { notices.run(handle) },
+            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Return(error) => return cs_error_t::from_number(error),
+        }
+    }
+}
+
+/// The program's functions are called, from now on, for changes of an object: its keys, and objects in it;
+/// `flags` is one of `CONFDB_TRACK_DEPTH_*`. With `OBJECT_PARENT_HANDLE` they are called when the
+/// configuration file is read again, and for nothing else.
+#[no_mangle]
+pub extern "C" fn confdb_track_changes(
+    handle: confdb_handle_t,
+    object_handle: hdb_handle_t,
+    flags: c_uint,
+) -> cs_error_t {
+    status(|| {
+        Instance::<Confdb>::get(handle)?;
+        // What is no object is tracked in vain, as it always was.
+        number_of(object_handle).map_or(Ok(()), |object| evensong_confdb::track(handle, object, flags))
+    })
+}
+
+/// They are called for nothing any more.
+#[no_mangle]
+pub extern "C" fn confdb_stop_track_changes(handle: confdb_handle_t) -> cs_error_t {
+    status(|| evensong_confdb::untrack(handle))
+}
+
+/// Makes an object, also where others have the same name. Names are made of letters, digits and `_-/:`.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_object_create(
+    handle: confdb_handle_t,
+    parent_object_handle: hdb_handle_t,
+    object_name: *const c_void,
+    object_name_len: usize,
+    object_handle: *mut hdb_handle_t,
+) -> cs_error_t {
+    // SAFETY: the program's name and place.
+    status(|| unsafe {
+        let name = bytes(object_name, object_name_len)?;
+        let create = || {
+            Instance::<Confdb>::get(handle)?;
+            evensong_confdb::create(handle, number_of(parent_object_handle)?, name)
+        };
+        answer(object_handle, || create().map(handle_of))
+    })
+}
+
+/// Destroys an object with its keys, and all objects in it.
+#[no_mangle]
+pub extern "C" fn confdb_object_destroy(handle: confdb_handle_t, object_handle: hdb_handle_t) -> cs_error_t {
+    status(|| {
+        Instance::<Confdb>::get(handle)?;
+        evensong_confdb::destroy(handle, number_of(object_handle)?)
+    })
+}
+
+/// The object that an object is in; 0 for `OBJECT_PARENT_HANDLE`.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_object_parent_get(
+    handle: confdb_handle_t,
+    object_handle: hdb_handle_t,
+    parent_object_handle: *mut hdb_handle_t,
+) -> cs_error_t {
+    let parent = || {
+        Instance::<Confdb>::get(handle)?;
+        Ok(evensong_confdb::parent_of(handle, number_of(object_handle)?)?.map_or(0, handle_of))
+    };
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(parent_object_handle, parent) })
+}
+
+/// What an object is called; there is no NUL behind it. There has to be room for 256 bytes.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_object_name_get(
+    handle: confdb_handle_t,
+    object_handle: hdb_handle_t,
+    object_name: *mut c_char,
+    object_name_len: *mut usize,
+) -> cs_error_t {
+    status(|| {
+        Instance::<Confdb>::get(handle)?;
+        let name = evensong_confdb::name_of(handle, number_of(object_handle)?)?;
+        // SAFETY: names are shorter than what there is room for.
+        unsafe { put(object_name.cast(), object_name_len, name.as_bytes()) }
+    })
+}
+
+/// Begins to look for objects by name in an object.
+#[no_mangle]
+pub extern "C" fn confdb_object_find_start(handle: confdb_handle_t, parent_object_handle: hdb_handle_t) -> cs_error_t {
+    status(|| start_walk(handle, parent_object_handle, Which::Find))
+}
+
+/// The next object with this name. `CS_ERR_CONTEXT_NOT_FOUND`: `confdb_object_find_start` was not called.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_object_find(
+    handle: confdb_handle_t,
+    parent_object_handle: hdb_handle_t,
+    object_name: *const c_void,
+    object_name_len: usize,
+    object_handle: *mut hdb_handle_t,
+) -> cs_error_t {
+    // SAFETY: the program's name and place.
+    status(|| unsafe {
+        let name = bytes(object_name, object_name_len)?;
+        answer(object_handle, || {
+            Instance::<Confdb>::get(handle)?;
+            evensong_confdb::find(handle, number_of(parent_object_handle)?, Which::Find, name).map(handle_of)
+        })
+    })
+}
+
+/// Ends looking for objects. `CS_ERR_LIBRARY`: it was not begun; `CS_ERR_ACCESS`: it had come to its end.
+#[no_mangle]
+pub extern "C" fn confdb_object_find_destroy(
+    handle: confdb_handle_t,
+    parent_object_handle: hdb_handle_t,
+) -> cs_error_t {
+    status(|| end_walk(handle, parent_object_handle, Which::Find))
+}
+
+/// Begins to go through the objects in an object.
+#[no_mangle]
+pub extern "C" fn confdb_object_iter_start(handle: confdb_handle_t, parent_object_handle: hdb_handle_t) -> cs_error_t {
+    status(|| start_walk(handle, parent_object_handle, Which::Iterate))
+}
+
+/// The next object, and what it is called; there is no NUL behind its name, and has to be room for 256 bytes.
+/// `CS_ERR_CONTEXT_NOT_FOUND`: `confdb_object_iter_start` was not called.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_object_iter(
+    handle: confdb_handle_t,
+    parent_object_handle: hdb_handle_t,
+    object_handle: *mut hdb_handle_t,
+    object_name: *mut c_void,
+    object_name_len: *mut usize,
+) -> cs_error_t {
+    status(|| {
+        let place = needed(object_handle)?;
+        Instance::<Confdb>::get(handle)?;
+        let (object, name) = evensong_confdb::iterate(handle, number_of(parent_object_handle)?)?;
+        // SAFETY: not NULL, so writable; names are shorter than what there is room for.
+        unsafe {
+            place.write(handle_of(object));
+            put(object_name, object_name_len, name.as_bytes())
+        }
+    })
+}
+
+/// Ends going through objects. `CS_ERR_LIBRARY`: it was not begun; `CS_ERR_ACCESS`: it had come to its end.
+#[no_mangle]
+pub extern "C" fn confdb_object_iter_destroy(
+    handle: confdb_handle_t,
+    parent_object_handle: hdb_handle_t,
+) -> cs_error_t {
+    status(|| end_walk(handle, parent_object_handle, Which::Iterate))
+}
+
+fn start_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Result<(), u32> {
+    Instance::<Confdb>::get(handle)?;
+    // What is no object has nothing in it, which shows at the first step.
+    number_of(object).map_or(Ok(()), |object| evensong_confdb::start_walk(handle, object, which))
+}
+
+fn end_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Result<(), u32> {
+    Instance::<Confdb>::get(handle)?;
+    number_of(object).map_or(Err(code::LIBRARY), |object| evensong_confdb::end_walk(handle, object, which))
+}
+
+/// The pointer that the program keeps with the handle.
+#[no_mangle]
+pub unsafe extern "C" fn confdb_context_get(handle: confdb_handle_t, context: *mut *const c_void) -> cs_error_t {
+    let kept = || Ok(Instance::<Confdb>::get(handle)?.context.load(Ordering::Relaxed).cast_const());
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(context, kept) })
+}
+
+/// Sets the pointer that the program keeps with the handle.
+#[no_mangle]
+pub extern "C" fn confdb_context_set(handle: confdb_handle_t, context: *const c_void) -> cs_error_t {
+    status(|| {
+        Instance::<Confdb>::get(handle)?.context.store(context.cast_mut(), Ordering::Relaxed);
+        Ok(())
+    })
+}
+
+include!("keys.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

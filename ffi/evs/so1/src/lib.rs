@@ -1,0 +1,159 @@
+//! `libevs.so.1` of openais, June 2005 to 0.78: entry points only. What they do, and the rules for
+//! pointers, is in `ffi/evs/shared`. Three kinds of callbacks share this soname, see `release`; in the
+//! signatures here nodes are addresses, as in the first.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/evs/shared")]
+
+mod address;
+mod generation;
+mod ipv4;
+mod nodes;
+mod release;
+
+use std::ffi::c_int;
+// A number of nodes: `int`, in the last of the headers `unsigned int`.
+use std::ffi::c_int as evs_count;
+use std::mem::MaybeUninit;
+
+use evensong_evs::openais::{self, evs_dispatch_t, evs_error_t};
+use evensong_evs::types::*;
+use evensong_types::number;
+use evensong_types::openais::length;
+// A node: `struct in_addr`, `struct evs_address` or `unsigned int` in the headers.
+use libc::in_addr as evs_node;
+use libc::iovec;
+
+use generation::Callbacks;
+use ipv4::evs_callbacks_t;
+use nodes::{address_of, in_addr_of};
+use release::Naming;
+
+/// Connects to the daemon. `callbacks` may be NULL, and so may its functions. `EVS_ERR_TRY_AGAIN`:
+/// there is no daemon yet. `EVS_ERR_NOT_SUPPORTED`: `EVENSONG_EVS1_RELEASE` names no release.
+#[no_mangle]
+pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> evs_error_t {
+    let Some(naming) = release::naming() else { return evs_error_t::EVS_ERR_NOT_SUPPORTED };
+    // SAFETY: NULL or the program's callbacks, of the kind that its environment says.
+    let callbacks = unsafe {
+        match naming {
+            Naming::InAddr => Callbacks::InAddr(callbacks.as_ref().copied().unwrap_or_default()),
+            Naming::Address => {
+                let callbacks = callbacks.cast::<address::evs_callbacks_t>();
+                Callbacks::Address(callbacks.as_ref().copied().unwrap_or_default())
+            }
+            Naming::NodeId => {
+                let callbacks = callbacks.cast::<openais::evs_callbacks_t>();
+                Callbacks::NodeId(callbacks.as_ref().copied().unwrap_or_default())
+            }
+        }
+    };
+    // SAFETY: the program's pointer.
+    evs_error_t::from_number(unsafe { evensong_evs::initialize(handle, callbacks) })
+}
+
+/// Closes the connection; the handle is bad from now on.
+#[no_mangle]
+pub extern "C" fn evs_finalize(handle: evs_handle_t) -> evs_error_t {
+    evs_error_t::from_number(evensong_evs::finalize::<Callbacks>(handle))
+}
+
+/// A descriptor to poll: readable while `evs_dispatch` has something to do. Not to be read from,
+/// not to be closed.
+#[no_mangle]
+pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> evs_error_t {
+    // SAFETY: the program's pointer.
+    evs_error_t::from_number(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
+}
+
+/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
+/// function may call anything of this library, `evs_finalize` too.
+#[no_mangle]
+pub extern "C-unwind" fn evs_dispatch(
+    handle: evs_handle_t,
+    dispatch_types: MaybeUninit<evs_dispatch_t>,
+) -> evs_error_t {
+    // SAFETY: arguments of a C call are initialized.
+    let extent = openais::extent(unsafe { number(dispatch_types) });
+    evs_error_t::from_number(evensong_evs::dispatch::<Callbacks>(handle, extent))
+}
+
+/// Joins groups, at most 50 a call; a handle can be in any number.
+#[no_mangle]
+pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
+    // SAFETY: the program's pointer.
+    evs_error_t::from_number(unsafe { evensong_evs::join::<Callbacks>(handle, groups, length(group_cnt)) })
+}
+
+/// Leaves groups. At the first that was not joined it stops.
+#[no_mangle]
+pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
+    // SAFETY: the program's pointer.
+    evs_error_t::from_number(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, length(group_cnt)) })
+}
+
+/// Sends a message to all groups that the handle is in. `EVS_ERR_TRY_AGAIN`: nothing was sent,
+/// there is no room just now.
+#[no_mangle]
+pub unsafe extern "C" fn evs_mcast_joined(
+    handle: evs_handle_t,
+    guarantee: MaybeUninit<evs_guarantee_t>,
+    iovec: *mut iovec,
+    iov_len: c_int,
+) -> evs_error_t {
+    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    evs_error_t::from_number(unsafe {
+        evensong_evs::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len))
+    })
+}
+
+/// Sends a message to the groups named here, joined or not. `EVS_ERR_TRY_AGAIN`: nothing was
+/// sent, there is no room just now.
+#[no_mangle]
+pub unsafe extern "C" fn evs_mcast_groups(
+    handle: evs_handle_t,
+    guarantee: MaybeUninit<evs_guarantee_t>,
+    groups: *mut evs_group,
+    group_cnt: c_int,
+    iovec: *mut iovec,
+    iov_len: c_int,
+) -> evs_error_t {
+    let (group_cnt, iov_len) = (length(group_cnt), length(iov_len));
+    // SAFETY: arguments of a C call are initialized; the program's pointers.
+    evs_error_t::from_number(unsafe {
+        evensong_evs::mcast_groups::<Callbacks>(handle, number(guarantee), groups, group_cnt, iovec, iov_len)
+    })
+}
+
+/// Local node and members of the configuration told last. `member_list_entries` says how many
+/// fit into `member_list` and gets how many are in it; the other two may be NULL.
+#[no_mangle]
+pub unsafe extern "C" fn evs_membership_get(
+    handle: evs_handle_t,
+    local_addr: *mut evs_node,
+    member_list: *mut evs_node,
+    member_list_entries: *mut evs_count,
+) -> evs_error_t {
+    let (list, entries) = (member_list, member_list_entries);
+    // Handles know what their callbacks are; the environment may have changed since.
+    evs_error_t::from_number(match evensong_evs::callbacks::<Callbacks>(handle) {
+        // SAFETY: the program's pointers, for all three.
+        Ok(Callbacks::InAddr(_)) => unsafe {
+            evensong_evs::membership::<Callbacks, _, _>(handle, local_addr, list, entries, in_addr_of)
+        },
+        // SAFETY: as above.
+        Ok(Callbacks::Address(_)) => unsafe {
+            let (local, list) = (local_addr.cast(), list.cast());
+            evensong_evs::membership::<Callbacks, _, _>(handle, local, list, entries, address_of)
+        },
+        // SAFETY: as above.
+        Ok(Callbacks::NodeId(_)) => unsafe {
+            let (local, list, entries) = (local_addr.cast(), list.cast(), entries.cast::<std::ffi::c_uint>());
+            evensong_evs::membership::<Callbacks, _, _>(handle, local, list, entries, |_, node| node)
+        },
+        Err(error) => error,
+    })
+}
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

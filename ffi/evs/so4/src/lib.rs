@@ -1,0 +1,145 @@
+//! `libevs.so.4`: extended virtual synchrony, entry points only. What they do, and the rules for
+//! pointers, is in `ffi/evs/shared`.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/evs/shared")]
+
+mod generation;
+pub mod types;
+
+use std::ffi::{c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+
+use evensong_evs::Extent;
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+use libc::iovec;
+
+use types::*;
+
+type Callbacks = evs_callbacks_t;
+
+/// Connects to the daemon. `callbacks` may be NULL, and so may its functions.
+#[no_mangle]
+pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> cs_error_t {
+    // SAFETY: NULL or the callbacks.
+    let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
+    // SAFETY: the program's pointer.
+    cs_error_t::from_number(unsafe { evensong_evs::initialize(handle, callbacks) })
+}
+
+/// Closes the connection; the handle is bad from now on.
+#[no_mangle]
+pub extern "C" fn evs_finalize(handle: evs_handle_t) -> cs_error_t {
+    cs_error_t::from_number(evensong_evs::finalize::<Callbacks>(handle))
+}
+
+/// A descriptor to poll: readable while `evs_dispatch` has something to do. Not to be read from,
+/// not to be closed.
+#[no_mangle]
+pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> cs_error_t {
+    // SAFETY: the program's pointer.
+    cs_error_t::from_number(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
+}
+
+/// The pointer that the program keeps with the handle.
+#[no_mangle]
+pub unsafe extern "C" fn evs_context_get(handle: evs_handle_t, context: *mut *mut c_void) -> cs_error_t {
+    // SAFETY: the program's pointer.
+    cs_error_t::from_number(unsafe { evensong_evs::context_get::<Callbacks>(handle, context) })
+}
+
+/// Sets the pointer that the program keeps with the handle.
+#[no_mangle]
+pub extern "C" fn evs_context_set(handle: evs_handle_t, context: *mut c_void) -> cs_error_t {
+    cs_error_t::from_number(evensong_evs::context_set::<Callbacks>(handle, context))
+}
+
+/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
+/// function may call anything of this library, `evs_finalize` too.
+#[no_mangle]
+pub extern "C-unwind" fn evs_dispatch(
+    handle: evs_handle_t,
+    dispatch_types: MaybeUninit<cs_dispatch_flags_t>,
+) -> cs_error_t {
+    // SAFETY: arguments of a C call are initialized.
+    let extent = match unsafe { number(dispatch_types) } {
+        1 => Extent::One,
+        2 => Extent::All,
+        // The original had no flag 4; programs built with today's headers do.
+        4 => Extent::OneNonblocking,
+        // Any other acts as blocking, as in the original.
+        _ => Extent::Blocking,
+    };
+    cs_error_t::from_number(evensong_evs::dispatch::<Callbacks>(handle, extent))
+}
+
+/// Joins groups, at most 50 a call; a handle can be in any number.
+#[no_mangle]
+pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *const evs_group, group_cnt: usize) -> cs_error_t {
+    // SAFETY: the program's pointer.
+    cs_error_t::from_number(unsafe { evensong_evs::join::<Callbacks>(handle, groups, group_cnt) })
+}
+
+/// Leaves groups. At the first that was not joined it stops.
+#[no_mangle]
+pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *const evs_group, group_cnt: usize) -> cs_error_t {
+    // SAFETY: the program's pointer.
+    cs_error_t::from_number(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, group_cnt) })
+}
+
+/// Sends a message to all groups that the handle is in. `CS_ERR_TRY_AGAIN`: nothing was sent,
+/// there is no room just now.
+#[no_mangle]
+pub unsafe extern "C" fn evs_mcast_joined(
+    handle: evs_handle_t,
+    guarantee: MaybeUninit<evs_guarantee_t>,
+    iovec: *const iovec,
+    iov_len: c_uint,
+) -> cs_error_t {
+    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    cs_error_t::from_number(unsafe {
+        evensong_evs::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, iov_len as usize)
+    })
+}
+
+/// Sends a message to the groups named here, joined or not. `CS_ERR_TRY_AGAIN`: nothing was
+/// sent, there is no room just now.
+#[no_mangle]
+pub unsafe extern "C" fn evs_mcast_groups(
+    handle: evs_handle_t,
+    guarantee: MaybeUninit<evs_guarantee_t>,
+    groups: *const evs_group,
+    group_cnt: usize,
+    iovec: *const iovec,
+    iov_len: c_uint,
+) -> cs_error_t {
+    let iov_len = iov_len as usize;
+    // SAFETY: arguments of a C call are initialized; the program's pointers.
+    cs_error_t::from_number(unsafe {
+        evensong_evs::mcast_groups::<Callbacks>(handle, number(guarantee), groups, group_cnt, iovec, iov_len)
+    })
+}
+
+/// Local node and members of the configuration told last. `member_list_entries` says how many
+/// fit into `member_list` and gets how many are in it; the other two may be NULL.
+#[no_mangle]
+pub unsafe extern "C" fn evs_membership_get(
+    handle: evs_handle_t,
+    local_nodeid: *mut c_uint,
+    member_list: *mut c_uint,
+    member_list_entries: *mut usize,
+) -> cs_error_t {
+    // SAFETY: the program's pointers.
+    cs_error_t::from_number(unsafe {
+        evensong_evs::membership::<Callbacks, _, _>(
+            handle,
+            local_nodeid,
+            member_list,
+            member_list_entries,
+            |_, node| node,
+        )
+    })
+}
+
+#[cfg(not(any(test, feature = "unversioned")))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -1,0 +1,90 @@
+// Entry points that every libquorum has. A library includes this file in its `lib.rs`, with `FLAGS` (the last
+// dispatch flag that it knows) and `FINALIZED` in scope. What pointers may be is said in `ffi/quorum/shared/src/lib.rs`.
+
+/// Closes the connection; the handle is bad from now on.
+#[no_mangle]
+pub extern "C" fn quorum_finalize(handle: quorum_handle_t) -> cs_error_t {
+    status(|| done(Instance::<Quorum>::finalize(handle)))
+}
+
+/// A descriptor to poll: readable while `quorum_dispatch` has something to do. Not to be read from,
+/// not to be closed.
+#[no_mangle]
+pub unsafe extern "C" fn quorum_fd_get(handle: quorum_handle_t, fd: *mut c_int) -> cs_error_t {
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(fd, || Ok(Instance::<Quorum>::get(handle)?.connection.fd())) })
+}
+
+/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
+/// function may call anything of this library, `quorum_finalize` too.
+#[no_mangle]
+pub extern "C-unwind" fn quorum_dispatch(
+    handle: quorum_handle_t,
+    dispatch_types: MaybeUninit<cs_dispatch_flags_t>,
+) -> cs_error_t {
+    // SAFETY: arguments of a C call are initialized.
+    let flags = unsafe { number(dispatch_types) };
+    if !(1..=FLAGS as u32).contains(&flags) {
+        return cs_error_t::CS_ERR_INVALID_PARAM;
+    }
+    let mut active = match Active::<Quorum>::begin(handle, flags, FINALIZED) {
+        Ok(active) => active,
+        Err(error) => return cs_error_t::from_number(error),
+    };
+    loop {
+        match active.step() {
+            // SAFETY: what it points to holds until the next step.
+            Step::Call(notice) => unsafe { notice.run(handle) },
+            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Return(error) => return cs_error_t::from_number(error),
+        }
+    }
+}
+
+/// Whether this partition has quorum.
+#[no_mangle]
+pub unsafe extern "C" fn quorum_getquorate(handle: quorum_handle_t, quorate: *mut c_int) -> cs_error_t {
+    let ask = || match ask(handle, Request::Quorate)? {
+        Answer::Quorate { quorate } => Ok(c_int::from(quorate)),
+        Answer::Provider { .. } => Err(code::LIBRARY),
+    };
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(quorate, ask) })
+}
+
+/// Has the program's functions called by `quorum_dispatch`: with how things are for
+/// `CS_TRACK_CURRENT` and `CS_TRACK_CHANGES`, with every change for the latter and
+/// `CS_TRACK_CHANGES_ONLY`.
+#[no_mangle]
+pub extern "C" fn quorum_trackstart(handle: quorum_handle_t, flags: c_uint) -> cs_error_t {
+    status(|| done(Instance::<Quorum>::get(handle)?.tell(Request::TrackStart { flags })))
+}
+
+/// Ends tracking.
+#[no_mangle]
+pub extern "C" fn quorum_trackstop(handle: quorum_handle_t) -> cs_error_t {
+    status(|| done(Instance::<Quorum>::get(handle)?.tell(Request::TrackStop)))
+}
+
+/// Sets the pointer that the program keeps with the handle.
+#[no_mangle]
+pub extern "C" fn quorum_context_set(handle: quorum_handle_t, context: *const c_void) -> cs_error_t {
+    status(|| {
+        Instance::<Quorum>::get(handle)?.context.store(context.cast_mut(), Ordering::Relaxed);
+        Ok(())
+    })
+}
+
+/// The pointer that the program keeps with the handle.
+#[no_mangle]
+pub unsafe extern "C" fn quorum_context_get(handle: quorum_handle_t, context: *mut *const c_void) -> cs_error_t {
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe {
+        answer(context, || Ok(Instance::<Quorum>::get(handle)?.context.load(Ordering::Relaxed).cast_const()))
+    })
+}
+
+/// Runs the body of an entry point inside the guard.
+fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
+    cs_error_t::from_number(arguments::status(body))
+}

@@ -1,0 +1,43 @@
+//! `libquorum.so.4` of corosync 1: members and quorum; entry points only. What they do, and the rules for
+//! pointers, is in `ffi/quorum/shared`.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/quorum/shared")]
+
+pub mod types;
+
+use std::ffi::{c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+use std::sync::atomic::Ordering;
+
+use evensong_client::arguments::{self, answer, done};
+use evensong_client::code;
+use evensong_client::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
+use evensong_proto::quorum::{Answer, Request};
+use evensong_quorum::types::*;
+use evensong_quorum::{ask, connect, Callbacks, Quorum};
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+
+const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;
+
+/// Connects to the daemon. `callbacks` may be NULL. `CS_ERR_TRY_AGAIN`: there is no daemon yet.
+#[no_mangle]
+pub unsafe extern "C" fn quorum_initialize(
+    handle: *mut quorum_handle_t,
+    callbacks: *mut quorum_callbacks_t,
+) -> cs_error_t {
+    // SAFETY: NULL or the callbacks.
+    let call = unsafe { callbacks.as_ref() }.and_then(|callbacks| callbacks.quorum_notify_fn);
+    let connect = || match connect(Callbacks::V0(call), std::ptr::null_mut()) {
+        Ok((handle, _)) => Ok(handle),
+        Err(code::LIBRARY) => Err(code::TRY_AGAIN),
+        Err(error) => Err(error),
+    };
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(handle, connect) })
+}
+
+include!("../../shared/src/entries.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -1,0 +1,88 @@
+//! `libquorum.so.5` of corosync 2 and 3: members and quorum; entry points only. What they do, and the
+//! rules for pointers, is in `ffi/quorum/shared`.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/quorum/shared")]
+
+use std::ffi::{c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+use std::sync::atomic::Ordering;
+
+use evensong_client::arguments::{self, answer, done, needed, store};
+use evensong_client::code;
+use evensong_client::control::{Active, Instance, Step, FINALIZED};
+use evensong_proto::quorum::{Answer, Request};
+use evensong_quorum::model::*;
+use evensong_quorum::types::*;
+use evensong_quorum::{ask, connect, Callbacks, Quorum};
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+
+const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
+
+/// Connects to the daemon. `callbacks` and `quorum_type` may be NULL; the latter is set to
+/// `QUORUM_SET` or `QUORUM_FREE`.
+#[no_mangle]
+pub unsafe extern "C" fn quorum_initialize(
+    handle: *mut quorum_handle_t,
+    callbacks: *mut quorum_callbacks_t,
+    quorum_type: *mut u32,
+) -> cs_error_t {
+    // SAFETY: NULL or the callbacks.
+    let call = unsafe { callbacks.as_ref() }.and_then(|callbacks| callbacks.quorum_notify_fn);
+    // SAFETY: the caller's promise.
+    unsafe { initialize(handle, Callbacks::V0(call), quorum_type, std::ptr::null_mut()) }
+}
+
+/// Connects to the daemon, with the struct of `model`, which may be NULL, and a context.
+#[no_mangle]
+pub unsafe extern "C" fn quorum_model_initialize(
+    handle: *mut quorum_handle_t,
+    model: MaybeUninit<quorum_model_t>,
+    model_data: *mut quorum_model_data_t,
+    quorum_type: *mut u32,
+    context: *mut c_void,
+) -> cs_error_t {
+    const V0: u32 = quorum_model_t::QUORUM_MODEL_V0 as u32;
+    const V1: u32 = quorum_model_t::QUORUM_MODEL_V1 as u32;
+    // SAFETY: arguments of a C call are initialized.
+    let callbacks = match unsafe { number(model) } {
+        V0 => {
+            // SAFETY: NULL or, for this model, a struct of this type.
+            let data = unsafe { model_data.cast::<quorum_model_v0_data_t>().as_ref() };
+            Callbacks::V0(data.and_then(|data| data.quorum_notify_fn))
+        }
+        V1 => {
+            // SAFETY: as above.
+            let data = unsafe { model_data.cast::<quorum_model_v1_data_t>().as_ref() };
+            data.map_or(Callbacks::V1(None, None), |data| Callbacks::V1(data.quorum_notify_fn, data.nodelist_notify_fn))
+        }
+        _ => return cs_error_t::CS_ERR_INVALID_PARAM,
+    };
+    // SAFETY: the caller's promise.
+    unsafe { initialize(handle, callbacks, quorum_type, context) }
+}
+
+/// # Safety
+/// Places are NULL or writable.
+unsafe fn initialize(
+    handle: *mut quorum_handle_t,
+    callbacks: Callbacks,
+    quorum_type: *mut u32,
+    context: *mut c_void,
+) -> cs_error_t {
+    status(|| {
+        let place = needed(handle)?;
+        let (made, provider) = connect(callbacks, context)?;
+        // SAFETY: the caller's promise.
+        unsafe {
+            store(place, made);
+            store(quorum_type, provider as u32);
+        }
+        Ok(())
+    })
+}
+
+include!("../../shared/src/entries.rs");
+
+#[cfg(not(any(test, feature = "unversioned")))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

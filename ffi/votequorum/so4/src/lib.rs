@@ -1,0 +1,141 @@
+//! `libvotequorum.so.4` of corosync 1: votes, and quorum devices; entry points only. What they do, and the
+//! rules for pointers, is in `ffi/votequorum/shared`.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
+
+pub mod types;
+
+use std::ffi::{c_char, c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+use std::sync::atomic::Ordering;
+
+use evensong_client::arguments::{self, answer, done};
+use evensong_client::code;
+use evensong_client::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
+use evensong_proto::ids::NodeId;
+use evensong_proto::votequorum::{Info, Request};
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+use evensong_votequorum::early::votequorum_callbacks_t;
+use evensong_votequorum::types::*;
+use evensong_votequorum::{device, info_of, tell, Callbacks, Votequorum};
+use types::*;
+
+const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;
+/// In the states of lists: this is the device.
+const IS_DEVICE: u32 = 0x80;
+
+/// Connects to the daemon. `callbacks` may be NULL. `CS_ERR_TRY_AGAIN`: there is no daemon yet, or votequorum
+/// is not its quorum provider.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_initialize(
+    handle: *mut votequorum_handle_t,
+    callbacks: *mut votequorum_callbacks_t,
+) -> cs_error_t {
+    // SAFETY: NULL or the callbacks.
+    let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
+    let callbacks = Callbacks {
+        // There was one state more, the first.
+        state: |node| if node.node == NodeId(0) { node.state | IS_DEVICE } else { node.state + 1 },
+        ..callbacks.into()
+    };
+    let connect = || {
+        Instance::<Votequorum>::initialize(callbacks).map_err(|error| {
+            if error == code::LIBRARY {
+                code::TRY_AGAIN
+            } else {
+                error
+            }
+        })
+    };
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(handle, connect) })
+}
+
+include!("../../shared/src/entries.rs");
+
+/// What is known of a node, 0 being the local one, and of votes.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_getinfo(
+    handle: votequorum_handle_t,
+    nodeid: c_uint,
+    info: *mut votequorum_info,
+) -> cs_error_t {
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
+}
+
+/// Sets the votes of a node; 0 is the local one.
+#[no_mangle]
+pub extern "C" fn votequorum_setvotes(handle: votequorum_handle_t, nodeid: c_uint, votes: c_uint) -> cs_error_t {
+    status(|| {
+        let node = if nodeid == 0 { info_of(handle, 0)?.node } else { NodeId(nodeid) };
+        tell(handle, Request::SetVotes { node, votes })
+    })
+}
+
+/// What is known of the node's device; `CS_ERR_NOT_EXIST` when it has none.
+fn of_device(handle: votequorum_handle_t) -> Result<Info, u32> {
+    info_of(handle, 0).and_then(|info| if has_device(&info) { Ok(info) } else { Err(code::NOT_EXIST) })
+}
+
+/// Makes this program the node's quorum device, with so many votes. `CS_ERR_ACCESS`: the configuration has no
+/// device (`quorum.device`), or options that exclude one.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_qdisk_register(
+    handle: votequorum_handle_t,
+    name: *const c_char,
+    votes: c_uint,
+) -> cs_error_t {
+    status(|| {
+        // SAFETY: the caller's promise.
+        let name = unsafe { device(name) }?;
+        if of_device(handle).is_ok() {
+            return Err(code::EXIST);
+        }
+        tell(handle, Request::Register { name: name.clone() })?;
+        tell(handle, Request::SetVotes { node: NodeId(0), votes }).inspect_err(|_| {
+            // What was refused is what counts.
+            let _ = tell(handle, Request::Unregister { name });
+        })
+    })
+}
+
+/// The node has no quorum device any more.
+#[no_mangle]
+pub extern "C" fn votequorum_qdisk_unregister(handle: votequorum_handle_t) -> cs_error_t {
+    status(|| tell(handle, Request::Unregister { name: of_device(handle)?.device }))
+}
+
+/// A sign of life of the device, and whether it votes for this node's partition.
+#[no_mangle]
+pub extern "C" fn votequorum_qdisk_poll(handle: votequorum_handle_t, state: c_uint) -> cs_error_t {
+    status(|| tell(handle, Request::Poll { name: of_device(handle)?.device, votes: state != 0, ring: None }))
+}
+
+/// What is known of the node's quorum device.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_qdisk_getinfo(
+    handle: votequorum_handle_t,
+    info: *mut votequorum_qdisk_info,
+) -> cs_error_t {
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(info, || of_device(handle).map(votequorum_qdisk_info::from)) })
+}
+
+/// Said that the node has something to lose when others join it that were apart. Nodes join by other rules now,
+/// so nothing follows from it.
+#[no_mangle]
+pub extern "C" fn votequorum_setstate(handle: votequorum_handle_t) -> cs_error_t {
+    status(|| Instance::<Votequorum>::get(handle).map(|_| ()))
+}
+
+/// Said that the node is about to leave. It says so by itself when it does, if the configuration wants that
+/// (`quorum.allow_downscale`), so nothing follows from it.
+#[no_mangle]
+pub extern "C" fn votequorum_leaving(handle: votequorum_handle_t) -> cs_error_t {
+    status(|| Instance::<Votequorum>::get(handle).map(|_| ()))
+}
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -1,0 +1,58 @@
+//! `libvotequorum.so.5` of corosync 2.0: votes, and quorum devices; entry points only. What they do, and the
+//! rules for pointers, is in `ffi/votequorum/shared`.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
+
+pub mod types;
+
+use std::ffi::{c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+use std::sync::atomic::Ordering;
+
+use evensong_client::arguments::{self, answer, done};
+use evensong_client::control::{Active, Instance, Step, FINALIZED};
+use evensong_proto::ids::NodeId;
+use evensong_proto::votequorum::Request;
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+use evensong_votequorum::early::votequorum_callbacks_t;
+use evensong_votequorum::types::*;
+use evensong_votequorum::{info_of, tell, Votequorum};
+use types::votequorum_info;
+
+const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
+
+/// Connects to the daemon. `callbacks` may be NULL. Fails with `CS_ERR_LIBRARY` where votequorum is
+/// not the quorum provider.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_initialize(
+    handle: *mut votequorum_handle_t,
+    callbacks: *mut votequorum_callbacks_t,
+) -> cs_error_t {
+    // SAFETY: NULL or the callbacks.
+    let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
+}
+
+include!("../../shared/src/entries.rs");
+
+/// What is known of a node, 0 being the local one, and of votes.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_getinfo(
+    handle: votequorum_handle_t,
+    nodeid: c_uint,
+    info: *mut votequorum_info,
+) -> cs_error_t {
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
+}
+
+/// Sets the votes of a node; 0 is the quorum device.
+#[no_mangle]
+pub extern "C" fn votequorum_setvotes(handle: votequorum_handle_t, nodeid: c_uint, votes: c_uint) -> cs_error_t {
+    status(|| tell(handle, Request::SetVotes { node: NodeId(nodeid), votes }))
+}
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -1,0 +1,51 @@
+//! `libvotequorum.so.6` of corosync 2.1.0 to 2.3.3: votes, and quorum devices; entry points only. What they do, and the
+//! rules for pointers, is in `ffi/votequorum/shared`.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
+
+use std::ffi::{c_char, c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+use std::sync::atomic::Ordering;
+
+use evensong_client::arguments::{self, answer, done};
+use evensong_client::control::{Active, Instance, Step, FINALIZED};
+use evensong_proto::ids::NodeId;
+use evensong_proto::votequorum::Request;
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+use evensong_votequorum::early::votequorum_callbacks_t;
+use evensong_votequorum::info::votequorum_info;
+use evensong_votequorum::types::*;
+use evensong_votequorum::{device, info_of, tell, Votequorum};
+
+const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
+
+/// Connects to the daemon. `callbacks` may be NULL. Fails with `CS_ERR_LIBRARY` where votequorum is
+/// not the quorum provider.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_initialize(
+    handle: *mut votequorum_handle_t,
+    callbacks: *mut votequorum_callbacks_t,
+) -> cs_error_t {
+    // SAFETY: NULL or the callbacks.
+    let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
+}
+
+include!("../../shared/src/entries.rs");
+include!("../../shared/src/devices.rs");
+
+/// A sign of life of the device, and whether it votes for this node's partition.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_qdevice_poll(
+    handle: votequorum_handle_t,
+    name: *const c_char,
+    cast_vote: c_uint,
+) -> cs_error_t {
+    // SAFETY: the caller's promise.
+    status(|| tell(handle, Request::Poll { name: unsafe { device(name) }?, votes: cast_vote != 0, ring: None }))
+}
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

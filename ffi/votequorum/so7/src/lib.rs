@@ -1,0 +1,56 @@
+//! `libvotequorum.so.7` of corosync 2.3.4 to 2.4.1: votes, and quorum devices; entry points only. What they do, and the
+//! rules for pointers, is in `ffi/votequorum/shared`.
+//!
+//! Two kinds of callbacks share this soname, see `release`; in the types those of 2.4 are seen.
+
+#![allow(non_camel_case_types)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
+
+pub mod early;
+mod release;
+
+use std::ffi::{c_char, c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+use std::sync::atomic::Ordering;
+
+use evensong_client::arguments::{self, answer, done};
+use evensong_client::control::{Active, Instance, Step, FINALIZED};
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::votequorum::Request;
+use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
+use evensong_votequorum::callbacks::votequorum_callbacks_t;
+use evensong_votequorum::info::votequorum_info;
+use evensong_votequorum::ring::votequorum_ring_id_t;
+use evensong_votequorum::types::*;
+use evensong_votequorum::{device, info_of, tell, Votequorum};
+use release::Kind;
+
+const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
+
+/// Connects to the daemon. `callbacks` may be NULL. Fails with `CS_ERR_LIBRARY` where votequorum is
+/// not the quorum provider. `CS_ERR_NOT_SUPPORTED`: `EVENSONG_VOTEQUORUM7_RELEASE` names no release.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_initialize(
+    handle: *mut votequorum_handle_t,
+    callbacks: *mut votequorum_callbacks_t,
+) -> cs_error_t {
+    let Some(kind) = release::kind() else { return cs_error_t::CS_ERR_NOT_SUPPORTED };
+    // SAFETY: NULL or the program's callbacks, of the kind that its environment says.
+    let callbacks = unsafe {
+        match kind {
+            Kind::Early => {
+                callbacks.cast::<early::votequorum_callbacks_t>().as_ref().copied().unwrap_or_default().into()
+            }
+            Kind::Today => callbacks.as_ref().copied().unwrap_or_default().into(),
+        }
+    };
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(handle, || Instance::<Votequorum>::initialize(callbacks)) })
+}
+
+include!("../../shared/src/entries.rs");
+include!("../../shared/src/devices.rs");
+include!("../../shared/src/poll.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));
