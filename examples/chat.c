@@ -1,5 +1,5 @@
 /*
- * chat - what is typed here is read by everybody in the group, in the same order on all nodes.
+ * chat - multicasts each input line to a process group; all members print the lines in the same order.
  *
  * cc -o chat chat.c $(pkg-config --cflags --libs libcpg libcorosync_common)
  */
@@ -66,7 +66,7 @@ int main(void)
 			break;
 		text.iov_base = line;
 		text.iov_len = strcspn(line, "\n");
-		/* flow control: the group is busy, the same call works a moment later */
+		/* Backpressure: dispatch pending events, then retry. */
 		while ((error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &text, 1)) == CS_ERR_TRY_AGAIN)
 			must(cpg_dispatch(handle, CS_DISPATCH_ALL), "cpg_dispatch");
 		must(error, "cpg_mcast_joined");
