@@ -19,7 +19,6 @@ use super::figures::Work;
 use super::large::{Piece, Promise, Shared, Unfinished};
 use super::link::Link;
 use super::pace::Lag;
-use super::portion::Portion;
 use super::Limits;
 use crate::effects::Effects;
 
@@ -67,8 +66,6 @@ pub struct Client {
     /// Whether its next request waits until the ring has room.
     pub full: bool,
     pub(super) lag: Option<Lag>,
-    /// What it has sent lately, in a crowd.
-    pub(super) portion: Portion,
     /// What its ring had no room for.
     pub(super) backlog: Backlog,
     /// That is so much that it has to read before it sends more.
@@ -187,7 +184,6 @@ impl Clients {
             held: false,
             full: false,
             lag: None,
-            portion: Portion::default(),
             backlog: Backlog::default(),
             has_to_read: false,
             unfinished: Box::default(),

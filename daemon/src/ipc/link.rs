@@ -210,6 +210,7 @@ impl Link {
     }
 
     /// Bytes of events that were written in all.
+    #[cfg(test)]
     pub fn delivered(&self) -> u64 {
         self.delivered
     }
@@ -243,11 +244,6 @@ impl Link {
     /// Whether one of its threads waits in a call, by its own account.
     pub fn is_in_call(&self) -> bool {
         Control(&self.memory).call_waits().load(Ordering::Relaxed) != 0
-    }
-
-    /// Whether one thread of the client sends and another one reads, as it said when it last had no room.
-    pub fn reads_apart(&self) -> bool {
-        Control(&self.memory).reads_apart().load(Ordering::Relaxed) != 0
     }
 
     /// Asks the client to ring when it has made room. There may be some by now: look once more.

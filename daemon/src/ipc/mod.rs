@@ -3,8 +3,8 @@
 //!
 //! `listener` lets clients in, `link` is one client's wire (our own dialect: two rings and a
 //! reply area in a sealed memfd; libqb's would be a second one), `clients` keeps all of them
-//! and delivers, `serve` takes requests, `pace` decides about members that do not read, `portion` how
-//! much each of many sends at a time, `alone` looks after those who look by themselves, `backlog` keeps what rings
+//! and delivers, `serve` takes requests, `pace` decides about members that do not read,
+//! `alone` looks after those who look by themselves, `backlog` keeps what rings
 //! have no room for, `large` the pieces of messages that are not whole yet.
 
 mod access;
@@ -16,7 +16,6 @@ mod large;
 mod link;
 mod listener;
 mod pace;
-mod portion;
 mod serve;
 
 pub use access::{may_connect, Access};

@@ -114,7 +114,6 @@ pub fn serve(id: ClientId, clients: &mut Clients, node: &mut Node, scratch: &mut
         bytes += incoming.header.len;
         if let Some(client) = clients.get(id) {
             client.link.took(&incoming);
-            client.portion.took(RECORD_HEADER + incoming.header.len);
             client.work.requests += 1;
         }
     }
@@ -197,9 +196,7 @@ fn take(
         let begins = piece.is_none_or(|(part, ..)| part == Part::First);
         let goes_on = |to: &ClientId| piece.is_some() && clients.keeps_up(*to, now.system);
         let begins = begins && !scratch.recipients.iter().all(goes_on);
-        if begins
-            && !(clients.may_send(id, now.system) && have_room(id, &scratch.recipients, clients, room, now.system))
-        {
+        if begins && !have_room(id, &scratch.recipients, clients, room, now.system) {
             return Ok(Taken::Held);
         }
         if let Some(status) = piece.and_then(|piece| refusal(id, piece, clients, node)) {
