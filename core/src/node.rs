@@ -484,6 +484,4 @@ impl Node {
 }
 
 #[cfg(test)]
-mod cluster;
-#[cfg(test)]
-pub(crate) mod tests;
+mod tests;

@@ -1,5 +1,13 @@
 //! Whole nodes: what the original was seen to do, and that frames make no difference.
 
+mod cfg;
+mod cluster;
+mod cmap;
+mod cpg;
+mod evs;
+mod pload;
+mod resources;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

@@ -270,6 +270,3 @@ impl ControlService for Cfg {
         self.count(context);
     }
 }
-
-#[cfg(test)]
-mod tests;

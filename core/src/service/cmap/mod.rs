@@ -283,6 +283,3 @@ impl ControlService for Cmap {
         self.highest_version = self.highest_version.max(told.version.unwrap_or(0));
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -170,6 +170,3 @@ impl Evs {
 fn is_same(one: &[EvsGroup], other: &[EvsGroup]) -> bool {
     std::ptr::eq(one, other) || one == other
 }
-
-#[cfg(test)]
-mod tests;

@@ -141,6 +141,3 @@ impl ControlService for Pload {
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

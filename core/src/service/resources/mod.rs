@@ -107,6 +107,3 @@ fn period(context: &Context<'_>, prefix: &str) -> Option<Span> {
     let ms = set.as_u64().or_else(|| set.as_text()?.parse().ok())?;
     (PERIOD_MIN..=PERIOD_MAX).contains(&ms).then(|| Span::from_millis(ms))
 }
-
-#[cfg(test)]
-mod tests;

@@ -1,10 +1,12 @@
 //! A node with limits for memory and load, and with programs that watch themselves.
+use evensong_proto::Value;
 
-use super::*;
 use crate::config::NodeConfig;
 use crate::input::{Input, MapEdit};
 use crate::node::Node;
+use crate::output::{Follower, Output};
 use crate::output::{Reading, Recovery};
+use crate::time::{Instant, Span};
 
 struct Bench {
     node: Node,

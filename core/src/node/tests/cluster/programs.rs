@@ -1,6 +1,7 @@
 //! Programs that come, go and ask while messages are under way or the membership changes.
 
 use super::*;
+use crate::service::cpg;
 
 /// Asks for the members of a group on a node: node and process of each.
 fn group_of(cluster: &mut Cluster, id: u32, group: &str) -> Vec<(u32, u32)> {

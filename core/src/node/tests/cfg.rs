@@ -1,14 +1,24 @@
 //! The service on a node that is alone: what programs are answered, votes, reading again.
 
 use evensong_proto::cfg::LinkStatus;
+use evensong_proto::cfg::{Answer, Event, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::{ReplyBody, Status, Value};
 use evensong_proto::{Request as Asked, Service};
 
-use super::*;
 use crate::config::NodeConfig;
+use crate::input::Reload;
 use crate::input::{Input, MapEdit};
 use crate::links::Link;
 use crate::node::Node;
+use crate::output::Output;
+use crate::service::cfg::{READING, STATUS};
+use crate::time::{Instant, Span};
+
+/// Flags of `corosync_cfg_try_shutdown`.
+const REGARDLESS: u32 = 1;
+const IMMEDIATE: u32 = 2;
 
 /// A node with clients of the service.
 struct Bench {
@@ -154,9 +164,9 @@ fn flags_of_a_shutdown() {
     bench.ask(1, Request::TrackStart);
     let timeout = MapEdit::Set { key: "cfg.shutdown_timeout".into(), value: Value::U32(100) };
     bench.feed(Input::Map(vec![timeout]));
-    assert_eq!(bench.ask(0, Request::TryShutdown { flags: vote::REGARDLESS }), [Seen::Asked(1, vote::REGARDLESS)]);
+    assert_eq!(bench.ask(0, Request::TryShutdown { flags: REGARDLESS }), [Seen::Asked(1, REGARDLESS)]);
     assert_eq!(bench.wait(100), [Seen::Reply(0, OK), Seen::Shutdown(0)], "heard, but not heeded");
-    let seen = bench.ask(0, Request::TryShutdown { flags: vote::IMMEDIATE });
+    let seen = bench.ask(0, Request::TryShutdown { flags: IMMEDIATE });
     assert_eq!(seen, [Seen::Reply(0, OK), Seen::Shutdown(0)]);
 }
 
@@ -176,7 +186,7 @@ fn a_node_is_killed() {
     let mut bench = Bench::new(1);
     let kill = |node| Request::Kill { node: NodeId(node), reason: b"x".to_vec() };
     assert_eq!(bench.ask(0, kill(2)), [Seen::Reply(0, Status::NotExist as u32)]);
-    assert_eq!(bench.ask(0, kill(1)), [Seen::Reply(0, OK), Seen::Shutdown(KILLED)]);
+    assert_eq!(bench.ask(0, kill(1)), [Seen::Reply(0, OK), Seen::Shutdown(255)]);
 }
 
 #[test]

@@ -1,13 +1,16 @@
 //! The load test on a node that is alone.
 
 use evensong_proto::control::ControlRequest;
+use evensong_proto::ids::ClientId;
+use evensong_proto::pload::Request;
+use evensong_proto::Status;
 use evensong_proto::{Request as Asked, Service};
 
-use super::*;
 use crate::config::NodeConfig;
 use crate::input::Input;
 use crate::node::Node;
 use crate::output::Output;
+use crate::time::Instant;
 use crate::time::Span;
 
 const CLIENT: ClientId = ClientId(1);
@@ -19,7 +22,7 @@ fn feed(node: &mut Node, input: Input, now: Instant) -> (Vec<u32>, Vec<String>) 
     while let Some(output) = node.poll_output() {
         match output {
             Output::Reply { reply, .. } => answers.push(reply.error),
-            Output::Log(event) if event.subsystem == LOG => lines.push(event.text),
+            Output::Log(event) if event.subsystem == "PLOAD" => lines.push(event.text),
             _ => {}
         }
     }
@@ -36,7 +39,7 @@ fn a_test_ends_with_a_line_in_the_log() {
     let (mut node, mut now) = (Node::new(NodeConfig::default()), Instant(1));
     feed(&mut node, Input::Start, now);
     feed(&mut node, Input::Connect { client: CLIENT, service: Service::Pload, pid: 1 }, now);
-    for (count, size) in [(0, 300), (1, SIZE_MAX + 1)] {
+    for (count, size) in [(0, 300), (1, 1_000_001)] {
         assert_eq!(ask(&mut node, count, size, now).0, [Status::InvalidParam as u32]);
     }
     let (answers, mut lines) = ask(&mut node, 1000, 100_000, now);

@@ -1,16 +1,20 @@
 //! The service on a node that is alone: settings that follow from keys, members, versions.
 
+use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::{ControlEvent, ControlRequest};
 use evensong_proto::ids::LinkId;
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::Value;
 use evensong_proto::{Request as Asked, Service};
 
-use super::*;
 use crate::config::quorum::{NodeVotes, QuorumOptions};
 use crate::config::NodeConfig;
 use crate::input::{Input, MapEdit, Reload};
 use crate::links::Link;
 use crate::node::Node;
+use crate::output::Output;
 use crate::time::Instant;
+use crate::time::Span;
 
 /// A node with one client of the service.
 struct Bench {
@@ -148,7 +152,7 @@ fn who_tracks_figures_as_in_corosync_1_hears_of_new_values_if_they_are_wanted() 
     });
     assert_eq!(marks.collect::<Vec<_>>(), [1, 3]);
     // What the ring does not count itself the caller is to read, now and then.
-    bench.node.handle(Input::Tick, Instant(1).after(READ_EVERY));
+    bench.node.handle(Input::Tick, Instant(1).after(Span::from_millis(1500)));
     let outputs: Vec<Output> = std::iter::from_fn(|| bench.node.poll_output()).collect();
     let read = outputs.iter().filter_map(|output| match output {
         Output::ReadFigure { key } => Some(key.as_str()),

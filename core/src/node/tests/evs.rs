@@ -1,11 +1,14 @@
 //! Groups of a client up to the limit, and messages that carry so many.
 
+use evensong_proto::ids::EvsGroup;
 use evensong_proto::request::EVS_BYTES_MAX;
+use evensong_proto::request::EVS_JOIN_GROUPS_MAX;
+use evensong_proto::Status;
 use evensong_proto::{Guarantee, Request, Service};
 
-use super::*;
 use crate::input::Input;
 use crate::node::tests::{evs_deliver, reply, Bench};
+use crate::service::evs::CLIENT_GROUPS_MAX;
 
 fn group(key: usize) -> EvsGroup {
     let mut group = EvsGroup([0xee; 32]);
