@@ -9,6 +9,7 @@ use evensong_proto::ids::NodeId;
 
 use self::quorum::QuorumOptions;
 use crate::time::Span;
+use crate::wire::frame::MCAST_HEADER;
 
 /// Configuration of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -191,6 +192,12 @@ impl Default for TotemConfig {
     fn default() -> TotemConfig {
         TotemConfig::derive(&TotemOptions::default(), 1)
     }
+}
+
+/// Payload of a frame: a frame of the old ring, header and all, must fit into one of the new
+/// ring when it is copied during recovery, so two headers are taken off.
+pub fn payload_limit(config: &NodeConfig) -> usize {
+    (config.frame_size as usize).saturating_sub(2 * MCAST_HEADER)
 }
 
 impl Default for NodeConfig {

@@ -8,7 +8,7 @@ use crate::config::NodeConfig;
 use crate::links::Link;
 use crate::run::Run;
 
-/// One input of [`crate::node::Node::handle`].
+/// One input of `Node::handle`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// The daemon is ready: form the first ring.
@@ -52,14 +52,10 @@ pub enum Input {
     Map(Vec<MapEdit>),
     /// What is known of the network has changed; this is all of it.
     Links(Vec<Link>),
-    /// The answer to [`Output::Reload`]: what the configuration says now; none: it has errors, which
+    /// The answer to `Output::Reload`: what the configuration says now; none: it has errors, which
     /// are in the log, and nothing changes.
-    ///
-    /// [`Output::Reload`]: crate::output::Output::Reload
     Reloaded(Option<Box<Reload>>),
-    /// The answer to [`Output::ReopenLogs`].
-    ///
-    /// [`Output::ReopenLogs`]: crate::output::Output::ReopenLogs
+    /// The answer to `Output::ReopenLogs`.
     LogsReopened {
         /// The number that the output had.
         ticket: u64,
@@ -67,13 +63,9 @@ pub enum Input {
         done: bool,
     },
     /// The node is about to stop: services may say so while there still is a ring. `Stop` follows
-    /// when [`Node::has_taken_leave`], or when that takes too long.
-    ///
-    /// [`Node::has_taken_leave`]: crate::node::Node::has_taken_leave
+    /// when `Node::has_taken_leave`, or when that takes too long.
     Leave,
-    /// The answer to [`Output::Dump`].
-    ///
-    /// [`Output::Dump`]: crate::output::Output::Dump
+    /// The answer to `Output::Dump`.
     Dumped {
         /// The number that the output had.
         ticket: u64,

@@ -14,6 +14,10 @@ use evensong_proto::{Value, VALUE_MAX};
 pub const NAME_MIN: usize = 3;
 /// As above.
 pub const NAME_MAX: usize = 255;
+/// Key that is 1 from the start of a reload until it has taken effect.
+pub const RELOADING: &str = "config.totemconfig_reload_in_progress";
+/// Key that holds the result of the last reload.
+pub const RELOAD_STATUS: &str = "config.reload_status";
 /// Most bytes that names and values take together; each entry counts a little more.
 const BYTES_MAX: usize = 64 << 20;
 /// What an entry costs besides its name and value, roughly.

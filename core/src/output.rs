@@ -95,22 +95,16 @@ pub enum Output {
         /// What the daemon ends with; 0: an operator asked for it.
         status: u8,
     },
-    /// Read the configuration again; answered by [`Input::Reloaded`].
-    ///
-    /// [`Input::Reloaded`]: crate::input::Input::Reloaded
+    /// Read the configuration again; answered by `Input::Reloaded`.
     Reload,
-    /// Open the files of the log again; answered by [`Input::LogsReopened`].
-    ///
-    /// [`Input::LogsReopened`]: crate::input::Input::LogsReopened
+    /// Open the files of the log again; answered by `Input::LogsReopened`.
     ReopenLogs {
         /// Comes back in the answer.
         ticket: u64,
     },
     /// Settings that concern only the caller follow from other keys of the configuration map now.
     Follow(Follower),
-    /// Say what figures are now, by [`Input::Map`]: a program tracks them.
-    ///
-    /// [`Input::Map`]: crate::input::Input::Map
+    /// Say what figures are now, by `Input::Map`: a program tracks them.
     ReadFigure {
         /// A key of the statistics map, or what keys begin with.
         key: String,
@@ -127,19 +121,15 @@ pub enum Output {
         /// The votes.
         votes: u32,
     },
-    /// Write the flight recorder to its file; answered by [`Input::Dumped`].
-    ///
-    /// [`Input::Dumped`]: crate::input::Input::Dumped
+    /// Write the flight recorder to its file; answered by `Input::Dumped`.
     Dump {
         /// Comes back in the answer.
         ticket: u64,
     },
     /// Write into the log how things are.
     TellState,
-    /// Say how much of this is in use, by [`Input::Map`]: `current` and `last_updated` of the resource, in
+    /// Say how much of this is in use, by `Input::Map`: `current` and `last_updated` of the resource, in
     /// this order.
-    ///
-    /// [`Input::Map`]: crate::input::Input::Map
     Measure(Reading),
     /// A resource has failed: do this.
     Recover(Recovery),

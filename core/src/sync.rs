@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use evensong_proto::ids::{NodeId, RingId};
 
-use crate::service::sync_wire::{SyncMessage, SERVICES_MAX};
+use crate::wire::sync::{SyncMessage, SERVICES_MAX};
 
 /// What the node has to do next, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]

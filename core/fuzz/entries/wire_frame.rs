@@ -3,18 +3,19 @@
 //! Wrong is: a panic; a value that is another one after it was encoded and decoded again;
 //! messages of a frame that lie outside of it or grow beyond the limit.
 
-use evensong_core::pack::{Assembler, ASSEMBLY_MAX};
-use evensong_core::service::{cpg, evs, wire};
+use evensong_core::pack::{check_mcast, Assembler, ASSEMBLY_MAX};
+use evensong_core::service::{cpg, evs};
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER};
 use evensong_core::wire::join::Join;
+use evensong_core::wire::service as wire;
 use evensong_core::wire::token::Token;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
 /// Decodes `data` in all ways; says whether any of them took it.
 pub fn run(data: &[u8]) -> bool {
-    let mut taken = frame_of(data);
+    let mut taken = frame_of(data) | check_mcast(data).is_ok();
     for order in [Order::Little, Order::Big] {
         taken |= message_of(data, order);
         taken |= pieces_of(data, order);

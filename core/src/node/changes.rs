@@ -13,10 +13,10 @@ use crate::output::{LogEvent, LogLevel, Output};
 use crate::service::capability::{self, Capability};
 use crate::service::cpg;
 use crate::service::cpg::wire::Exec;
-use crate::service::sync_wire::SyncMessage;
-use crate::service::wire::Incoming;
 use crate::sync::Step;
 use crate::time::Span;
+use crate::wire::service::Incoming;
+use crate::wire::sync::SyncMessage;
 
 /// Services of this node that take part in the synchronization, besides those of [`Control`].
 ///

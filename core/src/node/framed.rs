@@ -11,9 +11,9 @@ use super::Node;
 use crate::ring::Delivery;
 use crate::service::control::Exec;
 use crate::service::cpg::wire::{Exec as CpgExec, Piece};
-use crate::service::sync_wire::SyncMessage;
-use crate::service::wire::Incoming;
-use crate::service::{cpg, evs, pload, wire, Message};
+use crate::service::{cpg, evs, pload, Message};
+use crate::wire::service::{self as wire, Incoming};
+use crate::wire::sync::SyncMessage;
 
 /// Stands in a decoded message until its data are held.
 const NOT_YET: Payload = Payload::Frame { key: u64::MAX, len: 0 };

@@ -123,7 +123,7 @@ fn of_control(exec: &Exec) -> (u32, u32) {
 
 /// The same for a message as it goes out.
 pub fn of_bytes(bytes: &[u8]) -> (u32, u32) {
-    let incoming = crate::service::wire::decode(bytes, evensong_proto::cursor::Order::NATIVE);
+    let incoming = crate::wire::service::decode(bytes, evensong_proto::cursor::Order::NATIVE);
     incoming.ok().flatten().map_or((u32::MAX, 0), |incoming| (incoming.service, incoming.function))
 }
 

@@ -46,13 +46,13 @@ use self::queue::Queue;
 use self::recovery::Recovery;
 use self::timers::{Timer, Timers};
 use self::window::{Entry, Window};
-use crate::config::{NodeConfig, TotemConfig};
+use crate::config::{payload_limit, NodeConfig, TotemConfig};
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::pack::{Assembler, Piece};
 use crate::run::Run;
 use crate::seq::Seq;
 use crate::time::Instant;
-use crate::wire::frame::{FrameHeader, FrameType, MCAST_HEADER};
+use crate::wire::frame::{FrameHeader, FrameType};
 
 /// What the outputs of the ring go into.
 type Outputs = VecDeque<Output>;
@@ -208,12 +208,6 @@ pub struct Ring<M> {
     chance: u64,
     rules: Switch,
     counters: RingCounters,
-}
-
-/// Payload of a frame: a frame of the old ring, header and all, must fit into one of the new
-/// ring when it is copied during recovery, so two headers are taken off.
-pub fn payload_limit(config: &NodeConfig) -> usize {
-    (config.frame_size as usize).saturating_sub(2 * MCAST_HEADER)
 }
 
 impl<M> Ring<M> {

@@ -1,7 +1,8 @@
 //! What a ring is told from outside: its configuration, and what its members can do.
 
 use super::timers::Timer;
-use super::{payload_limit, window, Ring};
+use super::{window, Ring};
+use crate::config::payload_limit;
 use crate::config::NodeConfig;
 use crate::time::Instant;
 

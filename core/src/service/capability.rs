@@ -21,11 +21,11 @@
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 use evensong_proto::ids::RingId;
 
-use crate::service::wire::{begin, SERVICE_HEADER};
 use crate::wire::frame::{read_ring, write_ring, RING_ID};
+use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// Number of the service, shared with evs.
-pub const SERVICE: u32 = super::evs::wire::SERVICE;
+pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
 /// Number of the function.
 pub const ANNOUNCE: u32 = 1;
 /// The version that this build sends.

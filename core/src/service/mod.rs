@@ -12,15 +12,15 @@ pub mod evs;
 pub mod pload;
 pub mod quorum;
 mod resources;
-pub mod sync_wire;
 mod track;
 pub mod votequorum;
-pub mod wire;
 
 use std::sync::Arc;
 
 use evensong_proto::ids::{EvsGroup, GroupName};
 use evensong_proto::{Part, Payload};
+
+use crate::wire::service::GROUP_HEADER;
 
 /// Place of a group in the table of the cpg service; valid while the group is in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -114,7 +114,7 @@ impl Message {
             }
             Message::EvsMcast { groups, payload } => evs::wire::size(groups.len()) as u64 + u64::from(payload.len()),
         };
-        wire::GROUP_HEADER.len() as u64 + own
+        GROUP_HEADER.len() as u64 + own
     }
 }
 

@@ -11,9 +11,10 @@ use super::capability::Capability;
 use super::cfg::CfgExec;
 use super::cmap::wire::{ConfigVersion, Reason};
 use super::cpg::wire::{Downlist, Exec, Piece};
-use super::sync_wire::SyncMessage;
 use super::votequorum::wire::Message;
-use super::{cfg, cmap, cpg, evs, sync_wire, votequorum, wire, Membership};
+use super::{cfg, cmap, cpg, evs, votequorum, Membership};
+use crate::wire::sync::SyncMessage;
+use crate::wire::{service as wire, sync};
 
 /// The byte order that this machine does not have.
 const OTHER: Order = match Order::NATIVE {
@@ -257,11 +258,11 @@ fn counts_at_their_limits() {
     assert_eq!(fault(&with_u32(bytes.clone(), 5 + 24, NODES_MAX + 1)), Err(Fault::TooMany));
     assert_eq!(fault(&with_u32(bytes, 5 + 24, u32::MAX as usize)), Err(Fault::TooMany));
 
-    let services: Vec<u32> = (0..sync_wire::SERVICES_MAX as u32).collect();
+    let services: Vec<u32> = (0..sync::SERVICES_MAX as u32).collect();
     let build = SyncMessage::Build { ring: ring(), services };
     let mut bytes = Vec::new();
     build.encode(&mut bytes);
-    assert_eq!(bytes.len(), 8 + sync_wire::BUILD_SIZE);
+    assert_eq!(bytes.len(), 8 + sync::BUILD_SIZE);
     assert_eq!(decode_all(&bytes, Order::NATIVE), Some(Any::Sync(build)));
     let fault = |bytes: &[u8]| SyncMessage::decode(bytes, Order::NATIVE).map_err(|error| error.fault);
     assert_eq!(fault(&with_u32(bytes.clone(), 8 + 32, 65)), Err(Fault::TooMany));

@@ -1,10 +1,11 @@
-//! Bytes to values and back: the cursors that all codecs read and write through, and the frames
-//! and messages of the ring. Nothing here keeps state.
+//! Stateless codecs: Totem frames, service headers and synchronization messages.
 
 pub mod commit;
 pub mod frame;
 pub mod hearing;
 pub mod join;
+pub mod service;
+pub mod sync;
 pub mod token;
 
 #[cfg(test)]

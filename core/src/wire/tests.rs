@@ -175,7 +175,6 @@ proptest! {
         if let Ok(frame) = Frame::decode(&framed) {
             prop_assert!(frame.held() <= 2 * framed.len());
         }
-        let _ = crate::pack::check_mcast(&framed).is_ok();
     }
 }
 

@@ -3,14 +3,15 @@
 
 use evensong_core::pack::Packed;
 use evensong_core::service::cfg::wire::{self as cfg, CfgExec};
+use evensong_core::service::cmap;
 use evensong_core::service::cmap::wire::ConfigVersion;
 use evensong_core::service::cpg::wire::{self as cpg, Downlist, Exec, Piece};
-use evensong_core::service::sync_wire::SyncMessage;
 use evensong_core::service::votequorum::wire::{self as votequorum, Message};
-use evensong_core::service::{cmap, wire};
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER, RECOVERY};
 use evensong_core::wire::join::Join;
+use evensong_core::wire::service as wire;
+use evensong_core::wire::sync::SyncMessage;
 use evensong_core::wire::token::Token;
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{GroupName, NodeId, RingId};

@@ -12,10 +12,11 @@ use annotation::{Golden, Value};
 use describe::Described;
 use evensong_core::pack::{check_mcast, Assembler, Packed, Packer};
 use evensong_core::service::cmap::wire::ConfigVersion;
+use evensong_core::service::cpg;
 use evensong_core::service::cpg::wire::Exec;
-use evensong_core::service::sync_wire::SyncMessage;
-use evensong_core::service::{cpg, wire};
 use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast, MCAST_HEADER, RECOVERY};
+use evensong_core::wire::service as wire;
+use evensong_core::wire::sync::SyncMessage;
 use evensong_proto::ids::{NodeId, RingId};
 use proptest::prelude::*;
 

@@ -8,9 +8,9 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use evensong_core::service::capability;
-use evensong_core::service::wire::{GROUP_HEADER, SERVICE_HEADER};
 use evensong_core::wire::frame::{FrameHeader, FrameType, MERGE_DETECT};
 use evensong_core::wire::join::Join;
+use evensong_core::wire::service::{GROUP_HEADER, SERVICE_HEADER};
 use evensong_proto::cursor::Order;
 
 use crate::queue::{Event, Queue};

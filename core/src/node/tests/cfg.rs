@@ -11,9 +11,9 @@ use crate::config::NodeConfig;
 use crate::input::Reload;
 use crate::input::{Input, MapEdit};
 use crate::links::Link;
+use crate::map::{RELOADING, RELOAD_STATUS};
 use crate::node::Node;
 use crate::output::Output;
-use crate::service::cfg::{READING, STATUS};
 use crate::time::{Instant, Span};
 
 /// Flags of `corosync_cfg_try_shutdown`.
@@ -193,7 +193,7 @@ fn a_node_is_killed() {
 fn the_configuration_is_read_again() {
     let mut bench = Bench::new(3);
     assert_eq!(bench.ask(0, Request::Reload), [Seen::Reload]);
-    assert_eq!(bench.key(READING), Some(Value::U8(1)));
+    assert_eq!(bench.key(RELOADING), Some(Value::U8(1)));
     assert_eq!(bench.ask(1, Request::Reload), [], "after the first one");
     assert_eq!(bench.ask(2, Request::Reload), []);
     bench.feed(Input::Disconnect { client: ClientId(2) });
@@ -205,7 +205,7 @@ fn the_configuration_is_read_again() {
     let bad = Status::InvalidParam;
     let seen = bench.feed(Input::Reloaded(None));
     assert_eq!(seen, [Seen::Reply(1, bad as u32)], "the third one is somebody else now");
-    assert_eq!((bench.key(READING), bench.key(STATUS)), (Some(Value::U8(0)), Some(Value::I32(bad as i32))));
+    assert_eq!((bench.key(RELOADING), bench.key(RELOAD_STATUS)), (Some(Value::U8(0)), Some(Value::I32(bad as i32))));
 }
 
 #[test]

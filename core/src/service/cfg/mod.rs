@@ -18,18 +18,15 @@ use evensong_proto::{Reply, ReplyBody, Status, Value};
 use super::clients::Clients;
 use super::control::{Context, ControlService, Exec, Outcome};
 use crate::input::Reload;
+use crate::map::{RELOADING, RELOAD_STATUS};
 use crate::output::{LogLevel, Output};
 use crate::time::{Instant, Span};
 
 const LOG: &str = "CFG";
 /// What a daemon ends with when another node's operator killed it, as the original does.
 const KILLED: u8 = 255;
-/// From when the file is read until all follows from it.
-pub const READING: &str = "config.totemconfig_reload_in_progress";
 /// While keys change.
 const CHANGING: &str = "config.reload_in_progress";
-/// What came of reading it last.
-pub const STATUS: &str = "config.reload_status";
 
 /// One client.
 #[derive(Debug, Default)]
@@ -178,7 +175,7 @@ impl Cfg {
             return;
         }
         self.reading = Some(ticket.into_iter().collect());
-        set(context, READING, Value::U8(1));
+        set(context, RELOADING, Value::U8(1));
         context.outputs.push_back(Output::Reload);
     }
 
@@ -189,15 +186,15 @@ impl Cfg {
             set(context, CHANGING, Value::U8(1));
             context.maps.edit(&reload.edits);
         }
-        set(context, STATUS, Value::I32(status as i32));
-        set(context, READING, Value::U8(0));
+        set(context, RELOAD_STATUS, Value::I32(status as i32));
+        set(context, RELOADING, Value::U8(0));
         set(context, CHANGING, Value::U8(0));
         for ticket in self.reading.take().unwrap_or_default() {
             self.redeem(ticket, status, context);
         }
         if let Some(next) = self.next.take() {
             self.reading = Some(next);
-            set(context, READING, Value::U8(1));
+            set(context, RELOADING, Value::U8(1));
             context.outputs.push_back(Output::Reload);
         }
     }

@@ -4,9 +4,9 @@ use evensong_proto::cfg::{Answer, LinkStatus, LinkText};
 use evensong_proto::ids::NodeId;
 use evensong_proto::Status;
 
+use crate::config::payload_limit;
 use crate::config::NodeConfig;
 use crate::links::{self, Link};
-use crate::ring;
 use crate::service::control::Context;
 
 /// Versions of the transport's packets; udp and udpu have none.
@@ -45,7 +45,7 @@ fn link_status(link: &Link, reachable: bool, config: &NodeConfig) -> LinkStatus 
         enabled: link.enabled,
         connected: link.connected.unwrap_or(reachable),
         dynamic: link.dynamic,
-        mtu: link.mtu.unwrap_or(ring::payload_limit(config) as u32),
+        mtu: link.mtu.unwrap_or(payload_limit(config) as u32),
         source,
         destination,
     }

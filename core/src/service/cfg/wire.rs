@@ -12,10 +12,10 @@
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 use evensong_proto::ids::NodeId;
 
-use crate::service::wire::{begin, SERVICE_HEADER};
+use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// Number of the service.
-pub const SERVICE: u32 = 1;
+pub const SERVICE: u32 = evensong_proto::Service::Cfg as u32;
 /// Most bytes of a reason, without its NUL.
 pub const REASON_MAX: usize = 255;
 const REASON: usize = REASON_MAX + 1;

@@ -22,10 +22,10 @@
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
-use crate::service::wire::{begin, SERVICE_HEADER};
+use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// Number of the service.
-pub const SERVICE: u32 = 0;
+pub const SERVICE: u32 = evensong_proto::Service::Cmap as u32;
 const MCAST: u32 = 0;
 const KEY: &[u8] = b"totem.config_version";
 const KEY_MAX: usize = 256;

@@ -17,12 +17,12 @@ use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX, NODES_MAX};
 use evensong_proto::Part;
 
-use crate::service::wire::{begin, message_for, read_name, write_name, GROUP_HEADER, NAME, SERVICE_HEADER};
 use crate::service::Membership;
 use crate::wire::frame::{read_nodes, write_nodes};
+use crate::wire::service::{begin, message_for, read_name, write_name, GROUP_HEADER, NAME, SERVICE_HEADER};
 
 /// Number of the service.
-pub const SERVICE: u32 = 2;
+pub const SERVICE: u32 = evensong_proto::Service::Cpg as u32;
 const PROCJOIN: u32 = 0;
 const PROCLEAVE: u32 = 1;
 const JOINLIST: u32 = 2;

@@ -16,10 +16,10 @@ use std::ops::Range;
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::EvsGroup;
 
-use crate::service::wire::{begin, SERVICE_HEADER};
+use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// Number of the service.
-pub const SERVICE: u32 = 20;
+pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
 const MCAST: u32 = 0;
 const VERSION: u32 = 1;
 const FIXED: usize = SERVICE_HEADER + 16;

@@ -8,10 +8,10 @@
 
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 
-use crate::service::wire::{begin, SERVICE_HEADER};
+use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// Number of the service, shared with evs.
-pub const SERVICE: u32 = crate::service::evs::wire::SERVICE;
+pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
 /// The first of its functions.
 pub const START: u32 = 2;
 const LOAD: u32 = 3;

@@ -17,7 +17,7 @@ use crate::config::NodeConfig;
 use crate::output::LogLevel;
 
 /// Number of the service.
-pub const SERVICE: u32 = 3;
+pub const SERVICE: u32 = evensong_proto::Service::Quorum as u32;
 /// The model whose programs are told of members.
 const MODEL_1: u32 = 1;
 /// Most nodes in a line of the log.

@@ -27,12 +27,11 @@ use self::device::Device;
 use self::nodes::Nodes;
 use self::settings::Settings;
 use self::wire::Message;
-use super::cfg::{READING, STATUS as READ};
 use super::clients::Clients;
 use super::control::{Context, ControlService, Exec, Outcome};
 use crate::config::quorum::QuorumOptions;
 use crate::config::NodeConfig;
-use crate::map::Change;
+use crate::map::{Change, RELOADING, RELOAD_STATUS};
 use crate::output::{LogLevel, Output};
 use crate::time::Instant;
 
@@ -227,7 +226,7 @@ impl ControlService for Votequorum {
         if self.used && self.options != context.config.quorum {
             self.options.clone_from(&context.config.quorum);
             // While the file is read again, its end counts.
-            if context.maps.config.get(READING) != Some(&Value::U8(1)) {
+            if context.maps.config.get(RELOADING) != Some(&Value::U8(1)) {
                 self.renew(context);
             }
         }
@@ -267,8 +266,8 @@ impl ControlService for Votequorum {
             say(context, Message::WaitNoLonger { node: context.config.node });
         }
         // Whatever was set besides the file is over when that has been read, also if it is the same.
-        let read = change.key == READING && change.old == Some(Value::U8(1)) && change.new == Some(Value::U8(0));
-        if self.used && read && context.maps.config.get(READ) == Some(&Value::I32(Status::Ok as i32)) {
+        let read = change.key == RELOADING && change.old == Some(Value::U8(1)) && change.new == Some(Value::U8(0));
+        if self.used && read && context.maps.config.get(RELOAD_STATUS) == Some(&Value::I32(Status::Ok as i32)) {
             self.renew(context);
         }
     }

@@ -13,10 +13,10 @@ use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::NodeId;
 
 use super::DEVICE_NAME_MAX;
-use crate::service::wire::{begin, SERVICE_HEADER};
+use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// Number of the service.
-pub const SERVICE: u32 = 5;
+pub const SERVICE: u32 = evensong_proto::Service::Votequorum as u32;
 const NAME: usize = DEVICE_NAME_MAX + 1;
 const SHORT: usize = SERVICE_HEADER + 16;
 const DEVICE: usize = (SERVICE_HEADER + 4 + NAME).next_multiple_of(8);

@@ -16,8 +16,7 @@
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{GroupName, GROUP_NAME_MAX};
-
-use super::{cfg, cmap, cpg, evs, votequorum};
+use evensong_proto::Service;
 
 /// Group header of a service message from this machine.
 pub const GROUP_HEADER: [u8; 5] = match Order::NATIVE {
@@ -29,8 +28,7 @@ pub const SERVICE_HEADER: usize = 16;
 /// Size of a cpg group name: length u32, padding up to 8, 128 bytes.
 pub const NAME: usize = 8 + GROUP_NAME_MAX;
 /// Services that this build reads messages of.
-const KNOWN: [u32; 5] =
-    [cmap::wire::SERVICE, cfg::wire::SERVICE, cpg::wire::SERVICE, votequorum::wire::SERVICE, evs::wire::SERVICE];
+const KNOWN: [Service; 5] = [Service::Cmap, Service::Cfg, Service::Cpg, Service::Votequorum, Service::Evs];
 /// Most names a group header may have.
 const NAMES_MAX: usize = 64;
 
@@ -68,7 +66,7 @@ pub fn decode(bytes: &[u8], order: Order) -> Result<Option<Incoming<'_>>, Decode
     reader.skip(4, "padding")?;
     let service = id >> 16;
     if size < SERVICE_HEADER || size > bytes.len() - offset {
-        if KNOWN.contains(&service) {
+        if KNOWN.iter().any(|known| *known as u32 == service) {
             return Err(at_size.error("size", Fault::Value));
         }
         size = bytes.len() - offset;
@@ -78,11 +76,7 @@ pub fn decode(bytes: &[u8], order: Order) -> Result<Option<Incoming<'_>>, Decode
 
 /// Reads the header of a totempg group; the reader stands at the message behind it. `None` when
 /// `name` is not among the names.
-pub(in crate::service) fn message_for<'a>(
-    name: &[u8],
-    bytes: &'a [u8],
-    order: Order,
-) -> Result<Option<Reader<'a>>, DecodeError> {
+pub(crate) fn message_for<'a>(name: &[u8], bytes: &'a [u8], order: Order) -> Result<Option<Reader<'a>>, DecodeError> {
     let mut reader = Reader::new(bytes, order);
     if order == Order::NATIVE && name == b"a" && bytes.starts_with(&GROUP_HEADER) {
         reader.skip(GROUP_HEADER.len(), "group header")?;

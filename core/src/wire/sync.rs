@@ -17,7 +17,7 @@
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::RingId;
 
-use super::wire::{message_for, SERVICE_HEADER};
+use super::service::{message_for, SERVICE_HEADER};
 use crate::wire::frame::{read_ring, write_ring, RING_ID};
 
 /// Name of the totempg group.
