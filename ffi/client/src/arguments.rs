@@ -1,25 +1,27 @@
 //! Arguments of C calls, checked, and answers put where the program wants them. Errors are values
 //! of `cs_error_t`.
 
-use crate::{code, guard};
+use evensong_proto::Status;
+
+use crate::guard;
 
 /// Runs the body of an entry point inside the guard; returns what the call does.
-pub fn status(body: impl FnOnce() -> Result<(), u32>) -> u32 {
-    guard(|| body().map_or_else(|error| error, |()| code::OK))
+pub fn status(body: impl FnOnce() -> Result<(), Status>) -> Status {
+    guard(|| body().map_or_else(|error| error, |()| Status::Ok))
 }
 
 /// A code as a result.
-pub fn done(error: u32) -> Result<(), u32> {
+pub fn done(error: Status) -> Result<(), Status> {
     match error {
-        code::OK => Ok(()),
+        Status::Ok => Ok(()),
         error => Err(error),
     }
 }
 
 /// The place for an answer that cannot be done without.
-pub fn needed<T>(place: *mut T) -> Result<*mut T, u32> {
+pub fn needed<T>(place: *mut T) -> Result<*mut T, Status> {
     match place.is_null() {
-        true => Err(code::INVALID_PARAM),
+        true => Err(Status::InvalidParam),
         false => Ok(place),
     }
 }
@@ -39,7 +41,7 @@ pub unsafe fn store<T>(place: *mut T, value: T) {
 ///
 /// # Safety
 /// `place` is NULL or writable.
-pub unsafe fn answer<T>(place: *mut T, make: impl FnOnce() -> Result<T, u32>) -> Result<(), u32> {
+pub unsafe fn answer<T>(place: *mut T, make: impl FnOnce() -> Result<T, Status>) -> Result<(), Status> {
     let (place, value) = (needed(place)?, make()?);
     // SAFETY: not NULL, and the caller's promise.
     unsafe { place.write(value) };

@@ -7,14 +7,13 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use evensong_proto::{Hello, Service, Welcome, DEFAULT_RUN_DIR, SOCKET_NAME, VERSION, WELCOME_SIZE};
+use evensong_proto::{Hello, Service, Status, Welcome, DEFAULT_RUN_DIR, SOCKET_NAME, VERSION, WELCOME_SIZE};
 use evensong_shm::Memory;
 use nix::errno::Errno;
 use nix::sys::socket::{
     connect, recvmsg, send, socket, AddressFamily, ControlMessageOwned, MsgFlags, SockFlag, SockType, UnixAddr,
 };
 
-use crate::code;
 use crate::sys;
 
 /// Path of the instance's socket: `EVENSONG_RUN_DIR` or the default; set-uid programs do not
@@ -25,10 +24,10 @@ fn socket_path() -> PathBuf {
     dir.join(SOCKET_NAME)
 }
 
-/// Connects to the daemon and maps the shared memory. The error is a `cs_error_t` value, [`code::TIMEOUT`]
+/// Connects to the daemon and maps the shared memory. The error is a `cs_error_t` value, [`Status::Timeout`]
 /// when the daemon is there and says nothing for as long as `patience`; without that it is waited for.
-pub fn establish(service: Service, patience: Option<Duration>) -> Result<(OwnedFd, Memory), u32> {
-    let address = UnixAddr::new(&socket_path()).map_err(|_| code::LIBRARY)?;
+pub fn establish(service: Service, patience: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
+    let address = UnixAddr::new(&socket_path()).map_err(|_| Status::Library)?;
     let fd = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).map_err(error_code)?;
     retry(|| connect(fd.as_raw_fd(), &address)).map_err(error_code)?;
     let hello = Hello { version_min: VERSION, version_max: VERSION, service: service as u32, pid: std::process::id() };
@@ -38,17 +37,17 @@ pub fn establish(service: Service, patience: Option<Duration>) -> Result<(OwnedF
         Err(error) => return Err(error_code(error)),
     }
     if patience.is_some_and(|patience| !speaks(&fd, patience)) {
-        return Err(code::TIMEOUT);
+        return Err(Status::Timeout);
     }
     let (welcome, memory) = receive_welcome(&fd)?;
-    if welcome.status != code::OK {
-        return Err(welcome.status);
+    if welcome.status != Status::Ok.code() {
+        return Err(Status::from_code(welcome.status).unwrap_or(Status::Library));
     }
-    let memory = Memory::receive(memory.ok_or(code::LIBRARY)?.as_fd(), welcome);
+    let memory = Memory::receive(memory.ok_or(Status::Library)?.as_fd(), welcome);
     let memory = memory.map_err(|error| match error.raw_os_error() {
         // EAGAIN: the program locks all its memory, and may not lock that much.
-        Some(libc::ENOMEM | libc::EAGAIN) => code::NO_MEMORY,
-        _ => code::LIBRARY,
+        Some(libc::ENOMEM | libc::EAGAIN) => Status::NoMemory,
+        _ => Status::Library,
     })?;
     Ok((fd, memory))
 }
@@ -68,7 +67,7 @@ fn speaks(fd: &OwnedFd, patience: Duration) -> bool {
     }
 }
 
-fn receive_welcome(fd: &OwnedFd) -> Result<(Welcome, Option<OwnedFd>), u32> {
+fn receive_welcome(fd: &OwnedFd) -> Result<(Welcome, Option<OwnedFd>), Status> {
     let mut bytes = [0; WELCOME_SIZE];
     let mut space = nix::cmsg_space!([std::os::fd::RawFd; 1]);
     let mut memory = None;
@@ -86,9 +85,9 @@ fn receive_welcome(fd: &OwnedFd) -> Result<(Welcome, Option<OwnedFd>), u32> {
     })
     .map_err(error_code)?;
     if got != WELCOME_SIZE {
-        return Err(code::LIBRARY);
+        return Err(Status::Library);
     }
-    Ok((Welcome::from_bytes(&bytes).ok_or(code::LIBRARY)?, memory))
+    Ok((Welcome::from_bytes(&bytes).ok_or(Status::Library)?, memory))
 }
 
 fn retry<T>(mut call: impl FnMut() -> nix::Result<T>) -> nix::Result<T> {
@@ -101,11 +100,11 @@ fn retry<T>(mut call: impl FnMut() -> nix::Result<T>) -> nix::Result<T> {
 }
 
 /// What the original's programs see for a failed connect: no daemon is `CS_ERR_LIBRARY`.
-fn error_code(error: Errno) -> u32 {
+fn error_code(error: Errno) -> Status {
     match io::Error::from(error).kind() {
-        io::ErrorKind::WouldBlock => code::TRY_AGAIN,
-        io::ErrorKind::PermissionDenied => code::ACCESS,
-        io::ErrorKind::OutOfMemory => code::NO_MEMORY,
-        _ => code::LIBRARY,
+        io::ErrorKind::WouldBlock => Status::TryAgain,
+        io::ErrorKind::PermissionDenied => Status::Access,
+        io::ErrorKind::OutOfMemory => Status::NoMemory,
+        _ => Status::Library,
     }
 }

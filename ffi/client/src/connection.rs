@@ -13,14 +13,14 @@ use std::os::fd::RawFd;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use evensong_proto::{RecordHeader, Service, MAX_BODY};
+use evensong_proto::{RecordHeader, Service, Status, MAX_BODY};
 use evensong_shm::{futex_wait, signal, Area, Body, Control, Memory, Producer, Reach, Return};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::known::{Holding, Known};
 use crate::lock::Owner;
 use crate::take::Taker;
-use crate::{code, connect, sys};
+use crate::{connect, sys};
 
 /// Longest wait for room in a full request ring before `CS_ERR_TRY_AGAIN`.
 const ROOM_WAIT: Duration = Duration::from_micros(400);
@@ -62,12 +62,12 @@ pub struct Connection {
 
 impl Connection {
     /// Connects to the daemon of this instance for a service. The error is a `cs_error_t`.
-    pub fn connect(service: Service) -> Result<Connection, u32> {
+    pub fn connect(service: Service) -> Result<Connection, Status> {
         Connection::connect_within(service, None)
     }
 
-    /// The same; a daemon that is there and does not answer for as long as `patience` is [`code::TIMEOUT`].
-    pub(crate) fn connect_within(service: Service, patience: Option<Duration>) -> Result<Connection, u32> {
+    /// The same; a daemon that is there and does not answer for as long as `patience` is [`Status::Timeout`].
+    pub(crate) fn connect_within(service: Service, patience: Option<Duration>) -> Result<Connection, Status> {
         let (socket, memory) = connect::establish(service, patience)?;
         let requests = memory.requests();
         let taker = Taker::new(memory.events());
@@ -168,7 +168,7 @@ impl Connection {
     ///
     /// # Safety
     /// Every entry of `iov` describes readable memory, or has length 0.
-    pub unsafe fn send(&self, kind: u16, flags: u16, a: u32, head: &[u8], iov: &[libc::iovec]) -> Result<(), u32> {
+    pub unsafe fn send(&self, kind: u16, flags: u16, a: u32, head: &[u8], iov: &[libc::iovec]) -> Result<(), Status> {
         // SAFETY: the caller's promise is passed on.
         let header = RecordHeader { len: unsafe { body_length(head, iov) }?, kind, flags, a, b: 0 };
         // SAFETY: as above.
@@ -177,7 +177,12 @@ impl Connection {
 
     /// # Safety
     /// As [`Connection::send`].
-    pub(crate) unsafe fn send_record(&self, header: RecordHeader, head: &[u8], iov: &[libc::iovec]) -> Result<(), u32> {
+    pub(crate) unsafe fn send_record(
+        &self,
+        header: RecordHeader,
+        head: &[u8],
+        iov: &[libc::iovec],
+    ) -> Result<(), Status> {
         self.may_send()?;
         // Other threads that send all the time would leave a call none of the room that comes up.
         let stands_back = || self.call_wants_room.load(Ordering::Relaxed);
@@ -190,13 +195,13 @@ impl Connection {
         if self.holds_itself_up() {
             // Whether the daemon lives, `try_send` looks now and then; a look each time would
             // cost programs that dispatch one message and try again more than the message.
-            return if self.is_gone() { Err(code::LIBRARY) } else { Err(code::TRY_AGAIN) };
+            return if self.is_gone() { Err(Status::Library) } else { Err(Status::TryAgain) };
         }
         let deadline = Instant::now() + ROOM_WAIT;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
-                return if self.look_alive() { Err(code::TRY_AGAIN) } else { Err(code::LIBRARY) };
+                return if self.look_alive() { Err(Status::TryAgain) } else { Err(Status::Library) };
             }
             self.wait_for_room(left);
             // SAFETY: as above.
@@ -208,14 +213,14 @@ impl Connection {
     }
 
     /// Whether the program may send at all; not while it has left so much unread that it has to read first.
-    pub fn may_send(&self) -> Result<(), u32> {
+    pub fn may_send(&self) -> Result<(), Status> {
         if !self.has_to_read_first() {
             return Ok(());
         }
         // A daemon that is gone never takes that back.
-        let mut sender = self.hold(&self.sender).ok_or(code::TRY_AGAIN)?;
+        let mut sender = self.hold(&self.sender).ok_or(Status::TryAgain)?;
         self.look_now_and_then(&mut sender);
-        Err(if self.is_gone() { code::LIBRARY } else { code::TRY_AGAIN })
+        Err(if self.is_gone() { Status::Library } else { Status::TryAgain })
     }
 
     fn look_now_and_then(&self, sender: &mut Sender) {
@@ -280,15 +285,15 @@ impl Connection {
         }
     }
 
-    unsafe fn try_send(&self, header: RecordHeader, head: &[u8], iov: &[libc::iovec]) -> Result<bool, u32> {
+    unsafe fn try_send(&self, header: RecordHeader, head: &[u8], iov: &[libc::iovec]) -> Result<bool, Status> {
         let control = self.control();
-        let mut sender = self.hold(&self.sender).ok_or(code::TRY_AGAIN)?;
+        let mut sender = self.hold(&self.sender).ok_or(Status::TryAgain)?;
         self.look_now_and_then(&mut sender);
         if self.is_gone() {
-            return Err(code::LIBRARY);
+            return Err(Status::Library);
         }
         let tail = control.request_tail().load(Ordering::Relaxed);
-        sender.producer.follow(tail, control.request_head()).map_err(|_| code::LIBRARY)?;
+        sender.producer.follow(tail, control.request_head()).map_err(|_| Status::Library)?;
         sender.producer.set_share(control.request_share().load(Ordering::Relaxed));
         let head_word = control.request_head();
         let pushed = match iov {
@@ -307,7 +312,7 @@ impl Connection {
                 sender.producer.push(&self.memory, head_word, header, &parts, Reach::Share)
             }
         };
-        if !pushed.map_err(|_| code::LIBRARY)? {
+        if !pushed.map_err(|_| Status::Library)? {
             return Ok(false);
         }
         if !self.sent.load(Ordering::Relaxed) {
@@ -316,7 +321,7 @@ impl Connection {
         if signal::publish(control.request_tail(), sender.producer.tail(), control.request_asleep()) {
             self.ring_daemon(b'.');
             if self.is_gone() {
-                return Err(code::LIBRARY);
+                return Err(Status::Library);
             }
         }
         Ok(true)
@@ -334,13 +339,13 @@ impl Connection {
         a: u32,
         head: &[u8],
         iov: &[libc::iovec],
-    ) -> Result<(u32, Vec<u8>), u32> {
+    ) -> Result<(Status, Vec<u8>), Status> {
         let turn = self.hold(&self.calls);
         // A signal handler that interrupted a call asks on top of it. Its answer may cover that of the
         // interrupted one, which then fails; most such handlers end the program.
         let interrupts = turn.is_none();
         if interrupts && !self.calls.is_mine() {
-            return Err(code::TRY_AGAIN);
+            return Err(Status::TryAgain);
         }
         let last = self.control().call_seq();
         // In one step: a handler may come in between and ask as well. 0 is no number.
@@ -365,13 +370,13 @@ impl Connection {
         header: RecordHeader,
         head: &[u8],
         iov: &[libc::iovec],
-    ) -> Result<(u32, Vec<u8>), u32> {
+    ) -> Result<(Status, Vec<u8>), Status> {
         // SAFETY: the caller's promise is passed on.
         while !unsafe { self.try_send(header, head, iov) }? {
             self.call_wants_room.store(true, Ordering::Relaxed);
             self.wait_for_room(CALL_SLICE);
             if !self.look_alive() {
-                return Err(code::LIBRARY);
+                return Err(Status::Library);
             }
         }
         self.call_has_room();
@@ -385,7 +390,7 @@ impl Connection {
         }
     }
 
-    fn wait_for_reply(&self, number: u32) -> Result<(), u32> {
+    fn wait_for_reply(&self, number: u32) -> Result<(), Status> {
         let control = self.control();
         let seq = control.reply_seq();
         for _ in 0..CALL_SPIN {
@@ -402,12 +407,12 @@ impl Connection {
             }
             futex_wait(seq, now, CALL_SLICE);
             if !is_answered(seq.load(Ordering::Acquire), number) && !self.look_alive() {
-                return Err(code::LIBRARY);
+                return Err(Status::Library);
             }
         }
     }
 
-    fn read_reply(&self, number: u32) -> Result<(u32, Vec<u8>), u32> {
+    fn read_reply(&self, number: u32) -> Result<(Status, Vec<u8>), Status> {
         let area = self.memory.replies();
         let mut header = [0; 16];
         self.memory.read(area, 0, &mut header);
@@ -415,15 +420,15 @@ impl Connection {
         let len = word(8);
         if word(0) != number && is_answered(word(0), number) {
             // Parent and child, or a call and a signal handler, asked at the same time: the other's answer came on top.
-            return Err(code::LIBRARY);
+            return Err(Status::Library);
         }
         if word(0) != number || len > area.size - 16 {
             self.mark_gone();
-            return Err(code::LIBRARY);
+            return Err(Status::Library);
         }
         let mut body = vec![0; len as usize];
         self.memory.read(Area { offset: area.offset + 16, size: area.size - 16 }, 0, &mut body);
-        Ok((word(4), body))
+        Ok((Status::from_code(word(4)).unwrap_or(Status::Library), body))
     }
 }
 
@@ -436,9 +441,9 @@ fn is_answered(last: u32, number: u32) -> bool {
 ///
 /// # Safety
 /// `iov` is an array that can be read; the memory it describes is not touched.
-unsafe fn body_length(head: &[u8], iov: &[libc::iovec]) -> Result<u32, u32> {
+unsafe fn body_length(head: &[u8], iov: &[libc::iovec]) -> Result<u32, Status> {
     let total = iov.iter().try_fold(head.len(), |sum, part| sum.checked_add(part.iov_len));
-    total.and_then(|total| u32::try_from(total).ok()).filter(|total| *total <= MAX_BODY).ok_or(code::TOO_BIG)
+    total.and_then(|total| u32::try_from(total).ok()).filter(|total| *total <= MAX_BODY).ok_or(Status::TooBig)
 }
 
 /// The memory of one iovec; a null pointer with length 0 is an empty slice.

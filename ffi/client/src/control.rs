@@ -27,10 +27,10 @@ use std::sync::Arc;
 use std::thread::LocalKey;
 
 use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
-use evensong_proto::Service;
+use evensong_proto::{Service, Status};
 
 use crate::turns::{self, Turns};
-use crate::{code, guard_quick, Connection, Course, Extent, Handles, Next};
+use crate::{guard_quick, Connection, Course, Extent, Handles, Next};
 
 /// What a value of `cs_dispatch_flags_t` means; those that mean nothing act as blocking.
 fn extent(flags: u32) -> Extent {
@@ -46,15 +46,15 @@ fn extent(flags: u32) -> Extent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Finalized {
     /// While the program was called.
-    called: u32,
+    called: Status,
     /// While nothing was due.
-    waiting: u32,
+    waiting: Status,
 }
 
 /// Since corosync 2.
-pub const FINALIZED: Finalized = Finalized { called: code::BAD_HANDLE, waiting: code::BAD_HANDLE };
+pub const FINALIZED: Finalized = Finalized { called: Status::BadHandle, waiting: Status::BadHandle };
 /// In corosync 1.
-pub const FINALIZED_1: Finalized = Finalized { called: code::OK, waiting: code::LIBRARY };
+pub const FINALIZED_1: Finalized = Finalized { called: Status::Ok, waiting: Status::Library };
 
 /// One of the libraries.
 pub trait Library: Sized + 'static {
@@ -88,45 +88,45 @@ pub struct Instance<L: Library> {
 
 impl<L: Library> Instance<L> {
     /// Connects and makes a handle.
-    pub fn initialize(state: L::State) -> Result<u64, u32> {
+    pub fn initialize(state: L::State) -> Result<u64, Status> {
         let connection = Connection::connect(L::SERVICE)?;
         let (context, finalized) = (AtomicPtr::default(), AtomicBool::new(false));
         L::handles().insert(Instance { connection, state, context, finalized })
     }
 
     /// The instance of a handle; the reference outlives the lookup.
-    pub fn get(handle: u64) -> Result<Arc<Instance<L>>, u32> {
-        L::handles().get(handle).ok_or(code::BAD_HANDLE)
+    pub fn get(handle: u64) -> Result<Arc<Instance<L>>, Status> {
+        L::handles().get(handle).ok_or(Status::BadHandle)
     }
 
     /// Does something with the instance of a handle.
-    pub fn with(handle: u64, body: impl FnOnce(&Instance<L>) -> u32) -> u32 {
+    pub fn with(handle: u64, body: impl FnOnce(&Instance<L>) -> Status) -> Status {
         match Instance::get(handle).map(|instance| (body(&instance), instance)) {
             // Another thread ended the handle meanwhile; the daemon is well.
-            Ok((code::LIBRARY, instance)) if instance.finalized.load(Ordering::Acquire) => code::BAD_HANDLE,
+            Ok((Status::Library, instance)) if instance.finalized.load(Ordering::Acquire) => Status::BadHandle,
             Ok((answer, _)) | Err(answer) => answer,
         }
     }
 
     /// Ends a handle and its connection.
-    pub fn finalize(handle: u64) -> u32 {
-        let Ok(instance) = Instance::<L>::get(handle) else { return code::BAD_HANDLE };
+    pub fn finalize(handle: u64) -> Status {
+        let Ok(instance) = Instance::<L>::get(handle) else { return Status::BadHandle };
         if instance.finalized.swap(true, Ordering::AcqRel) {
-            return code::BAD_HANDLE;
+            return Status::BadHandle;
         }
         L::handles().remove(handle);
         instance.connection.shut_down();
-        code::OK
+        Status::Ok
     }
 
     /// Asks the daemon; an answer without a value is `None`. The error is a `cs_error_t`.
-    pub fn ask(&self, request: impl Into<ControlRequest>) -> Result<Option<ControlAnswer>, u32> {
+    pub fn ask(&self, request: impl Into<ControlRequest>) -> Result<Option<ControlAnswer>, Status> {
         self.connection.ask(L::SERVICE, &request.into())
     }
 
     /// Asks the daemon for something that has no answer but a code.
-    pub fn tell(&self, request: impl Into<ControlRequest>) -> u32 {
-        self.ask(request).map_or_else(|error| error, |_| code::OK)
+    pub fn tell(&self, request: impl Into<ControlRequest>) -> Status {
+        self.ask(request).map_or_else(|error| error, |_| Status::Ok)
     }
 }
 
@@ -138,7 +138,7 @@ pub enum Step<C> {
     /// Poll this descriptor.
     Wait(i32),
     /// Return this code; the turn is over.
-    Return(u32),
+    Return(Status),
 }
 
 /// One call of a dispatch function. Plain data on purpose, see the module's head.
@@ -164,7 +164,7 @@ pub struct Active<L: Library>(turns::Active<Turn<L>>);
 
 impl<L: Library> Active<L> {
     /// Before anything is done but looking the handle up.
-    pub fn begin(handle: u64, flags: u32, finalized: Finalized) -> Result<Active<L>, u32> {
+    pub fn begin(handle: u64, flags: u32, finalized: Finalized) -> Result<Active<L>, Status> {
         let turn = || {
             let instance = Arc::into_raw(Instance::get(handle)?);
             Ok(Turn { instance, course: Course::new(extent(flags)), finalized, held: std::ptr::null_mut() })
@@ -175,15 +175,15 @@ impl<L: Library> Active<L> {
     /// The next step; not to be called again after it said `Return`.
     pub fn step(&mut self) -> Step<L::Call> {
         let turn = self.0.turn();
-        let mut step = Step::Return(code::LIBRARY);
+        let mut step = Step::Return(Status::Library);
         guard_quick(|| {
             step = turn.advance();
-            code::OK
+            Status::Ok
         });
         if let Step::Return(_) = step {
             guard_quick(|| {
                 turn.end(Course::end);
-                code::OK
+                Status::Ok
             });
         }
         step
@@ -207,7 +207,9 @@ impl<L: Library> Turn<L> {
                     // SAFETY: just taken, so the body lies in the ring and is ours; the daemon does
                     // not write to what it has handed over.
                     let body = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) };
-                    let Ok(event) = ControlEvent::decode(event.kind, body) else { return Step::Return(code::LIBRARY) };
+                    let Ok(event) = ControlEvent::decode(event.kind, body) else {
+                        return Step::Return(Status::Library);
+                    };
                     if let Some((call, held)) = L::call(instance, event) {
                         self.held = Box::into_raw(held);
                         return Step::Call(call);
@@ -218,7 +220,7 @@ impl<L: Library> Turn<L> {
                 Next::Gone if instance.finalized.load(Ordering::Acquire) => {
                     return Step::Return(self.finalized.waiting)
                 }
-                Next::Gone => return Step::Return(code::LIBRARY),
+                Next::Gone => return Step::Return(Status::Library),
             }
         }
     }
@@ -252,7 +254,7 @@ impl<L: Library> turns::Turn for Turn<L> {
     fn abandon(&mut self) {
         guard_quick(|| {
             self.end(Course::abandon);
-            code::OK
+            Status::Ok
         });
     }
 }

@@ -2,8 +2,10 @@
 //! libraries and generations. What an event means, and which of the program's functions it is for,
 //! the library knows.
 
+use evensong_proto::Status;
+
 use crate::take::{End, Event, Take, Ticket};
-use crate::{code, Connection};
+use crate::Connection;
 
 /// How much a dispatch does. Each generation has its own numbers for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +28,7 @@ pub enum Next {
     /// Nothing is due: poll this descriptor, then go on.
     Wait(i32),
     /// Return this code.
-    Over(u32),
+    Over(Status),
     /// The daemon is gone, or the handle was finalized.
     Gone,
 }
@@ -54,11 +56,11 @@ impl Course {
     /// whichever threads take them.
     pub fn next(&mut self, connection: &Connection, mut note: impl FnMut(&Event)) -> Next {
         if self.has_enough() {
-            return Next::Over(code::OK);
+            return Next::Over(Status::Ok);
         }
         if self.extent == Extent::All && self.done.is_none() && !self.begun && connection.is_still_quiet() {
             self.end.tidy = true;
-            return Next::Over(code::OK);
+            return Next::Over(Status::Ok);
         }
         loop {
             let end = (self.extent == Extent::All).then_some(&mut self.end);
@@ -69,8 +71,8 @@ impl Course {
                 }
                 Take::Gone => return Next::Gone,
                 Take::Empty if self.has_more(connection) => self.end.tidy = false,
-                Take::Empty if self.extent == Extent::All => return Next::Over(code::OK),
-                Take::Empty if self.extent == Extent::OneNonblocking => return Next::Over(code::TRY_AGAIN),
+                Take::Empty if self.extent == Extent::All => return Next::Over(Status::Ok),
+                Take::Empty if self.extent == Extent::OneNonblocking => return Next::Over(Status::TryAgain),
                 Take::Empty if connection.prepare_wait() => return Next::Wait(connection.fd()),
                 Take::Empty => {}
             }

@@ -6,19 +6,20 @@
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
-use crate::code;
+use evensong_proto::Status;
+
 use crate::sys::CancelHeld;
 
 /// Runs `body` with cancellation held off; a panic becomes `CS_ERR_LIBRARY`.
-pub fn guard(body: impl FnOnce() -> u32) -> u32 {
+pub fn guard(body: impl FnOnce() -> Status) -> Status {
     let _held = CancelHeld::new();
     guard_quick(body)
 }
 
 /// As [`guard`], for bodies that contain no cancellation point (see pthreads(7)): memory,
 /// atomics, futexes and raw system calls only.
-pub fn guard_quick(body: impl FnOnce() -> u32) -> u32 {
-    catch_unwind(AssertUnwindSafe(body)).unwrap_or(code::LIBRARY)
+pub fn guard_quick(body: impl FnOnce() -> Status) -> Status {
+    catch_unwind(AssertUnwindSafe(body)).unwrap_or(Status::Library)
 }
 
 #[cfg(test)]
@@ -27,7 +28,7 @@ mod tests {
 
     #[test]
     fn panic_becomes_library_error() {
-        assert_eq!(guard(|| panic!("inside")), code::LIBRARY);
-        assert_eq!(guard(|| code::OK), code::OK);
+        assert_eq!(guard(|| panic!("inside")), Status::Library);
+        assert_eq!(guard(|| Status::Ok), Status::Ok);
     }
 }

@@ -8,10 +8,10 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Arc;
 
+use evensong_proto::Status;
 use once_cell::sync::Lazy;
 use parking_lot::RwLock;
 
-use crate::code;
 use crate::lock::CHILD_WAIT;
 
 static NEXT_CHECK: Lazy<AtomicU32> = Lazy::new(|| AtomicU32::new(crate::sys::entropy()));
@@ -40,7 +40,7 @@ impl<T> Handles<T> {
 
     /// Puts an item in and returns its handle, or `CS_ERR_TRY_AGAIN` in a child of a fork that
     /// found the table locked.
-    pub fn insert(&self, item: T) -> Result<u64, u32> {
+    pub fn insert(&self, item: T) -> Result<u64, Status> {
         let check = loop {
             let next = NEXT_CHECK.fetch_add(0x9e37_79b1, Ordering::Relaxed);
             if next != 0 {
@@ -48,7 +48,7 @@ impl<T> Handles<T> {
             }
         };
         let item = Some(Arc::new(item));
-        let mut slots = self.slots.try_write_for(CHILD_WAIT).ok_or(code::TRY_AGAIN)?;
+        let mut slots = self.slots.try_write_for(CHILD_WAIT).ok_or(Status::TryAgain)?;
         let index = match slots.iter().position(|slot| slot.item.is_none()) {
             Some(index) => {
                 slots[index] = Slot { check, item };

@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use evensong_proto::{request, RecordHeader, LOAN_LEAST};
+use evensong_proto::{request, RecordHeader, Status, LOAN_LEAST};
 use evensong_shm::loans::{self, Loan};
 use evensong_shm::{futex_wait, futex_wake, signal};
 
@@ -18,7 +18,7 @@ impl Connection {
     ///
     /// # Safety
     /// Every entry of `iov` describes readable memory, or has length 0; together they have `len` bytes.
-    pub unsafe fn lend(&self, kind: u16, flags: u16, iov: &[libc::iovec], len: u32) -> Option<Result<(), u32>> {
+    pub unsafe fn lend(&self, kind: u16, flags: u16, iov: &[libc::iovec], len: u32) -> Option<Result<(), Status>> {
         if len < LOAN_LEAST || self.control().loans_open().load(Ordering::Relaxed) == 0 {
             return None;
         }

@@ -5,10 +5,10 @@ use std::os::fd::{AsFd, BorrowedFd, RawFd};
 use std::time::{Duration, Instant};
 
 use evensong_proto::control::{fields, ControlAnswer, ControlEvent, ControlRequest};
-use evensong_proto::Service;
+use evensong_proto::{Service, Status};
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
-use crate::{code, Connection, Take};
+use crate::{Connection, Take};
 
 /// How long the daemon may take to answer a new connection. It does so in less than a millisecond, and
 /// whoever sits before a command wants to know of one that hangs.
@@ -21,35 +21,35 @@ pub struct Session {
 }
 
 impl Session {
-    /// Connects; a daemon that hangs is [`code::TIMEOUT`].
-    pub fn open(service: Service) -> Result<Session, u32> {
+    /// Connects; a daemon that hangs is [`Status::Timeout`].
+    pub fn open(service: Service) -> Result<Session, Status> {
         Ok(Session { connection: Connection::connect_within(service, Some(PATIENCE))?, service })
     }
 
     /// Asks cmap, cfg, quorum or votequorum; an answer without a value is `None`.
-    pub fn ask(&self, request: impl Into<ControlRequest>) -> Result<Option<ControlAnswer>, u32> {
+    pub fn ask(&self, request: impl Into<ControlRequest>) -> Result<Option<ControlAnswer>, Status> {
         self.connection.ask(self.service, &request.into())
     }
 
     /// A request of another service that carries no message: its kind and arguments, the body of the
     /// answer.
-    pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<Vec<u8>, u32> {
+    pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<Vec<u8>, Status> {
         // SAFETY: no memory besides the slice is named.
         match unsafe { self.connection.call(kind, 0, 0, arguments, &[]) }? {
-            (code::OK, body) => Ok(body),
+            (Status::Ok, body) => Ok(body),
             (error, _) => Err(error),
         }
     }
 
     /// The next event of cmap, cfg, quorum or votequorum; `None` when none comes within `patience`.
-    pub fn event(&self, patience: Duration) -> Result<Option<ControlEvent>, u32> {
+    pub fn event(&self, patience: Duration) -> Result<Option<ControlEvent>, Status> {
         let deadline = Instant::now() + patience;
         loop {
             match self.connection.take() {
                 Take::Event(event) => {
                     // SAFETY: just taken, so the body lies in the ring and is ours until it is released.
                     let body = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) };
-                    let decoded = ControlEvent::decode(event.kind, body).map_err(|_| code::LIBRARY);
+                    let decoded = ControlEvent::decode(event.kind, body).map_err(|_| Status::Library);
                     self.connection.release(event.ticket);
                     self.connection.returning();
                     return decoded.map(Some);
@@ -57,7 +57,7 @@ impl Session {
                 Take::Empty if Instant::now() >= deadline => return Ok(None),
                 Take::Empty if self.connection.prepare_wait() => self.wait(deadline),
                 Take::Empty => {}
-                Take::Gone => return Err(code::LIBRARY),
+                Take::Gone => return Err(Status::Library),
             }
         }
     }
@@ -84,13 +84,13 @@ impl AsFd for Session {
 
 impl Connection {
     /// Asks one of the services with plain values.
-    pub(crate) fn ask(&self, service: Service, request: &ControlRequest) -> Result<Option<ControlAnswer>, u32> {
+    pub(crate) fn ask(&self, service: Service, request: &ControlRequest) -> Result<Option<ControlAnswer>, Status> {
         let arguments = fields(|writer| request.write_fields(writer));
         // SAFETY: no memory besides the slice is named.
         let (error, body) = unsafe { self.call(request.kind(), 0, 0, &arguments, &[]) }?;
         match error {
-            code::OK if body.is_empty() => Ok(None),
-            code::OK => ControlAnswer::decode(service, &body).map(Some).map_err(|_| code::LIBRARY),
+            Status::Ok if body.is_empty() => Ok(None),
+            Status::Ok => ControlAnswer::decode(service, &body).map(Some).map_err(|_| Status::Library),
             error => Err(error),
         }
     }

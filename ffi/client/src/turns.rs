@@ -17,7 +17,9 @@ use std::ops::Range;
 use std::ptr::NonNull;
 use std::thread::LocalKey;
 
-use crate::{code, guard_quick, sys};
+use evensong_proto::Status;
+
+use crate::{guard_quick, sys};
 
 /// The state of one call of dispatch.
 pub trait Turn {
@@ -134,21 +136,24 @@ impl<T> Copy for Active<T> {}
 
 impl<T: Turn + Copy + 'static> Active<T> {
     /// Makes a turn and puts it into a place of this thread.
-    pub fn begin(turns: &'static LocalKey<Turns<T>>, turn: impl FnOnce() -> Result<T, u32>) -> Result<Active<T>, u32> {
-        let mut begun = Err(code::LIBRARY);
+    pub fn begin(
+        turns: &'static LocalKey<Turns<T>>,
+        turn: impl FnOnce() -> Result<T, Status>,
+    ) -> Result<Active<T>, Status> {
+        let mut begun = Err(Status::Library);
         // Its distance from the frame that calls back is always the same.
         let frame = (&raw const begun).addr();
         guard_quick(|| {
             if turns.try_with(Turns::is_interrupted).unwrap_or(false) {
-                begun = Err(code::TRY_AGAIN);
-                return code::OK;
+                begun = Err(Status::TryAgain);
+                return Status::Ok;
             }
             begun = turn().map(|turn| {
                 let put = turns.try_with(|turns| turns.put(turn, frame));
                 // Dispatching while the thread ends is allowed; that place is never freed.
                 Active(put.unwrap_or_else(|_| NonNull::from(Box::leak(Box::new(turn)))))
             });
-            code::OK
+            Status::Ok
         });
         begun
     }

@@ -2,6 +2,8 @@
 
 use std::ffi::{c_char, c_uchar};
 
+use evensong_proto::Status;
+
 /// A point in time or a span, in nanoseconds.
 pub type cs_time_t = i64;
 
@@ -119,6 +121,11 @@ pub enum cs_error_t {
 }
 
 impl cs_error_t {
+    /// The C code for a status.
+    pub fn from_status(status: Status) -> cs_error_t {
+        cs_error_t::from_number(status.code())
+    }
+
     /// The code with this number; numbers that no code has become `CS_ERR_LIBRARY`.
     pub fn from_number(number: u32) -> cs_error_t {
         match number {

@@ -4,6 +4,8 @@
 
 use std::ffi::{c_char, c_uchar};
 
+use evensong_proto::Status;
+
 use crate::CEnum;
 
 /// Whether something holds.
@@ -149,9 +151,9 @@ pub enum SaAisErrorT {
 }
 
 impl SaAisErrorT {
-    /// The code for a `cs_error_t` number: they are the same as far as a call of ours returns any of them.
-    pub fn from_number(number: u32) -> SaAisErrorT {
-        match number {
+    /// The code for a status: they are the same as far as a call of ours returns any of them.
+    pub fn from_status(status: Status) -> SaAisErrorT {
+        match status.code() {
             1 => SaAisErrorT::SA_AIS_OK,
             5 => SaAisErrorT::SA_AIS_ERR_TIMEOUT,
             6 => SaAisErrorT::SA_AIS_ERR_TRY_AGAIN,

@@ -11,13 +11,11 @@ use evensong_command::{code_name, complain, print, print_json, Failure, Service,
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::NodeId;
+use evensong_proto::Status;
 use serde::Serialize;
 
 /// What a node that is killed writes into its log.
 const REASON: &str = "Killed by corosync-cfgtool";
-/// Values of `cs_error_t`.
-const LIBRARY: u32 = 2;
-const TRY_AGAIN: u32 = 6;
 /// Flags of a shutdown.
 const ASK: u32 = 0;
 const REGARDLESS: u32 = 1;
@@ -98,15 +96,15 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
 /// Connects; the original gives the code as a number, or for some actions by its name.
 fn connect(by_name: bool) -> Result<Session, Failure> {
     Session::open(Service::Cfg).map_err(|error| {
-        let code = if by_name { code_name(error) } else { error.to_string() };
+        let code = if by_name { code_name(error) } else { error.code().to_string() };
         Failure::connect(&format!("Could not initialize corosync configuration API error {code}"), error)
     })
 }
 
-fn ask(session: &Session, request: Request) -> Result<Answer, u32> {
+fn ask(session: &Session, request: Request) -> Result<Answer, Status> {
     match session.ask(request)? {
         Some(ControlAnswer::Cfg(answer)) => Ok(answer),
-        _ => Err(LIBRARY),
+        _ => Err(Status::Library),
     }
 }
 
@@ -118,7 +116,7 @@ struct Outcome {
     error: Option<String>,
 }
 
-fn tell(json: bool, text: &str, result: Result<(), u32>) -> Result<(), Failure> {
+fn tell(json: bool, text: &str, result: Result<(), Status>) -> Result<(), Failure> {
     if json {
         return print_json(&Outcome { done: result.is_ok(), error: result.err().map(code_name) });
     }
@@ -183,17 +181,17 @@ fn shutdown(force: bool, json: bool) -> Result<(), Failure> {
         print("Shutting down corosync\n");
     }
     let flags = if force { REGARDLESS } else { ASK };
-    let mut result = Err(TRY_AGAIN);
+    let mut result = Err(Status::TryAgain);
     for _ in 0..TRIES {
         result = session.ask(Request::TryShutdown { flags }).map(|_| ());
-        if result != Err(TRY_AGAIN) {
+        if result != Err(Status::TryAgain) {
             break;
         }
         std::thread::sleep(Duration::from_secs(1));
     }
     tell(json, "", result)?;
     if let Err(error) = result {
-        complain(&format!("Could not shutdown (error = {error})"));
+        complain(&format!("Could not shutdown (error = {})", error.code()));
     }
     Ok(())
 }

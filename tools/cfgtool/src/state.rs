@@ -6,6 +6,7 @@ use std::fmt::Write;
 use evensong_command::{complain, print, print_json, Failure, Maps};
 use evensong_proto::cfg::{Answer, LinkStatus, Request};
 use evensong_proto::ids::NodeId;
+use evensong_proto::Status;
 use serde::Serialize;
 
 use crate::{ask, connect};
@@ -84,14 +85,16 @@ impl State {
     pub fn read() -> Result<State, Failure> {
         let session = connect(false)?;
         let maps = Maps::config().map_err(|error| {
-            Failure::connect(&format!("Could not initialize corosync cmap API error {error}"), error)
+            Failure::connect(&format!("Could not initialize corosync cmap API error {}", error.code()), error)
         })?;
         let own = match ask(&session, Request::LocalGet) {
             Ok(Answer::Node { node }) => node.0,
             Ok(_) => return Err(Failure::new("Could not get the local node id")),
-            Err(error) => return Err(Failure::new(format!("Could not get the local node id, the error is: {error}"))),
+            Err(error) => {
+                return Err(Failure::new(format!("Could not get the local node id, the error is: {}", error.code())))
+            }
         };
-        let no_list = |error| Failure::new(format!("Could not get nodelist from cmap. error {error}"));
+        let no_list = |error: Status| Failure::new(format!("Could not get nodelist from cmap. error {}", error.code()));
         let listed = maps.all("nodelist.node.").map_err(no_list)?;
         let is_id = |key: &str| key.strip_prefix("nodelist.node.").is_some_and(|rest| rest.ends_with(".nodeid"));
         let ids = listed.iter().filter(|(key, _)| is_id(key)).filter_map(|(_, value)| value.as_u64());
@@ -108,7 +111,7 @@ impl State {
                     nodes.push(Node { id, reachable, versions, links });
                 }
                 other => {
-                    let error = other.err().unwrap_or_default();
+                    let error = other.err().map_or(0, Status::code);
                     complain(&format!("Could not get the node status for nodeid {id}, the error is: {error}"));
                     nodes.push(Node { id, reachable: false, versions: Vec::new(), links: Vec::new() });
                 }

@@ -10,10 +10,8 @@ use std::time::Duration;
 use clap::{Parser, ValueEnum};
 use evensong_command::{code_name, complain, print_json, value, Failure, Maps};
 use evensong_proto::cmap::Request;
-use evensong_proto::Value;
+use evensong_proto::{Status, Value};
 
-/// Value of `cs_error_t`.
-const TRY_AGAIN: u32 = 6;
 /// How often, a second apart, a connection is tried while the daemon is not ready.
 const TRIES: u32 = 10;
 
@@ -147,7 +145,7 @@ fn connect(stats: bool) -> Result<Maps, Failure> {
     loop {
         let maps = if stats { Maps::figures() } else { Maps::config() };
         match maps {
-            Err(TRY_AGAIN) if tries < TRIES => std::thread::sleep(Duration::from_secs(1)),
+            Err(Status::TryAgain) if tries < TRIES => std::thread::sleep(Duration::from_secs(1)),
             Err(error) => {
                 let words = format!("Failed to initialize the cmap API. Error {}", code_name(error));
                 return Err(Failure::connect(&words, error));
@@ -165,11 +163,11 @@ fn wrote(maps: &Maps, key: &str, value: Value) -> Result<u8, Failure> {
     }
 }
 
-fn remove(maps: &Maps, key: &str) -> Result<(), u32> {
+fn remove(maps: &Maps, key: &str) -> Result<(), Status> {
     maps.session().ask(Request::Delete { key: key.to_owned() }).map(|_| ())
 }
 
-fn cannot_delete(key: &str, error: u32) -> Failure {
+fn cannot_delete(key: &str, error: Status) -> Failure {
     Failure::new(format!("Can't delete key {key}. Error {}", code_name(error)))
 }
 

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV, SOCKET_NAME};
+use evensong_proto::{Status, DEFAULT_RUN_DIR, RUN_DIR_ENV, SOCKET_NAME};
 use evensong_types::text;
 
 /// Why a command ends early.
@@ -22,7 +22,7 @@ impl Failure {
     }
 
     /// No connection: `words` are those of the original, `error` is a `cs_error_t`.
-    pub fn connect(words: &str, error: u32) -> Failure {
+    pub fn connect(words: &str, error: Status) -> Failure {
         Failure::new(format!("{words}\n{}", hint(error)))
     }
 
@@ -34,8 +34,8 @@ impl Failure {
 }
 
 /// Text of a `cs_error_t`: the name of the code.
-pub fn code_name(error: u32) -> String {
-    text::text(error).to_string_lossy().into_owned()
+pub fn code_name(error: Status) -> String {
+    text::text(error.code()).to_string_lossy().into_owned()
 }
 
 /// The folder of the instance that is asked, if it is not the usual one.
@@ -44,15 +44,15 @@ pub fn instance() -> Option<PathBuf> {
 }
 
 /// What a failed connection means.
-fn hint(error: u32) -> String {
+fn hint(error: Status) -> String {
     let socket = instance().unwrap_or_else(|| PathBuf::from(DEFAULT_RUN_DIR)).join(SOCKET_NAME);
     let socket = socket.display();
     match error {
-        2 => format!("Nobody answers at {socket}: is the daemon running?"),
-        5 => format!("The daemon has {socket} open and does not answer: it hangs, or is stopped"),
-        6 => "The daemon is not ready yet: try again in a moment".to_owned(),
-        11 => "This user may not connect: root may, and users and groups named in uidgid { }".to_owned(),
-        18 => "The daemon has as many connections as it takes".to_owned(),
+        Status::Library => format!("Nobody answers at {socket}: is the daemon running?"),
+        Status::Timeout => format!("The daemon has {socket} open and does not answer: it hangs, or is stopped"),
+        Status::TryAgain => "The daemon is not ready yet: try again in a moment".to_owned(),
+        Status::Access => "This user may not connect: root may, and users and groups named in uidgid { }".to_owned(),
+        Status::NoResources => "The daemon has as many connections as it takes".to_owned(),
         _ => format!("{} from {socket}", code_name(error)),
     }
 }
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn a_missing_daemon_is_named() {
-        let failure = Failure::connect("Could not start", 2);
+        let failure = Failure::connect("Could not start", Status::Library);
         assert!(failure.text.starts_with("Could not start\nNobody answers at /"), "{}", failure.text);
         assert_eq!((failure.status, failure.status(2).status), (1, 2));
     }

@@ -4,11 +4,7 @@ use std::fmt::Write;
 
 use evensong_client::Session;
 use evensong_proto::ids::{GroupName, NodeId};
-use evensong_proto::{reply, request, IterationKind};
-
-/// `cs_error_t` values: the end of an iteration, and an answer that makes no sense.
-const NO_SECTIONS: u32 = 27;
-const LIBRARY: u32 = 2;
+use evensong_proto::{reply, request, IterationKind, Status};
 
 /// A process in a group.
 #[derive(Clone, Debug)]
@@ -22,10 +18,10 @@ pub struct Member {
 }
 
 /// All members of all groups, group by group. The session is one for cpg; errors are `cs_error_t` values.
-pub fn members(session: &Session, kind: IterationKind) -> Result<Vec<Member>, u32> {
+pub fn members(session: &Session, kind: IterationKind) -> Result<Vec<Member>, Status> {
     use request::kind::{CPG_ITERATION_END, CPG_ITERATION_NEXT, CPG_ITERATION_START};
-    let library = |_| LIBRARY;
-    let any = GroupName::new(b"").ok_or(LIBRARY)?;
+    let library = |_| Status::Library;
+    let any = GroupName::new(b"").ok_or(Status::Library)?;
     let begun = session.call(CPG_ITERATION_START, &request::cpg_iteration_start(kind, &any))?;
     let iteration = request::cpg_iteration(reply::decode_iteration(&begun).map_err(library)?);
     let mut members = Vec::new();
@@ -35,7 +31,7 @@ pub fn members(session: &Session, kind: IterationKind) -> Result<Vec<Member>, u3
                 let (group, node, pid) = reply::decode_iteration_item(&item).map_err(library)?;
                 members.push(Member { group, node, pid });
             }
-            Err(NO_SECTIONS) => break,
+            Err(Status::NoSections) => break,
             Err(error) => return Err(error),
         }
     }

@@ -7,15 +7,13 @@ use std::time::Duration;
 use evensong_client::{Service, Session};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::{NodeId, RingId};
-use evensong_proto::{cfg, quorum, votequorum};
+use evensong_proto::{cfg, quorum, votequorum, Status};
 
 use crate::{code_name, Failure, Maps};
 
 /// `CS_TRACK_*`.
 const CURRENT: u32 = 1;
 const CHANGES: u32 = 2;
-/// `CS_ERR_LIBRARY`.
-const LIBRARY: u32 = 2;
 /// How long the daemon may take to tell how things are.
 const PATIENCE: Duration = Duration::from_secs(10);
 
@@ -123,11 +121,11 @@ impl Cluster {
     }
 
     /// What votequorum knows of a node; nothing if it is not used. The error is a `cs_error_t`.
-    pub fn info(&self, node: u32) -> Option<Result<votequorum::Info, u32>> {
+    pub fn info(&self, node: u32) -> Option<Result<votequorum::Info, Status>> {
         let asked = self.votes.as_ref()?.ask(votequorum::Request::Info { node: NodeId(node) });
         Some(asked.and_then(|answer| match answer {
             Some(ControlAnswer::Votequorum(votequorum::Answer::Info { info })) => Ok(info),
-            _ => Err(LIBRARY),
+            _ => Err(Status::Library),
         }))
     }
 
@@ -137,10 +135,10 @@ impl Cluster {
     }
 
     /// Addresses of a node, one for each link. The error is a `cs_error_t`.
-    pub fn addresses(&self, node: u32) -> Result<Vec<IpAddr>, u32> {
+    pub fn addresses(&self, node: u32) -> Result<Vec<IpAddr>, Status> {
         match self.cfg.ask(cfg::Request::Addresses { node: NodeId(node) })? {
             Some(ControlAnswer::Cfg(cfg::Answer::Addresses { addresses })) => Ok(addresses),
-            _ => Err(LIBRARY),
+            _ => Err(Status::Library),
         }
     }
 }

@@ -52,14 +52,15 @@ fn main() -> ExitCode {
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
     let open = |service, what: &str| {
-        Session::open(service)
-            .map_err(|error| Failure::connect(&format!("Could not initialize {what} API error {error}"), error))
+        Session::open(service).map_err(|error| {
+            Failure::connect(&format!("Could not initialize {what} API error {}", error.code()), error)
+        })
     };
     let groups = open(Service::Cpg, "corosync cpg")?;
     let nodes = open(Service::Cfg, "corosync configuration")?;
     let kind = if arguments.names { IterationKind::NameOnly } else { IterationKind::All };
-    let members =
-        groups::members(&groups, kind).map_err(|error| Failure::new(format!("cpg iteration error {error}")))?;
+    let members = groups::members(&groups, kind)
+        .map_err(|error| Failure::new(format!("cpg iteration error {}", error.code())))?;
     if arguments.json {
         print_json(&by_group(&members, arguments.names))?;
         return Ok(0);

@@ -12,7 +12,7 @@ use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::votequorum::Info;
-use evensong_proto::{quorum, IterationKind, Value};
+use evensong_proto::{quorum, IterationKind, Status, Value};
 
 use crate::judge::{self, V6_MORE};
 use crate::picture::{Client, Counters, Device, Group, HeldUp, Link, Node, Picture, Process, Quorum, Ring};
@@ -33,8 +33,6 @@ const SERVICES: [(&str, &str); 6] =
 const CURRENT: u32 = 1;
 /// How long the daemon may take to tell how things are.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// `CS_ERR_LIBRARY`: there is no daemon.
-const GONE: u32 = 2;
 
 /// Keys of a map, by name.
 type Keys = BTreeMap<String, Value>;
@@ -50,7 +48,7 @@ pub struct Source {
     before: Option<Picture>,
 }
 
-fn lost(error: u32) -> Failure {
+fn lost(error: Status) -> Failure {
     Failure::connect(&format!("The daemon does not answer any more: {}", code_name(error)), error)
 }
 
@@ -59,7 +57,7 @@ impl Source {
     pub fn open() -> Result<Source, Failure> {
         let failed = |error| {
             let mut failure = Failure::connect("The state of the cluster is not known", error);
-            if error == GONE {
+            if error == Status::Library {
                 failure.text += &match instance() {
                     None => {
                         "\nTo start it: systemctl start evensongd. Why it ended: journalctl -u evensongd".to_owned()

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use evensong_command::{code_name, Failure, Maps, Service, Session};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
-use evensong_proto::{cfg, cmap, quorum};
+use evensong_proto::{cfg, cmap, quorum, Status};
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
@@ -46,7 +46,9 @@ impl Watch {
         let no_signals = |error| Failure::new(format!("Could not wait for signals: {error}"));
         signals.thread_block().map_err(no_signals)?;
         let signals = SignalFd::with_flags(&signals, SfdFlags::SFD_CLOEXEC).map_err(no_signals)?;
-        let no_map = |error| Failure::connect(&format!("Failed to initialize the cmap API. Error {error}"), error);
+        let no_map = |error: Status| {
+            Failure::connect(&format!("Failed to initialize the cmap API. Error {}", error.code()), error)
+        };
         let (config, figures) = (Maps::config().map_err(no_map)?, Maps::figures().map_err(no_map)?);
         track(&config, "runtime.members.", ADD | MODIFY | PREFIX, 1)?;
         track(&figures, "stats.ipcs.", ADD | DELETE | PREFIX, 2)?;
@@ -58,7 +60,8 @@ impl Watch {
             .map_err(|error| Failure::new(format!("Could not start tracking: {}", code_name(error))))?;
         let (links, last_mark, local, quorate) = (BTreeMap::new(), 3, None, false);
         let mut watch = Watch { config, figures, quorum, signals, names, quorate, links, last_mark, local };
-        let no_links = |error| Failure::new(format!("Failed to initialize knet stats iterator. Error {error}"));
+        let no_links =
+            |error: Status| Failure::new(format!("Failed to initialize knet stats iterator. Error {}", error.code()));
         for (key, _) in watch.figures.all("stats.knet.").map_err(no_links)? {
             watch.follow_link(&key)?;
         }
@@ -76,7 +79,8 @@ impl Watch {
             ];
             let mut quiet = true;
             for (event, what) in next {
-                let lost = |error| Failure::new(format!("Could not dispatch {what} events. Error {error}"));
+                let lost =
+                    |error: Status| Failure::new(format!("Could not dispatch {what} events. Error {}", error.code()));
                 let Some(event) = event.map_err(lost)? else { continue };
                 quiet = false;
                 if let Some(event) = self.read(event)? {
@@ -172,8 +176,9 @@ impl Watch {
 }
 
 fn local() -> Result<Local, Failure> {
-    let session = Session::open(Service::Cfg)
-        .map_err(|error| Failure::connect(&format!("Failed to initialize the cfg API. Error {error}"), error))?;
+    let session = Session::open(Service::Cfg).map_err(|error| {
+        Failure::connect(&format!("Failed to initialize the cfg API. Error {}", error.code()), error)
+    })?;
     Ok(match session.ask(cfg::Request::LocalGet) {
         Ok(Some(ControlAnswer::Cfg(cfg::Answer::Node { node }))) => {
             let name = nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
@@ -184,6 +189,6 @@ fn local() -> Result<Local, Failure> {
 }
 
 fn track(maps: &Maps, key: &str, events: u32, mark: u64) -> Result<(), Failure> {
-    let failed = |error| Failure::new(format!("Failed to track the {key} key. Error {error}"));
+    let failed = |error: Status| Failure::new(format!("Failed to track the {key} key. Error {}", error.code()));
     maps.session().ask(cmap::Request::TrackAdd { key: key.to_owned(), events, mark }).map(|_| ()).map_err(failed)
 }

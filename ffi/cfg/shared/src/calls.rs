@@ -6,10 +6,11 @@ use std::thread::LocalKey;
 
 use evensong_client::arguments::{answer, needed, status};
 use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{code, guard, Handles, Service, Turns};
+use evensong_client::{guard, Handles, Service, Turns};
 use evensong_proto::cfg::{Answer, Event, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::NodeId;
+use evensong_proto::Status;
 
 use crate::address::socket_address;
 use crate::types::*;
@@ -29,11 +30,11 @@ pub struct Ways {
     /// How links are told of.
     pub links: Words,
     /// What `corosync_cfg_initialize` says when there is no daemon.
-    pub no_daemon: u32,
+    pub no_daemon: Status,
     /// What `corosync_cfg_kill_node` says of a node that is no member.
-    pub killed_stranger: u32,
+    pub killed_stranger: Status,
     /// What `corosync_cfg_get_node_addrs` says of a node that nobody knows.
-    pub unknown_node: u32,
+    pub unknown_node: Status,
 }
 
 /// This library.
@@ -80,46 +81,46 @@ impl Ask {
 }
 
 /// Asks for something that has an answer.
-pub fn ask(handle: u64, request: Request) -> Result<Answer, u32> {
+pub fn ask(handle: u64, request: Request) -> Result<Answer, Status> {
     match Instance::<Cfg>::get(handle)?.ask(request)? {
         Some(ControlAnswer::Cfg(answer)) => Ok(answer),
-        _ => Err(code::LIBRARY),
+        _ => Err(Status::Library),
     }
 }
 
 /// Asks for something that is done or not.
-pub fn tell(handle: u64, request: Request) -> Result<(), u32> {
+pub fn tell(handle: u64, request: Request) -> Result<(), Status> {
     Instance::<Cfg>::get(handle)?.ask(request).map(|_| ())
 }
 
 /// Puts another code in the place of one.
-fn instead<T>(result: Result<T, u32>, of: u32, say: u32) -> Result<T, u32> {
+fn instead<T>(result: Result<T, Status>, of: Status, say: Status) -> Result<T, Status> {
     result.map_err(|error| if error == of { say } else { error })
 }
 
 /// Connects and makes a handle; `call` is asked before the node stops.
-pub unsafe fn initialize(handle: *mut u64, call: corosync_cfg_shutdown_callback_t, ways: &Ways) -> u32 {
-    let connect = || instead(Instance::<Cfg>::initialize(call), code::LIBRARY, ways.no_daemon);
+pub unsafe fn initialize(handle: *mut u64, call: corosync_cfg_shutdown_callback_t, ways: &Ways) -> Status {
+    let connect = || instead(Instance::<Cfg>::initialize(call), Status::Library, ways.no_daemon);
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(handle, connect) })
 }
 
 /// Ends a handle and its connection.
-pub fn finalize(handle: u64) -> u32 {
+pub fn finalize(handle: u64) -> Status {
     guard(|| Instance::<Cfg>::finalize(handle))
 }
 
 /// The descriptor, as wide as the generation has it.
-pub unsafe fn fd_get<T: From<c_int>>(handle: u64, fd: *mut T) -> u32 {
+pub unsafe fn fd_get<T: From<c_int>>(handle: u64, fd: *mut T) -> Status {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(fd, || Ok(Instance::<Cfg>::get(handle)?.connection.fd().into())) })
 }
 
 /// The id of this node.
-pub unsafe fn local_get(handle: u64, node: *mut c_uint) -> u32 {
+pub unsafe fn local_get(handle: u64, node: *mut c_uint) -> Status {
     let local = || match ask(handle, Request::LocalGet)? {
         Answer::Node { node } => Ok(node.0),
-        _ => Err(code::LIBRARY),
+        _ => Err(Status::Library),
     };
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(node, local) })
@@ -133,17 +134,17 @@ pub unsafe fn node_addresses(
     count: *mut c_int,
     list: *mut corosync_cfg_node_address_t,
     ways: &Ways,
-) -> u32 {
+) -> Status {
     status(|| {
         let count = needed(count)?;
         if list.is_null() && room > 0 {
-            return Err(code::INVALID_PARAM);
+            return Err(Status::InvalidParam);
         }
         let addresses = match ask(handle, Request::Addresses { node: NodeId(node) }) {
             Ok(Answer::Addresses { addresses }) => addresses,
-            Err(code::NOT_EXIST) if ways.unknown_node == code::OK => Vec::new(),
+            Err(Status::NotExist) if ways.unknown_node == Status::Ok => Vec::new(),
             Err(error) => return Err(error),
-            Ok(_) => return Err(code::LIBRARY),
+            Ok(_) => return Err(Status::Library),
         };
         for (at, address) in addresses.iter().take(room).enumerate() {
             // SAFETY: the program's list has room for so many.
@@ -156,17 +157,17 @@ pub unsafe fn node_addresses(
 }
 
 /// Ends the daemon of a member; `reason` goes to its log.
-pub unsafe fn kill(handle: u64, node: c_uint, reason: *const c_char, ways: &Ways) -> u32 {
+pub unsafe fn kill(handle: u64, node: c_uint, reason: *const c_char, ways: &Ways) -> Status {
     let told = status(|| {
         let reason = needed(reason.cast_mut())?;
         // SAFETY: not NULL, so a text.
         let reason = unsafe { CStr::from_ptr(reason) }.to_bytes();
         if reason.len() >= REASON_MAX {
-            return Err(code::NAME_TOO_LONG);
+            return Err(Status::NameTooLong);
         }
         tell(handle, Request::Kill { node: NodeId(node), reason: reason.to_vec() })
     });
-    if told == code::NOT_EXIST {
+    if told == Status::NotExist {
         ways.killed_stranger
     } else {
         told
@@ -174,6 +175,6 @@ pub unsafe fn kill(handle: u64, node: c_uint, reason: *const c_char, ways: &Ways
 }
 
 /// Answers the question of the shutdown callback. It is no error when nobody wants to know any more.
-pub fn reply_to_shutdown(handle: u64, yes: bool) -> u32 {
-    status(|| instead(tell(handle, Request::ReplyShutdown { yes }), code::ACCESS, code::OK))
+pub fn reply_to_shutdown(handle: u64, yes: bool) -> Status {
+    status(|| instead(tell(handle, Request::ReplyShutdown { yes }), Status::Access, Status::Ok))
 }

@@ -11,13 +11,13 @@ pub unsafe extern "C" fn corosync_cfg_initialize(
     let callbacks = unsafe { cfg_callbacks.as_ref() };
     let call = callbacks.and_then(|callbacks| callbacks.corosync_cfg_shutdown_callback);
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cfg::initialize(cfg_handle, call, &WAYS) })
+    cs_error_t::from_status(unsafe { evensong_cfg::initialize(cfg_handle, call, &WAYS) })
 }
 
 /// Closes the connection; the handle is bad from now on.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_finalize(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
-    cs_error_t::from_number(evensong_cfg::finalize(cfg_handle))
+    cs_error_t::from_status(evensong_cfg::finalize(cfg_handle))
 }
 
 /// A descriptor to poll: readable while `corosync_cfg_dispatch` has something to do. Not to be
@@ -25,7 +25,7 @@ pub extern "C" fn corosync_cfg_finalize(cfg_handle: corosync_cfg_handle_t) -> cs
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_fd_get(cfg_handle: corosync_cfg_handle_t, selection_fd: *mut i32) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cfg::fd_get(cfg_handle, selection_fd) })
+    cs_error_t::from_status(unsafe { evensong_cfg::fd_get(cfg_handle, selection_fd) })
 }
 
 /// Calls the program's function for what is due, and waits if `dispatch_flags` says so. The
@@ -39,13 +39,13 @@ pub extern "C-unwind" fn corosync_cfg_dispatch(
     let mut active = match Active::<evensong_cfg::Cfg>::begin(cfg_handle, unsafe { number(dispatch_flags) }, FINALIZED)
     {
         Ok(active) => active,
-        Err(error) => return cs_error_t::from_number(error),
+        Err(error) => return cs_error_t::from_status(error),
     };
     loop {
         match active.step() {
             Step::Call(ask) => ask.run(cfg_handle),
             Step::Wait(fd) => evensong_client::wait(fd),
-            Step::Return(error) => return cs_error_t::from_number(error),
+            Step::Return(error) => return cs_error_t::from_status(error),
         }
     }
 }
@@ -57,7 +57,7 @@ pub unsafe extern "C" fn corosync_cfg_local_get(
     local_nodeid: *mut c_uint,
 ) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cfg::local_get(handle, local_nodeid) })
+    cs_error_t::from_status(unsafe { evensong_cfg::local_get(handle, local_nodeid) })
 }
 
 /// This node's links: for each a name with its address, and a status. Both lists and all texts in them are
@@ -71,7 +71,7 @@ pub unsafe extern "C" fn corosync_cfg_ring_status_get(
 ) -> cs_error_t {
     // SAFETY: the program's pointers.
     let told = unsafe { evensong_cfg::ring_status(cfg_handle, interface_names, status, interface_count, WAYS.links) };
-    cs_error_t::from_number(told)
+    cs_error_t::from_status(told)
 }
 
 /// The addresses of a node, 0 for this one: as many as there is room for; `num_addrs` gets how many
@@ -87,7 +87,7 @@ pub unsafe extern "C" fn corosync_cfg_get_node_addrs(
     let node = nodeid as c_uint;
     // SAFETY: the program's pointers.
     let told = unsafe { evensong_cfg::node_addresses(cfg_handle, node, max_addrs, num_addrs, addrs, &WAYS) };
-    cs_error_t::from_number(told)
+    cs_error_t::from_status(told)
 }
 
 /// Ends the daemon of a member; `reason` goes to its log. `CS_ERR_NOT_EXIST`, since corosync 3: it is no
@@ -99,7 +99,7 @@ pub unsafe extern "C" fn corosync_cfg_kill_node(
     reason: *const c_char,
 ) -> cs_error_t {
     // SAFETY: the program's text.
-    cs_error_t::from_number(unsafe { evensong_cfg::kill(cfg_handle, nodeid, reason, &WAYS) })
+    cs_error_t::from_status(unsafe { evensong_cfg::kill(cfg_handle, nodeid, reason, &WAYS) })
 }
 
 /// Stops this node, and returns when that is decided. `CS_ERR_BUSY`: somebody refuses, or does not
@@ -122,10 +122,10 @@ pub extern "C" fn corosync_cfg_replyto_shutdown(
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
     let yes = unsafe { number(flags) } != 0;
-    cs_error_t::from_number(evensong_cfg::reply_to_shutdown(cfg_handle, yes))
+    cs_error_t::from_status(evensong_cfg::reply_to_shutdown(cfg_handle, yes))
 }
 
 /// Runs the body of an entry point inside the guard.
-fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
-    cs_error_t::from_number(evensong_client::arguments::status(body))
+fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
+    cs_error_t::from_status(evensong_client::arguments::status(body))
 }

@@ -3,8 +3,8 @@
 use std::ffi::{c_char, c_uint};
 
 use evensong_client::arguments::{self, needed};
-use evensong_client::code;
 use evensong_proto::cfg::{Answer, LinkText, Request};
+use evensong_proto::Status;
 
 use crate::{ask, text};
 
@@ -25,15 +25,15 @@ pub unsafe fn ring_status(
     status: *mut *mut *mut c_char,
     count: *mut c_uint,
     words: Words,
-) -> u32 {
+) -> Status {
     arguments::status(|| {
         let (names, status, count) = (needed(names)?, needed(status)?, needed(count)?);
-        let Answer::Links { mut links } = ask(handle, Request::RingStatus)? else { return Err(code::LIBRARY) };
+        let Answer::Links { mut links } = ask(handle, Request::RingStatus)? else { return Err(Status::Library) };
         if words == Words::Rings {
             links = rings(&links);
         }
-        let made_names = text::list(links.iter().map(|link| link.name.as_str())).ok_or(code::NO_MEMORY)?;
-        let made_status = text::list(links.iter().map(|link| link.status.as_str())).ok_or(code::NO_MEMORY)?;
+        let made_names = text::list(links.iter().map(|link| link.name.as_str())).ok_or(Status::NoMemory)?;
+        let made_status = text::list(links.iter().map(|link| link.status.as_str())).ok_or(Status::NoMemory)?;
         // SAFETY: not NULL, so writable.
         unsafe {
             names.write(made_names.hand_over());

@@ -2,8 +2,8 @@
 // defined. Objects go by numbers of 32 bits; 0 is the one that all others are in.
 
 /// Runs the body of an entry point inside the guard.
-fn outcome(body: impl FnOnce() -> Result<(), u32>) -> confdb_error_t {
-    confdb_error_t::from_number(arguments::status(body))
+fn outcome(body: impl FnOnce() -> Result<(), Status>) -> confdb_error_t {
+    confdb_error_t::from_status(arguments::status(body))
 }
 
 /// Connects to the daemon. `callbacks` may be NULL: nothing in it is ever called. `CONFDB_ERR_TRY_AGAIN`: there is no
@@ -14,7 +14,7 @@ pub unsafe extern "C" fn confdb_initialize(
     callbacks: *mut confdb_callbacks_t,
 ) -> confdb_error_t {
     let _ = callbacks;
-    let absent = |error| if error == code::LIBRARY { code::TRY_AGAIN } else { error };
+    let absent = |error| if error == Status::Library { Status::TryAgain } else { error };
     let connect = || Instance::<evensong_confdb::Confdb>::initialize(Default::default()).map_err(absent);
     // SAFETY: NULL is refused, else writable.
     outcome(|| unsafe { arguments::answer(handle, connect) })
@@ -24,7 +24,7 @@ pub unsafe extern "C" fn confdb_initialize(
 #[no_mangle]
 pub extern "C" fn confdb_finalize(handle: confdb_handle_t) -> confdb_error_t {
     let end = || Instance::<evensong_confdb::Confdb>::finalize(handle);
-    confdb_error_t::from_number(evensong_client::guard(end))
+    confdb_error_t::from_status(evensong_client::guard(end))
 }
 
 /// Makes an object, also where others have the same name. Names are made of letters, digits and `_-/:`.

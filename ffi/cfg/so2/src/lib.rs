@@ -13,8 +13,8 @@ use std::mem::MaybeUninit;
 
 use evensong_cfg::{Cfg, Ways, Words};
 use evensong_client::arguments;
-use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED};
+use evensong_proto::Status;
 use evensong_types::number;
 use evensong_types::openais::length;
 use evensong_types::saais::*;
@@ -23,7 +23,7 @@ use objects::*;
 use types::*;
 
 const WAYS: Ways =
-    Ways { links: Words::Rings, no_daemon: code::TRY_AGAIN, killed_stranger: code::OK, unknown_node: code::OK };
+    Ways { links: Words::Rings, no_daemon: Status::TryAgain, killed_stranger: Status::Ok, unknown_node: Status::Ok };
 
 /// Connects to the daemon. `cfgCallbacks` may be NULL. `SA_AIS_ERR_TRY_AGAIN`: there is no daemon yet.
 #[no_mangle]
@@ -34,7 +34,7 @@ pub unsafe extern "C" fn openais_cfg_initialize(
     // What the only one is for never happens.
     let _ = cfgCallbacks;
     // SAFETY: the program's pointer.
-    SaAisErrorT::from_number(unsafe { evensong_cfg::initialize(cfg_handle, None, &WAYS) })
+    SaAisErrorT::from_status(unsafe { evensong_cfg::initialize(cfg_handle, None, &WAYS) })
 }
 
 /// A descriptor to poll: readable while `openais_cfg_dispatch` has something to do. Not to be read from, not to be
@@ -45,7 +45,7 @@ pub unsafe extern "C" fn openais_cfg_fd_get(
     selectionObject: *mut SaSelectionObjectT,
 ) -> SaAisErrorT {
     // SAFETY: the program's pointer; a descriptor is not negative.
-    SaAisErrorT::from_number(unsafe { evensong_cfg::fd_get(cfg_handle, selectionObject.cast::<i64>()) })
+    SaAisErrorT::from_status(unsafe { evensong_cfg::fd_get(cfg_handle, selectionObject.cast::<i64>()) })
 }
 
 /// Waits if `dispatchFlags` says so. There is nothing to hand out.
@@ -57,15 +57,15 @@ pub extern "C-unwind" fn openais_cfg_dispatch(
     // SAFETY: arguments of a C call are initialized.
     let mut active = match Active::<Cfg>::begin(cfg_handle, unsafe { number(dispatchFlags) }, FINALIZED) {
         Ok(active) => active,
-        Err(error) => return SaAisErrorT::from_number(error),
+        Err(error) => return SaAisErrorT::from_status(error),
     };
     loop {
         match active.step() {
             Step::Call(ask) => ask.run(cfg_handle),
             Step::Wait(fd) => evensong_client::wait(fd),
             // The handle was finalized meanwhile.
-            Step::Return(code::BAD_HANDLE) => return SaAisErrorT::SA_AIS_OK,
-            Step::Return(error) => return SaAisErrorT::from_number(error),
+            Step::Return(Status::BadHandle) => return SaAisErrorT::SA_AIS_OK,
+            Step::Return(error) => return SaAisErrorT::from_status(error),
         }
     }
 }
@@ -73,7 +73,7 @@ pub extern "C-unwind" fn openais_cfg_dispatch(
 /// Closes the connection; the handle is bad from now on.
 #[no_mangle]
 pub extern "C" fn openais_cfg_finalize(cfg_handle: openais_cfg_handle_t) -> SaAisErrorT {
-    SaAisErrorT::from_number(evensong_cfg::finalize(cfg_handle))
+    SaAisErrorT::from_status(evensong_cfg::finalize(cfg_handle))
 }
 
 /// This node's links: for each its address, and a sentence that says how it is. Both lists and all texts in them
@@ -87,13 +87,13 @@ pub unsafe extern "C" fn openais_cfg_ring_status_get(
 ) -> SaAisErrorT {
     // SAFETY: the program's pointers.
     let told = unsafe { evensong_cfg::ring_status(cfg_handle, interface_names, status, interface_count, WAYS.links) };
-    SaAisErrorT::from_number(told)
+    SaAisErrorT::from_status(told)
 }
 
 /// Links that had a fault were used again from here on. They are by themselves now, so there is nothing to do.
 #[no_mangle]
 pub extern "C" fn openais_cfg_ring_reenable(cfg_handle: openais_cfg_handle_t) -> SaAisErrorT {
-    known(cfg_handle, code::OK)
+    known(cfg_handle, Status::Ok)
 }
 
 /// Would tell an administrative state. There were never any: `SA_AIS_ERR_NOT_SUPPORTED`.
@@ -104,7 +104,7 @@ pub unsafe extern "C" fn openais_cfg_administrative_state_get(
     administrativeState: *mut OpenaisCfgAdministrativeStateT,
 ) -> SaAisErrorT {
     let _ = (administrativeTarget, administrativeState);
-    known(cfg_handle, code::NOT_SUPPORTED)
+    known(cfg_handle, Status::NotSupported)
 }
 
 /// Would set an administrative state. There were never any: `SA_AIS_ERR_NOT_SUPPORTED`.
@@ -115,7 +115,7 @@ pub extern "C" fn openais_cfg_administrative_state_set(
     administrativeState: MaybeUninit<OpenaisCfgAdministrativeStateT>,
 ) -> SaAisErrorT {
     let _ = (administrativeTarget, administrativeState);
-    known(cfg_handle, code::NOT_SUPPORTED)
+    known(cfg_handle, Status::NotSupported)
 }
 
 /// `openais_cfg_administrative_state_get`, as the library called it.
@@ -126,7 +126,7 @@ pub unsafe extern "C" fn openais_cfg_admin_state_get(
     administrativeState: *mut OpenaisCfgAdministrativeStateT,
 ) -> SaAisErrorT {
     let _ = (administrativeTarget, administrativeState);
-    known(cfg_handle, code::NOT_SUPPORTED)
+    known(cfg_handle, Status::NotSupported)
 }
 
 /// `openais_cfg_administrative_state_set`, as the library called it.
@@ -137,7 +137,7 @@ pub extern "C" fn openais_cfg_admin_state_set(
     administrativeState: MaybeUninit<OpenaisCfgAdministrativeStateT>,
 ) -> SaAisErrorT {
     let _ = (administrativeTarget, administrativeState);
-    known(cfg_handle, code::NOT_SUPPORTED)
+    known(cfg_handle, Status::NotSupported)
 }
 
 /// Would tell of states. There were never any, so nothing follows.
@@ -148,19 +148,19 @@ pub unsafe extern "C" fn openais_cfg_state_track(
     notificationBuffer: *const OpenaisCfgStateNotificationT,
 ) -> SaAisErrorT {
     let _ = (trackFlags, notificationBuffer);
-    known(cfg_handle, code::OK)
+    known(cfg_handle, Status::Ok)
 }
 
 /// Would end telling of states; see `openais_cfg_state_track`.
 #[no_mangle]
 pub extern "C" fn openais_cfg_state_track_stop(cfg_handle: openais_cfg_handle_t) -> SaAisErrorT {
-    known(cfg_handle, code::OK)
+    known(cfg_handle, Status::Ok)
 }
 
 /// The answer to a call that does nothing but look at its handle.
-fn known(handle: openais_cfg_handle_t, answer: u32) -> SaAisErrorT {
+fn known(handle: openais_cfg_handle_t, answer: Status) -> SaAisErrorT {
     let look = || Instance::<Cfg>::get(handle).and_then(|_| arguments::done(answer));
-    SaAisErrorT::from_number(arguments::status(look))
+    SaAisErrorT::from_status(arguments::status(look))
 }
 
 include!("confdb.rs");

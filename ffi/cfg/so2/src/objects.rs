@@ -2,6 +2,7 @@
 
 use std::ffi::{c_int, c_uint, c_void};
 
+use evensong_proto::Status;
 use evensong_types::openais;
 
 /// Handle of a connection, from `confdb_initialize`. 0 is never valid.
@@ -52,9 +53,9 @@ pub enum confdb_error_t {
 }
 
 impl confdb_error_t {
-    /// The code for a `cs_error_t` number.
-    pub fn from_number(number: u32) -> confdb_error_t {
-        match openais::error_number(number) {
+    /// The code for a status.
+    pub fn from_status(status: Status) -> confdb_error_t {
+        match openais::error_number(status.code()) {
             1 => confdb_error_t::CONFDB_OK,
             5 => confdb_error_t::CONFDB_ERR_TIMEOUT,
             6 => confdb_error_t::CONFDB_ERR_TRY_AGAIN,

@@ -12,9 +12,9 @@ use std::mem::MaybeUninit;
 use evensong_cfg::types::*;
 use evensong_cfg::{tell, Cfg, Ways, Words};
 use evensong_client::arguments::needed;
-use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
 use evensong_proto::cfg::Request;
+use evensong_proto::Status;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use types::*;
@@ -22,7 +22,7 @@ use types::*;
 type NodeNumber = c_int;
 
 const WAYS: Ways =
-    Ways { links: Words::Rings, no_daemon: code::TRY_AGAIN, killed_stranger: code::OK, unknown_node: code::OK };
+    Ways { links: Words::Rings, no_daemon: Status::TryAgain, killed_stranger: Status::Ok, unknown_node: Status::Ok };
 
 include!("../../shared/src/entries.rs");
 
@@ -77,7 +77,7 @@ pub extern "C" fn corosync_cfg_state_track_stop(cfg_handle: corosync_cfg_handle_
 #[no_mangle]
 pub extern "C" fn corosync_cfg_crypto_set(handle: corosync_cfg_handle_t, r#type: c_uint) -> cs_error_t {
     let _ = r#type;
-    status(|| Instance::<Cfg>::get(handle).and(Err(code::INVALID_PARAM)))
+    status(|| Instance::<Cfg>::get(handle).and(Err(Status::InvalidParam)))
 }
 
 #[cfg(not(test))]

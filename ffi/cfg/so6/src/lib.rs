@@ -13,15 +13,19 @@ use std::mem::MaybeUninit;
 use evensong_cfg::callbacks::corosync_cfg_callbacks_t;
 use evensong_cfg::types::*;
 use evensong_cfg::{tell, Cfg, Ways, Words};
-use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED};
 use evensong_proto::cfg::Request;
+use evensong_proto::Status;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 type NodeNumber = c_uint;
 
-const WAYS: Ways =
-    Ways { links: Words::Rings, no_daemon: code::LIBRARY, killed_stranger: code::OK, unknown_node: code::NOT_EXIST };
+const WAYS: Ways = Ways {
+    links: Words::Rings,
+    no_daemon: Status::Library,
+    killed_stranger: Status::Ok,
+    unknown_node: Status::NotExist,
+};
 
 include!("../../shared/src/entries.rs");
 
@@ -36,7 +40,8 @@ pub extern "C" fn corosync_cfg_ring_reenable(cfg_handle: corosync_cfg_handle_t) 
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| {
-        tell(handle, Request::Reload).map_err(|error| if error == code::INVALID_PARAM { code::LIBRARY } else { error })
+        tell(handle, Request::Reload)
+            .map_err(|error| if error == Status::InvalidParam { Status::Library } else { error })
     })
 }
 

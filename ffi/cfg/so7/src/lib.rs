@@ -14,9 +14,9 @@ use evensong_cfg::callbacks::corosync_cfg_callbacks_t;
 use evensong_cfg::types::*;
 use evensong_cfg::{tell, Ways, Words};
 use evensong_client::arguments::needed;
-use evensong_client::code;
 use evensong_client::control::{Active, Step, FINALIZED};
 use evensong_proto::cfg::Request;
+use evensong_proto::Status;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use types::*;
@@ -25,9 +25,9 @@ type NodeNumber = c_uint;
 
 const WAYS: Ways = Ways {
     links: Words::Links,
-    no_daemon: code::LIBRARY,
-    killed_stranger: code::NOT_EXIST,
-    unknown_node: code::NOT_EXIST,
+    no_daemon: Status::Library,
+    killed_stranger: Status::NotExist,
+    unknown_node: Status::NotExist,
 };
 
 include!("../../shared/src/entries.rs");
@@ -44,7 +44,7 @@ pub unsafe extern "C" fn corosync_cfg_node_status_get(
         let place = needed(node_status)?.cast::<corosync_cfg_node_status_v1>();
         // SAFETY: arguments of a C call are initialized.
         if unsafe { number(version) } != corosync_cfg_node_status_version_t::CFG_NODE_STATUS_V1 as u32 {
-            return Err(code::INVALID_PARAM);
+            return Err(Status::InvalidParam);
         }
         // SAFETY: not NULL, so writable, and the structure of this version.
         unsafe { place.write(node::status(cfg_handle, nodeid)?) };

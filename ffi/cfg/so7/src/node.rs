@@ -2,9 +2,9 @@
 
 use std::ffi::{c_char, c_uint};
 
-use evensong_client::code;
 use evensong_proto::cfg::{Answer, LinkStatus, Request};
 use evensong_proto::ids::NodeId;
+use evensong_proto::Status;
 
 use crate::types::*;
 
@@ -30,11 +30,11 @@ fn link(status: &LinkStatus) -> corosync_knet_link_status_v1 {
 }
 
 /// The state of a node. Links without a status are all zero.
-pub fn status(handle: u64, node: c_uint) -> Result<corosync_cfg_node_status_v1, u32> {
+pub fn status(handle: u64, node: c_uint) -> Result<corosync_cfg_node_status_v1, Status> {
     let Answer::NodeStatus { reachable, versions, links } =
         evensong_cfg::ask(handle, Request::NodeStatus { node: NodeId(node) })?
     else {
-        return Err(code::LIBRARY);
+        return Err(Status::Library);
     };
     let version = |at: usize| versions.get(at).copied().unwrap_or_default();
     let mut out = corosync_cfg_node_status_v1 {

@@ -2,23 +2,24 @@
 
 use std::ffi::{c_char, CStr};
 
-use evensong_client::{arguments, code};
+use evensong_client::arguments;
+use evensong_proto::Status;
 use evensong_types::cs_error_t;
 
 use crate::calls;
 
 /// Runs the body of an entry point inside the guard.
-pub fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
-    cs_error_t::from_number(arguments::status(body))
+pub fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
+    cs_error_t::from_status(arguments::status(body))
 }
 
 /// A key's name.
 ///
 /// # Safety
 /// NULL or a text that ends with a NUL.
-pub unsafe fn key(name: *const c_char) -> Result<String, u32> {
+pub unsafe fn key(name: *const c_char) -> Result<String, Status> {
     if name.is_null() {
-        return Err(code::INVALID_PARAM);
+        return Err(Status::InvalidParam);
     }
     // SAFETY: not NULL, and the caller's promise.
     calls::name(unsafe { CStr::from_ptr(name) }.to_bytes())

@@ -22,10 +22,9 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
 use evensong_client::arguments::{answer, done, needed, store};
-use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED};
 use evensong_proto::cmap::Request;
-use evensong_proto::Value;
+use evensong_proto::{Status, Value};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use arguments::{key, status};
@@ -70,14 +69,14 @@ pub extern "C-unwind" fn cmap_dispatch(
     // SAFETY: arguments of a C call are initialized.
     let mut active = match Active::<Cmap>::begin(handle, unsafe { number(dispatch_types) }, FINALIZED) {
         Ok(active) => active,
-        Err(error) => return cs_error_t::from_number(error),
+        Err(error) => return cs_error_t::from_status(error),
     };
     loop {
         match active.step() {
             // SAFETY: what it points to holds until the next step.
             Step::Call(notice) => unsafe { notice.run(handle) },
             Step::Wait(fd) => evensong_client::wait(fd),
-            Step::Return(error) => return cs_error_t::from_number(error),
+            Step::Return(error) => return cs_error_t::from_status(error),
         }
     }
 }
@@ -112,7 +111,7 @@ pub unsafe extern "C" fn cmap_set(
 ) -> cs_error_t {
     status(|| {
         if value.is_null() {
-            return Err(code::INVALID_PARAM);
+            return Err(Status::InvalidParam);
         }
         // SAFETY: NULL is refused inside.
         let key = unsafe { key(key_name) }?;
@@ -241,7 +240,7 @@ pub unsafe extern "C" fn cmap_get(
         // SAFETY: NULL is refused inside.
         let key = unsafe { key(key_name) }?;
         if !value.is_null() && value_len.is_null() {
-            return Err(code::INVALID_PARAM);
+            return Err(Status::InvalidParam);
         }
         let found = calls::get(handle, key)?;
         let bytes = found.c_bytes();
@@ -250,7 +249,7 @@ pub unsafe extern "C" fn cmap_get(
             // No room at all is the same as no place.
             if !value.is_null() && *value_len != 0 {
                 if *value_len < bytes.len() {
-                    return Err(code::INVALID_PARAM);
+                    return Err(Status::InvalidParam);
                 }
                 value.cast::<u8>().copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
             }
@@ -362,7 +361,7 @@ pub unsafe extern "C" fn cmap_get_string(
         unsafe {
             let memory = libc::malloc(text.len());
             if memory.is_null() {
-                return Err(code::NO_MEMORY);
+                return Err(Status::NoMemory);
             }
             memory.cast::<u8>().copy_from_nonoverlapping(text.as_ptr(), text.len());
             place.write(memory.cast());
@@ -449,7 +448,7 @@ pub unsafe extern "C" fn cmap_track_add(
     status(|| {
         let place = needed(cmap_track_handle)?;
         if notify_fn.is_none() {
-            return Err(code::INVALID_PARAM);
+            return Err(Status::InvalidParam);
         }
         let key = match key_name.is_null() {
             true => String::new(),

@@ -8,10 +8,10 @@ use std::thread::LocalKey;
 
 use evensong_client::arguments::aligned;
 use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{code, Handles, Service, Turns};
+use evensong_client::{Handles, Service, Turns};
 use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::ControlEvent;
-use evensong_proto::Value;
+use evensong_proto::{Status, Value};
 use parking_lot::Mutex;
 
 use crate::types::{cmap_handle_t, cmap_notify_fn_t, cmap_notify_value, cmap_value_types_t};
@@ -119,14 +119,14 @@ impl Notice {
 }
 
 /// Begins to track a key, or all that begin with it; returns the tracker's number.
-pub fn track(handle: u64, key: String, events: u32, tracker: Tracker) -> Result<u64, u32> {
+pub fn track(handle: u64, key: String, events: u32, tracker: Tracker) -> Result<u64, Status> {
     let instance = Instance::<Cmap>::get(handle)?;
     let trackers = &instance.state.0;
     let mark = LAST_MARK.fetch_add(1, Ordering::Relaxed) + 1;
     // Before the daemon knows of it: events may come at once, to another thread.
-    instance.connection.lock(trackers).ok_or(code::TRY_AGAIN)?.insert(mark, tracker);
+    instance.connection.lock(trackers).ok_or(Status::TryAgain)?.insert(mark, tracker);
     match instance.tell(Request::TrackAdd { key, events, mark }) {
-        code::OK => Ok(mark),
+        Status::Ok => Ok(mark),
         error => {
             if let Some(mut trackers) = instance.connection.lock(trackers) {
                 trackers.remove(&mark);
@@ -137,11 +137,11 @@ pub fn track(handle: u64, key: String, events: u32, tracker: Tracker) -> Result<
 }
 
 /// Ends a tracker; what is due for it is dropped.
-pub fn untrack(handle: u64, mark: u64) -> u32 {
+pub fn untrack(handle: u64, mark: u64) -> Status {
     Instance::<Cmap>::with(handle, |instance| {
-        let Some(mut trackers) = instance.connection.lock(&instance.state.0) else { return code::TRY_AGAIN };
+        let Some(mut trackers) = instance.connection.lock(&instance.state.0) else { return Status::TryAgain };
         if trackers.remove(&mark).is_none() {
-            return code::BAD_HANDLE;
+            return Status::BadHandle;
         }
         drop(trackers);
         instance.tell(Request::TrackDelete { mark })

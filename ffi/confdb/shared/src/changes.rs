@@ -6,10 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use evensong_client::code;
 use evensong_client::control::Instance;
 use evensong_proto::cmap::Request;
-use evensong_proto::Value;
+use evensong_proto::{Status, Value};
 
 use crate::connections::{self, Connection};
 use crate::notice::Confdb;
@@ -71,7 +70,7 @@ impl Tracker {
     pub fn see(&mut self, event: u32, key: &str, new: Option<&Value>) -> Vec<What> {
         match self {
             Tracker::Reload(fine) if key == RELOAD_STATUS => {
-                *fine = new.and_then(Value::as_u64) == Some(u64::from(code::OK));
+                *fine = new.and_then(Value::as_u64) == Some(u64::from(Status::Ok.code()));
                 Vec::new()
             }
             Tracker::Reload(fine) if key == RELOADING => match new.and_then(Value::as_u64) {
@@ -179,7 +178,7 @@ impl Tracked {
 }
 
 /// Begins to tell of an object's changes; of the root's there is only the reading of the file.
-pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), u32> {
+pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     // An object that is not there is tracked in vain, as before.
     let Ok(place) = objects::place(&instance.connection, object) else { return Ok(()) };
@@ -202,7 +201,7 @@ pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), u32> {
         let is_of_connections = map == STATS && prefix.starts_with(connections::THERE);
         let open = if is_of_connections { store::connections(&instance, prefix.clone())? } else { Vec::new() };
         let there = if is_of_connections { Vec::new() } else { store::keys_of(&instance, map, prefix)? };
-        let mut trackers = instance.connection.lock(&instance.state.trackers).ok_or(code::TRY_AGAIN)?;
+        let mut trackers = instance.connection.lock(&instance.state.trackers).ok_or(Status::TryAgain)?;
         if let Some(Tracker::Object(tracked)) = trackers.get_mut(&mark) {
             tracked.keys.extend(there);
             tracked.connections.extend(open);
@@ -211,13 +210,13 @@ pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), u32> {
     Ok(())
 }
 
-fn begin(instance: &Instance<Confdb>, tracker: Tracker, request: impl Fn(u64) -> Request) -> Result<u64, u32> {
+fn begin(instance: &Instance<Confdb>, tracker: Tracker, request: impl Fn(u64) -> Request) -> Result<u64, Status> {
     let mark = LAST_MARK.fetch_add(1, Ordering::Relaxed) + 1;
-    let lock = || instance.connection.lock(&instance.state.trackers).ok_or(code::TRY_AGAIN);
+    let lock = || instance.connection.lock(&instance.state.trackers).ok_or(Status::TryAgain);
     // Before the daemon knows of it: events may come at once, to another thread.
     lock()?.insert(mark, tracker);
     match instance.tell(request(mark)) {
-        code::OK => Ok(mark),
+        Status::Ok => Ok(mark),
         error => {
             lock()?.remove(&mark);
             Err(error)
@@ -226,9 +225,9 @@ fn begin(instance: &Instance<Confdb>, tracker: Tracker, request: impl Fn(u64) ->
 }
 
 /// Ends all trackers of a handle.
-pub fn untrack(handle: u64) -> Result<(), u32> {
+pub fn untrack(handle: u64) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let trackers = std::mem::take(&mut *instance.connection.lock(&instance.state.trackers).ok_or(code::TRY_AGAIN)?);
+    let trackers = std::mem::take(&mut *instance.connection.lock(&instance.state.trackers).ok_or(Status::TryAgain)?);
     for mark in trackers.into_keys() {
         evensong_client::arguments::done(instance.tell(Request::TrackDelete { mark }))?;
     }

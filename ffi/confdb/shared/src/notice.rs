@@ -7,9 +7,10 @@ use std::thread::LocalKey;
 
 use evensong_client::arguments::aligned;
 use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{code, guard, Handles, Service, Session, Turns};
+use evensong_client::{guard, Handles, Service, Session, Turns};
 use evensong_proto::cmap::Event;
 use evensong_proto::control::ControlEvent;
+use evensong_proto::Status;
 use once_cell::sync::OnceCell;
 use parking_lot::Mutex;
 
@@ -144,12 +145,12 @@ pub fn handle_of(number: u32) -> u64 {
 }
 
 /// The number of an object; `CS_ERR_ACCESS` for what was never a handle.
-pub fn number_of(handle: u64) -> Result<u32, u32> {
+pub fn number_of(handle: u64) -> Result<u32, Status> {
     let number = handle as u32;
     if handle_of(number) == handle {
         Ok(number)
     } else {
-        Err(code::ACCESS)
+        Err(Status::Access)
     }
 }
 
@@ -161,7 +162,7 @@ impl Notices {
     pub unsafe fn run(self, handle: confdb_handle_t) {
         for at in 0..self.count {
             // A function may have ended the handle; the rest is for nobody then.
-            if at > 0 && guard(|| Instance::<Confdb>::with(handle, |_| code::OK)) != code::OK {
+            if at > 0 && guard(|| Instance::<Confdb>::with(handle, |_| Status::Ok)) != Status::Ok {
                 return;
             }
             // SAFETY: within the list, which holds, as the caller says.

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use evensong_client::{code, Connection};
+use evensong_client::Connection;
+use evensong_proto::Status;
 use once_cell::sync::Lazy;
 use parking_lot::Mutex;
 
@@ -22,16 +23,16 @@ struct Objects {
 }
 
 /// The number of a place. The connection says how long to wait for others.
-pub fn number(connection: &Connection, place: &str) -> Result<u32, u32> {
+pub fn number(connection: &Connection, place: &str) -> Result<u32, Status> {
     if place.is_empty() {
         return Ok(ROOT);
     }
-    let mut objects = connection.lock(&OBJECTS).ok_or(code::TRY_AGAIN)?;
+    let mut objects = connection.lock(&OBJECTS).ok_or(Status::TryAgain)?;
     if let Some(number) = objects.numbers.get(place) {
         return Ok(*number);
     }
     let place: Arc<str> = place.into();
-    let number = objects.last.checked_add(1).ok_or(code::NO_MEMORY)?;
+    let number = objects.last.checked_add(1).ok_or(Status::NoMemory)?;
     objects.last = number;
     objects.places.insert(number, place.clone());
     objects.numbers.insert(place, number);
@@ -39,12 +40,12 @@ pub fn number(connection: &Connection, place: &str) -> Result<u32, u32> {
 }
 
 /// The place of a number; `CS_ERR_ACCESS` where there is none, as for all that fails with objects.
-pub fn place(connection: &Connection, number: u32) -> Result<Arc<str>, u32> {
+pub fn place(connection: &Connection, number: u32) -> Result<Arc<str>, Status> {
     if number == ROOT {
         return Ok("".into());
     }
-    let objects = connection.lock(&OBJECTS).ok_or(code::TRY_AGAIN)?;
-    objects.places.get(&number).cloned().ok_or(code::ACCESS)
+    let objects = connection.lock(&OBJECTS).ok_or(Status::TryAgain)?;
+    objects.places.get(&number).cloned().ok_or(Status::Access)
 }
 
 /// Forgets the numbers of a place and of all in it.

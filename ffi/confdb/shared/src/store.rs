@@ -1,21 +1,18 @@
 //! What is asked of the maps.
 
 use evensong_client::control::Instance;
-use evensong_client::{code, Service, Session};
+use evensong_client::{Service, Session};
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
-use evensong_proto::Value;
+use evensong_proto::{Status, Value};
 
 use crate::connections::{self, Connection, Found};
 use crate::notice::Confdb;
 use crate::objects;
 use crate::view::{self, CONFIG, STATS};
 
-/// `CS_ERR_NO_SECTIONS`: an iteration is at its end.
-const NO_SECTIONS: u32 = 27;
-
 /// Asks for something of a map. Whatever a map has against it was `CS_ERR_ACCESS` with objects.
-fn ask(instance: &Instance<Confdb>, map: u32, request: Request) -> Result<Option<Answer>, u32> {
+fn ask(instance: &Instance<Confdb>, map: u32, request: Request) -> Result<Option<Answer>, Status> {
     let answer = match map {
         CONFIG => instance.ask(request),
         // The only one that can be besides it; its connection is made when it is first needed.
@@ -24,13 +21,13 @@ fn ask(instance: &Instance<Confdb>, map: u32, request: Request) -> Result<Option
     match answer {
         Ok(None) => Ok(None),
         Ok(Some(ControlAnswer::Cmap(answer))) => Ok(Some(answer)),
-        Ok(_) => Err(code::LIBRARY),
-        Err(error @ (code::LIBRARY | code::TRY_AGAIN | code::NO_MEMORY | NO_SECTIONS)) => Err(error),
-        Err(_) => Err(code::ACCESS),
+        Ok(_) => Err(Status::Library),
+        Err(error @ (Status::Library | Status::TryAgain | Status::NoMemory | Status::NoSections)) => Err(error),
+        Err(_) => Err(Status::Access),
     }
 }
 
-fn statistics() -> Result<Session, u32> {
+fn statistics() -> Result<Session, Status> {
     let session = Session::open(Service::Cmap)?;
     session.ask(Request::UseMap { map: STATS })?;
     Ok(session)
@@ -42,10 +39,10 @@ fn key_name(place: &str, key: &str) -> String {
 }
 
 /// The value of an object's key.
-pub fn get(instance: &Instance<Confdb>, place: &str, key: &str) -> Result<Value, u32> {
+pub fn get(instance: &Instance<Confdb>, place: &str, key: &str) -> Result<Value, Status> {
     if let Some(connection) = Connection::at(place) {
-        return match connection.find(key).ok_or(code::ACCESS)? {
-            Found::Fixed(value) => is_there(instance, place)?.then_some(value).ok_or(code::ACCESS),
+        return match connection.find(key).ok_or(Status::Access)? {
+            Found::Fixed(value) => is_there(instance, place)?.then_some(value).ok_or(Status::Access),
             Found::There(figure) => Ok(connections::then(key, &value_of(instance, STATS, figure)?)),
         };
     }
@@ -53,31 +50,31 @@ pub fn get(instance: &Instance<Confdb>, place: &str, key: &str) -> Result<Value,
     value_of(instance, map, key)
 }
 
-fn value_of(instance: &Instance<Confdb>, map: u32, key: String) -> Result<Value, u32> {
+fn value_of(instance: &Instance<Confdb>, map: u32, key: String) -> Result<Value, Status> {
     match ask(instance, map, Request::Get { key })? {
         Some(Answer::Value { value }) => Ok(value),
-        _ => Err(code::LIBRARY),
+        _ => Err(Status::Library),
     }
 }
 
 /// Sets an object's key.
-pub fn set(instance: &Instance<Confdb>, place: &str, key: &str, value: Value) -> Result<(), u32> {
+pub fn set(instance: &Instance<Confdb>, place: &str, key: &str, value: Value) -> Result<(), Status> {
     let (map, key) = view::in_map(&key_name(place, key));
     ask(instance, map, Request::Set { key, value }).map(|_| ())
 }
 
 /// Deletes an object's key.
-pub fn delete(instance: &Instance<Confdb>, place: &str, key: &str) -> Result<(), u32> {
+pub fn delete(instance: &Instance<Confdb>, place: &str, key: &str) -> Result<(), Status> {
     let (map, key) = view::in_map(&key_name(place, key));
     ask(instance, map, Request::Delete { key }).map(|_| ())
 }
 
 /// Adds to a number; returns what it is then.
-pub fn adjust(instance: &Instance<Confdb>, place: &str, key: &str, step: i32) -> Result<Value, u32> {
+pub fn adjust(instance: &Instance<Confdb>, place: &str, key: &str, step: i32) -> Result<Value, Status> {
     let (map, key) = view::in_map(&key_name(place, key));
     match ask(instance, map, Request::Adjust { key, step })? {
         Some(Answer::Value { value }) => Ok(value),
-        _ => Err(code::LIBRARY),
+        _ => Err(Status::Library),
     }
 }
 
@@ -87,10 +84,10 @@ fn each(
     map: u32,
     prefix: String,
     mut wanted: impl FnMut(String, Value) -> bool,
-) -> Result<(), u32> {
+) -> Result<(), Status> {
     let iteration = match ask(instance, map, Request::IterationStart { prefix })? {
         Some(Answer::Iteration { iteration }) => iteration,
-        _ => return Err(code::LIBRARY),
+        _ => return Err(Status::Library),
     };
     let result = loop {
         match ask(instance, map, Request::IterationNext { iteration }) {
@@ -99,8 +96,8 @@ fn each(
                     break Ok(());
                 }
             }
-            Ok(_) => break Err(code::LIBRARY),
-            Err(NO_SECTIONS) => break Ok(()),
+            Ok(_) => break Err(Status::Library),
+            Err(Status::NoSections) => break Ok(()),
             Err(error) => break Err(error),
         }
     };
@@ -109,7 +106,7 @@ fn each(
 }
 
 /// Names of all keys that an object and its parts have in the map where the object's own are.
-pub fn keys(instance: &Instance<Confdb>, place: &str) -> Result<Vec<String>, u32> {
+pub fn keys(instance: &Instance<Confdb>, place: &str) -> Result<Vec<String>, Status> {
     let start = view::beginning(place);
     if Connection::at(place).is_some() {
         let keys = Connection::keys().map(|key| start.clone() + key);
@@ -123,7 +120,7 @@ pub fn keys(instance: &Instance<Confdb>, place: &str) -> Result<Vec<String>, u32
 }
 
 /// Names here of all keys of a map that begin so there.
-pub fn keys_of(instance: &Instance<Confdb>, map: u32, prefix: String) -> Result<Vec<String>, u32> {
+pub fn keys_of(instance: &Instance<Confdb>, map: u32, prefix: String) -> Result<Vec<String>, Status> {
     let mut keys = Vec::new();
     each(instance, map, prefix, |key, _| {
         keys.extend(view::shown_as(map, &key));
@@ -133,7 +130,7 @@ pub fn keys_of(instance: &Instance<Confdb>, map: u32, prefix: String) -> Result<
 }
 
 /// Places of all connections whose keys begin so in the map of statistics, and what those do.
-pub fn connections(instance: &Instance<Confdb>, prefix: String) -> Result<Vec<(String, String)>, u32> {
+pub fn connections(instance: &Instance<Confdb>, prefix: String) -> Result<Vec<(String, String)>, Status> {
     let mut found = Vec::new();
     each(instance, STATS, prefix, |key, value| {
         if let Some((start, connections::PROCESS)) = connections::split(&key) {
@@ -146,14 +143,14 @@ pub fn connections(instance: &Instance<Confdb>, prefix: String) -> Result<Vec<(S
 }
 
 /// Whether an object is there.
-pub fn is_there(instance: &Instance<Confdb>, place: &str) -> Result<bool, u32> {
+pub fn is_there(instance: &Instance<Confdb>, place: &str) -> Result<bool, Status> {
     if view::is_fixed(place) {
         return Ok(true);
     }
     if let Some(connection) = Connection::at(place) {
         return match value_of(instance, STATS, connection.there() + connections::PROCESS) {
             Ok(_) => Ok(true),
-            Err(code::ACCESS) => Ok(false),
+            Err(Status::Access) => Ok(false),
             Err(error) => Err(error),
         };
     }
@@ -167,7 +164,7 @@ pub fn is_there(instance: &Instance<Confdb>, place: &str) -> Result<bool, u32> {
 }
 
 /// Places of an object's parts.
-pub fn parts(instance: &Instance<Confdb>, place: &str) -> Result<Vec<String>, u32> {
+pub fn parts(instance: &Instance<Confdb>, place: &str) -> Result<Vec<String>, Status> {
     let mut parts: Vec<String> = Vec::new();
     let start = view::beginning(place);
     let mut push = |part: &str| {

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use evensong_client::code;
 use evensong_client::control::Instance;
+use evensong_proto::Status;
 
 use crate::calls::Seen;
 use crate::notice::Confdb;
@@ -12,7 +12,7 @@ use crate::view::{self, MARK};
 use crate::{objects, store};
 
 /// `CS_ERR_CONTEXT_NOT_FOUND`: it was not begun.
-pub const NOT_BEGUN: u32 = 28;
+pub const NOT_BEGUN: Status = Status::ContextNotFound;
 
 /// What is under way on a handle, by the number of the object.
 #[derive(Default)]
@@ -59,19 +59,19 @@ impl Walks {
 }
 
 /// Begins, or begins anew. The object need not be there.
-pub fn start_walk(handle: u64, object: u32, which: Which) -> Result<(), u32> {
+pub fn start_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    instance.connection.lock(&instance.state.walks).ok_or(code::TRY_AGAIN)?.of(which).insert(object, Walk::Begun);
+    instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?.of(which).insert(object, Walk::Begun);
     Ok(())
 }
 
 /// Ends a way. One that had come to its end cannot be ended, and stays.
-pub fn end_walk(handle: u64, object: u32, which: Which) -> Result<(), u32> {
+pub fn end_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let mut walks = instance.connection.lock(&instance.state.walks).ok_or(code::TRY_AGAIN)?;
+    let mut walks = instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?;
     match walks.of(which).get(&object) {
-        None => Err(code::LIBRARY),
-        Some(Walk::Over) => Err(code::ACCESS),
+        None => Err(Status::Library),
+        Some(Walk::Over) => Err(Status::Access),
         Some(_) => {
             walks.of(which).remove(&object);
             Ok(())
@@ -80,21 +80,21 @@ pub fn end_walk(handle: u64, object: u32, which: Which) -> Result<(), u32> {
 }
 
 /// The next part of an object that is called so.
-pub fn find(handle: u64, object: u32, which: Which, name: &[u8]) -> Result<u32, u32> {
+pub fn find(handle: u64, object: u32, which: Which, name: &[u8]) -> Result<u32, Status> {
     let name = name.strip_suffix(&[0]).unwrap_or(name);
     next_part(handle, object, which, |place| name.is_empty() || view::name(place).as_bytes() == name)
         .map(|(number, _)| number)
 }
 
 /// The next part of an object, and what it is called.
-pub fn iterate(handle: u64, object: u32) -> Result<(u32, String), u32> {
+pub fn iterate(handle: u64, object: u32) -> Result<(u32, String), Status> {
     next_part(handle, object, Which::Iterate, |_| true)
 }
 
-fn next_part(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> bool) -> Result<(u32, String), u32> {
+fn next_part(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> bool) -> Result<(u32, String), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let walk = {
-        let mut walks = instance.connection.lock(&instance.state.walks).ok_or(code::TRY_AGAIN)?;
+        let mut walks = instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?;
         walks.of(which).get(&object).cloned().ok_or(NOT_BEGUN)?
     };
     let (mut rest, is_first) = match walk {
@@ -108,7 +108,7 @@ fn next_part(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> bo
             (parts, true)
         }
         Walk::Under(rest) => (rest, false),
-        Walk::Over => return Err(code::ACCESS),
+        Walk::Over => return Err(Status::Access),
     };
     let mut found = None;
     while let Some(part) = rest.pop() {
@@ -123,21 +123,21 @@ fn next_part(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> bo
         None if is_first && which == Which::Iterate => Walk::Begun,
         None => Walk::Over,
     };
-    instance.connection.lock(&instance.state.walks).ok_or(code::TRY_AGAIN)?.of(which).insert(object, next);
-    found.ok_or(code::ACCESS)
+    instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?.of(which).insert(object, next);
+    found.ok_or(Status::Access)
 }
 
 /// Begins to go through an object's keys.
-pub fn start_keys(handle: u64, object: u32) -> Result<(), u32> {
+pub fn start_keys(handle: u64, object: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    instance.connection.lock(&instance.state.walks).ok_or(code::TRY_AGAIN)?.keys.insert(object, Keys::default());
+    instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?.keys.insert(object, Keys::default());
     Ok(())
 }
 
 /// The next key of an object, and its value.
-pub fn next_key(handle: u64, object: u32) -> Result<(String, Seen), u32> {
+pub fn next_key(handle: u64, object: u32) -> Result<(String, Seen), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let lock = || instance.connection.lock(&instance.state.walks).ok_or(code::TRY_AGAIN);
+    let lock = || instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain);
     let begun = lock()?.keys.get(&object).ok_or(NOT_BEGUN)?.0.clone();
     let place = objects::place(&instance.connection, object)?;
     let mut rest = match begun {
@@ -150,7 +150,7 @@ pub fn next_key(handle: u64, object: u32) -> Result<(String, Seen), u32> {
             store::keys(&instance, &place)?.iter().rev().filter_map(own).collect()
         }
     };
-    let mut found = Err(code::ACCESS);
+    let mut found = Err(Status::Access);
     while let Some(key) = rest.pop() {
         match store::get(&instance, &place, &key) {
             Ok(value) => {
@@ -158,7 +158,7 @@ pub fn next_key(handle: u64, object: u32) -> Result<(String, Seen), u32> {
                 break;
             }
             // Somebody has deleted it since.
-            Err(code::ACCESS) => {}
+            Err(Status::Access) => {}
             Err(error) => return Err(error),
         }
     }

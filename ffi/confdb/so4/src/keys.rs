@@ -117,7 +117,7 @@ pub unsafe extern "C" fn confdb_key_get_typed2(
     })
 }
 
-fn value_of(handle: confdb_handle_t, object: hdb_handle_t, key: &[u8]) -> Result<Seen, u32> {
+fn value_of(handle: confdb_handle_t, object: hdb_handle_t, key: &[u8]) -> Result<Seen, Status> {
     Instance::<Confdb>::get(handle)?;
     evensong_confdb::key_get(handle, number_of(object)?, key)
 }
@@ -197,7 +197,7 @@ pub extern "C" fn confdb_key_iter_start(handle: confdb_handle_t, object_handle: 
     })
 }
 
-fn next_key(handle: confdb_handle_t, object: hdb_handle_t) -> Result<(String, Seen), u32> {
+fn next_key(handle: confdb_handle_t, object: hdb_handle_t) -> Result<(String, Seen), Status> {
     Instance::<Confdb>::get(handle)?;
     evensong_confdb::next_key(handle, number_of(object)?)
 }

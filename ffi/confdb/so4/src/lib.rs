@@ -14,17 +14,17 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
 use evensong_client::arguments::{answer, needed};
-use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED_1};
 use evensong_confdb::types::*;
 use evensong_confdb::{bytes, handle_of, number_of, Confdb, Seen, State, Type, Which};
+use evensong_proto::Status;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use places::{put, put_anywhere, put_name, put_type, text};
 
 /// Runs the body of an entry point inside the guard.
-fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
-    cs_error_t::from_number(evensong_client::arguments::status(body))
+fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
+    cs_error_t::from_status(evensong_client::arguments::status(body))
 }
 
 /// Connects to the daemon. `callbacks` may be NULL, and so may what is in it. `CS_ERR_TRY_AGAIN`: there is no daemon yet.
@@ -36,7 +36,7 @@ pub unsafe extern "C" fn confdb_initialize(
     // SAFETY: NULL or the callbacks.
     let state = State::from(unsafe { callbacks.as_ref() }.copied().unwrap_or_default());
     let connect = || {
-        let absent = |error| if error == code::LIBRARY { code::TRY_AGAIN } else { error };
+        let absent = |error| if error == Status::Library { Status::TryAgain } else { error };
         Instance::<Confdb>::initialize(state).map_err(absent)
     };
     // SAFETY: NULL is refused, else writable.
@@ -46,7 +46,7 @@ pub unsafe extern "C" fn confdb_initialize(
 /// Closes the connection; the handle is bad from now on.
 #[no_mangle]
 pub extern "C" fn confdb_finalize(handle: confdb_handle_t) -> cs_error_t {
-    cs_error_t::from_number(evensong_client::guard(|| Instance::<Confdb>::finalize(handle)))
+    cs_error_t::from_status(evensong_client::guard(|| Instance::<Confdb>::finalize(handle)))
 }
 
 /// Wrote the configuration to where it came from, if that could be written to. A file never could: `CS_OK`, and
@@ -73,7 +73,7 @@ pub unsafe extern "C" fn confdb_reload(
     let _ = flush;
     status(|| {
         let done = evensong_confdb::reload(handle);
-        if done == Err(code::ACCESS) && !error_text.is_null() && errbuf_len > 0 {
+        if done == Err(Status::Access) && !error_text.is_null() && errbuf_len > 0 {
             let text = b"The configuration was not taken on; the daemon's log says why";
             let len = text.len().min(errbuf_len - 1);
             // SAFETY: the program's buffer has this length.
@@ -103,14 +103,14 @@ pub extern "C-unwind" fn confdb_dispatch(
     // SAFETY: arguments of a C call are initialized.
     let mut active = match Active::<Confdb>::begin(handle, unsafe { number(dispatch_types) }, FINALIZED_1) {
         Ok(active) => active,
-        Err(error) => return cs_error_t::from_number(error),
+        Err(error) => return cs_error_t::from_status(error),
     };
     loop {
         match active.step() {
             // SAFETY: what they point to holds until the next step.
             Step::Call(notices) => unsafe { notices.run(handle) },
             Step::Wait(fd) => evensong_client::wait(fd),
-            Step::Return(error) => return cs_error_t::from_number(error),
+            Step::Return(error) => return cs_error_t::from_status(error),
         }
     }
 }
@@ -268,15 +268,15 @@ pub extern "C" fn confdb_object_iter_destroy(
     status(|| end_walk(handle, parent_object_handle, Which::Iterate))
 }
 
-fn start_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Result<(), u32> {
+fn start_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Result<(), Status> {
     Instance::<Confdb>::get(handle)?;
     // What is no object has nothing in it, which shows at the first step.
     number_of(object).map_or(Ok(()), |object| evensong_confdb::start_walk(handle, object, which))
 }
 
-fn end_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Result<(), u32> {
+fn end_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Result<(), Status> {
     Instance::<Confdb>::get(handle)?;
-    number_of(object).map_or(Err(code::LIBRARY), |object| evensong_confdb::end_walk(handle, object, which))
+    number_of(object).map_or(Err(Status::Library), |object| evensong_confdb::end_walk(handle, object, which))
 }
 
 /// The pointer that the program keeps with the handle.

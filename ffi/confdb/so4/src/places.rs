@@ -3,15 +3,15 @@
 use std::ffi::{c_char, c_void, CStr};
 
 use evensong_client::arguments::needed;
-use evensong_client::code;
 use evensong_confdb::types::*;
 use evensong_confdb::{Seen, Type};
+use evensong_proto::Status;
 
 /// A text that a program passes.
 ///
 /// # Safety
 /// NULL, or a text that ends with a NUL.
-pub unsafe fn text<'a>(start: *const c_char) -> Result<&'a [u8], u32> {
+pub unsafe fn text<'a>(start: *const c_char) -> Result<&'a [u8], Status> {
     // SAFETY: not NULL, and the caller's promise.
     needed(start.cast_mut()).map(|start| unsafe { CStr::from_ptr(start) }.to_bytes())
 }
@@ -20,7 +20,7 @@ pub unsafe fn text<'a>(start: *const c_char) -> Result<&'a [u8], u32> {
 ///
 /// # Safety
 /// There is room for them.
-pub unsafe fn put(place: *mut c_void, len: *mut usize, bytes: &[u8]) -> Result<(), u32> {
+pub unsafe fn put(place: *mut c_void, len: *mut usize, bytes: &[u8]) -> Result<(), Status> {
     let (place, len) = (needed(place)?.cast::<u8>(), needed(len)?);
     // SAFETY: the caller's promise.
     unsafe {
@@ -34,7 +34,7 @@ pub unsafe fn put(place: *mut c_void, len: *mut usize, bytes: &[u8]) -> Result<(
 ///
 /// # Safety
 /// There is room for them.
-pub unsafe fn put_name(place: *mut c_void, name: &str) -> Result<(), u32> {
+pub unsafe fn put_name(place: *mut c_void, name: &str) -> Result<(), Status> {
     let place = needed(place)?.cast::<u8>();
     // SAFETY: the caller's promise.
     unsafe {
@@ -49,7 +49,7 @@ pub unsafe fn put_name(place: *mut c_void, name: &str) -> Result<(), u32> {
 ///
 /// # Safety
 /// `value` is NULL or leads to NULL or to enough room.
-pub unsafe fn put_anywhere(value: *mut *mut c_void, len: *mut usize, seen: &Seen) -> Result<(), u32> {
+pub unsafe fn put_anywhere(value: *mut *mut c_void, len: *mut usize, seen: &Seen) -> Result<(), Status> {
     let (value, len) = (needed(value)?, needed(len)?);
     // SAFETY: the caller's promise; `malloc` gives what it is asked for.
     unsafe {
@@ -57,7 +57,7 @@ pub unsafe fn put_anywhere(value: *mut *mut c_void, len: *mut usize, seen: &Seen
             value.write(libc::malloc(seen.bytes.len() + 1));
         }
         if value.read().is_null() {
-            return Err(code::NO_MEMORY);
+            return Err(Status::NoMemory);
         }
         put(value.read(), len, &seen.bytes)
     }
@@ -67,7 +67,7 @@ pub unsafe fn put_anywhere(value: *mut *mut c_void, len: *mut usize, seen: &Seen
 ///
 /// # Safety
 /// NULL or writable.
-pub unsafe fn put_type(place: *mut confdb_value_types_t, kind: Type) -> Result<(), u32> {
+pub unsafe fn put_type(place: *mut confdb_value_types_t, kind: Type) -> Result<(), Status> {
     // SAFETY: not NULL, and as wide as the enum, whose numbers these are.
     needed(place).map(|place| unsafe { place.cast::<u32>().write(kind as u32) })
 }

@@ -15,7 +15,8 @@
 use std::ffi::{c_char, c_int, c_uint, c_void, CStr};
 
 use evensong_client::arguments::{needed, status};
-use evensong_client::{code, Connection, Service};
+use evensong_client::{Connection, Service};
+use evensong_proto::Status;
 use evensong_types::cs_error_t;
 use libc::iovec;
 
@@ -37,15 +38,15 @@ pub unsafe extern "C" fn coroipcc_service_connect(
     handle: *mut hdb_handle_t,
 ) -> cs_error_t {
     let _ = (service, request_size, respnse__size, dispatch_size);
-    cs_error_t::from_number(status(|| {
+    cs_error_t::from_status(status(|| {
         needed(handle)?;
         // SAFETY: not NULL, so a text.
         if unsafe { CStr::from_ptr(needed(socket_name.cast_mut())?) } != SOCKET {
-            return Err(code::TRY_AGAIN);
+            return Err(Status::TryAgain);
         }
         match Connection::connect(Service::Cmap) {
-            Ok(_) => Err(code::NOT_EXIST),
-            Err(code::LIBRARY) => Err(code::TRY_AGAIN),
+            Ok(_) => Err(Status::NotExist),
+            Err(Status::Library) => Err(Status::TryAgain),
             Err(error) => Err(error),
         }
     }))

@@ -4,34 +4,28 @@ use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use evensong_client::{code, guard, Connection, Service};
+use evensong_client::{guard, Connection, Service};
 use evensong_proto::ids::GroupName;
-use evensong_proto::{reply, request};
+use evensong_proto::{reply, request, Status};
 
 use crate::instance::{with, Generation, Instance};
 use crate::names;
 use crate::types::{cpg_address, cpg_flow_control_state_t, cpg_name, CPG_MEMBERS_MAX};
 
-/// `CS_ERR_BUSY`.
-const BUSY: u32 = 10;
-
-/// `CS_ERR_NAME_TOO_LONG`.
-pub const NAME_TOO_LONG: u32 = 13;
-
 /// The group of a C name, or the error it deserves.
-pub unsafe fn group_of(name: *const cpg_name) -> Result<GroupName, u32> {
+pub unsafe fn group_of(name: *const cpg_name) -> Result<GroupName, Status> {
     // SAFETY: the caller's pointer.
-    let name = unsafe { name.as_ref() }.ok_or(code::INVALID_PARAM)?;
-    names::group_name(name).ok_or(NAME_TOO_LONG)
+    let name = unsafe { name.as_ref() }.ok_or(Status::InvalidParam)?;
+    names::group_name(name).ok_or(Status::NameTooLong)
 }
 
 /// Stores an answer; `place` is not NULL.
-pub unsafe fn answer<T>(place: *mut T, result: Result<T, u32>) -> u32 {
+pub unsafe fn answer<T>(place: *mut T, result: Result<T, Status>) -> Status {
     match result {
         Ok(value) => {
             // SAFETY: the caller's promise.
             unsafe { place.write(value) };
-            code::OK
+            Status::Ok
         }
         Err(error) => error,
     }
@@ -45,14 +39,14 @@ pub unsafe fn initialize<G: Generation>(
     flags: u32,
     known_flags: u32,
     context: *mut c_void,
-) -> u32 {
+) -> Status {
     guard(|| {
         if handle.is_null() {
-            return code::INVALID_PARAM;
+            return Status::InvalidParam;
         }
         let new = Connection::connect(Service::Cpg).and_then(|connection| match flags & !known_flags {
             0 => G::handles().insert(Instance::new(connection, callbacks, flags, context)),
-            _ => Err(code::INVALID_PARAM),
+            _ => Err(Status::InvalidParam),
         });
         // SAFETY: checked for NULL above.
         unsafe { answer(handle, new) }
@@ -60,11 +54,11 @@ pub unsafe fn initialize<G: Generation>(
 }
 
 /// Ends a handle and its connection, whatever the daemon says.
-pub fn finalize<G: Generation>(handle: u64) -> u32 {
+pub fn finalize<G: Generation>(handle: u64) -> Status {
     guard(|| {
-        let Some(instance) = G::handles().get(handle) else { return code::BAD_HANDLE };
+        let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };
         if instance.finalized.swap(true, Ordering::AcqRel) {
-            return code::BAD_HANDLE;
+            return Status::BadHandle;
         }
         let answer = instance.call(request::kind::CPG_FINALIZE, &[]);
         G::finalized(&instance);
@@ -72,18 +66,18 @@ pub fn finalize<G: Generation>(handle: u64) -> u32 {
         instance.connection.shut_down();
         match answer {
             // Who could not be asked sees the connection closed.
-            Ok(_) | Err(code::TRY_AGAIN) => code::OK,
+            Ok(_) | Err(Status::TryAgain) => Status::Ok,
             Err(error) => error,
         }
     })
 }
 
 /// Something of a handle, stored where the program wants it.
-pub unsafe fn get<G: Generation, T>(handle: u64, place: *mut T, what: impl FnOnce(&Instance<G>) -> T) -> u32 {
+pub unsafe fn get<G: Generation, T>(handle: u64, place: *mut T, what: impl FnOnce(&Instance<G>) -> T) -> Status {
     guard(|| {
         with(handle, |instance| {
             if place.is_null() {
-                return code::INVALID_PARAM;
+                return Status::InvalidParam;
             }
             // SAFETY: checked for NULL above.
             unsafe { answer(place, Ok(what(instance))) }
@@ -92,29 +86,29 @@ pub unsafe fn get<G: Generation, T>(handle: u64, place: *mut T, what: impl FnOnc
 }
 
 /// The descriptor to poll.
-pub unsafe fn fd_get<G: Generation>(handle: u64, fd: *mut c_int) -> u32 {
+pub unsafe fn fd_get<G: Generation>(handle: u64, fd: *mut c_int) -> Status {
     // SAFETY: the caller's pointer.
     unsafe { get::<G, _>(handle, fd, |instance| instance.connection.fd()) }
 }
 
 /// The pointer that the program keeps with the handle.
-pub unsafe fn context_get<G: Generation>(handle: u64, context: *mut *mut c_void) -> u32 {
+pub unsafe fn context_get<G: Generation>(handle: u64, context: *mut *mut c_void) -> Status {
     // SAFETY: the caller's pointer.
     unsafe { get::<G, _>(handle, context, |instance| instance.context.load(Ordering::Relaxed)) }
 }
 
 /// Sets that pointer.
-pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> u32 {
+pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
             instance.context.store(context, Ordering::Relaxed);
-            code::OK
+            Status::Ok
         })
     })
 }
 
 /// Whether messages should be held back for a member that lags behind.
-pub unsafe fn flow_control<G: Generation>(handle: u64, state: *mut cpg_flow_control_state_t) -> u32 {
+pub unsafe fn flow_control<G: Generation>(handle: u64, state: *mut cpg_flow_control_state_t) -> Status {
     let now = |instance: &Instance<G>| match instance.connection.flow_control() {
         false => cpg_flow_control_state_t::CPG_FLOW_CONTROL_DISABLED,
         true => cpg_flow_control_state_t::CPG_FLOW_CONTROL_ENABLED,
@@ -128,10 +122,10 @@ const BUSY_PAUSE: Duration = Duration::from_micros(200);
 
 /// Repeats a call while the daemon says that an earlier one is still under way: until the ring
 /// has delivered it.
-fn while_busy<G: Generation>(instance: &Instance<G>, kind: u16, arguments: &[u8]) -> u32 {
+fn while_busy<G: Generation>(instance: &Instance<G>, kind: u16, arguments: &[u8]) -> Status {
     loop {
         match instance.call(kind, arguments) {
-            Ok((BUSY, _)) => std::thread::sleep(BUSY_PAUSE),
+            Ok((Status::Busy, _)) => std::thread::sleep(BUSY_PAUSE),
             Ok((error, _)) => return error,
             Err(error) => return error,
         }
@@ -139,7 +133,7 @@ fn while_busy<G: Generation>(instance: &Instance<G>, kind: u16, arguments: &[u8]
 }
 
 /// Joins a group. The process id is that of now: after a fork it is the child's.
-pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> u32 {
+pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> Status {
     guard(|| {
         // SAFETY: the caller's pointer.
         let group = match unsafe { group_of(group) } {
@@ -149,7 +143,7 @@ pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> u32 {
         with::<G>(handle, |instance| {
             let arguments = request::cpg_join(std::process::id(), &group, instance.flags);
             let error = while_busy(instance, request::kind::CPG_JOIN, &arguments);
-            if error == code::OK {
+            if error == Status::Ok {
                 instance.joined.store(true, Ordering::Relaxed);
             }
             error
@@ -158,7 +152,7 @@ pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> u32 {
 }
 
 /// Leaves a group.
-pub unsafe fn leave<G: Generation>(handle: u64, group: *const cpg_name) -> u32 {
+pub unsafe fn leave<G: Generation>(handle: u64, group: *const cpg_name) -> Status {
     guard(|| {
         // SAFETY: the caller's pointer.
         let group = match unsafe { group_of(group) } {
@@ -168,7 +162,7 @@ pub unsafe fn leave<G: Generation>(handle: u64, group: *const cpg_name) -> u32 {
         with::<G>(handle, |instance| {
             let arguments = request::cpg_leave(std::process::id(), &group);
             let error = while_busy(instance, request::kind::CPG_LEAVE, &arguments);
-            if error == code::OK {
+            if error == Status::Ok {
                 instance.joined.store(false, Ordering::Relaxed);
             }
             error
@@ -183,8 +177,8 @@ pub unsafe fn membership<G: Generation>(
     group: *const cpg_name,
     list: *mut cpg_address,
     entries: *mut c_int,
-    outside: Option<u32>,
-) -> u32 {
+    outside: Option<Status>,
+) -> Status {
     guard(|| {
         // SAFETY: the caller's pointer.
         let group = match unsafe { group_of(group) } {
@@ -192,7 +186,7 @@ pub unsafe fn membership<G: Generation>(
             Err(error) => return error,
         };
         if list.is_null() || entries.is_null() {
-            return code::INVALID_PARAM;
+            return Status::InvalidParam;
         }
         with::<G>(handle, |instance| {
             if let Some(error) = outside.filter(|_| !instance.is_joined()) {
@@ -215,12 +209,12 @@ pub unsafe fn membership<G: Generation>(
 }
 
 /// The daemon's error and the list, empty when it sent none.
-fn members<G: Generation>(instance: &Instance<G>, group: &GroupName) -> Result<(u32, Vec<cpg_address>), u32> {
+fn members<G: Generation>(instance: &Instance<G>, group: &GroupName) -> Result<(Status, Vec<cpg_address>), Status> {
     let (error, body) = instance.call(request::kind::CPG_MEMBERSHIP, &request::cpg_membership(group))?;
-    if error != code::OK && body.is_empty() {
+    if error != Status::Ok && body.is_empty() {
         return Ok((error, Vec::new()));
     }
-    let members = reply::decode_cpg_membership(&body).map_err(|_| code::LIBRARY)?;
+    let members = reply::decode_cpg_membership(&body).map_err(|_| Status::Library)?;
     let address = |member: &evensong_proto::CpgMember| cpg_address {
         nodeid: member.node.0,
         pid: member.pid,
@@ -230,19 +224,19 @@ fn members<G: Generation>(instance: &Instance<G>, group: &GroupName) -> Result<(
 }
 
 /// Node id of the local node.
-pub unsafe fn local_get<G: Generation>(handle: u64, node: *mut u32) -> u32 {
+pub unsafe fn local_get<G: Generation>(handle: u64, node: *mut u32) -> Status {
     guard(|| {
         with::<G>(handle, |instance| match node.is_null() {
-            true => code::INVALID_PARAM,
+            true => Status::InvalidParam,
             // SAFETY: checked for NULL.
             false => unsafe { answer(node, local(instance)) },
         })
     })
 }
 
-fn local<G: Generation>(instance: &Instance<G>) -> Result<u32, u32> {
+fn local<G: Generation>(instance: &Instance<G>) -> Result<u32, Status> {
     match instance.call(request::kind::CPG_LOCAL_GET, &[])? {
-        (code::OK, body) => reply::decode_node(&body).map(|node| node.0).map_err(|_| code::LIBRARY),
+        (Status::Ok, body) => reply::decode_node(&body).map(|node| node.0).map_err(|_| Status::Library),
         (error, _) => Err(error),
     }
 }

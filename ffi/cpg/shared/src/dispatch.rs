@@ -10,10 +10,10 @@ use std::ffi::c_void;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
-use evensong_client::{code, guard_quick, Active, Connection, Course, Event, Extent, Next};
+use evensong_client::{guard_quick, Active, Connection, Course, Event, Extent, Next};
 use evensong_proto::event::{self, kind};
 use evensong_proto::ids::RingId;
-use evensong_proto::Part;
+use evensong_proto::{Part, Status};
 
 use crate::assembly::Piece;
 use crate::instance::{Generation, Instance};
@@ -74,7 +74,7 @@ enum Step {
     /// Poll this descriptor.
     Wait(i32),
     /// The turn is over.
-    Return(u32),
+    Return(Status),
 }
 
 /// What an event means to the loop.
@@ -85,14 +85,14 @@ enum Meaning {
     /// There is no function for it, which counts all the same.
     Skip,
     /// The code to give up with.
-    Fatal(u32),
+    Fatal(Status),
 }
 
 /// Calls the program's functions for what is due. The frame has nothing to destroy, see above.
-pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> u32 {
+pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> Status {
     let begun = Active::begin(G::turns(), || match G::handles().get(handle) {
         Some(instance) => Ok(Turn::new(instance, extent)),
-        None => Err(code::BAD_HANDLE),
+        None => Err(Status::BadHandle),
     });
     let mut turn = match begun {
         Ok(turn) => turn,
@@ -132,15 +132,15 @@ impl<G: Generation> Turn<G> {
     /// Works up to the next thing that has to be done outside. Not called again after it said
     /// `Return`.
     fn step(&mut self) -> Step {
-        let mut step = Step::Return(code::LIBRARY);
+        let mut step = Step::Return(Status::Library);
         guard_quick(|| {
             step = self.advance();
-            code::OK
+            Status::Ok
         });
         if let Step::Return(_) = step {
             guard_quick(|| {
                 self.end(Course::end);
-                code::OK
+                Status::Ok
             });
         }
         step
@@ -165,7 +165,7 @@ impl<G: Generation> Turn<G> {
                 Next::Wait(fd) => return Step::Wait(fd),
                 Next::Over(error) => return Step::Return(error),
                 Next::Gone if instance.finalized.load(Ordering::Acquire) => return Step::Return(G::FINALIZED),
-                Next::Gone => return Step::Return(code::LIBRARY),
+                Next::Gone => return Step::Return(Status::Library),
             }
             match meaning {
                 Meaning::Call(step) => {
@@ -207,7 +207,7 @@ impl<G: Generation> evensong_client::Turn for Turn<G> {
     fn abandon(&mut self) {
         guard_quick(|| {
             self.end(Course::abandon);
-            code::OK
+            Status::Ok
         });
     }
 }
@@ -230,7 +230,7 @@ unsafe fn meaning_of<G: Generation>(instance: &Instance<G>, event: &Event, messa
         kind::CPG_CONFCHG => unsafe { change(instance, event) },
         // SAFETY: as above.
         kind::CPG_TOTEM_CONFCHG => unsafe { ring(event) },
-        _ => Meaning::Fatal(code::LIBRARY),
+        _ => Meaning::Fatal(Status::Library),
     }
 }
 
@@ -240,7 +240,7 @@ unsafe fn partial<G: Generation>(instance: &Instance<G>, event: &Event, message:
     // SAFETY: the caller's promise; the daemon does not write to what it has handed over.
     let body = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) };
     let Ok((part, total)) = event::decode_partial(event.flags, body) else {
-        return Meaning::Fatal(code::LIBRARY);
+        return Meaning::Fatal(Status::Library);
     };
     if !instance.callbacks.delivers() {
         return if part == Part::Last { Meaning::Skip } else { Meaning::Piece };
@@ -250,7 +250,7 @@ unsafe fn partial<G: Generation>(instance: &Instance<G>, event: &Event, message:
     match instance.assembly.lock().piece(part, total, piece) {
         Piece::Begun => Meaning::Piece,
         Piece::Stray => Meaning::Skip,
-        Piece::NoMemory => Meaning::Fatal(code::NO_MEMORY),
+        Piece::NoMemory => Meaning::Fatal(Status::NoMemory),
         Piece::Whole(bytes) => {
             *message = Box::into_raw(Box::new(bytes));
             // SAFETY: just made from a box, nobody else has it.
@@ -275,7 +275,7 @@ unsafe fn copy(event: &Event) -> Vec<u8> {
 /// The body of the event lies in memory of ours.
 unsafe fn change<G: Generation>(instance: &Instance<G>, event: &Event) -> Meaning {
     // SAFETY: the caller's promise.
-    let Ok(change) = event::decode_cpg_confchg(&unsafe { copy(event) }) else { return Meaning::Fatal(code::LIBRARY) };
+    let Ok(change) = event::decode_cpg_confchg(&unsafe { copy(event) }) else { return Meaning::Fatal(Status::Library) };
     instance.names.enter(&change.group);
     let (members, left, joined) = (change.members.len(), change.left.len(), change.joined.len());
     let lists = event.len as usize - (members + left + joined) * size_of::<cpg_address>();
@@ -297,7 +297,9 @@ unsafe fn change<G: Generation>(instance: &Instance<G>, event: &Event) -> Meanin
 /// The body of the event lies in memory of ours.
 unsafe fn ring(event: &Event) -> Meaning {
     // SAFETY: the caller's promise.
-    let Ok(change) = event::decode_totem_confchg(&unsafe { copy(event) }) else { return Meaning::Fatal(code::LIBRARY) };
+    let Ok(change) = event::decode_totem_confchg(&unsafe { copy(event) }) else {
+        return Meaning::Fatal(Status::Library);
+    };
     let lists = change.members.len() + change.left.len() + change.joined.len();
     let at = event.len as usize - lists * size_of::<u32>();
     Meaning::Call(Step::Ring(Ring {

@@ -4,7 +4,8 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::{code, Connection, Handles, Known, Turns};
+use evensong_client::{Connection, Handles, Known, Turns};
+use evensong_proto::Status;
 use parking_lot::Mutex;
 
 use crate::assembly::Assembly;
@@ -15,7 +16,7 @@ use crate::names::Names;
 /// the library lends them.
 pub trait Generation: Copy + Send + Sync + 'static {
     /// What a dispatch answers when its handle was finalized meanwhile.
-    const FINALIZED: u32 = code::BAD_HANDLE;
+    const FINALIZED: Status = Status::BadHandle;
 
     /// What a handle has besides in this generation.
     type Extras: Default + Send + Sync;
@@ -95,7 +96,7 @@ impl<G: Generation> Instance<G> {
     }
 
     /// A synchronous request without a message.
-    pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<(u32, Vec<u8>), u32> {
+    pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<(Status, Vec<u8>), Status> {
         // SAFETY: no memory besides the slice is named.
         unsafe { self.connection.call(kind, 0, 0, arguments, &[]) }
     }
@@ -112,11 +113,11 @@ impl<G: Generation> Instance<G> {
 }
 
 /// Does something with the instance of a handle.
-pub fn with<G: Generation>(handle: u64, body: impl FnOnce(&Instance<G>) -> u32) -> u32 {
-    let Some(instance) = G::handles().get(handle) else { return code::BAD_HANDLE };
+pub fn with<G: Generation>(handle: u64, body: impl FnOnce(&Instance<G>) -> Status) -> Status {
+    let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };
     match body(&instance) {
         // Another thread ended the handle meanwhile; the daemon is well.
-        code::LIBRARY if instance.is_finalized() => code::BAD_HANDLE,
+        Status::Library if instance.is_finalized() => Status::BadHandle,
         answer => answer,
     }
 }

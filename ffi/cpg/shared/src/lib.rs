@@ -3,7 +3,7 @@
 //! The generations differ at the edge: widths of lengths, numbers of flags and errors, functions
 //! that came later. So a library package (`ffi/cpg/so4`, ...) has the entry points and its types, and
 //! says through [`Generation`] how its callbacks are called; everything else is here. Functions
-//! answer with `cs_error_t` numbers, panics and cancellation held off.
+//! return a `Status`, panics and cancellation held off.
 //!
 //! Rules for pointers: a pointer is NULL or leads to what its type says, readable and, where the
 //! function answers through it, writable, for the time of the call. NULL is refused with
@@ -23,7 +23,7 @@ pub mod types;
 
 pub use calls::{
     answer, context_get, context_set, fd_get, finalize, flow_control, get, group_of, initialize, join, leave,
-    local_get, membership, NAME_TOO_LONG,
+    local_get, membership,
 };
 pub use dispatch::{dispatch, Change, List, Message, Ring, Turn};
 pub use evensong_client::Extent;

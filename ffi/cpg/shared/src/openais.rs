@@ -3,7 +3,8 @@
 use std::ffi::{c_int, c_void};
 use std::thread::LocalKey;
 
-use evensong_client::{code, Handles, Turns};
+use evensong_client::{Handles, Turns};
+use evensong_proto::Status;
 use evensong_types::{openais, CEnum};
 
 use crate::types::{cpg_address, cpg_handle_t, cpg_name};
@@ -56,9 +57,9 @@ pub enum cpg_error_t {
 }
 
 impl cpg_error_t {
-    /// The code for a `cs_error_t` number.
-    pub fn from_number(number: u32) -> cpg_error_t {
-        match openais::error_number(number) {
+    /// The code for a status.
+    pub fn from_status(status: Status) -> cpg_error_t {
+        match openais::error_number(status.code()) {
             1 => cpg_error_t::CPG_OK,
             5 => cpg_error_t::CPG_ERR_TIMEOUT,
             6 => cpg_error_t::CPG_ERR_TRY_AGAIN,
@@ -120,7 +121,7 @@ thread_local! {
 }
 
 impl Generation for cpg_callbacks_t {
-    const FINALIZED: u32 = code::OK;
+    const FINALIZED: Status = Status::Ok;
     type Extras = ();
 
     fn handles() -> &'static Handles<Instance<Self>> {
@@ -176,8 +177,8 @@ pub unsafe fn initialize(handle: *mut cpg_handle_t, callbacks: *const cpg_callba
     // SAFETY: NULL or the callbacks.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
     // SAFETY: the caller's pointer.
-    cpg_error_t::from_number(match unsafe { crate::initialize(handle, callbacks, 0, 0, std::ptr::null_mut()) } {
-        code::LIBRARY => code::TRY_AGAIN,
+    cpg_error_t::from_status(match unsafe { crate::initialize(handle, callbacks, 0, 0, std::ptr::null_mut()) } {
+        Status::Library => Status::TryAgain,
         error => error,
     })
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use evensong_client::{code, guard, guard_quick};
-use evensong_proto::{request, Guarantee, Part};
+use evensong_client::{guard, guard_quick};
+use evensong_proto::{request, Guarantee, Part, Status};
 
 use crate::instance::{with, Generation, Instance};
 
@@ -29,8 +29,8 @@ pub unsafe fn mcast_joined<G: Generation>(
     guarantee: u32,
     iov: *const libc::iovec,
     iov_len: usize,
-    outside: Option<u32>,
-) -> u32 {
+    outside: Option<Status>,
+) -> Status {
     guard_quick(|| {
         with::<G>(handle, |instance| {
             if let Some(error) = outside.filter(|_| !instance.is_joined()) {
@@ -38,8 +38,8 @@ pub unsafe fn mcast_joined<G: Generation>(
             }
             let parts = match (iov.is_null(), iov_len) {
                 (_, 0) => &[],
-                (true, _) => return code::INVALID_PARAM,
-                (_, len) if len > isize::MAX as usize / size_of::<libc::iovec>() => return code::INVALID_PARAM,
+                (true, _) => return Status::InvalidParam,
+                (_, len) if len > isize::MAX as usize / size_of::<libc::iovec>() => return Status::InvalidParam,
                 // SAFETY: an array of that many entries.
                 (false, len) => unsafe { std::slice::from_raw_parts(iov, len) },
             };
@@ -50,15 +50,15 @@ pub unsafe fn mcast_joined<G: Generation>(
 }
 
 /// The same, for what a generation sends itself.
-pub unsafe fn mcast<G: Generation>(instance: &Instance<G>, number: u32, iov: &[libc::iovec]) -> u32 {
+pub unsafe fn mcast<G: Generation>(instance: &Instance<G>, number: u32, iov: &[libc::iovec]) -> Status {
     let mut total = 0usize;
     for part in iov {
         if part.iov_base.is_null() && part.iov_len != 0 {
-            return code::INVALID_PARAM;
+            return Status::InvalidParam;
         }
         match total.checked_add(part.iov_len) {
             Some(sum) => total = sum,
-            None => return code::TOO_BIG,
+            None => return Status::TooBig,
         }
     }
     let guarantee = guarantee(number);
@@ -72,7 +72,7 @@ pub unsafe fn mcast<G: Generation>(instance: &Instance<G>, number: u32, iov: &[l
     let lent = unsafe { instance.connection.lend(kind, flags, iov, total as u32) };
     // SAFETY: as above.
     match lent.unwrap_or_else(|| unsafe { instance.connection.send(kind, flags, 0, &[], iov) }) {
-        Ok(()) => code::OK,
+        Ok(()) => Status::Ok,
         Err(error) => error,
     }
 }
@@ -84,10 +84,10 @@ unsafe fn mcast_pieces<G: Generation>(
     guarantee: Guarantee,
     total: usize,
     iov: &[libc::iovec],
-) -> u32 {
-    let Ok(announced) = u32::try_from(total) else { return code::TOO_BIG };
+) -> Status {
+    let Ok(announced) = u32::try_from(total) else { return Status::TooBig };
     let limit = instance.connection.max_atomic() as usize;
-    let Some(_whole) = instance.connection.hold(&instance.large) else { return code::TRY_AGAIN };
+    let Some(_whole) = instance.connection.hold(&instance.large) else { return Status::TryAgain };
     if let Err(error) = instance.connection.may_send() {
         return error;
     }
@@ -103,26 +103,26 @@ unsafe fn mcast_pieces<G: Generation>(
         let flags = request::partial_flags(guarantee, part);
         // SAFETY: parts of the caller's entries.
         let error = unsafe { send_piece(instance, flags, announced, &piece) };
-        if error != code::OK {
+        if error != Status::Ok {
             return error;
         }
         sent += len;
     }
-    code::OK
+    Status::Ok
 }
 
 /// # Safety
 /// As [`mcast`].
-unsafe fn send_piece<G: Generation>(instance: &Instance<G>, flags: u16, total: u32, piece: &[libc::iovec]) -> u32 {
+unsafe fn send_piece<G: Generation>(instance: &Instance<G>, flags: u16, total: u32, piece: &[libc::iovec]) -> Status {
     for _ in 0..RETRIES {
         // SAFETY: the caller's promise.
         let answer = unsafe { instance.connection.call(request::kind::CPG_PARTIAL_MCAST, flags, total, &[], piece) };
         match answer.map_or_else(|error| error, |(error, _)| error) {
-            code::TRY_AGAIN => std::thread::sleep(RETRY_AFTER),
+            Status::TryAgain => std::thread::sleep(RETRY_AFTER),
             error => return error,
         }
     }
-    code::TRY_AGAIN
+    Status::TryAgain
 }
 
 /// Walks through the entries in pieces.

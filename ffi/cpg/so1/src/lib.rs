@@ -9,6 +9,7 @@ use std::mem::MaybeUninit;
 
 use evensong_cpg::openais::{self, cpg_callbacks_t, cpg_dispatch_t, cpg_error_t};
 use evensong_cpg::types::*;
+use evensong_proto::Status;
 use evensong_types::number;
 use evensong_types::openais::length;
 use libc::iovec;
@@ -16,11 +17,11 @@ use libc::iovec;
 type Callbacks = cpg_callbacks_t;
 
 /// What a handle outside of a group is told: `CPG_ERR_ACCESS`.
-const OUTSIDE: Option<u32> = Some(11);
+const OUTSIDE: Option<Status> = Some(Status::Access);
 
 /// What joining twice, or leaving without having joined, is called here.
-fn wrong_time(error: u32) -> cpg_error_t {
-    match cpg_error_t::from_number(error) {
+fn wrong_time(error: Status) -> cpg_error_t {
+    match cpg_error_t::from_status(error) {
         cpg_error_t::CPG_ERR_EXIST | cpg_error_t::CPG_ERR_NOT_EXIST => cpg_error_t::CPG_ERR_INVALID_PARAM,
         error => error,
     }
@@ -37,7 +38,7 @@ pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *m
 /// Closes the connection; the handle is bad from now on.
 #[no_mangle]
 pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cpg_error_t {
-    cpg_error_t::from_number(evensong_cpg::finalize::<Callbacks>(handle))
+    cpg_error_t::from_status(evensong_cpg::finalize::<Callbacks>(handle))
 }
 
 /// A descriptor to poll: readable while `cpg_dispatch` has something to do. Not to be read from,
@@ -45,7 +46,7 @@ pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cpg_error_t {
 #[no_mangle]
 pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cpg_error_t {
     // SAFETY: the program's pointer.
-    cpg_error_t::from_number(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
+    cpg_error_t::from_status(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
 }
 
 /// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
@@ -57,7 +58,7 @@ pub extern "C-unwind" fn cpg_dispatch(
 ) -> cpg_error_t {
     // SAFETY: arguments of a C call are initialized.
     let extent = openais::extent(unsafe { number(dispatch_types) });
-    cpg_error_t::from_number(evensong_cpg::dispatch::<Callbacks>(handle, extent))
+    cpg_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, extent))
 }
 
 /// Joins a group. A handle is in one group at a time.
@@ -84,7 +85,7 @@ pub unsafe extern "C" fn cpg_mcast_joined(
     iov_len: c_int,
 ) -> cpg_error_t {
     // SAFETY: arguments of a C call are initialized; the program's pointer.
-    cpg_error_t::from_number(unsafe {
+    cpg_error_t::from_status(unsafe {
         evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len), OUTSIDE)
     })
 }
@@ -99,7 +100,7 @@ pub unsafe extern "C" fn cpg_membership_get(
     member_list_entries: *mut c_int,
 ) -> cpg_error_t {
     // SAFETY: the program's pointers.
-    cpg_error_t::from_number(unsafe {
+    cpg_error_t::from_status(unsafe {
         evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, OUTSIDE)
     })
 }

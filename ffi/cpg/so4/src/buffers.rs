@@ -8,8 +8,9 @@ use std::ffi::c_void;
 use std::ptr::NonNull;
 use std::sync::Arc;
 
-use evensong_client::{code, lock_shortly};
+use evensong_client::lock_shortly;
 use evensong_cpg::Instance;
+use evensong_proto::Status;
 use parking_lot::Mutex;
 
 use crate::generation::Callbacks;
@@ -17,21 +18,18 @@ use crate::generation::Callbacks;
 /// Largest message of `cpg_zcb_mcast_joined`, the original's.
 const ZCB_MAX: usize = 1024 * 1024;
 
-/// `CS_ERR_NOT_EXIST`.
-const NOT_EXIST: u32 = 12;
-
 /// Sends the first bytes of a buffer.
-pub fn mcast(instance: &Instance<Callbacks>, guarantee: u32, start: *const c_void, len: usize) -> u32 {
+pub fn mcast(instance: &Instance<Callbacks>, guarantee: u32, start: *const c_void, len: usize) -> Status {
     if len > ZCB_MAX {
-        return code::TOO_BIG;
+        return Status::TooBig;
     }
     let pages = match instance.extras.buffers.get(start) {
         Ok(pages) => pages,
         Err(error) => return error,
     };
-    let Some(part) = pages.part(len) else { return code::INVALID_PARAM };
+    let Some(part) = pages.part(len) else { return Status::InvalidParam };
     if !instance.is_joined() {
-        return NOT_EXIST;
+        return Status::NotExist;
     }
     // SAFETY: the pages live as long as `pages`.
     unsafe { evensong_cpg::mcast(instance, guarantee, &[part]) }
@@ -80,24 +78,24 @@ pub struct Buffers(Mutex<BTreeMap<usize, Arc<Pages>>>);
 
 impl Buffers {
     /// A new buffer. Errors are `cs_error_t` values here.
-    pub fn alloc(&self, len: usize) -> Result<NonNull<c_void>, u32> {
-        let pages = Pages::map(len).ok_or(code::NO_MEMORY)?;
+    pub fn alloc(&self, len: usize) -> Result<NonNull<c_void>, Status> {
+        let pages = Pages::map(len).ok_or(Status::NoMemory)?;
         let start = pages.start;
-        lock_shortly(&self.0).ok_or(code::TRY_AGAIN)?.insert(start.as_ptr() as usize, Arc::new(pages));
+        lock_shortly(&self.0).ok_or(Status::TryAgain)?.insert(start.as_ptr() as usize, Arc::new(pages));
         Ok(start)
     }
 
     /// The buffer that starts at an address; a send under way keeps it while another thread
     /// frees it.
-    pub fn get(&self, start: *const c_void) -> Result<Arc<Pages>, u32> {
-        let all = lock_shortly(&self.0).ok_or(code::TRY_AGAIN)?;
-        all.get(&(start as usize)).cloned().ok_or(code::INVALID_PARAM)
+    pub fn get(&self, start: *const c_void) -> Result<Arc<Pages>, Status> {
+        let all = lock_shortly(&self.0).ok_or(Status::TryAgain)?;
+        all.get(&(start as usize)).cloned().ok_or(Status::InvalidParam)
     }
 
     /// Gives a buffer back.
-    pub fn free(&self, start: *const c_void) -> Result<(), u32> {
-        let pages = lock_shortly(&self.0).ok_or(code::TRY_AGAIN)?.remove(&(start as usize));
-        pages.map(drop).ok_or(code::INVALID_PARAM)
+    pub fn free(&self, start: *const c_void) -> Result<(), Status> {
+        let pages = lock_shortly(&self.0).ok_or(Status::TryAgain)?.remove(&(start as usize));
+        pages.map(drop).ok_or(Status::InvalidParam)
     }
 }
 
@@ -114,7 +112,7 @@ mod tests {
         assert!(pages.part(1).is_some() && pages.part(2).is_none());
         assert!(buffers.get(start.wrapping_byte_add(1)).is_err() && buffers.get(std::ptr::null()).is_err());
         assert_eq!(buffers.free(start), Ok(()));
-        assert_eq!(buffers.free(start), Err(code::INVALID_PARAM));
-        assert_eq!(buffers.alloc(usize::MAX / 2), Err(code::NO_MEMORY));
+        assert_eq!(buffers.free(start), Err(Status::InvalidParam));
+        assert_eq!(buffers.alloc(usize::MAX / 2), Err(Status::NoMemory));
     }
 }

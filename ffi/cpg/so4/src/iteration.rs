@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use evensong_client::{code, lock_shortly, Handles};
+use evensong_client::{lock_shortly, Handles};
 use evensong_cpg::{c_name, Generation, Instance};
 use evensong_proto::ids::GroupName;
-use evensong_proto::{reply, request, IterationKind};
+use evensong_proto::{reply, request, IterationKind, Status};
 
 use crate::generation::Callbacks;
 use crate::types::cpg_iteration_description_t;
@@ -26,11 +26,11 @@ pub fn kind(number: u32) -> Option<IterationKind> {
 }
 
 /// Begins an iteration.
-pub fn begin(handle: u64, kind: IterationKind, group: &GroupName) -> Result<u64, u32> {
-    let instance = Callbacks::handles().get(handle).ok_or(code::BAD_HANDLE)?;
+pub fn begin(handle: u64, kind: IterationKind, group: &GroupName) -> Result<u64, Status> {
+    let instance = Callbacks::handles().get(handle).ok_or(Status::BadHandle)?;
     let arguments = request::cpg_iteration_start(kind, group);
     let number = match instance.call(request::kind::CPG_ITERATION_START, &arguments)? {
-        (code::OK, body) => reply::decode_iteration(&body).map_err(|_| code::LIBRARY)?,
+        (Status::Ok, body) => reply::decode_iteration(&body).map_err(|_| Status::Library)?,
         (error, _) => return Err(error),
     };
     let iteration = ITERATIONS.insert(Iteration { instance: Arc::clone(&instance), number })?;
@@ -38,24 +38,24 @@ pub fn begin(handle: u64, kind: IterationKind, group: &GroupName) -> Result<u64,
         Some(mut all) => all.push(iteration),
         None => {
             ITERATIONS.remove(iteration);
-            return Err(code::TRY_AGAIN);
+            return Err(Status::TryAgain);
         }
     }
     if instance.is_finalized() {
         // Finalized meanwhile; its clean-up may have run before the push.
         end_all(&instance);
-        return Err(code::BAD_HANDLE);
+        return Err(Status::BadHandle);
     }
     Ok(iteration)
 }
 
 /// The next step; `CS_ERR_NO_SECTIONS` from the daemon at the end.
-pub fn next(handle: u64) -> Result<cpg_iteration_description_t, u32> {
-    let iteration = ITERATIONS.get(handle).ok_or(code::BAD_HANDLE)?;
+pub fn next(handle: u64) -> Result<cpg_iteration_description_t, Status> {
+    let iteration = ITERATIONS.get(handle).ok_or(Status::BadHandle)?;
     let arguments = request::cpg_iteration(iteration.number);
     match iteration.instance.call(request::kind::CPG_ITERATION_NEXT, &arguments)? {
-        (code::OK, body) => {
-            let (group, node, pid) = reply::decode_iteration_item(&body).map_err(|_| code::LIBRARY)?;
+        (Status::Ok, body) => {
+            let (group, node, pid) = reply::decode_iteration_item(&body).map_err(|_| Status::Library)?;
             Ok(cpg_iteration_description_t { group: c_name(&group), nodeid: node.0, pid })
         }
         (error, _) => Err(error),
@@ -63,8 +63,8 @@ pub fn next(handle: u64) -> Result<cpg_iteration_description_t, u32> {
 }
 
 /// Ends an iteration. Its handle stays when the daemon could not be asked, as in the original.
-pub fn end(handle: u64) -> u32 {
-    let Some(iteration) = ITERATIONS.get(handle) else { return code::BAD_HANDLE };
+pub fn end(handle: u64) -> Status {
+    let Some(iteration) = ITERATIONS.get(handle) else { return Status::BadHandle };
     let arguments = request::cpg_iteration(iteration.number);
     match iteration.instance.call(request::kind::CPG_ITERATION_END, &arguments) {
         Ok((error, _)) => {

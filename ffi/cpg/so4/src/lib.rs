@@ -12,18 +12,18 @@ pub mod types;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_client::{code, guard, guard_quick};
-use evensong_cpg::{answer, group_of, with, Extent, NAME_TOO_LONG};
+use evensong_client::{guard, guard_quick};
+use evensong_cpg::{answer, group_of, with, Extent};
 use evensong_proto::ids::GroupName;
-use evensong_proto::IterationKind;
+use evensong_proto::{IterationKind, Status};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use libc::iovec;
 
 use generation::Callbacks;
 use types::*;
 
-fn status(body: impl FnOnce() -> u32) -> cs_error_t {
-    cs_error_t::from_number(guard(body))
+fn status(body: impl FnOnce() -> Status) -> cs_error_t {
+    cs_error_t::from_status(guard(body))
 }
 
 /// Connects to the daemon. `callbacks` may be NULL, and so may its functions.
@@ -36,7 +36,7 @@ pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *m
         totem_confchg: None,
     });
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cpg::initialize(handle, callbacks, 0, 0, std::ptr::null_mut()) })
+    cs_error_t::from_status(unsafe { evensong_cpg::initialize(handle, callbacks, 0, 0, std::ptr::null_mut()) })
 }
 
 /// Connects to the daemon, with the struct of `model`, which may be NULL, and a context.
@@ -60,7 +60,7 @@ pub unsafe extern "C" fn cpg_model_initialize(
     });
     let flags = data.map_or(0, |data| data.flags);
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe {
+    cs_error_t::from_status(unsafe {
         evensong_cpg::initialize(handle, callbacks, flags, CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF, context)
     })
 }
@@ -68,7 +68,7 @@ pub unsafe extern "C" fn cpg_model_initialize(
 /// Closes the connection; the handle and its iterations are bad from now on.
 #[no_mangle]
 pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
-    cs_error_t::from_number(evensong_cpg::finalize::<Callbacks>(handle))
+    cs_error_t::from_status(evensong_cpg::finalize::<Callbacks>(handle))
 }
 
 /// A descriptor to poll: readable while `cpg_dispatch` has something to do. Not to be read from,
@@ -76,14 +76,14 @@ pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
 #[no_mangle]
 pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
+    cs_error_t::from_status(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
 }
 
 /// Largest message that is sent in one piece, in bytes. Larger ones are cut up on the way.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_max_atomic_msgsize_get(handle: cpg_handle_t, size: *mut u32) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe {
+    cs_error_t::from_status(unsafe {
         evensong_cpg::get::<Callbacks, _>(handle, size, |instance| instance.connection.max_atomic())
     })
 }
@@ -92,13 +92,13 @@ pub unsafe extern "C" fn cpg_max_atomic_msgsize_get(handle: cpg_handle_t, size: 
 #[no_mangle]
 pub unsafe extern "C" fn cpg_context_get(handle: cpg_handle_t, context: *mut *mut c_void) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cpg::context_get::<Callbacks>(handle, context) })
+    cs_error_t::from_status(unsafe { evensong_cpg::context_get::<Callbacks>(handle, context) })
 }
 
 /// Sets the pointer that the program keeps with the handle.
 #[no_mangle]
 pub extern "C" fn cpg_context_set(handle: cpg_handle_t, context: *mut c_void) -> cs_error_t {
-    cs_error_t::from_number(evensong_cpg::context_set::<Callbacks>(handle, context))
+    cs_error_t::from_status(evensong_cpg::context_set::<Callbacks>(handle, context))
 }
 
 /// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
@@ -116,21 +116,21 @@ pub extern "C-unwind" fn cpg_dispatch(
         // Any other acts as blocking, as in the original.
         _ => Extent::Blocking,
     };
-    cs_error_t::from_number(evensong_cpg::dispatch::<Callbacks>(handle, extent))
+    cs_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, extent))
 }
 
 /// Joins a group. A handle is in one group at a time.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_join(handle: cpg_handle_t, group: *const cpg_name) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cpg::join::<Callbacks>(handle, group) })
+    cs_error_t::from_status(unsafe { evensong_cpg::join::<Callbacks>(handle, group) })
 }
 
 /// Leaves a group.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_leave(handle: cpg_handle_t, group: *const cpg_name) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
+    cs_error_t::from_status(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
 }
 
 /// Sends a message to the group that the handle is in, the sender included. `CS_ERR_TRY_AGAIN`:
@@ -143,7 +143,7 @@ pub unsafe extern "C" fn cpg_mcast_joined(
     iov_len: c_uint,
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized; the program's pointer.
-    cs_error_t::from_number(unsafe {
+    cs_error_t::from_status(unsafe {
         evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, iov_len as usize, None)
     })
 }
@@ -158,7 +158,7 @@ pub unsafe extern "C" fn cpg_membership_get(
     member_list_entries: *mut c_int,
 ) -> cs_error_t {
     // SAFETY: the program's pointers.
-    cs_error_t::from_number(unsafe {
+    cs_error_t::from_status(unsafe {
         evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, None)
     })
 }
@@ -167,7 +167,7 @@ pub unsafe extern "C" fn cpg_membership_get(
 #[no_mangle]
 pub unsafe extern "C" fn cpg_local_get(handle: cpg_handle_t, local_nodeid: *mut c_uint) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cpg::local_get::<Callbacks>(handle, local_nodeid) })
+    cs_error_t::from_status(unsafe { evensong_cpg::local_get::<Callbacks>(handle, local_nodeid) })
 }
 
 /// Whether messages should be held back for a member that lags behind.
@@ -177,7 +177,7 @@ pub unsafe extern "C" fn cpg_flow_control_state_get(
     flow_control_enabled: *mut cpg_flow_control_state_t,
 ) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_cpg::flow_control::<Callbacks>(handle, flow_control_enabled) })
+    cs_error_t::from_status(unsafe { evensong_cpg::flow_control::<Callbacks>(handle, flow_control_enabled) })
 }
 
 /// Gets a buffer for `cpg_zcb_mcast_joined`, page aligned.
@@ -186,11 +186,11 @@ pub unsafe extern "C" fn cpg_zcb_alloc(handle: cpg_handle_t, size: usize, buffer
     status(|| {
         with::<Callbacks>(handle, |instance| {
             if buffer.is_null() {
-                return code::INVALID_PARAM;
+                return Status::InvalidParam;
             }
             // Nothing of it is the daemon's, but programs learn here that there is none.
             if !instance.connection.look_alive() {
-                return code::LIBRARY;
+                return Status::Library;
             }
             let start = instance.extras.buffers.alloc(size).map(|start| start.as_ptr());
             // SAFETY: checked for NULL above.
@@ -204,7 +204,7 @@ pub unsafe extern "C" fn cpg_zcb_alloc(handle: cpg_handle_t, size: usize, buffer
 pub extern "C" fn cpg_zcb_free(handle: cpg_handle_t, buffer: *mut c_void) -> cs_error_t {
     status(|| {
         with::<Callbacks>(handle, |instance| {
-            instance.extras.buffers.free(buffer).map_or_else(|error| error, |()| code::OK)
+            instance.extras.buffers.free(buffer).map_or_else(|error| error, |()| Status::Ok)
         })
     })
 }
@@ -218,7 +218,7 @@ pub extern "C" fn cpg_zcb_mcast_joined(
     msg: *mut c_void,
     msg_len: usize,
 ) -> cs_error_t {
-    cs_error_t::from_number(guard_quick(|| {
+    cs_error_t::from_status(guard_quick(|| {
         with(handle, |instance| {
             // SAFETY: arguments of a C call are initialized.
             let guarantee = unsafe { number(guarantee) };
@@ -238,18 +238,18 @@ pub unsafe extern "C" fn cpg_iteration_initialize(
     status(|| {
         // SAFETY: NULL or a name.
         let name = match unsafe { group_of(group) } {
-            Err(NAME_TOO_LONG) => return NAME_TOO_LONG,
+            Err(Status::NameTooLong) => return Status::NameTooLong,
             other => other.ok(),
         };
         // SAFETY: arguments of a C call are initialized.
         let kind = iteration::kind(unsafe { number(iteration_type) });
         let begun = match (kind, name) {
-            _ if cpg_iteration_handle.is_null() => return code::INVALID_PARAM,
+            _ if cpg_iteration_handle.is_null() => return Status::InvalidParam,
             (Some(IterationKind::OneGroup), Some(name)) => iteration::begin(handle, IterationKind::OneGroup, &name),
-            (None | Some(IterationKind::OneGroup), _) | (_, Some(_)) => return code::INVALID_PARAM,
+            (None | Some(IterationKind::OneGroup), _) | (_, Some(_)) => return Status::InvalidParam,
             (Some(kind), None) => match GroupName::new(&[]) {
                 Some(none) => iteration::begin(handle, kind, &none),
-                None => return code::LIBRARY,
+                None => return Status::Library,
             },
         };
         // SAFETY: checked for NULL above.
@@ -264,7 +264,7 @@ pub unsafe extern "C" fn cpg_iteration_next(
     description: *mut cpg_iteration_description_t,
 ) -> cs_error_t {
     status(|| match description.is_null() {
-        true => code::INVALID_PARAM,
+        true => Status::InvalidParam,
         // SAFETY: checked for NULL.
         false => unsafe { answer(description, iteration::next(handle)) },
     })

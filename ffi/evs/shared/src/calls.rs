@@ -3,9 +3,9 @@
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 
-use evensong_client::{code, guard, guard_quick, Connection, Service};
+use evensong_client::{guard, guard_quick, Connection, Service};
 use evensong_proto::ids::{EvsGroup, NodeId};
-use evensong_proto::{reply, request, MAX_BODY};
+use evensong_proto::{reply, request, Status, MAX_BODY};
 
 use crate::instance::{with, Generation, Instance};
 use crate::types::evs_group;
@@ -17,12 +17,12 @@ const GROUPS_MAX: usize = MAX_BODY as usize / size_of::<EvsGroup>();
 ///
 /// # Safety
 /// NULL, or an array of that many entries.
-pub(crate) unsafe fn entries<'a, T>(start: *const T, len: usize) -> Result<&'a [T], u32> {
+pub(crate) unsafe fn entries<'a, T>(start: *const T, len: usize) -> Result<&'a [T], Status> {
     if len == 0 {
         return Ok(&[]);
     }
     if start.is_null() || len > isize::MAX as usize / size_of::<T>() {
-        return Err(code::INVALID_PARAM);
+        return Err(Status::InvalidParam);
     }
     // SAFETY: the caller's promise.
     Ok(unsafe { std::slice::from_raw_parts(start, len) })
@@ -33,7 +33,7 @@ pub(crate) unsafe fn entries<'a, T>(start: *const T, len: usize) -> Result<&'a [
 ///
 /// # Safety
 /// As [`entries`].
-pub(crate) unsafe fn groups_of(start: *const evs_group, len: usize) -> Result<Vec<EvsGroup>, u32> {
+pub(crate) unsafe fn groups_of(start: *const evs_group, len: usize) -> Result<Vec<EvsGroup>, Status> {
     // SAFETY: the caller's promise.
     let groups = unsafe { entries(start, len) }?;
     Ok(groups.iter().take(GROUPS_MAX + 1).map(|group| EvsGroup(group.key.map(|byte| byte as u8))).collect())
@@ -41,10 +41,10 @@ pub(crate) unsafe fn groups_of(start: *const evs_group, len: usize) -> Result<Ve
 
 /// Connects and makes a handle; without callbacks all events are skipped. A daemon that is not
 /// there is `CS_ERR_TRY_AGAIN`, as in every release that had evs: programs wait for it that way.
-pub unsafe fn initialize<G: Generation>(handle: *mut u64, callbacks: G) -> u32 {
+pub unsafe fn initialize<G: Generation>(handle: *mut u64, callbacks: G) -> Status {
     guard(|| {
         if handle.is_null() {
-            return code::INVALID_PARAM;
+            return Status::InvalidParam;
         }
         let new = match Connection::connect(Service::Evs) {
             Ok(connection) => {
@@ -52,14 +52,14 @@ pub unsafe fn initialize<G: Generation>(handle: *mut u64, callbacks: G) -> u32 {
                 G::initialized(&instance);
                 G::handles().insert(instance)
             }
-            Err(code::LIBRARY) => Err(code::TRY_AGAIN),
+            Err(Status::Library) => Err(Status::TryAgain),
             Err(error) => Err(error),
         };
         match new {
             Ok(new) => {
                 // SAFETY: checked for NULL above.
                 unsafe { handle.write(new) };
-                code::OK
+                Status::Ok
             }
             Err(error) => error,
         }
@@ -67,25 +67,25 @@ pub unsafe fn initialize<G: Generation>(handle: *mut u64, callbacks: G) -> u32 {
 }
 
 /// Ends a handle and its connection. The daemon is not asked, as in the original.
-pub fn finalize<G: Generation>(handle: u64) -> u32 {
+pub fn finalize<G: Generation>(handle: u64) -> Status {
     guard(|| {
-        let Some(instance) = G::handles().get(handle) else { return code::BAD_HANDLE };
+        let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };
         if instance.finalized.swap(true, Ordering::AcqRel) {
-            return code::BAD_HANDLE;
+            return Status::BadHandle;
         }
         G::handles().remove(handle);
         instance.connection.shut_down();
-        code::OK
+        Status::Ok
     })
 }
 
 /// The callbacks of a handle.
-pub fn callbacks<G: Generation>(handle: u64) -> Result<G, u32> {
-    let mut callbacks = Err(code::BAD_HANDLE);
+pub fn callbacks<G: Generation>(handle: u64) -> Result<G, Status> {
+    let mut callbacks = Err(Status::BadHandle);
     let error = guard_quick(|| {
         with::<G>(handle, |instance| {
             callbacks = Ok(instance.callbacks);
-            code::OK
+            Status::Ok
         })
     });
     callbacks.map_err(|_| error)
@@ -95,43 +95,43 @@ pub fn callbacks<G: Generation>(handle: u64) -> Result<G, u32> {
 ///
 /// # Safety
 /// `place` is NULL or writable.
-unsafe fn get<G: Generation, T>(handle: u64, place: *mut T, what: impl FnOnce(&Instance<G>) -> T) -> u32 {
+unsafe fn get<G: Generation, T>(handle: u64, place: *mut T, what: impl FnOnce(&Instance<G>) -> T) -> Status {
     guard(|| {
         with(handle, |instance| {
             if place.is_null() {
-                return code::INVALID_PARAM;
+                return Status::InvalidParam;
             }
             // SAFETY: checked for NULL above.
             unsafe { place.write(what(instance)) };
-            code::OK
+            Status::Ok
         })
     })
 }
 
 /// The descriptor to poll.
-pub unsafe fn fd_get<G: Generation>(handle: u64, fd: *mut c_int) -> u32 {
+pub unsafe fn fd_get<G: Generation>(handle: u64, fd: *mut c_int) -> Status {
     // SAFETY: the caller's pointer.
     unsafe { get::<G, _>(handle, fd, |instance| instance.connection.fd()) }
 }
 
 /// The pointer that the program keeps with the handle.
-pub unsafe fn context_get<G: Generation>(handle: u64, context: *mut *mut c_void) -> u32 {
+pub unsafe fn context_get<G: Generation>(handle: u64, context: *mut *mut c_void) -> Status {
     // SAFETY: the caller's pointer.
     unsafe { get::<G, _>(handle, context, |instance| instance.context.load(Ordering::Relaxed)) }
 }
 
 /// Sets that pointer.
-pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> u32 {
+pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
             instance.context.store(context, Ordering::Relaxed);
-            code::OK
+            Status::Ok
         })
     })
 }
 
 /// Joins groups; too many are for the daemon to refuse, which needs to see one too many.
-pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: usize) -> u32 {
+pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: usize) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
             // SAFETY: the caller's pointer.
@@ -140,9 +140,9 @@ pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: 
                 Err(error) => return error,
             };
             let shown = &groups[..groups.len().min(request::EVS_JOIN_GROUPS_MAX + 1)];
-            let Some(mut joined) = instance.connection.hold(&instance.joined) else { return code::TRY_AGAIN };
+            let Some(mut joined) = instance.connection.hold(&instance.joined) else { return Status::TryAgain };
             let error = answer(instance.call(request::kind::EVS_JOIN, &request::evs_groups(shown)));
-            if error == code::OK {
+            if error == Status::Ok {
                 joined.join(&groups);
                 instance.groups.store(joined.count(), Ordering::Relaxed);
             }
@@ -152,18 +152,18 @@ pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: 
 }
 
 /// Leaves groups. At the first that was not joined it stops.
-pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count: usize) -> u32 {
+pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count: usize) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
             // SAFETY: the caller's pointer.
             let groups = match unsafe { groups_of(groups, count) } {
                 Ok(groups) if groups.len() <= GROUPS_MAX => groups,
-                Ok(_) => return code::INVALID_PARAM,
+                Ok(_) => return Status::InvalidParam,
                 Err(error) => return error,
             };
-            let Some(mut joined) = instance.connection.hold(&instance.joined) else { return code::TRY_AGAIN };
+            let Some(mut joined) = instance.connection.hold(&instance.joined) else { return Status::TryAgain };
             let error = answer(instance.call(request::kind::EVS_LEAVE, &request::evs_groups(&groups)));
-            if matches!(error, code::OK | code::NOT_EXIST) {
+            if matches!(error, Status::Ok | Status::NotExist) {
                 joined.leave(&groups);
                 instance.groups.store(joined.count(), Ordering::Relaxed);
             }
@@ -172,7 +172,7 @@ pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count:
     })
 }
 
-fn answer(result: Result<(u32, Vec<u8>), u32>) -> u32 {
+fn answer(result: Result<(Status, Vec<u8>), Status>) -> Status {
     result.map_or_else(|error| error, |(error, _)| error)
 }
 
@@ -185,14 +185,14 @@ pub unsafe fn membership<G: Generation, N, C: Copy + TryInto<usize> + TryFrom<us
     members: *mut N,
     room: *mut C,
     node: impl Fn(&Instance<G>, u32) -> N,
-) -> u32 {
+) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
             if room.is_null() {
-                return code::INVALID_PARAM;
+                return Status::InvalidParam;
             }
             // SAFETY: checked for NULL above.
-            let Ok(fits) = unsafe { room.read() }.try_into() else { return code::INVALID_PARAM };
+            let Ok(fits) = unsafe { room.read() }.try_into() else { return Status::InvalidParam };
             let (own, all) = match told_last(instance) {
                 Ok(answer) => answer,
                 Err(error) => return error,
@@ -208,17 +208,17 @@ pub unsafe fn membership<G: Generation, N, C: Copy + TryInto<usize> + TryFrom<us
                     unsafe { members.add(at).write(node(instance, member.0)) };
                 }
             }
-            let Ok(fits) = fits.try_into() else { return code::LIBRARY };
+            let Ok(fits) = fits.try_into() else { return Status::Library };
             // SAFETY: checked for NULL above.
             unsafe { room.write(fits) };
-            code::OK
+            Status::Ok
         })
     })
 }
 
-fn told_last<G: Generation>(instance: &Instance<G>) -> Result<(NodeId, Vec<NodeId>), u32> {
+fn told_last<G: Generation>(instance: &Instance<G>) -> Result<(NodeId, Vec<NodeId>), Status> {
     match instance.call(request::kind::EVS_MEMBERSHIP, &[])? {
-        (code::OK, body) => reply::decode_evs_membership(&body).map_err(|_| code::LIBRARY),
+        (Status::Ok, body) => reply::decode_evs_membership(&body).map_err(|_| Status::Library),
         (error, _) => Err(error),
     }
 }

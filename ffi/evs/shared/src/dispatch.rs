@@ -10,9 +10,10 @@ use std::ffi::c_void;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
-use evensong_client::{code, guard_quick, Active, Connection, Course, Event, Extent, Next};
+use evensong_client::{guard_quick, Active, Connection, Course, Event, Extent, Next};
 use evensong_proto::event::{self, kind};
 use evensong_proto::ids::RingId;
+use evensong_proto::Status;
 
 use crate::instance::{Generation, Instance};
 
@@ -55,14 +56,14 @@ enum Step {
     /// Poll this descriptor.
     Wait(i32),
     /// The turn is over.
-    Return(u32),
+    Return(Status),
 }
 
 /// Calls the program's functions for what is due. The frame has nothing to destroy, see above.
-pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> u32 {
+pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> Status {
     let begun = Active::begin(G::turns(), || match G::handles().get(handle) {
         Some(instance) => Ok(Turn::new(instance, extent)),
-        None => Err(code::BAD_HANDLE),
+        None => Err(Status::BadHandle),
     });
     let mut turn = match begun {
         Ok(turn) => turn,
@@ -99,15 +100,15 @@ impl<G: Generation> Turn<G> {
     /// Works up to the next thing that has to be done outside. Not called again after it said
     /// `Return`.
     fn step(&mut self) -> Step {
-        let mut step = Step::Return(code::LIBRARY);
+        let mut step = Step::Return(Status::Library);
         guard_quick(|| {
             step = self.advance();
-            code::OK
+            Status::Ok
         });
         if let Step::Return(_) = step {
             guard_quick(|| {
                 self.end(Course::end);
-                code::OK
+                Status::Ok
             });
         }
         step
@@ -128,7 +129,7 @@ impl<G: Generation> Turn<G> {
             Next::Wait(fd) => Step::Wait(fd),
             Next::Over(error) => Step::Return(error),
             Next::Gone if instance.finalized.load(Ordering::Acquire) => Step::Return(G::FINALIZED_WAITING),
-            Next::Gone => Step::Return(code::LIBRARY),
+            Next::Gone => Step::Return(Status::Library),
         }
     }
 
@@ -151,7 +152,7 @@ impl<G: Generation> evensong_client::Turn for Turn<G> {
     fn abandon(&mut self) {
         guard_quick(|| {
             self.end(Course::abandon);
-            code::OK
+            Status::Ok
         });
     }
 }
@@ -165,7 +166,7 @@ unsafe fn step_for(event: &Event) -> Step {
         }
         // SAFETY: the caller's promise.
         kind::EVS_CONFCHG => unsafe { configuration(event) },
-        _ => Step::Return(code::LIBRARY),
+        _ => Step::Return(Status::Library),
     }
 }
 
@@ -177,7 +178,7 @@ unsafe fn step_for(event: &Event) -> Step {
 unsafe fn configuration(event: &Event) -> Step {
     // SAFETY: the caller's promise; the daemon does not write to what it has handed over.
     let copy = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) }.to_vec();
-    let Ok(change) = event::decode_evs_confchg(&copy) else { return Step::Return(code::LIBRARY) };
+    let Ok(change) = event::decode_evs_confchg(&copy) else { return Step::Return(Status::Library) };
     let (members, left, joined) = (change.members.len(), change.left.len(), change.joined.len());
     let lists = copy.len() - (members + left + joined) * size_of::<u32>();
     let list = |before: usize, len: usize| {

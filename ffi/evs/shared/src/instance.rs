@@ -4,7 +4,8 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::{code, Connection, Handles, Known, Turns};
+use evensong_client::{Connection, Handles, Known, Turns};
+use evensong_proto::Status;
 
 use crate::dispatch::{Configuration, Message, Turn};
 use crate::joined::Joined;
@@ -13,9 +14,9 @@ use crate::joined::Joined;
 /// the library lends them.
 pub trait Generation: Copy + Send + Sync + 'static {
     /// What a dispatch answers when its handle was finalized meanwhile.
-    const FINALIZED: u32 = code::BAD_HANDLE;
+    const FINALIZED: Status = Status::BadHandle;
     /// The same while it waited.
-    const FINALIZED_WAITING: u32 = Self::FINALIZED;
+    const FINALIZED_WAITING: Status = Self::FINALIZED;
 
     /// What a handle has besides in this generation.
     type Extras: Default + Send + Sync;
@@ -79,18 +80,18 @@ impl<G: Generation> Instance<G> {
     }
 
     /// A synchronous request without a message.
-    pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<(u32, Vec<u8>), u32> {
+    pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<(Status, Vec<u8>), Status> {
         // SAFETY: no memory besides the slice is named.
         unsafe { self.connection.call(kind, 0, 0, arguments, &[]) }
     }
 }
 
 /// Does something with the instance of a handle.
-pub(crate) fn with<G: Generation>(handle: u64, body: impl FnOnce(&Instance<G>) -> u32) -> u32 {
-    let Some(instance) = G::handles().get(handle) else { return code::BAD_HANDLE };
+pub(crate) fn with<G: Generation>(handle: u64, body: impl FnOnce(&Instance<G>) -> Status) -> Status {
+    let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };
     match body(&instance) {
         // Another thread ended the handle meanwhile; the daemon is well.
-        code::LIBRARY if instance.finalized.load(Ordering::Acquire) => code::BAD_HANDLE,
+        Status::Library if instance.finalized.load(Ordering::Acquire) => Status::BadHandle,
         answer => answer,
     }
 }

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
-use evensong_client::{code, guard_quick};
+use evensong_client::guard_quick;
 use evensong_proto::ids::EvsGroup;
-use evensong_proto::{request, Guarantee};
+use evensong_proto::{request, Guarantee, Status};
 use libc::iovec;
 
 use crate::calls::{entries, groups_of};
@@ -23,7 +23,7 @@ fn guarantee(number: u32) -> Guarantee {
 
 /// Sends to the groups that the handle is in. Entries of the array with an address and a length
 /// describe readable memory.
-pub unsafe fn mcast_joined<G: Generation>(handle: u64, guarantee: u32, iov: *const iovec, iov_len: usize) -> u32 {
+pub unsafe fn mcast_joined<G: Generation>(handle: u64, guarantee: u32, iov: *const iovec, iov_len: usize) -> Status {
     guard_quick(|| {
         with::<G>(handle, |instance| {
             // SAFETY: the caller's pointer.
@@ -44,7 +44,7 @@ pub unsafe fn mcast_groups<G: Generation>(
     count: usize,
     iov: *const iovec,
     iov_len: usize,
-) -> u32 {
+) -> Status {
     guard_quick(|| {
         with::<G>(handle, |instance| {
             // SAFETY: the caller's pointers.
@@ -68,12 +68,12 @@ unsafe fn send<G: Generation>(
     number: u32,
     groups: &[EvsGroup],
     iov: &[iovec],
-) -> u32 {
+) -> Status {
     let mut total = 0usize;
     for part in iov {
         total = total.saturating_add(part.iov_len);
         if part.iov_base.is_null() && part.iov_len != 0 {
-            return code::INVALID_PARAM;
+            return Status::InvalidParam;
         }
     }
     let carried = match kind {
@@ -81,14 +81,14 @@ unsafe fn send<G: Generation>(
         _ => groups.len(),
     };
     if total > instance.connection.max_atomic() as usize || !request::evs_fits(carried, total) {
-        return code::INVALID_PARAM;
+        return Status::InvalidParam;
     }
     let a = groups.len() as u32;
     let head = if groups.is_empty() { Vec::new() } else { request::evs_groups(groups) };
     let flags = request::mcast_flags(guarantee(number));
     // SAFETY: the caller's promise; entries without an address have length 0.
     match unsafe { instance.connection.send(kind, flags, a, &head, iov) } {
-        Ok(()) => code::OK,
+        Ok(()) => Status::Ok,
         Err(error) => error,
     }
 }

@@ -5,6 +5,7 @@ use std::thread::LocalKey;
 use evensong_client::{Handles, Turns};
 use evensong_evs::openais;
 use evensong_evs::{Configuration, Generation, Instance, Message, Turn};
+use evensong_proto::Status;
 
 use crate::nodes::{self, address_of, in_addr_of, Nodes};
 use crate::{address, ipv4};
@@ -27,7 +28,7 @@ thread_local! {
 }
 
 impl Generation for Callbacks {
-    const FINALIZED: u32 = openais::FINALIZED;
+    const FINALIZED: Status = openais::FINALIZED;
     type Extras = Nodes;
 
     fn handles() -> &'static Handles<Instance<Self>> {

@@ -49,13 +49,13 @@ pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *m
         }
     };
     // SAFETY: the program's pointer.
-    evs_error_t::from_number(unsafe { evensong_evs::initialize(handle, callbacks) })
+    evs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
 
 /// Closes the connection; the handle is bad from now on.
 #[no_mangle]
 pub extern "C" fn evs_finalize(handle: evs_handle_t) -> evs_error_t {
-    evs_error_t::from_number(evensong_evs::finalize::<Callbacks>(handle))
+    evs_error_t::from_status(evensong_evs::finalize::<Callbacks>(handle))
 }
 
 /// A descriptor to poll: readable while `evs_dispatch` has something to do. Not to be read from,
@@ -63,7 +63,7 @@ pub extern "C" fn evs_finalize(handle: evs_handle_t) -> evs_error_t {
 #[no_mangle]
 pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> evs_error_t {
     // SAFETY: the program's pointer.
-    evs_error_t::from_number(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
+    evs_error_t::from_status(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
 }
 
 /// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
@@ -75,21 +75,21 @@ pub extern "C-unwind" fn evs_dispatch(
 ) -> evs_error_t {
     // SAFETY: arguments of a C call are initialized.
     let extent = openais::extent(unsafe { number(dispatch_types) });
-    evs_error_t::from_number(evensong_evs::dispatch::<Callbacks>(handle, extent))
+    evs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, extent))
 }
 
 /// Joins groups, at most 50 a call; a handle can be in any number.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
     // SAFETY: the program's pointer.
-    evs_error_t::from_number(unsafe { evensong_evs::join::<Callbacks>(handle, groups, length(group_cnt)) })
+    evs_error_t::from_status(unsafe { evensong_evs::join::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
 /// Leaves groups. At the first that was not joined it stops.
 #[no_mangle]
 pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
     // SAFETY: the program's pointer.
-    evs_error_t::from_number(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, length(group_cnt)) })
+    evs_error_t::from_status(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
 /// Sends a message to all groups that the handle is in. `EVS_ERR_TRY_AGAIN`: nothing was sent,
@@ -102,7 +102,7 @@ pub unsafe extern "C" fn evs_mcast_joined(
     iov_len: c_int,
 ) -> evs_error_t {
     // SAFETY: arguments of a C call are initialized; the program's pointer.
-    evs_error_t::from_number(unsafe {
+    evs_error_t::from_status(unsafe {
         evensong_evs::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len))
     })
 }
@@ -120,7 +120,7 @@ pub unsafe extern "C" fn evs_mcast_groups(
 ) -> evs_error_t {
     let (group_cnt, iov_len) = (length(group_cnt), length(iov_len));
     // SAFETY: arguments of a C call are initialized; the program's pointers.
-    evs_error_t::from_number(unsafe {
+    evs_error_t::from_status(unsafe {
         evensong_evs::mcast_groups::<Callbacks>(handle, number(guarantee), groups, group_cnt, iovec, iov_len)
     })
 }
@@ -136,7 +136,7 @@ pub unsafe extern "C" fn evs_membership_get(
 ) -> evs_error_t {
     let (list, entries) = (member_list, member_list_entries);
     // Handles know what their callbacks are; the environment may have changed since.
-    evs_error_t::from_number(match evensong_evs::callbacks::<Callbacks>(handle) {
+    evs_error_t::from_status(match evensong_evs::callbacks::<Callbacks>(handle) {
         // SAFETY: the program's pointers, for all three.
         Ok(Callbacks::InAddr(_)) => unsafe {
             evensong_evs::membership::<Callbacks, _, _>(handle, local_addr, list, entries, in_addr_of)

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use evensong_client::{code, guard};
+use evensong_client::guard;
 use evensong_evs::openais::evs_address;
 use evensong_evs::{Configuration, Instance};
-use evensong_proto::{reply, request};
+use evensong_proto::{reply, request, Status};
 use libc::in_addr;
 use parking_lot::Mutex;
 
@@ -28,7 +28,7 @@ pub struct Nodes {
 
 /// Asks the daemon. Without an answer everything stays as it was.
 pub fn ask(instance: &Instance<Callbacks>) {
-    let Ok((code::OK, body)) = instance.call(request::kind::EVS_ADDRESSES, &[]) else { return };
+    let Ok((Status::Ok, body)) = instance.call(request::kind::EVS_ADDRESSES, &[]) else { return };
     let Ok(addresses) = reply::decode_evs_addresses(&body) else { return };
     if let Some(mut nodes) = instance.connection.lock(&instance.extras.known) {
         *nodes = addresses.into_iter().map(|(node, address)| (node.0, address)).collect();
@@ -49,7 +49,7 @@ pub unsafe fn meet(instance: &Instance<Callbacks>, change: &Configuration) {
         if strangers {
             ask(instance);
         }
-        code::OK
+        Status::Ok
     });
 }
 

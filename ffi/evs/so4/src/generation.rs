@@ -2,8 +2,9 @@
 
 use std::thread::LocalKey;
 
-use evensong_client::{code, Handles, Turns};
+use evensong_client::{Handles, Turns};
 use evensong_evs::{Configuration, Generation, Instance, Message, Turn};
+use evensong_proto::Status;
 
 use crate::types::{evs_callbacks_t, evs_ring_id};
 
@@ -14,8 +15,8 @@ thread_local! {
 }
 
 impl Generation for evs_callbacks_t {
-    const FINALIZED: u32 = code::OK;
-    const FINALIZED_WAITING: u32 = code::LIBRARY;
+    const FINALIZED: Status = Status::Ok;
+    const FINALIZED_WAITING: Status = Status::Library;
     type Extras = ();
 
     fn handles() -> &'static Handles<Instance<Self>> {

@@ -24,13 +24,13 @@ pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *m
     // SAFETY: NULL or the callbacks.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_evs::initialize(handle, callbacks) })
+    cs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
 
 /// Closes the connection; the handle is bad from now on.
 #[no_mangle]
 pub extern "C" fn evs_finalize(handle: evs_handle_t) -> cs_error_t {
-    cs_error_t::from_number(evensong_evs::finalize::<Callbacks>(handle))
+    cs_error_t::from_status(evensong_evs::finalize::<Callbacks>(handle))
 }
 
 /// A descriptor to poll: readable while `evs_dispatch` has something to do. Not to be read from,
@@ -38,20 +38,20 @@ pub extern "C" fn evs_finalize(handle: evs_handle_t) -> cs_error_t {
 #[no_mangle]
 pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
+    cs_error_t::from_status(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
 }
 
 /// The pointer that the program keeps with the handle.
 #[no_mangle]
 pub unsafe extern "C" fn evs_context_get(handle: evs_handle_t, context: *mut *mut c_void) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_evs::context_get::<Callbacks>(handle, context) })
+    cs_error_t::from_status(unsafe { evensong_evs::context_get::<Callbacks>(handle, context) })
 }
 
 /// Sets the pointer that the program keeps with the handle.
 #[no_mangle]
 pub extern "C" fn evs_context_set(handle: evs_handle_t, context: *mut c_void) -> cs_error_t {
-    cs_error_t::from_number(evensong_evs::context_set::<Callbacks>(handle, context))
+    cs_error_t::from_status(evensong_evs::context_set::<Callbacks>(handle, context))
 }
 
 /// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
@@ -70,21 +70,21 @@ pub extern "C-unwind" fn evs_dispatch(
         // Any other acts as blocking, as in the original.
         _ => Extent::Blocking,
     };
-    cs_error_t::from_number(evensong_evs::dispatch::<Callbacks>(handle, extent))
+    cs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, extent))
 }
 
 /// Joins groups, at most 50 a call; a handle can be in any number.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *const evs_group, group_cnt: usize) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_evs::join::<Callbacks>(handle, groups, group_cnt) })
+    cs_error_t::from_status(unsafe { evensong_evs::join::<Callbacks>(handle, groups, group_cnt) })
 }
 
 /// Leaves groups. At the first that was not joined it stops.
 #[no_mangle]
 pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *const evs_group, group_cnt: usize) -> cs_error_t {
     // SAFETY: the program's pointer.
-    cs_error_t::from_number(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, group_cnt) })
+    cs_error_t::from_status(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, group_cnt) })
 }
 
 /// Sends a message to all groups that the handle is in. `CS_ERR_TRY_AGAIN`: nothing was sent,
@@ -97,7 +97,7 @@ pub unsafe extern "C" fn evs_mcast_joined(
     iov_len: c_uint,
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized; the program's pointer.
-    cs_error_t::from_number(unsafe {
+    cs_error_t::from_status(unsafe {
         evensong_evs::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, iov_len as usize)
     })
 }
@@ -115,7 +115,7 @@ pub unsafe extern "C" fn evs_mcast_groups(
 ) -> cs_error_t {
     let iov_len = iov_len as usize;
     // SAFETY: arguments of a C call are initialized; the program's pointers.
-    cs_error_t::from_number(unsafe {
+    cs_error_t::from_status(unsafe {
         evensong_evs::mcast_groups::<Callbacks>(handle, number(guarantee), groups, group_cnt, iovec, iov_len)
     })
 }
@@ -130,7 +130,7 @@ pub unsafe extern "C" fn evs_membership_get(
     member_list_entries: *mut usize,
 ) -> cs_error_t {
     // SAFETY: the program's pointers.
-    cs_error_t::from_number(unsafe {
+    cs_error_t::from_status(unsafe {
         evensong_evs::membership::<Callbacks, _, _>(
             handle,
             local_nodeid,

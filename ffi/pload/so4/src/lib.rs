@@ -11,9 +11,10 @@ use std::thread::LocalKey;
 
 use evensong_client::arguments::{answer, done, status};
 use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{code, guard, Handles, Service, Turns};
+use evensong_client::{guard, Handles, Service, Turns};
 use evensong_proto::control::ControlEvent;
 use evensong_proto::pload::Request;
+use evensong_proto::Status;
 use evensong_types::openais;
 
 /// Handle of a connection, from `pload_initialize`. 0 is never valid.
@@ -52,9 +53,9 @@ pub enum pload_error_t {
 }
 
 impl pload_error_t {
-    /// The code for a `cs_error_t` number.
-    fn from_number(number: u32) -> pload_error_t {
-        match openais::error_number(number) {
+    /// The code for a status.
+    fn from_status(status: Status) -> pload_error_t {
+        match openais::error_number(status.code()) {
             1 => pload_error_t::PLOAD_OK,
             5 => pload_error_t::PLOAD_ERR_TIMEOUT,
             6 => pload_error_t::PLOAD_ERR_TRY_AGAIN,
@@ -114,16 +115,16 @@ pub unsafe extern "C" fn pload_initialize(
     callbacks: *mut pload_callbacks_t,
 ) -> pload_error_t {
     let _ = callbacks;
-    let absent = |error| if error == code::LIBRARY { code::TRY_AGAIN } else { error };
+    let absent = |error| if error == Status::Library { Status::TryAgain } else { error };
     let connect = || Instance::<Pload>::initialize(()).map_err(absent);
     // SAFETY: NULL is refused, else writable.
-    pload_error_t::from_number(status(|| unsafe { answer(handle, connect) }))
+    pload_error_t::from_status(status(|| unsafe { answer(handle, connect) }))
 }
 
 /// Closes the connection; the handle is bad from now on. A test that was started goes on.
 #[no_mangle]
 pub extern "C" fn pload_finalize(handle: pload_handle_t) -> pload_error_t {
-    pload_error_t::from_number(guard(|| Instance::<Pload>::finalize(handle)))
+    pload_error_t::from_status(guard(|| Instance::<Pload>::finalize(handle)))
 }
 
 /// A descriptor to poll: readable when the daemon is gone.
@@ -131,7 +132,7 @@ pub extern "C" fn pload_finalize(handle: pload_handle_t) -> pload_error_t {
 pub unsafe extern "C" fn pload_fd_get(handle: pload_handle_t, fd: *mut c_int) -> pload_error_t {
     let descriptor = || Ok(Instance::<Pload>::get(handle)?.connection.fd());
     // SAFETY: NULL is refused, else writable.
-    pload_error_t::from_number(status(|| unsafe { answer(fd, descriptor) }))
+    pload_error_t::from_status(status(|| unsafe { answer(fd, descriptor) }))
 }
 
 /// Has every node send `msg_count` messages of `msg_size` bytes, 1000000 at most, and returns when they begin. How long
@@ -141,7 +142,7 @@ pub unsafe extern "C" fn pload_fd_get(handle: pload_handle_t, fd: *mut c_int) ->
 pub extern "C" fn pload_start(handle: pload_handle_t, code: c_uint, msg_count: c_uint, msg_size: c_uint) -> c_uint {
     let _ = code;
     let start = Request::Start { count: msg_count, size: msg_size };
-    pload_error_t::from_number(status(|| done(Instance::<Pload>::get(handle)?.tell(start)))) as c_uint
+    pload_error_t::from_status(status(|| done(Instance::<Pload>::get(handle)?.tell(start)))) as c_uint
 }
 
 #[cfg(not(test))]

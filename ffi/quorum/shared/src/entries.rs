@@ -29,14 +29,14 @@ pub extern "C-unwind" fn quorum_dispatch(
     }
     let mut active = match Active::<Quorum>::begin(handle, flags, FINALIZED) {
         Ok(active) => active,
-        Err(error) => return cs_error_t::from_number(error),
+        Err(error) => return cs_error_t::from_status(error),
     };
     loop {
         match active.step() {
             // SAFETY: what it points to holds until the next step.
             Step::Call(notice) => unsafe { notice.run(handle) },
             Step::Wait(fd) => evensong_client::wait(fd),
-            Step::Return(error) => return cs_error_t::from_number(error),
+            Step::Return(error) => return cs_error_t::from_status(error),
         }
     }
 }
@@ -46,7 +46,7 @@ pub extern "C-unwind" fn quorum_dispatch(
 pub unsafe extern "C" fn quorum_getquorate(handle: quorum_handle_t, quorate: *mut c_int) -> cs_error_t {
     let ask = || match ask(handle, Request::Quorate)? {
         Answer::Quorate { quorate } => Ok(c_int::from(quorate)),
-        Answer::Provider { .. } => Err(code::LIBRARY),
+        Answer::Provider { .. } => Err(Status::Library),
     };
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(quorate, ask) })
@@ -85,6 +85,6 @@ pub unsafe extern "C" fn quorum_context_get(handle: quorum_handle_t, context: *m
 }
 
 /// Runs the body of an entry point inside the guard.
-fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
-    cs_error_t::from_number(arguments::status(body))
+fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
+    cs_error_t::from_status(arguments::status(body))
 }

@@ -17,32 +17,32 @@ pub mod types;
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 
-use evensong_client::code;
 use evensong_client::control::Instance;
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::quorum::{Answer, Request};
+use evensong_proto::Status;
 
 use model::{QUORUM_FREE, QUORUM_SET};
 pub use notice::{Callbacks, Notice, Quorum};
 
 /// Asks for something that is answered.
-pub fn ask(handle: u64, request: Request) -> Result<Answer, u32> {
+pub fn ask(handle: u64, request: Request) -> Result<Answer, Status> {
     match Instance::<Quorum>::get(handle)?.ask(request)? {
         Some(ControlAnswer::Quorum(answer)) => Ok(answer),
-        _ => Err(code::LIBRARY),
+        _ => Err(Status::Library),
     }
 }
 
 /// Connects, and tells the daemon which events are wanted; returns the handle and whether there
 /// is a quorum provider.
-pub fn connect(callbacks: Callbacks, context: *mut c_void) -> Result<(u64, c_int), u32> {
+pub fn connect(callbacks: Callbacks, context: *mut c_void) -> Result<(u64, c_int), Status> {
     let handle = Instance::<Quorum>::initialize(callbacks)?;
     Instance::<Quorum>::get(handle)?.context.store(context, Ordering::Relaxed);
     match ask(handle, Request::Model { model: callbacks.model() }) {
         Ok(Answer::Provider { there }) => Ok((handle, if there { QUORUM_SET } else { QUORUM_FREE })),
         other => {
             Instance::<Quorum>::finalize(handle);
-            Err(other.err().unwrap_or(code::LIBRARY))
+            Err(other.err().unwrap_or(Status::Library))
         }
     }
 }

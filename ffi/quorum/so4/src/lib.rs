@@ -11,9 +11,9 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
 use evensong_client::arguments::{self, answer, done};
-use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
 use evensong_proto::quorum::{Answer, Request};
+use evensong_proto::Status;
 use evensong_quorum::types::*;
 use evensong_quorum::{ask, connect, Callbacks, Quorum};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
@@ -30,7 +30,7 @@ pub unsafe extern "C" fn quorum_initialize(
     let call = unsafe { callbacks.as_ref() }.and_then(|callbacks| callbacks.quorum_notify_fn);
     let connect = || match connect(Callbacks::V0(call), std::ptr::null_mut()) {
         Ok((handle, _)) => Ok(handle),
-        Err(code::LIBRARY) => Err(code::TRY_AGAIN),
+        Err(Status::Library) => Err(Status::TryAgain),
         Err(error) => Err(error),
     };
     // SAFETY: NULL is refused, else writable.

@@ -9,9 +9,9 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
 use evensong_client::arguments::{self, answer, done, needed, store};
-use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED};
 use evensong_proto::quorum::{Answer, Request};
+use evensong_proto::Status;
 use evensong_quorum::model::*;
 use evensong_quorum::types::*;
 use evensong_quorum::{ask, connect, Callbacks, Quorum};

@@ -5,10 +5,10 @@ use std::os::fd::RawFd;
 use std::thread::LocalKey;
 
 use evensong_client::control::{Active, Instance, Library, Step, Turn, FINALIZED};
-use evensong_client::{code, Handles, Service, Turns};
+use evensong_client::{Handles, Service, Turns};
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
-use evensong_proto::{quorum, Value};
+use evensong_proto::{quorum, Status, Value};
 
 /// `CS_TRACK_CHANGES`: the present state comes first, then each change.
 const TRACK_CHANGES: u32 = 2;
@@ -45,13 +45,13 @@ impl Cluster {
     }
 
     /// Begins to follow the quorum; it is known when this returns.
-    pub fn follow_quorum(&mut self) -> Result<(), u32> {
+    pub fn follow_quorum(&mut self) -> Result<(), Status> {
         let handle = Instance::<Quorum>::initialize(())?;
         self.quorum = Some(handle);
         let tracked = Instance::<Quorum>::with(handle, |instance| {
             instance.tell(quorum::Request::TrackStart { flags: TRACK_CHANGES })
         });
-        let known = if tracked == code::OK { self.hear_quorum(DISPATCH_ONE) } else { Err(tracked) };
+        let known = if tracked == Status::Ok { self.hear_quorum(DISPATCH_ONE) } else { Err(tracked) };
         if known.is_err() {
             self.forget_quorum();
         }
@@ -59,7 +59,7 @@ impl Cluster {
     }
 
     /// Takes what the daemon has to say about quorum; an error: it is gone, and so is quorum.
-    pub fn update_quorum(&mut self) -> Result<(), u32> {
+    pub fn update_quorum(&mut self) -> Result<(), Status> {
         let heard = self.hear_quorum(DISPATCH_ALL);
         if heard.is_err() {
             self.quorate = false;
@@ -67,13 +67,13 @@ impl Cluster {
         heard
     }
 
-    fn hear_quorum(&mut self, flags: u32) -> Result<(), u32> {
+    fn hear_quorum(&mut self, flags: u32) -> Result<(), Status> {
         let mut active = Active::<Quorum>::begin(self.quorum.unwrap_or_default(), flags, FINALIZED)?;
         loop {
             match active.step() {
                 Step::Call(quorate) => self.quorate = quorate,
                 Step::Wait(fd) => evensong_client::wait(fd),
-                Step::Return(code::OK) => return Ok(()),
+                Step::Return(Status::Ok) => return Ok(()),
                 Step::Return(error) => return Err(error),
             }
         }
@@ -103,7 +103,7 @@ impl Cluster {
     }
 
     /// Begins to keep the child's state.
-    pub fn keep_state(&mut self, restarts: bool, interval: u32) -> Result<(), u32> {
+    pub fn keep_state(&mut self, restarts: bool, interval: u32) -> Result<(), Status> {
         self.map = Some(Instance::<Map>::initialize(())?);
         self.prefix = format!("resources.process.{}.", std::process::id());
         let recovery = if restarts { "restart" } else { "quit" };
@@ -111,17 +111,17 @@ impl Cluster {
         self.set("poll_period", Value::U64(interval.into()))
     }
 
-    fn ask(&self, request: Request) -> Result<Option<ControlAnswer>, u32> {
-        Instance::<Map>::get(self.map.ok_or(code::BAD_HANDLE)?)?.ask(request)
+    fn ask(&self, request: Request) -> Result<Option<ControlAnswer>, Status> {
+        Instance::<Map>::get(self.map.ok_or(Status::BadHandle)?)?.ask(request)
     }
 
-    fn set(&self, key: &str, value: Value) -> Result<(), u32> {
+    fn set(&self, key: &str, value: Value) -> Result<(), Status> {
         let key = format!("{}{key}", self.prefix);
         self.ask(Request::Set { key, value }).map(|_| ())
     }
 
     /// The child is in this state; nothing where that is not kept.
-    pub fn state(&self, state: &str) -> Result<(), u32> {
+    pub fn state(&self, state: &str) -> Result<(), Status> {
         self.map.map_or(Ok(()), |_| self.set("state", Value::text(state)))
     }
 

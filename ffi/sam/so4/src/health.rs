@@ -5,7 +5,7 @@
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use evensong_client::code;
+use evensong_proto::Status;
 
 use crate::state::{self, Phase};
 use crate::types::sam_hc_callback_t;
@@ -21,19 +21,19 @@ static CALLBACK: Mutex<(sam_hc_callback_t, bool)> = Mutex::new((None, false));
 static BELL: Condvar = Condvar::new();
 
 /// `sam_hc_callback_register`.
-pub fn register(callback: sam_hc_callback_t) -> Result<(), u32> {
+pub fn register(callback: sam_hc_callback_t) -> Result<(), Status> {
     let interval = state::lock().interval;
     if state::phase() != Phase::Registered {
-        return Err(code::BAD_HANDLE);
+        return Err(Status::BadHandle);
     }
     let mut current = CALLBACK.lock().unwrap_or_else(PoisonError::into_inner);
     if interval == 0 || !current.1 && callback.is_none() {
-        return Err(code::INVALID_PARAM);
+        return Err(Status::InvalidParam);
     }
     if !current.1 {
         let pause = Duration::from_millis(u64::from(interval / SIGNS).max(1));
         let thread = std::thread::Builder::new().name("sam".to_owned()).stack_size(STACK);
-        thread.spawn(move || look_after(pause)).map_err(|_| code::LIBRARY)?;
+        thread.spawn(move || look_after(pause)).map_err(|_| Status::Library)?;
     }
     *current = (callback, true);
     Ok(())

@@ -20,14 +20,15 @@ mod watch;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_client::{code, guard, guard_quick};
+use evensong_client::{guard, guard_quick};
+use evensong_proto::Status;
 use evensong_types::{cs_error_t, number};
 
 use types::*;
 
 /// Runs the body of an entry point inside the guard.
-fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
-    cs_error_t::from_number(guard(|| body().map_or_else(|error| error, |()| code::OK)))
+fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
+    cs_error_t::from_status(guard(|| body().map_or_else(|error| error, |()| Status::Ok)))
 }
 
 /// Says how the process is to be watched: it must give a sign every `time_interval` milliseconds (0: it
@@ -76,7 +77,7 @@ pub extern "C" fn sam_stop() -> cs_error_t {
 /// Gives a sign. May be called from a signal handler.
 #[no_mangle]
 pub extern "C" fn sam_hc_send() -> cs_error_t {
-    cs_error_t::from_number(guard_quick(|| state::sign().map_or_else(|error| error, |()| code::OK)))
+    cs_error_t::from_status(guard_quick(|| state::sign().map_or_else(|error| error, |()| Status::Ok)))
 }
 
 /// Lets a thread of this library give the signs, as long as `cb` returns 0.
@@ -96,7 +97,7 @@ pub extern "C" fn sam_warn_signal_set(warn_signal: c_int) -> cs_error_t {
 pub unsafe extern "C" fn sam_data_getsize(size: *mut usize) -> cs_error_t {
     status(|| {
         if size.is_null() {
-            return Err(code::INVALID_PARAM);
+            return Err(Status::InvalidParam);
         }
         // SAFETY: not NULL, so writable.
         state::with_data(|data| unsafe { size.write(data.len()) })
@@ -109,11 +110,11 @@ pub unsafe extern "C" fn sam_data_getsize(size: *mut usize) -> cs_error_t {
 pub unsafe extern "C" fn sam_data_restore(data: *mut c_void, size: usize) -> cs_error_t {
     status(|| {
         if data.is_null() {
-            return Err(code::INVALID_PARAM);
+            return Err(Status::InvalidParam);
         }
         state::with_data(|stored| {
             if size < stored.len() {
-                return Err(code::INVALID_PARAM);
+                return Err(Status::InvalidParam);
             }
             // SAFETY: there is room for so many bytes; what is stored is the library's own.
             unsafe { std::ptr::copy_nonoverlapping(stored.as_ptr(), data.cast(), stored.len()) };
@@ -129,7 +130,7 @@ pub unsafe extern "C" fn sam_data_store(data: *const c_void, size: usize) -> cs_
         let data = if data.is_null() || size == 0 {
             &[]
         } else if isize::try_from(size).is_err() {
-            return Err(code::NO_MEMORY);
+            return Err(Status::NoMemory);
         } else {
             // SAFETY: not NULL, so so many readable bytes.
             unsafe { std::slice::from_raw_parts(data.cast::<u8>(), size) }

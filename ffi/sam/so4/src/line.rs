@@ -6,7 +6,7 @@
 
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 
-use evensong_client::code;
+use evensong_proto::Status;
 use nix::errno::Errno;
 use nix::sys::socket::{recv, send, socketpair, AddressFamily, MsgFlags, SockFlag, SockType};
 
@@ -34,12 +34,12 @@ pub enum Word {
 }
 
 /// A pair of ends: the parent's, the child's.
-pub fn pair() -> Result<(OwnedFd, OwnedFd), u32> {
-    socketpair(AddressFamily::Unix, SockType::SeqPacket, None, SockFlag::SOCK_CLOEXEC).map_err(|_| code::LIBRARY)
+pub fn pair() -> Result<(OwnedFd, OwnedFd), Status> {
+    socketpair(AddressFamily::Unix, SockType::SeqPacket, None, SockFlag::SOCK_CLOEXEC).map_err(|_| Status::Library)
 }
 
 /// Sends a packet; waits for room.
-pub fn say(fd: RawFd, word: Word, body: &[u8]) -> Result<(), u32> {
+pub fn say(fd: RawFd, word: Word, body: &[u8]) -> Result<(), Status> {
     let mut packet = [0; 1 + CHUNK];
     packet[0] = word as u8;
     packet[1..=body.len()].copy_from_slice(body);
@@ -47,38 +47,38 @@ pub fn say(fd: RawFd, word: Word, body: &[u8]) -> Result<(), u32> {
 }
 
 /// Sends a word that has no body. Calls nothing that a signal handler may not.
-pub fn say_only(fd: RawFd, word: Word) -> Result<(), u32> {
+pub fn say_only(fd: RawFd, word: Word) -> Result<(), Status> {
     transmit(fd, &[word as u8])
 }
 
-fn transmit(fd: RawFd, packet: &[u8]) -> Result<(), u32> {
+fn transmit(fd: RawFd, packet: &[u8]) -> Result<(), Status> {
     loop {
         match send(fd, packet, MsgFlags::MSG_NOSIGNAL) {
             Ok(_) => return Ok(()),
             Err(Errno::EINTR) => {}
-            Err(_) => return Err(code::LIBRARY),
+            Err(_) => return Err(Status::Library),
         }
     }
 }
 
 /// Data behind a [`Word::Store`].
-pub fn say_data(fd: RawFd, data: &[u8]) -> Result<(), u32> {
+pub fn say_data(fd: RawFd, data: &[u8]) -> Result<(), Status> {
     data.chunks(CHUNK).try_for_each(|chunk| say(fd, Word::Data, chunk))
 }
 
 /// The child waits for an answer.
-pub fn hear_answer(fd: RawFd) -> Result<(), u32> {
+pub fn hear_answer(fd: RawFd) -> Result<(), Status> {
     let mut answer = [0; 4];
     match receive(fd, &mut answer, MsgFlags::empty()) {
-        Ok(4) if u32::from_ne_bytes(answer) == code::OK => Ok(()),
-        Ok(4) => Err(u32::from_ne_bytes(answer)),
-        _ => Err(code::LIBRARY),
+        Ok(4) if u32::from_ne_bytes(answer) == Status::Ok.code() => Ok(()),
+        Ok(4) => Err(Status::from_code(u32::from_ne_bytes(answer)).unwrap_or(Status::Library)),
+        _ => Err(Status::Library),
     }
 }
 
 /// The parent answers. A child that is gone does not mind.
-pub fn answer(line: &OwnedFd, result: Result<(), u32>) {
-    let code = result.map_or_else(|error| error, |()| code::OK);
+pub fn answer(line: &OwnedFd, result: Result<(), Status>) {
+    let code = result.map_or_else(|error| error, |()| Status::Ok).code();
     let _gone = transmit(line.as_raw_fd(), &code.to_ne_bytes());
 }
 
@@ -136,8 +136,8 @@ mod tests {
         }
         assert_eq!((got, hear(&parent)), (data, Heard::Word(Word::Sign, Vec::new())));
         assert_eq!(hear(&parent), Heard::Nothing);
-        answer(&parent, Err(code::NO_MEMORY));
-        assert_eq!(hear_answer(child.as_raw_fd()), Err(code::NO_MEMORY));
+        answer(&parent, Err(Status::NoMemory));
+        assert_eq!(hear_answer(child.as_raw_fd()), Err(Status::NoMemory));
         // Not only closed: a process that another test starts at this moment has the descriptor for a while.
         nix::sys::socket::shutdown(child.as_raw_fd(), nix::sys::socket::Shutdown::Both).expect("it is connected");
         assert_eq!(hear(&parent), Heard::End);

@@ -8,7 +8,7 @@ use std::os::fd::{IntoRawFd, OwnedFd, RawFd};
 use std::sync::atomic::{AtomicI32, AtomicU8, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use evensong_client::code;
+use evensong_proto::Status;
 
 use crate::cluster::Cluster;
 use crate::health;
@@ -103,23 +103,23 @@ fn to_parent() -> Option<RawFd> {
     Some(LINE.load(Ordering::Acquire)).filter(|fd| *fd >= 0)
 }
 
-fn line_to_parent() -> Result<RawFd, u32> {
-    to_parent().ok_or(code::BAD_HANDLE)
+fn line_to_parent() -> Result<RawFd, Status> {
+    to_parent().ok_or(Status::BadHandle)
 }
 
-fn within(phases: &[Phase]) -> Result<(), u32> {
-    phases.contains(&phase()).then_some(()).ok_or(code::BAD_HANDLE)
+fn within(phases: &[Phase]) -> Result<(), Status> {
+    phases.contains(&phase()).then_some(()).ok_or(Status::BadHandle)
 }
 
 /// Between the first call and the last.
 const ALIVE: &[Phase] = &[Phase::Initialized, Phase::Registered, Phase::Started];
 
 /// `sam_initialize`.
-pub fn initialize(interval: i32, policy: u32) -> Result<(), u32> {
+pub fn initialize(interval: i32, policy: u32) -> Result<(), Status> {
     let mut state = lock();
     within(&[Phase::New])?;
     if !matches!(policy & !(policy::QUORUM | policy::CMAP), policy::QUIT | policy::RESTART) {
-        return Err(code::INVALID_PARAM);
+        return Err(Status::InvalidParam);
     }
     if policy & policy::QUORUM != 0 {
         state.cluster.follow_quorum()?;
@@ -131,7 +131,7 @@ pub fn initialize(interval: i32, policy: u32) -> Result<(), u32> {
 }
 
 /// `sam_start`. Waits for quorum if the policy wants that.
-pub fn start() -> Result<(), u32> {
+pub fn start() -> Result<(), Status> {
     let _state = lock();
     within(&[Phase::Registered])?;
     let line = line_to_parent()?;
@@ -143,7 +143,7 @@ pub fn start() -> Result<(), u32> {
 }
 
 /// `sam_stop`.
-pub fn stop() -> Result<(), u32> {
+pub fn stop() -> Result<(), Status> {
     let _state = lock();
     within(&[Phase::Started])?;
     let line = line_to_parent()?;
@@ -154,13 +154,13 @@ pub fn stop() -> Result<(), u32> {
 }
 
 /// `sam_hc_send`: safe in a signal handler.
-pub fn sign() -> Result<(), u32> {
+pub fn sign() -> Result<(), Status> {
     within(&[Phase::Started])?;
     line::say_only(line_to_parent()?, Word::Sign)
 }
 
 /// `sam_finalize`. A parent that cannot be told does not matter.
-pub fn finalize() -> Result<(), u32> {
+pub fn finalize() -> Result<(), Status> {
     within(ALIVE)?;
     if phase() == Phase::Started && stop().is_err() {
         return Ok(());
@@ -172,17 +172,17 @@ pub fn finalize() -> Result<(), u32> {
 }
 
 /// `sam_mark_failed`.
-pub fn mark_failed() -> Result<(), u32> {
+pub fn mark_failed() -> Result<(), Status> {
     let state = lock();
     within(&[Phase::Registered, Phase::Started])?;
     if state.policy & policy::CMAP == 0 {
-        return Err(code::INVALID_PARAM);
+        return Err(Status::InvalidParam);
     }
     line::say_only(line_to_parent()?, Word::Failed)
 }
 
 /// `sam_warn_signal_set`.
-pub fn set_warn_signal(signal: i32) -> Result<(), u32> {
+pub fn set_warn_signal(signal: i32) -> Result<(), Status> {
     let mut state = lock();
     within(ALIVE)?;
     if let Some(line) = to_parent() {
@@ -194,14 +194,14 @@ pub fn set_warn_signal(signal: i32) -> Result<(), u32> {
 }
 
 /// Reads what was stored.
-pub fn with_data<T>(read: impl FnOnce(&[u8]) -> T) -> Result<T, u32> {
+pub fn with_data<T>(read: impl FnOnce(&[u8]) -> T) -> Result<T, Status> {
     let state = lock();
     within(ALIVE)?;
     Ok(read(&state.data))
 }
 
 /// `sam_data_store`: this process has it once the parent has.
-pub fn store(data: &[u8]) -> Result<(), u32> {
+pub fn store(data: &[u8]) -> Result<(), Status> {
     let mut state = lock();
     within(ALIVE)?;
     // A length that cannot be is seen here, before anything is read.
@@ -215,9 +215,9 @@ pub fn store(data: &[u8]) -> Result<(), u32> {
     Ok(())
 }
 
-fn copy(data: &[u8]) -> Result<Vec<u8>, u32> {
+fn copy(data: &[u8]) -> Result<Vec<u8>, Status> {
     let mut copy = Vec::new();
-    copy.try_reserve_exact(data.len()).map_err(|_| code::NO_MEMORY)?;
+    copy.try_reserve_exact(data.len()).map_err(|_| Status::NoMemory)?;
     copy.extend_from_slice(data);
     Ok(copy)
 }

@@ -6,7 +6,7 @@
 use std::os::fd::{AsFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::time::{Duration, Instant};
 
-use evensong_client::code;
+use evensong_proto::Status;
 use nix::errno::Errno;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sys::wait::{waitpid, WaitStatus};
@@ -17,10 +17,10 @@ use crate::line::{self, Heard, Word};
 use crate::state::{self, policy, Phase};
 
 /// `sam_register`: returns in each child, with its number.
-pub fn register() -> Result<u32, u32> {
+pub fn register() -> Result<u32, Status> {
     let mut state = state::lock();
     if state::phase() != Phase::Initialized {
-        return Err(code::BAD_HANDLE);
+        return Err(Status::BadHandle);
     }
     if state.policy & policy::CMAP != 0 {
         let (restarts, interval) = (state.policy & policy::RESTART != 0, state.interval);
@@ -31,7 +31,7 @@ pub fn register() -> Result<u32, u32> {
         state.cluster.state(child::STOPPED)?;
         // SAFETY: the child goes on as the program, as its author wants. Of this library it uses only
         // what is good in it, see `state`.
-        match unsafe { fork() }.map_err(|_| code::LIBRARY)? {
+        match unsafe { fork() }.map_err(|_| Status::Library)? {
             ForkResult::Child => {
                 drop(parent_end);
                 state.instance += 1;
@@ -215,7 +215,7 @@ impl Watch {
                 self.reply(stored);
             }
             Word::Warn => {
-                let signal = <[u8; 4]>::try_from(body).map(i32::from_ne_bytes).map_err(|_| code::LIBRARY);
+                let signal = <[u8; 4]>::try_from(body).map(i32::from_ne_bytes).map_err(|_| Status::Library);
                 self.reply(signal.map(|signal| state::lock().warn_signal = signal));
             }
             Word::Failed => {
@@ -227,7 +227,7 @@ impl Watch {
         None
     }
 
-    fn reply(&self, result: Result<(), u32>) {
+    fn reply(&self, result: Result<(), Status>) {
         if let Some(line) = &self.line {
             line::answer(line, result);
         }
@@ -235,7 +235,7 @@ impl Watch {
 
     /// Signs are due from now on, but first there must be quorum if the policy says so. A child that
     /// ends while it waits has failed.
-    fn start(&mut self) -> Result<(), u32> {
+    fn start(&mut self) -> Result<(), Status> {
         if state::lock().policy & policy::QUORUM != 0 {
             state::lock().cluster.state(child::WAITS)?;
             let waited = self.wait_for_quorum();
@@ -250,7 +250,7 @@ impl Watch {
         Ok(())
     }
 
-    fn wait_for_quorum(&self) -> Result<(), u32> {
+    fn wait_for_quorum(&self) -> Result<(), Status> {
         loop {
             let mut state = state::lock();
             state.cluster.update_quorum()?;
@@ -263,14 +263,14 @@ impl Watch {
     }
 
     /// Data of the child, which come behind their length.
-    fn store(&self, length: &[u8]) -> Result<(), u32> {
-        let length = <[u8; 8]>::try_from(length).map_err(|_| code::LIBRARY)?;
-        let length = usize::try_from(u64::from_ne_bytes(length)).map_err(|_| code::NO_MEMORY)?;
+    fn store(&self, length: &[u8]) -> Result<(), Status> {
+        let length = <[u8; 8]>::try_from(length).map_err(|_| Status::Library)?;
+        let length = usize::try_from(u64::from_ne_bytes(length)).map_err(|_| Status::NoMemory)?;
         let mut data = Vec::new();
         let room = data.try_reserve_exact(length);
         let mut left = length;
         while left > 0 {
-            let Some(line) = &self.line else { return Err(code::LIBRARY) };
+            let Some(line) = &self.line else { return Err(Status::Library) };
             let gone = self.has_ended();
             match line::hear(line) {
                 Heard::Word(Word::Data, chunk) => {
@@ -282,14 +282,14 @@ impl Watch {
                 // Signs of other threads come in between.
                 Heard::Word(..) => {}
                 // It ended halfway; who has the line too, as a process that it started, does not go on.
-                Heard::Nothing if gone => return Err(code::LIBRARY),
+                Heard::Nothing if gone => return Err(Status::Library),
                 Heard::Nothing => {
                     self.wait(None, false);
                 }
-                Heard::End => return Err(code::LIBRARY),
+                Heard::End => return Err(Status::Library),
             }
         }
-        room.map_err(|_| code::NO_MEMORY)?;
+        room.map_err(|_| Status::NoMemory)?;
         state::lock().data = data;
         Ok(())
     }

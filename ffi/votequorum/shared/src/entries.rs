@@ -22,14 +22,14 @@ pub extern "C-unwind" fn votequorum_dispatch(
     }
     let mut active = match Active::<Votequorum>::begin(handle, flags, FINALIZED) {
         Ok(active) => active,
-        Err(error) => return cs_error_t::from_number(error),
+        Err(error) => return cs_error_t::from_status(error),
     };
     loop {
         match active.step() {
             // SAFETY: what it points to holds until the next step.
             Step::Call(notice) => unsafe { notice.run(handle) },
             Step::Wait(fd) => evensong_client::wait(fd),
-            Step::Return(error) => return cs_error_t::from_number(error),
+            Step::Return(error) => return cs_error_t::from_status(error),
         }
     }
 }
@@ -83,6 +83,6 @@ pub extern "C" fn votequorum_context_set(handle: votequorum_handle_t, context: *
 }
 
 /// Runs the body of an entry point inside the guard.
-fn status(body: impl FnOnce() -> Result<(), u32>) -> cs_error_t {
-    cs_error_t::from_number(arguments::status(body))
+fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
+    cs_error_t::from_status(arguments::status(body))
 }

@@ -22,24 +22,24 @@ pub mod types;
 use std::ffi::{c_char, CStr};
 
 use evensong_client::arguments::done;
-use evensong_client::code;
 use evensong_client::control::Instance;
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::{Answer, Info, Request};
+use evensong_proto::Status;
 
 pub use notice::{Callbacks, Notice, OfQuorum, Votequorum};
 
 /// Asks for something that is done or refused.
-pub fn tell(handle: u64, request: Request) -> Result<(), u32> {
+pub fn tell(handle: u64, request: Request) -> Result<(), Status> {
     done(Instance::<Votequorum>::get(handle)?.tell(request))
 }
 
 /// What is known of a node, 0 being the local one, and of votes.
-pub fn info_of(handle: u64, node: u32) -> Result<Info, u32> {
+pub fn info_of(handle: u64, node: u32) -> Result<Info, Status> {
     match Instance::<Votequorum>::get(handle)?.ask(Request::Info { node: NodeId(node) })? {
         Some(ControlAnswer::Votequorum(Answer::Info { info })) => Ok(info),
-        _ => Err(code::LIBRARY),
+        _ => Err(Status::Library),
     }
 }
 
@@ -47,14 +47,14 @@ pub fn info_of(handle: u64, node: u32) -> Result<Info, u32> {
 ///
 /// # Safety
 /// NULL or a text that ends with a NUL.
-pub unsafe fn device(name: *const c_char) -> Result<Vec<u8>, u32> {
+pub unsafe fn device(name: *const c_char) -> Result<Vec<u8>, Status> {
     if name.is_null() {
-        return Err(code::INVALID_PARAM);
+        return Err(Status::InvalidParam);
     }
     // SAFETY: not NULL, and the caller's promise.
     let name = unsafe { CStr::from_ptr(name) }.to_bytes();
     match name.len() {
         1..info::VOTEQUORUM_QDEVICE_MAX_NAME_LEN => Ok(name.to_vec()),
-        _ => Err(code::INVALID_PARAM),
+        _ => Err(Status::InvalidParam),
     }
 }

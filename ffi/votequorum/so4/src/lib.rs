@@ -11,10 +11,10 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
 use evensong_client::arguments::{self, answer, done};
-use evensong_client::code;
 use evensong_client::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::{Info, Request};
+use evensong_proto::Status;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::types::*;
@@ -41,8 +41,8 @@ pub unsafe extern "C" fn votequorum_initialize(
     };
     let connect = || {
         Instance::<Votequorum>::initialize(callbacks).map_err(|error| {
-            if error == code::LIBRARY {
-                code::TRY_AGAIN
+            if error == Status::Library {
+                Status::TryAgain
             } else {
                 error
             }
@@ -75,8 +75,8 @@ pub extern "C" fn votequorum_setvotes(handle: votequorum_handle_t, nodeid: c_uin
 }
 
 /// What is known of the node's device; `CS_ERR_NOT_EXIST` when it has none.
-fn of_device(handle: votequorum_handle_t) -> Result<Info, u32> {
-    info_of(handle, 0).and_then(|info| if has_device(&info) { Ok(info) } else { Err(code::NOT_EXIST) })
+fn of_device(handle: votequorum_handle_t) -> Result<Info, Status> {
+    info_of(handle, 0).and_then(|info| if has_device(&info) { Ok(info) } else { Err(Status::NotExist) })
 }
 
 /// Makes this program the node's quorum device, with so many votes. `CS_ERR_ACCESS`: the configuration has no
@@ -91,7 +91,7 @@ pub unsafe extern "C" fn votequorum_qdisk_register(
         // SAFETY: the caller's promise.
         let name = unsafe { device(name) }?;
         if of_device(handle).is_ok() {
-            return Err(code::EXIST);
+            return Err(Status::Exist);
         }
         tell(handle, Request::Register { name: name.clone() })?;
         tell(handle, Request::SetVotes { node: NodeId(0), votes }).inspect_err(|_| {

@@ -4,6 +4,7 @@ use std::ffi::{c_int, c_uint, c_void};
 use std::thread::LocalKey;
 
 use evensong_client::{Handles, Turns};
+use evensong_proto::Status;
 
 use crate::{Configuration, Generation, Instance, List, Message, Turn};
 
@@ -68,7 +69,7 @@ thread_local! {
 }
 
 impl Generation for evs_callbacks_t {
-    const FINALIZED: u32 = super::FINALIZED;
+    const FINALIZED: Status = super::FINALIZED;
     type Extras = ();
 
     fn handles() -> &'static Handles<Instance<Self>> {

@@ -4,7 +4,7 @@ mod address;
 mod callbacks;
 mod types;
 
-use evensong_client::code;
+use evensong_proto::Status;
 
 use crate::Extent;
 
@@ -13,7 +13,7 @@ pub use callbacks::{evs_callbacks_t, evs_confchg_fn_t, evs_deliver_fn_t};
 pub use types::{evs_dispatch_t, evs_error_t};
 
 /// What a dispatch answers when its handle was finalized meanwhile.
-pub const FINALIZED: u32 = code::OK;
+pub const FINALIZED: Status = Status::Ok;
 
 /// The extent of a C value; values that mean nothing act as blocking, as in the original.
 pub fn extent(number: u32) -> Extent {

@@ -1,5 +1,6 @@
 //! Types that every `evs.h` of openais has.
 
+use evensong_proto::Status;
 use evensong_types::{openais, CEnum};
 
 /// How much `evs_dispatch` does, and whether it waits.
@@ -47,9 +48,9 @@ pub enum evs_error_t {
 }
 
 impl evs_error_t {
-    /// The code for a `cs_error_t` number.
-    pub fn from_number(number: u32) -> evs_error_t {
-        match openais::error_number(number) {
+    /// The code for a status.
+    pub fn from_status(status: Status) -> evs_error_t {
+        match openais::error_number(status.code()) {
             1 => evs_error_t::EVS_OK,
             5 => evs_error_t::EVS_ERR_TIMEOUT,
             6 => evs_error_t::EVS_ERR_TRY_AGAIN,
