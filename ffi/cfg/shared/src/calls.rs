@@ -4,13 +4,14 @@ use std::ffi::{c_char, c_int, c_uint, CStr};
 use std::mem::MaybeUninit;
 use std::thread::LocalKey;
 
-use evensong_client::arguments::{answer, needed, status};
-use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{guard, Handles, Service, Turns};
+use evensong_client::Service;
 use evensong_proto::cfg::{Answer, Event, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::NodeId;
 use evensong_proto::Status;
+use evensong_runtime::arguments::{answer, needed, status};
+use evensong_runtime::control::{Instance, Library, Turn};
+use evensong_runtime::{guard, Handles, Turns};
 
 use crate::address::socket_address;
 use crate::types::*;

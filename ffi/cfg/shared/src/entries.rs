@@ -44,7 +44,7 @@ pub extern "C-unwind" fn corosync_cfg_dispatch(
     loop {
         match active.step() {
             Step::Call(ask) => ask.run(cfg_handle),
-            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Wait(fd) => evensong_runtime::wait(fd),
             Step::Return(error) => return cs_error_t::from_status(error),
         }
     }
@@ -127,5 +127,5 @@ pub extern "C" fn corosync_cfg_replyto_shutdown(
 
 /// Runs the body of an entry point inside the guard.
 fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
-    cs_error_t::from_status(evensong_client::arguments::status(body))
+    cs_error_t::from_status(evensong_runtime::arguments::status(body))
 }

@@ -2,9 +2,9 @@
 
 use std::ffi::{c_char, c_uint};
 
-use evensong_client::arguments::{self, needed};
 use evensong_proto::cfg::{Answer, LinkText, Request};
 use evensong_proto::Status;
+use evensong_runtime::arguments::{self, needed};
 
 use crate::{ask, text};
 

@@ -24,7 +24,7 @@ pub unsafe extern "C" fn confdb_initialize(
 #[no_mangle]
 pub extern "C" fn confdb_finalize(handle: confdb_handle_t) -> confdb_error_t {
     let end = || Instance::<evensong_confdb::Confdb>::finalize(handle);
-    confdb_error_t::from_status(evensong_client::guard(end))
+    confdb_error_t::from_status(evensong_runtime::guard(end))
 }
 
 /// Makes an object, also where others have the same name. Names are made of letters, digits and `_-/:`.

@@ -12,9 +12,9 @@ use std::ffi::{c_char, c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
 use evensong_cfg::{Cfg, Ways, Words};
-use evensong_client::arguments;
-use evensong_client::control::{Active, Instance, Step, FINALIZED};
 use evensong_proto::Status;
+use evensong_runtime::arguments;
+use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
 use evensong_types::number;
 use evensong_types::openais::length;
 use evensong_types::saais::*;
@@ -62,7 +62,7 @@ pub extern "C-unwind" fn openais_cfg_dispatch(
     loop {
         match active.step() {
             Step::Call(ask) => ask.run(cfg_handle),
-            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Wait(fd) => evensong_runtime::wait(fd),
             // The handle was finalized meanwhile.
             Step::Return(Status::BadHandle) => return SaAisErrorT::SA_AIS_OK,
             Step::Return(error) => return SaAisErrorT::from_status(error),

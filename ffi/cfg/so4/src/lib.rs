@@ -11,10 +11,10 @@ use std::mem::MaybeUninit;
 
 use evensong_cfg::types::*;
 use evensong_cfg::{tell, Cfg, Ways, Words};
-use evensong_client::arguments::needed;
-use evensong_client::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
+use evensong_runtime::arguments::needed;
+use evensong_runtime::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use types::*;

@@ -13,9 +13,9 @@ use std::mem::MaybeUninit;
 use evensong_cfg::callbacks::corosync_cfg_callbacks_t;
 use evensong_cfg::types::*;
 use evensong_cfg::{tell, Cfg, Ways, Words};
-use evensong_client::control::{Active, Instance, Step, FINALIZED};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
+use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 type NodeNumber = c_uint;

@@ -13,10 +13,10 @@ use std::mem::MaybeUninit;
 use evensong_cfg::callbacks::corosync_cfg_callbacks_t;
 use evensong_cfg::types::*;
 use evensong_cfg::{tell, Ways, Words};
-use evensong_client::arguments::needed;
-use evensong_client::control::{Active, Step, FINALIZED};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
+use evensong_runtime::arguments::needed;
+use evensong_runtime::control::{Active, Step, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use types::*;

@@ -2,8 +2,8 @@
 
 use std::ffi::{c_char, CStr};
 
-use evensong_client::arguments;
 use evensong_proto::Status;
+use evensong_runtime::arguments;
 use evensong_types::cs_error_t;
 
 use crate::calls;

@@ -1,9 +1,9 @@
 //! What the entry points do once their arguments are safe values.
 
-use evensong_client::control::Instance;
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::{Status, Value, VALUE_MAX};
+use evensong_runtime::control::Instance;
 
 use crate::notice::{Cmap, Trackers};
 

@@ -7,7 +7,7 @@
 //! functions of trackers.
 //!
 //! Functions check, convert and call one safe function, all inside the guard; `cmap_dispatch` is
-//! the exception, see `evensong_client::control`.
+//! the exception, see `evensong_runtime::control`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
@@ -21,10 +21,10 @@ use std::ffi::{c_char, c_int, c_void, CStr};
 use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
-use evensong_client::arguments::{answer, done, needed, store};
-use evensong_client::control::{Active, Instance, Step, FINALIZED};
 use evensong_proto::cmap::Request;
 use evensong_proto::{Status, Value};
+use evensong_runtime::arguments::{answer, done, needed, store};
+use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use arguments::{key, status};
@@ -75,7 +75,7 @@ pub extern "C-unwind" fn cmap_dispatch(
         match active.step() {
             // SAFETY: what it points to holds until the next step.
             Step::Call(notice) => unsafe { notice.run(handle) },
-            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Wait(fd) => evensong_runtime::wait(fd),
             Step::Return(error) => return cs_error_t::from_status(error),
         }
     }

@@ -6,12 +6,13 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::arguments::aligned;
-use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{Handles, Service, Turns};
+use evensong_client::Service;
 use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::ControlEvent;
 use evensong_proto::{Status, Value};
+use evensong_runtime::arguments::aligned;
+use evensong_runtime::control::{Instance, Library, Turn};
+use evensong_runtime::{Handles, Turns};
 use parking_lot::Mutex;
 
 use crate::types::{cmap_handle_t, cmap_notify_fn_t, cmap_notify_value, cmap_value_types_t};

@@ -4,9 +4,9 @@
 use std::ffi::c_void;
 use std::sync::Arc;
 
-use evensong_client::control::Instance;
 use evensong_client::{Service, Session};
 use evensong_proto::{cfg, Status, Value, VALUE_MAX};
+use evensong_runtime::control::Instance;
 
 use crate::notice::Confdb;
 use crate::view::{self, Type, MARK};

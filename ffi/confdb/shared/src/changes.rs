@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use evensong_client::control::Instance;
 use evensong_proto::cmap::Request;
 use evensong_proto::{Status, Value};
+use evensong_runtime::control::Instance;
 
 use crate::connections::{self, Connection};
 use crate::notice::Confdb;
@@ -229,7 +229,7 @@ pub fn untrack(handle: u64) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let trackers = std::mem::take(&mut *instance.connection.lock(&instance.state.trackers).ok_or(Status::TryAgain)?);
     for mark in trackers.into_keys() {
-        evensong_client::arguments::done(instance.tell(Request::TrackDelete { mark }))?;
+        evensong_runtime::arguments::done(instance.tell(Request::TrackDelete { mark }))?;
     }
     Ok(())
 }

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::mem::MaybeUninit;
 use std::thread::LocalKey;
 
-use evensong_client::arguments::aligned;
-use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{guard, Handles, Service, Session, Turns};
+use evensong_client::{Service, Session};
 use evensong_proto::cmap::Event;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::Status;
+use evensong_runtime::arguments::aligned;
+use evensong_runtime::control::{Instance, Library, Turn};
+use evensong_runtime::{guard, Handles, Turns};
 use once_cell::sync::OnceCell;
 use parking_lot::Mutex;
 

@@ -1,10 +1,10 @@
 //! What is asked of the maps.
 
-use evensong_client::control::Instance;
 use evensong_client::{Service, Session};
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::{Status, Value};
+use evensong_runtime::control::Instance;
 
 use crate::connections::{self, Connection, Found};
 use crate::notice::Confdb;

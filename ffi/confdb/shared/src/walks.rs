@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use evensong_client::control::Instance;
 use evensong_proto::Status;
+use evensong_runtime::control::Instance;
 
 use crate::calls::Seen;
 use crate::notice::Confdb;

@@ -13,18 +13,18 @@ use std::ffi::{c_char, c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
-use evensong_client::arguments::{answer, needed};
-use evensong_client::control::{Active, Instance, Step, FINALIZED_1};
 use evensong_confdb::types::*;
 use evensong_confdb::{bytes, handle_of, number_of, Confdb, Seen, State, Type, Which};
 use evensong_proto::Status;
+use evensong_runtime::arguments::{answer, needed};
+use evensong_runtime::control::{Active, Instance, Step, FINALIZED_1};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use places::{put, put_anywhere, put_name, put_type, text};
 
 /// Runs the body of an entry point inside the guard.
 fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
-    cs_error_t::from_status(evensong_client::arguments::status(body))
+    cs_error_t::from_status(evensong_runtime::arguments::status(body))
 }
 
 /// Connects to the daemon. `callbacks` may be NULL, and so may what is in it. `CS_ERR_TRY_AGAIN`: there is no daemon yet.
@@ -46,7 +46,7 @@ pub unsafe extern "C" fn confdb_initialize(
 /// Closes the connection; the handle is bad from now on.
 #[no_mangle]
 pub extern "C" fn confdb_finalize(handle: confdb_handle_t) -> cs_error_t {
-    cs_error_t::from_status(evensong_client::guard(|| Instance::<Confdb>::finalize(handle)))
+    cs_error_t::from_status(evensong_runtime::guard(|| Instance::<Confdb>::finalize(handle)))
 }
 
 /// Wrote the configuration to where it came from, if that could be written to. A file never could: `CS_OK`, and
@@ -109,7 +109,7 @@ pub extern "C-unwind" fn confdb_dispatch(
         match active.step() {
             // SAFETY: what they point to holds until the next step.
             Step::Call(notices) => unsafe { notices.run(handle) },
-            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Wait(fd) => evensong_runtime::wait(fd),
             Step::Return(error) => return cs_error_t::from_status(error),
         }
     }

@@ -2,10 +2,10 @@
 
 use std::ffi::{c_char, c_void, CStr};
 
-use evensong_client::arguments::needed;
 use evensong_confdb::types::*;
 use evensong_confdb::{Seen, Type};
 use evensong_proto::Status;
+use evensong_runtime::arguments::needed;
 
 /// A text that a program passes.
 ///

@@ -4,9 +4,10 @@ use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use evensong_client::{guard, Connection, Service};
+use evensong_client::{Connection, Service};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{reply, request, Status};
+use evensong_runtime::guard;
 
 use crate::instance::{with, Generation, Instance};
 use crate::names;

@@ -10,12 +10,13 @@ use std::ffi::c_void;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
-use evensong_client::{guard_quick, Active, Connection, Course, Event, Extent, Next};
+use evensong_client::cpg::Piece;
+use evensong_client::{Connection, Course, Event, Extent, Next};
 use evensong_proto::event::{self, kind};
 use evensong_proto::ids::RingId;
 use evensong_proto::{Part, Status};
+use evensong_runtime::{guard_quick, Active};
 
-use crate::assembly::Piece;
 use crate::instance::{Generation, Instance};
 use crate::types::{cpg_address, cpg_name};
 
@@ -108,7 +109,7 @@ pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> Status {
             Step::Change(change) => unsafe { callbacks.change(handle, change) },
             // SAFETY: as above.
             Step::Ring(ring) => unsafe { callbacks.ring(handle, ring) },
-            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Wait(fd) => evensong_runtime::wait(fd),
             Step::Return(error) => return error,
         }
     }
@@ -199,7 +200,7 @@ impl<G: Generation> Turn<G> {
     }
 }
 
-impl<G: Generation> evensong_client::Turn for Turn<G> {
+impl<G: Generation> evensong_runtime::Turn for Turn<G> {
     fn is_over(&self) -> bool {
         self.instance.is_null()
     }

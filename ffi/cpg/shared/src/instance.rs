@@ -4,11 +4,12 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Handles, Known, Turns};
+use evensong_client::cpg::{Assembly, Fragmenter};
+use evensong_client::Connection;
 use evensong_proto::Status;
+use evensong_runtime::{Handles, Turns};
 use parking_lot::Mutex;
 
-use crate::assembly::Assembly;
 use crate::dispatch::{Change, Message, Ring, Turn};
 use crate::names::Names;
 
@@ -72,8 +73,8 @@ pub struct Instance<G: Generation> {
     pub(crate) names: Names,
     /// The large message being received.
     pub(crate) assembly: Mutex<Assembly>,
-    /// Held while the pieces of a large message are sent, which must not mix.
-    pub(crate) large: Known<()>,
+    /// Sends large messages.
+    pub(crate) fragmenter: Fragmenter,
     /// What only this generation has.
     pub extras: G::Extras,
 }
@@ -90,7 +91,7 @@ impl<G: Generation> Instance<G> {
             joined: AtomicBool::new(false),
             names: Names::new(),
             assembly: Mutex::default(),
-            large: Known::new(()),
+            fragmenter: Fragmenter::default(),
             extras: G::Extras::default(),
         }
     }

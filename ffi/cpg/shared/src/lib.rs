@@ -12,7 +12,6 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
 
-mod assembly;
 mod calls;
 mod dispatch;
 mod instance;

@@ -2,8 +2,8 @@
 
 use std::thread::LocalKey;
 
-use evensong_client::{Handles, Turns};
 use evensong_cpg::{Change, Generation, Instance, Message, Ring, Turn};
+use evensong_runtime::{Handles, Turns};
 use parking_lot::Mutex;
 
 use crate::buffers::Buffers;

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use evensong_client::{lock_shortly, Handles};
+use evensong_client::lock_shortly;
 use evensong_cpg::{c_name, Generation, Instance};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{reply, request, IterationKind, Status};
+use evensong_runtime::Handles;
 
 use crate::generation::Callbacks;
 use crate::types::cpg_iteration_description_t;

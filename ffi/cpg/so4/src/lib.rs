@@ -12,10 +12,10 @@ pub mod types;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_client::{guard, guard_quick};
 use evensong_cpg::{answer, group_of, with, Extent};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{IterationKind, Status};
+use evensong_runtime::{guard, guard_quick};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use libc::iovec;
 

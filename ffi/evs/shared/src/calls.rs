@@ -3,9 +3,10 @@
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 
-use evensong_client::{guard, guard_quick, Connection, Service};
+use evensong_client::{Connection, Service};
 use evensong_proto::ids::{EvsGroup, NodeId};
 use evensong_proto::{reply, request, Status, MAX_BODY};
+use evensong_runtime::{guard, guard_quick};
 
 use crate::instance::{with, Generation, Instance};
 use crate::types::evs_group;

@@ -10,10 +10,11 @@ use std::ffi::c_void;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
-use evensong_client::{guard_quick, Active, Connection, Course, Event, Extent, Next};
+use evensong_client::{Connection, Course, Event, Extent, Next};
 use evensong_proto::event::{self, kind};
 use evensong_proto::ids::RingId;
 use evensong_proto::Status;
+use evensong_runtime::{guard_quick, Active};
 
 use crate::instance::{Generation, Instance};
 
@@ -78,7 +79,7 @@ pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> Status {
             Step::Deliver(message) => unsafe { callbacks.deliver(instance, handle, message) },
             // SAFETY: as above.
             Step::Configuration(change) => unsafe { callbacks.configuration(instance, handle, change) },
-            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Wait(fd) => evensong_runtime::wait(fd),
             Step::Return(error) => return error,
         }
     }
@@ -144,7 +145,7 @@ impl<G: Generation> Turn<G> {
     }
 }
 
-impl<G: Generation> evensong_client::Turn for Turn<G> {
+impl<G: Generation> evensong_runtime::Turn for Turn<G> {
     fn is_over(&self) -> bool {
         self.instance.is_null()
     }

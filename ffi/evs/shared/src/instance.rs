@@ -4,8 +4,9 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Handles, Known, Turns};
+use evensong_client::{Connection, Known};
 use evensong_proto::Status;
+use evensong_runtime::{Handles, Turns};
 
 use crate::dispatch::{Configuration, Message, Turn};
 use crate::joined::Joined;

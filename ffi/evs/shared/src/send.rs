@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
-use evensong_client::guard_quick;
 use evensong_proto::ids::EvsGroup;
 use evensong_proto::{request, Guarantee, Status};
+use evensong_runtime::guard_quick;
 use libc::iovec;
 
 use crate::calls::{entries, groups_of};

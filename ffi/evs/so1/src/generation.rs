@@ -2,10 +2,10 @@
 
 use std::thread::LocalKey;
 
-use evensong_client::{Handles, Turns};
 use evensong_evs::openais;
 use evensong_evs::{Configuration, Generation, Instance, Message, Turn};
 use evensong_proto::Status;
+use evensong_runtime::{Handles, Turns};
 
 use crate::nodes::{self, address_of, in_addr_of, Nodes};
 use crate::{address, ipv4};

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use evensong_client::guard;
 use evensong_evs::openais::evs_address;
 use evensong_evs::{Configuration, Instance};
 use evensong_proto::{reply, request, Status};
+use evensong_runtime::guard;
 use libc::in_addr;
 use parking_lot::Mutex;
 

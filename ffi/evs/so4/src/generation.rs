@@ -2,9 +2,9 @@
 
 use std::thread::LocalKey;
 
-use evensong_client::{Handles, Turns};
 use evensong_evs::{Configuration, Generation, Instance, Message, Turn};
 use evensong_proto::Status;
+use evensong_runtime::{Handles, Turns};
 
 use crate::types::{evs_callbacks_t, evs_ring_id};
 

@@ -9,12 +9,13 @@
 use std::ffi::{c_int, c_uint};
 use std::thread::LocalKey;
 
-use evensong_client::arguments::{answer, done, status};
-use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{guard, Handles, Service, Turns};
+use evensong_client::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::pload::Request;
 use evensong_proto::Status;
+use evensong_runtime::arguments::{answer, done, status};
+use evensong_runtime::control::{Instance, Library, Turn};
+use evensong_runtime::{guard, Handles, Turns};
 use evensong_types::openais;
 
 /// Handle of a connection, from `pload_initialize`. 0 is never valid.

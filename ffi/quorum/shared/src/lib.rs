@@ -17,10 +17,10 @@ pub mod types;
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 
-use evensong_client::control::Instance;
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::quorum::{Answer, Request};
 use evensong_proto::Status;
+use evensong_runtime::control::Instance;
 
 use model::{QUORUM_FREE, QUORUM_SET};
 pub use notice::{Callbacks, Notice, Quorum};

@@ -2,11 +2,12 @@
 
 use std::thread::LocalKey;
 
-use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{Handles, Service, Turns};
+use evensong_client::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::quorum::Event;
+use evensong_runtime::control::{Instance, Library, Turn};
+use evensong_runtime::{Handles, Turns};
 
 use crate::model::*;
 use crate::types::*;

@@ -8,13 +8,13 @@ use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
-use evensong_client::arguments::{self, answer, done, needed, store};
-use evensong_client::control::{Active, Instance, Step, FINALIZED};
 use evensong_proto::quorum::{Answer, Request};
 use evensong_proto::Status;
 use evensong_quorum::model::*;
 use evensong_quorum::types::*;
 use evensong_quorum::{ask, connect, Callbacks, Quorum};
+use evensong_runtime::arguments::{self, answer, done, needed, store};
+use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;

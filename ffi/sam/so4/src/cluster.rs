@@ -4,11 +4,12 @@
 use std::os::fd::RawFd;
 use std::thread::LocalKey;
 
-use evensong_client::control::{Active, Instance, Library, Step, Turn, FINALIZED};
-use evensong_client::{Handles, Service, Turns};
+use evensong_client::Service;
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::{quorum, Status, Value};
+use evensong_runtime::control::{Active, Instance, Library, Step, Turn, FINALIZED};
+use evensong_runtime::{Handles, Turns};
 
 /// `CS_TRACK_CHANGES`: the present state comes first, then each change.
 const TRACK_CHANGES: u32 = 2;
@@ -72,7 +73,7 @@ impl Cluster {
         loop {
             match active.step() {
                 Step::Call(quorate) => self.quorate = quorate,
-                Step::Wait(fd) => evensong_client::wait(fd),
+                Step::Wait(fd) => evensong_runtime::wait(fd),
                 Step::Return(Status::Ok) => return Ok(()),
                 Step::Return(error) => return Err(error),
             }

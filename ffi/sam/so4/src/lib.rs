@@ -20,8 +20,8 @@ mod watch;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_client::{guard, guard_quick};
 use evensong_proto::Status;
+use evensong_runtime::{guard, guard_quick};
 use evensong_types::{cs_error_t, number};
 
 use types::*;

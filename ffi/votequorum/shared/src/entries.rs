@@ -28,7 +28,7 @@ pub extern "C-unwind" fn votequorum_dispatch(
         match active.step() {
             // SAFETY: what it points to holds until the next step.
             Step::Call(notice) => unsafe { notice.run(handle) },
-            Step::Wait(fd) => evensong_client::wait(fd),
+            Step::Wait(fd) => evensong_runtime::wait(fd),
             Step::Return(error) => return cs_error_t::from_status(error),
         }
     }

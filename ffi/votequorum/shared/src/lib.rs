@@ -21,12 +21,12 @@ pub mod types;
 
 use std::ffi::{c_char, CStr};
 
-use evensong_client::arguments::done;
-use evensong_client::control::Instance;
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::{Answer, Info, Request};
 use evensong_proto::Status;
+use evensong_runtime::arguments::done;
+use evensong_runtime::control::Instance;
 
 pub use notice::{Callbacks, Notice, OfQuorum, Votequorum};
 

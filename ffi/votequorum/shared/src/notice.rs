@@ -2,10 +2,11 @@
 
 use std::thread::LocalKey;
 
-use evensong_client::control::{Instance, Library, Turn};
-use evensong_client::{Handles, Service, Turns};
+use evensong_client::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::votequorum::{Event, NodeState};
+use evensong_runtime::control::{Instance, Library, Turn};
+use evensong_runtime::{Handles, Turns};
 
 use crate::callbacks::*;
 use crate::ring::votequorum_ring_id_t;

@@ -10,11 +10,11 @@ use std::ffi::{c_char, c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
-use evensong_client::arguments::{self, answer, done};
-use evensong_client::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::{Info, Request};
 use evensong_proto::Status;
+use evensong_runtime::arguments::{self, answer, done};
+use evensong_runtime::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::types::*;

@@ -3,8 +3,8 @@
 use std::ffi::{c_int, c_uint, c_void};
 use std::thread::LocalKey;
 
-use evensong_client::{Handles, Turns};
 use evensong_proto::Status;
+use evensong_runtime::{Handles, Turns};
 
 use crate::{Configuration, Generation, Instance, List, Message, Turn};
 

@@ -18,7 +18,13 @@ impl Connection {
     ///
     /// # Safety
     /// Every entry of `iov` describes readable memory, or has length 0; together they have `len` bytes.
-    pub unsafe fn lend(&self, kind: u16, flags: u16, iov: &[libc::iovec], len: u32) -> Option<Result<(), Status>> {
+    pub(crate) unsafe fn lend(
+        &self,
+        kind: u16,
+        flags: u16,
+        iov: &[libc::iovec],
+        len: u32,
+    ) -> Option<Result<(), Status>> {
         if len < LOAN_LEAST || self.control().loans_open().load(Ordering::Relaxed) == 0 {
             return None;
         }

@@ -1,5 +1,5 @@
 //! A connection for Rust programs: requests and answers as values, events one by one. The tools use
-//! it; the C libraries have handles and callbacks instead (`control.rs`).
+//! it; the C libraries have handles and callbacks instead (`ffi/runtime`).
 
 use std::os::fd::{AsFd, BorrowedFd, RawFd};
 use std::time::{Duration, Instant};
@@ -84,7 +84,7 @@ impl AsFd for Session {
 
 impl Connection {
     /// Asks one of the services with plain values.
-    pub(crate) fn ask(&self, service: Service, request: &ControlRequest) -> Result<Option<ControlAnswer>, Status> {
+    pub fn ask(&self, service: Service, request: &ControlRequest) -> Result<Option<ControlAnswer>, Status> {
         let arguments = fields(|writer| request.write_fields(writer));
         // SAFETY: no memory besides the slice is named.
         let (error, body) = unsafe { self.call(request.kind(), 0, 0, &arguments, &[]) }?;

@@ -7,12 +7,6 @@ use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd, RawFd};
 use std::time::Duration;
 
-extern "C" {
-    fn pthread_setcancelstate(state: libc::c_int, old: *mut libc::c_int) -> libc::c_int;
-}
-
-const CANCEL_DISABLE: libc::c_int = 1;
-
 /// A number that tells the running threads of a process apart, never 0. Cheap, and good in signal handlers.
 #[inline]
 pub fn thread_mark() -> usize {
@@ -24,27 +18,6 @@ pub fn thread_mark() -> usize {
 pub fn processor() -> u32 {
     // SAFETY: takes no pointer.
     u32::try_from(unsafe { libc::sched_getcpu() }).unwrap_or(u32::MAX - 1)
-}
-
-/// While it lives, this thread is not cancelled.
-pub struct CancelHeld(libc::c_int);
-
-impl CancelHeld {
-    /// Holds cancellation off.
-    pub fn new() -> CancelHeld {
-        let mut old = 0;
-        // SAFETY: sets a flag of this thread and writes the old one to our stack.
-        unsafe { pthread_setcancelstate(CANCEL_DISABLE, &raw mut old) };
-        CancelHeld(old)
-    }
-}
-
-impl Drop for CancelHeld {
-    fn drop(&mut self) {
-        let mut old = 0;
-        // SAFETY: restores the flag of this thread.
-        unsafe { pthread_setcancelstate(self.0, &raw mut old) };
-    }
 }
 
 /// A socket whose closing is not a cancellation point: any call can hold the last reference.
@@ -118,37 +91,6 @@ pub fn coarse_now() -> Duration {
     // SAFETY: writes to our stack.
     unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC_COARSE, &raw mut time) };
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
-}
-
-/// The addresses of this thread's own stack; none when they cannot be told.
-pub fn stack() -> std::ops::Range<usize> {
-    let mut attributes = std::mem::MaybeUninit::uninit();
-    let (mut start, mut size) = (std::ptr::null_mut(), 0);
-    // SAFETY: the attributes are set up by the first call, read by the second, freed by the third; the
-    // others are written to our stack.
-    unsafe {
-        if libc::pthread_getattr_np(libc::pthread_self(), attributes.as_mut_ptr()) != 0 {
-            return 0..0;
-        }
-        let known = libc::pthread_attr_getstack(attributes.as_ptr(), &raw mut start, &raw mut size) == 0;
-        libc::pthread_attr_destroy(attributes.as_mut_ptr());
-        if !known {
-            return 0..0;
-        }
-    }
-    start.addr()..start.addr() + size
-}
-
-/// Some bits that differ from process to process.
-pub fn entropy() -> u32 {
-    let mut bits = 0u32;
-    // SAFETY: at most four bytes of our stack are written.
-    let got = unsafe { libc::syscall(libc::SYS_getrandom, &raw mut bits, 4usize, libc::GRND_NONBLOCK) };
-    if got == 4 {
-        bits
-    } else {
-        std::process::id().wrapping_mul(0x9e37_79b1) | 1
-    }
 }
 
 /// The value of an environment variable, unless this is a set-uid or set-gid program.

@@ -12,7 +12,7 @@
 //! loop {
 //!     match active.step() {
 //!         Step::Call(call) => unsafe { call.run(handle) },
-//!         Step::Wait(fd) => evensong_client::wait(fd),
+//!         Step::Wait(fd) => evensong_runtime::wait(fd),
 //!         Step::Return(error) => return error,
 //!     }
 //! }
@@ -26,11 +26,12 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::Arc;
 use std::thread::LocalKey;
 
+use evensong_client::{Connection, Course, Extent, Next};
 use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
 use evensong_proto::{Service, Status};
 
 use crate::turns::{self, Turns};
-use crate::{guard_quick, Connection, Course, Extent, Handles, Next};
+use crate::{guard_quick, Handles};
 
 /// What a value of `cs_dispatch_flags_t` means; those that mean nothing act as blocking.
 fn extent(flags: u32) -> Extent {

@@ -3,16 +3,15 @@
 //! A handle is a slot's index with a check value above it, so a stale or invented one is
 //! refused (`CS_ERR_BAD_HANDLE`) and 0 is never valid. A lookup hands out a reference count;
 //! nothing stays locked while the caller works, blocks or calls back. What a fork finds locked
-//! stays so in the child (see `lock.rs`): nobody waits for long here.
+//! stays so in the child (see the client's `lock.rs`): nobody waits for long here.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Arc;
 
+use evensong_client::CHILD_WAIT;
 use evensong_proto::Status;
 use once_cell::sync::Lazy;
 use parking_lot::RwLock;
-
-use crate::lock::CHILD_WAIT;
 
 static NEXT_CHECK: Lazy<AtomicU32> = Lazy::new(|| AtomicU32::new(crate::sys::entropy()));
 

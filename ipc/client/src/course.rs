@@ -33,7 +33,7 @@ pub enum Next {
     Gone,
 }
 
-/// One call of a dispatch function. Plain data: its thread may end in a callback (see `turns.rs`).
+/// One call of a dispatch function. Plain data: its thread may end in a callback (see `ffi/runtime`).
 #[derive(Clone, Copy, Debug)]
 pub struct Course {
     extent: Extent,

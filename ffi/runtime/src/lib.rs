@@ -1,0 +1,15 @@
+//! Support code for every C library: handle tables, argument checks, event dispatch, and the guard
+//! against panics and thread cancellation.
+//!
+//! This crate never starts a thread, installs a signal handler or prints.
+
+pub mod arguments;
+pub mod control;
+mod guard;
+mod handles;
+mod sys;
+mod turns;
+
+pub use guard::{guard, guard_quick};
+pub use handles::Handles;
+pub use turns::{wait, Active, Turn, Turns};
