@@ -11,9 +11,7 @@ use std::time::Duration;
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
 use crate::config::{self, DaemonConfig, Keys, Problem, Severity, Source};
-use crate::error::Error;
-use crate::flight;
-use crate::log::{self, Subsystem};
+use crate::log::{self, flight, Subsystem};
 
 /// How long opening the log's files may take before that counts as failed.
 const REOPEN_MAX: Duration = Duration::from_secs(5);
@@ -129,8 +127,7 @@ fn read(source: Source, before: &Keys) -> Option<DaemonConfig> {
         .for_each(tell);
     match outcome.for_start() {
         Ok(config) => return Some(config),
-        Err(Error::Config(problems)) => problems.iter().for_each(tell),
-        Err(error) => log::error!(Subsystem::Config, "{error}"),
+        Err(config::Rejected(problems)) => problems.iter().for_each(tell),
     }
     log::error!(Subsystem::Config, "The configuration has errors and is not used: everything stays as it was");
     None

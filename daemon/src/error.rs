@@ -1,11 +1,11 @@
 //! What keeps the daemon from starting, as an operator reads it, with the exit status that the
 //! original gives for the same trouble.
 
-use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
-use crate::config::Problem;
+use crate::config::Rejected;
+use crate::log;
 
 /// Exit statuses. They are the original's numbers, for scripts that look at them.
 pub mod exit {
@@ -30,11 +30,16 @@ pub mod exit {
 }
 
 /// Why the daemon does not start or does not go on.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The configuration has errors; all of them are listed.
-    Config(Vec<Problem>),
+    #[error(transparent)]
+    Config(#[from] Rejected),
+    /// The logger did not start.
+    #[error(transparent)]
+    Log(#[from] log::StartError),
     /// A directory cannot be made or must not be trusted.
+    #[error("directory {path}: {reason}")]
     Directory {
         /// Which.
         path: PathBuf,
@@ -42,6 +47,7 @@ pub enum Error {
         reason: String,
     },
     /// An instance with the same run directory is alive.
+    #[error("another instance is already running: {} holds {path}", holder(*.pid))]
     AlreadyRunning {
         /// Its process id, when the pid file says.
         pid: Option<i32>,
@@ -49,6 +55,7 @@ pub enum Error {
         path: PathBuf,
     },
     /// The pid file cannot be opened, locked or written.
+    #[error("cannot lock {path}: {source}")]
     Lock {
         /// The pid file.
         path: PathBuf,
@@ -56,10 +63,13 @@ pub enum Error {
         source: io::Error,
     },
     /// Going into the background failed.
-    Fork(io::Error),
+    #[error("cannot fork into the background: {0}")]
+    Fork(#[source] io::Error),
     /// Closing the standard streams failed.
-    Detach(io::Error),
+    #[error("cannot detach from the terminal: {0}")]
+    Detach(#[source] io::Error),
     /// Something else that the system refused.
+    #[error("cannot {what}: {source}")]
     System {
         /// What was tried.
         what: &'static str,
@@ -68,57 +78,22 @@ pub enum Error {
     },
 }
 
+fn holder(pid: Option<i32>) -> String {
+    pid.map_or_else(|| "it".to_owned(), |pid| format!("process {pid}"))
+}
+
 impl Error {
     /// The exit status of a daemon that ends because of this.
     pub fn exit_code(&self) -> u8 {
         match self {
-            Error::Config(problems) if !problems.is_empty() && problems.iter().all(Problem::is_about_logging) => {
-                exit::LOG_CONFIG
-            }
+            Error::Config(rejected) if rejected.only_logging() => exit::LOG_CONFIG,
             Error::Config(_) => exit::CONFIG,
             Error::Directory { .. } => exit::DIRECTORY,
             Error::AlreadyRunning { .. } => exit::ALREADY_RUNNING,
             Error::Lock { .. } => exit::LOCK,
             Error::Fork(_) => exit::FORK,
             Error::Detach(_) => exit::DETACH,
-            Error::System { .. } => exit::FATAL,
-        }
-    }
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Error::Config(problems) => {
-                for (at, problem) in problems.iter().enumerate() {
-                    if at > 0 {
-                        writeln!(f)?;
-                    }
-                    write!(f, "{problem}")?;
-                }
-                Ok(())
-            }
-            Error::Directory { path, reason } => write!(f, "directory {}: {reason}", path.display()),
-            Error::AlreadyRunning { pid: Some(pid), path } => {
-                write!(f, "another instance is already running: process {pid} holds {}", path.display())
-            }
-            Error::AlreadyRunning { pid: None, path } => {
-                write!(f, "another instance is already running: it holds {}", path.display())
-            }
-            Error::Lock { path, source } => write!(f, "cannot lock {}: {source}", path.display()),
-            Error::Fork(source) => write!(f, "cannot go into the background: {source}"),
-            Error::Detach(source) => write!(f, "cannot detach from the terminal: {source}"),
-            Error::System { what, source } => write!(f, "cannot {what}: {source}"),
-        }
-    }
-}
-
-impl std::error::Error for Error {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Error::Lock { source, .. } | Error::System { source, .. } => Some(source),
-            Error::Fork(source) | Error::Detach(source) => Some(source),
-            _ => None,
+            Error::Log(_) | Error::System { .. } => exit::FATAL,
         }
     }
 }
@@ -126,11 +101,19 @@ impl std::error::Error for Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::{Problems, Severity};
 
     #[test]
     fn statuses_are_the_originals() {
         assert_eq!(Error::AlreadyRunning { pid: Some(7), path: "/x".into() }.exit_code(), 18);
-        assert_eq!(Error::Config(Vec::new()).exit_code(), 8);
+        for (keys, status) in [(&[][..], 8), (&["nodelist"], 8), (&["logging.logfile"], 7), (&["logging", "totem"], 8)]
+        {
+            let mut problems = Problems::default();
+            for key in keys {
+                problems.add(Severity::Error, None, key, "invalid");
+            }
+            assert_eq!(Error::from(Rejected(problems.into_sorted())).exit_code(), status, "{keys:?}");
+        }
         let text = Error::AlreadyRunning { pid: Some(7), path: "/x".into() }.to_string();
         assert_eq!(text, "another instance is already running: process 7 holds /x");
     }

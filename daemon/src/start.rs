@@ -19,12 +19,10 @@ use crate::compare::FILE_FIGURE;
 use crate::config::{self, DaemonConfig, Severity, Source};
 use crate::error::{exit, Error};
 use crate::event_loop::{EventLoop, Surroundings};
-use crate::flight;
 use crate::ipc::{Clients, Limits, Listener};
-use crate::log::{self, Level, Subsystem};
-use crate::net::{links, Net, NetConfig, Transport};
+use crate::log::{self, flight, tell, Level, Subsystem};
+use crate::net::{Net, NetConfig, Transport};
 use crate::process::{self, Background, Instance, State, Writer};
-use crate::tell;
 
 /// The part of the memory that events kept for clients may take.
 const KEPT_PART: u64 = 4;
@@ -43,7 +41,7 @@ pub fn test(args: &Args) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let bad: Vec<_> = problems.into_iter().filter(|problem| problem.severity >= Severity::Flaw).collect();
-    let status = if bad.is_empty() { exit::CONFIG } else { Error::Config(bad).exit_code() };
+    let status = if bad.is_empty() { exit::CONFIG } else { Error::Config(config::Rejected(bad)).exit_code() };
     ExitCode::from(status)
 }
 
@@ -57,7 +55,7 @@ pub fn run(args: &Args) -> Result<u8, Error> {
         getrandom::u64().map_err(|error| system("draw a random number")(std::io::Error::other(error.to_string())))?;
     // Whoever may connect must get to the socket, also when the mask of whoever starts the daemon is 077.
     umask(Mode::from_bits_truncate(0o022));
-    let dir = process::run_dir();
+    let dir = config::run_dir();
     let mut instance = Instance::claim(&dir)?;
     instance.write_pid()?;
     // Before the first thread, which inherits it.
@@ -101,7 +99,7 @@ fn serve(
     let around = Process { source: config.source.clone(), background, work_dir, writer };
     let kept_max = process::usable_memory().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
     let clients = Clients::new(Limits { kept_max, ..config.limits });
-    let alone = links::alone(&config);
+    let alone = config::standalone_links(&config);
     let net = config.net.map(network).transpose().map_err(system("reach other nodes"))?;
     let mut node = Node::new(config.node);
     node.handle(Input::Links(alone), Instant(0));
@@ -145,16 +143,6 @@ pub fn ident() -> String {
     let path = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
     let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
     name.unwrap_or_else(|| "evensongd".to_owned())
-}
-
-impl From<Severity> for Level {
-    fn from(severity: Severity) -> Level {
-        match severity {
-            Severity::Info => Level::Notice,
-            Severity::Warning => Level::Warning,
-            Severity::Flaw | Severity::Error => Level::Error,
-        }
-    }
 }
 
 /// The process around the event loop.

@@ -12,6 +12,7 @@
 mod check;
 mod host;
 mod keys;
+mod links;
 mod logging;
 mod map;
 mod network;
@@ -34,14 +35,16 @@ use std::sync::Arc;
 use evensong_core::config::quorum::QuorumOptions;
 use evensong_core::config::{NodeConfig, TotemConfig};
 use evensong_proto::ids::NodeId;
+use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
 
 pub use host::Host;
+pub use links::standalone_links;
 pub use logging::from_map as log;
 pub use map::{edits, Keys};
 pub use nodes::Node;
 use parse::Section;
 use parse::Tree;
-pub use problem::{Place, Problem, Problems, Severity};
+pub use problem::{Place, Problem, Problems, Rejected, Severity};
 pub use reload::in_force;
 pub use settings::{RootCgroup, SystemConfig};
 
@@ -62,6 +65,14 @@ const MTU: (u32, u32) = (1500, 65_536);
 const MTU_V6: u32 = 1497;
 /// Smallest packet that can be set.
 const MTU_MIN: u32 = 576;
+
+/// The run directory of this instance: `EVENSONG_RUN_DIR`, or the usual one.
+pub fn run_dir() -> PathBuf {
+    let named = std::env::var_os(RUN_DIR_ENV).filter(|name| !name.is_empty());
+    let dir = named.map_or_else(|| PathBuf::from(DEFAULT_RUN_DIR), PathBuf::from);
+    // The daemon changes its working directory later.
+    std::path::absolute(&dir).unwrap_or(dir)
+}
 
 /// Where the configuration comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,13 +136,12 @@ pub struct Outcome {
 impl Outcome {
     /// For a starting daemon: the settings, or the errors. Several nodes over knet are refused:
     /// to run alone where others expect a member would split the cluster.
-    pub fn for_start(self) -> Result<DaemonConfig, crate::error::Error> {
-        let errors = |problems: Vec<Problem>| {
-            crate::error::Error::Config(problems.into_iter().filter(|p| p.severity == Severity::Error).collect())
-        };
+    pub fn for_start(self) -> Result<DaemonConfig, Rejected> {
+        let errors =
+            |problems: Vec<Problem>| Rejected(problems.into_iter().filter(|p| p.severity == Severity::Error).collect());
         let Some(config) = self.config else { return Err(errors(self.problems)) };
         if config.needs_knet() {
-            return Err(crate::error::Error::Config(vec![knet_comes_later(&config, Severity::Error)]));
+            return Err(Rejected(vec![knet_comes_later(&config, Severity::Error)]));
         }
         Ok(config)
     }

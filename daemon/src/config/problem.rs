@@ -4,6 +4,8 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::log::Level;
+
 /// A line of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
@@ -42,6 +44,16 @@ impl Severity {
             Severity::Info => "info",
             Severity::Warning => "warning",
             Severity::Flaw | Severity::Error => "error",
+        }
+    }
+}
+
+impl From<Severity> for Level {
+    fn from(severity: Severity) -> Level {
+        match severity {
+            Severity::Info => Level::Notice,
+            Severity::Warning => Level::Warning,
+            Severity::Flaw | Severity::Error => Level::Error,
         }
     }
 }
@@ -98,6 +110,18 @@ impl fmt::Display for Problem {
             write!(f, " ({})", self.hint)?;
         }
         Ok(())
+    }
+}
+
+/// The errors for which a configuration was rejected; displayed one per line.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
+pub struct Rejected(pub Vec<Problem>);
+
+impl Rejected {
+    /// Whether all errors are in the `logging` section, which has its own exit status.
+    pub fn only_logging(&self) -> bool {
+        !self.0.is_empty() && self.0.iter().all(Problem::is_about_logging)
     }
 }
 

@@ -19,7 +19,7 @@ const STATE_DIRS: [&str; 2] = ["/var/lib/corosync", "/var/lib/evensong"];
 fn default_state_dir() -> PathBuf {
     let own = std::env::var_os(RUN_DIR_ENV).filter(|dir| !dir.is_empty() && dir != DEFAULT_RUN_DIR);
     if own.is_some() {
-        return crate::process::run_dir().join("state");
+        return crate::config::run_dir().join("state");
     }
     let [original, ours] = STATE_DIRS.map(PathBuf::from);
     if original.is_dir() {

@@ -6,7 +6,6 @@ use std::net::IpAddr;
 use evensong_proto::Value;
 
 use super::*;
-use crate::error::Error;
 use crate::log::{Debug, Level};
 
 const GOOD: &str = "\
@@ -139,7 +138,7 @@ fn several_nodes_over_knet_pass_a_test_and_do_not_start() {
         let error = load_here(&text).for_start().expect_err("it must not run alone");
         assert!(error.to_string().contains("error: nodelist: lists 2 nodes"), "{error}");
         assert!(error.to_string().contains("transport: udpu"), "{error}");
-        assert_eq!(error.exit_code(), crate::error::exit::CONFIG);
+        assert!(!error.only_logging());
     }
 }
 
@@ -266,7 +265,7 @@ fn a_log_file_that_cannot_be_fails_the_test_only() {
     accepted(&outcome, &["16: error: logging.logfile", "goes on without"]);
     let (problems, passes) = outcome.for_test(false);
     assert!(!passes);
-    assert_eq!(Error::Config(problems).exit_code(), crate::error::exit::LOG_CONFIG);
+    assert!(Rejected(problems).only_logging());
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::network::Network;
 use super::{EventLoop, Surroundings, TOKEN_NET};
 use crate::config::{self, DaemonConfig};
 use crate::errands::{Done, Errand};
-use crate::net::{links, Net};
+use crate::net::Net;
 use crate::{readings, watchdog};
 
 /// Whether the configuration is being read again.
@@ -114,7 +114,7 @@ impl<S: Surroundings> EventLoop<S> {
     fn take_on(&mut self, config: DaemonConfig) -> Option<Box<Reload>> {
         if config.net.is_none() {
             self.network = None;
-            self.input(Input::Links(links::alone(&config)));
+            self.input(Input::Links(config::standalone_links(&config)));
         }
         if let Some(net) = config.net {
             let now = Instant::now();

@@ -12,8 +12,8 @@ use evensong_shm::Body;
 
 use super::{ship, EventLoop, Surroundings};
 use crate::effects::Effects;
-use crate::flight::{Traffic, Way};
 use crate::ipc::Now;
+use crate::log::flight::{Traffic, Way};
 use crate::net::{Net, Outbox};
 
 /// Most reads from the sockets in one turn; clients wait meanwhile.

@@ -8,8 +8,10 @@
 //! Use the macros: `log::notice!(Subsystem::Main, "ring {id} formed")`. The flight recorder gets all of
 //! it, whatever the targets want.
 
+pub mod flight;
 mod format;
 mod level;
+mod stderr;
 mod syslog;
 mod targets;
 
@@ -22,11 +24,20 @@ use std::time::{Duration, Instant, SystemTime};
 
 use format::{Format, Record};
 pub use level::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
+pub use stderr::{tell, tell_in_time};
 use syslog::Syslog;
 use targets::Targets;
 
-use crate::error::Error;
-use crate::{flight, tell_in_time};
+/// Why the logger did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// [`init`] was called twice.
+    #[error("the logger is already running")]
+    AlreadyRunning,
+    /// Its thread could not be created.
+    #[error("cannot start the logging thread: {0}")]
+    Thread(#[source] std::io::Error),
+}
 
 /// Records that wait for the log's thread at most.
 const QUEUE_MAX: usize = 4096;
@@ -133,14 +144,11 @@ impl Drop for Logger {
 /// Starts the log. To be called once, before other threads and before real-time scheduling
 /// (the log's thread keeps the ordinary class). Targets that cannot be opened are left out,
 /// with a message to the others.
-pub fn init(config: &LogConfig) -> Result<Logger, Error> {
+pub fn init(config: &LogConfig) -> Result<Logger, StartError> {
     let logger = start(config)?;
     set_levels(config);
     if QUEUE.set(logger.queue.clone()).is_err() {
-        return Err(Error::System {
-            what: "start the log a second time",
-            source: std::io::ErrorKind::AlreadyExists.into(),
-        });
+        return Err(StartError::AlreadyRunning);
     }
     Ok(logger)
 }
@@ -161,7 +169,7 @@ pub fn reconfigure(config: LogConfig) {
     }
 }
 
-fn start(config: &LogConfig) -> Result<Logger, Error> {
+fn start(config: &LogConfig) -> Result<Logger, StartError> {
     let (targets, complaints) = Targets::open(config.clone());
     let (sender, receiver) = mpsc::sync_channel(QUEUE_MAX);
     let queue = Queue { sender, dropped: Arc::new(AtomicU64::new(0)), wanted: Arc::default() };
@@ -169,7 +177,7 @@ fn start(config: &LogConfig) -> Result<Logger, Error> {
     let thread = std::thread::Builder::new()
         .name("log".to_owned())
         .spawn(move || write_all(targets, &receiver, &dropped, &wanted))
-        .map_err(|source| Error::System { what: "start the log's thread", source })?;
+        .map_err(StartError::Thread)?;
     for complaint in complaints {
         // The target that is missing may be the only one.
         if !config.general.to_stderr {
@@ -311,7 +319,7 @@ pub fn abort_on_panic() {
 /// Logs at a level: `log::at!(Level::Info, Subsystem::Main, "text {}", value)`.
 macro_rules! at {
     ($level:expr, $subsystem:expr, $($text:tt)+) => {
-        if $crate::log::enabled($level, $subsystem) || $crate::flight::is_on() {
+        if $crate::log::enabled($level, $subsystem) || $crate::log::flight::is_on() {
             $crate::log::log_from($level, $subsystem, format!($($text)+), (module_path!(), file!(), line!()));
         }
     };

@@ -6,7 +6,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV, SOCKET_NAME};
+use evensong_proto::{RUN_DIR_ENV, SOCKET_NAME};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
@@ -15,14 +15,6 @@ use crate::error::Error;
 const PID_FILE: &str = "evensongd.pid";
 /// What the kernel's addresses have room for.
 const SOCKET_PATH_MAX: usize = 107;
-
-/// The run directory of this instance: `EVENSONG_RUN_DIR`, or the usual one.
-pub fn run_dir() -> PathBuf {
-    let named = std::env::var_os(RUN_DIR_ENV).filter(|name| !name.is_empty());
-    let dir = named.map_or_else(|| PathBuf::from(DEFAULT_RUN_DIR), PathBuf::from);
-    // The daemon changes its working directory later.
-    std::path::absolute(&dir).unwrap_or(dir)
-}
 
 /// The claim on a run directory. The lock is on an open file, so it survives a fork and ends
 /// with the process however that ends.

@@ -9,7 +9,7 @@ mod state;
 mod writer;
 
 pub use background::{into_background, Background};
-pub use instance::{run_dir, Instance};
+pub use instance::Instance;
 pub use memory::usable as usable_memory;
 pub use privileges::prepare;
 pub use state::State;
