@@ -7,7 +7,7 @@
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
-use evensong_daemon::net::{IpVersion, Net, NetConfig, Outbox, Peer, Transport};
+use evensong_daemon::net::{open, IpVersion, NetConfig, Outbox, Peer, Transport, TransportKind};
 use evensong_proto::ids::NodeId;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sys::resource::{getrusage, UsageWho};
@@ -16,10 +16,10 @@ use nix::sys::time::TimeValLike;
 const FRAME: usize = 1455;
 const PORT: u16 = 5495;
 
-fn net(own: u8, peer: u8, offload: bool) -> Net {
+fn net(own: u8, peer: u8, offload: bool) -> Box<dyn Transport> {
     let host = |last: u8| format!("127.0.0.{last}");
     let config = NetConfig {
-        transport: Transport::Udpu,
+        transport: TransportKind::Udpu,
         own: host(own),
         peers: vec![Peer { node: NodeId(u32::from(peer)), host: host(peer) }],
         port: PORT,
@@ -32,20 +32,21 @@ fn net(own: u8, peer: u8, offload: bool) -> Net {
         downcheck: Duration::from_secs(1),
         offload,
     };
-    Net::new(config, Instant::now()).expect("loopback is there")
+    open(NodeId(u32::from(own)), config, Instant::now()).expect("loopback is there")
 }
 
 /// Takes frames until one is a token; how many came before it.
-fn until_token(net: &mut Net) -> usize {
+fn until_token(net: &mut dyn Transport) -> usize {
     let mut frames = Vec::new();
     loop {
         net.receive(&mut frames);
+        let count: usize = frames.iter().map(|run| run.len()).sum();
         match frames.last() {
-            Some(last) if last.len() == 57 => return frames.len() - 1,
+            Some(last) if last.frame(last.len() - 1).len() == 57 => return count - 1,
             _ => {
                 let mut fds = [PollFd::new(net.as_fd(), PollFlags::POLLIN)];
                 if poll(&mut fds, PollTimeout::from(100u8)) == Ok(0) {
-                    return frames.len();
+                    return count;
                 }
             }
         }
@@ -65,7 +66,7 @@ fn measure(offload: bool, run: usize, time: Duration) {
             let mut outbox = Outbox::default();
             let mut taken = 0;
             while start.elapsed() < time {
-                taken += until_token(&mut two);
+                taken += until_token(&mut *two);
                 outbox.push(NodeId(1), answers.clone());
                 two.send(&mut outbox);
             }
@@ -77,7 +78,7 @@ fn measure(offload: bool, run: usize, time: Duration) {
             outbox.push(NodeId(2), token.clone());
             one.send(&mut outbox);
             sent += run;
-            until_token(&mut one);
+            until_token(&mut *one);
         }
         taken = receiver.join().expect("no panic");
     });

@@ -41,7 +41,7 @@ use crate::config::Source;
 use crate::effects::Effects;
 use crate::errands::Errands;
 use crate::ipc::{serve, Arrival, Bell, Clients, Listener, Now, Scratch, Served};
-use crate::net::Net;
+use crate::net::Transport;
 use crate::sys::wait::epoll_wait;
 use crate::watchdog::Watchdog;
 use network::Network;
@@ -132,7 +132,7 @@ impl<S: Surroundings> EventLoop<S> {
         clients: Clients,
         listener: Listener,
         signals: SignalFd,
-        net: Option<Net>,
+        net: Option<Box<dyn Transport>>,
         around: S,
     ) -> io::Result<EventLoop<S>> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
@@ -447,7 +447,7 @@ impl<S: Surroundings> EventLoop<S> {
         self.around.reopen_logs();
         self.read_configuration();
         if let Some(network) = &mut self.network {
-            network.net.reread(Instant::now());
+            network.net.refresh(Instant::now());
         }
     }
 

@@ -21,7 +21,7 @@ use crate::error::{exit, Error};
 use crate::event_loop::{EventLoop, Surroundings};
 use crate::ipc::{Clients, Limits, Listener};
 use crate::log::{self, flight, tell, Level, Subsystem};
-use crate::net::{Net, NetConfig, Transport};
+use crate::net;
 use crate::process::{self, Background, Instance, State, Writer};
 
 /// The part of the memory that events kept for clients may take.
@@ -100,7 +100,8 @@ fn serve(
     let kept_max = process::usable_memory().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
     let clients = Clients::new(Limits { kept_max, ..config.limits });
     let alone = config::standalone_links(&config);
-    let net = config.net.map(network).transpose().map_err(system("reach other nodes"))?;
+    let open = |net| net::open(config.node.node, net, std::time::Instant::now());
+    let net = config.net.map(open).transpose().map_err(system("reach other nodes"))?;
     let mut node = Node::new(config.node);
     node.handle(Input::Links(alone), Instant(0));
     let mut edits = config::edits(node.map(), &config.keys);
@@ -116,12 +117,6 @@ fn unusual_file(source: &Source) -> Option<MapEdit> {
     let Source::File(path) = source else { return None };
     let value = Value::text(path.to_string_lossy().into_owned());
     (path != Path::new(config::DEFAULT_FILE)).then(|| MapEdit::SetFigure { key: FILE_FIGURE.to_owned(), value })
-}
-
-fn network(config: NetConfig) -> std::io::Result<Net> {
-    let kind = if config.transport == Transport::Udp { "Multicast" } else { "Unicast" };
-    log::notice!(Subsystem::Totem, "Initializing transport (UDP/IP {kind}).");
-    Net::new(config, std::time::Instant::now())
 }
 
 fn system(what: &'static str) -> impl FnOnce(std::io::Error) -> Error {

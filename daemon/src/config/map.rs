@@ -14,7 +14,7 @@ use super::keys::{kind, Kind};
 use super::parse::{Entry, Section};
 use super::problem::Problems;
 use crate::ipc::Access;
-use crate::net::{NetConfig, Transport};
+use crate::net::{NetConfig, TransportKind};
 
 /// Keys and their values.
 pub type Keys = BTreeMap<String, Value>;
@@ -44,7 +44,7 @@ pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys 
     for (what, ids) in [("uid", &facts.access.users), ("gid", &facts.access.groups)] {
         writer.keys.extend(ids.iter().map(|id| (format!("uidgid.config.{what}.{id}"), Value::U8(1))));
     }
-    if let Some(net) = facts.net.filter(|net| net.transport == Transport::Udp) {
+    if let Some(net) = facts.net.filter(|net| net.transport == TransportKind::Udp) {
         let group = net.own.parse().ok().and_then(|own| net.group(own));
         let group = group.map(|group| ("mcastaddr", Value::text(group.to_string())));
         for (key, value) in group.into_iter().chain([("mcastport", Value::U16(net.port))]) {

@@ -50,7 +50,7 @@ pub use settings::{RootCgroup, SystemConfig};
 
 use crate::ipc::{Access, Limits};
 use crate::log::LogConfig;
-use crate::net::{NetConfig, Transport};
+use crate::net::{NetConfig, TransportKind};
 
 /// The file that is read when none is named.
 pub const DEFAULT_FILE: &str = "/etc/corosync/corosync.conf";
@@ -109,7 +109,7 @@ pub struct DaemonConfig {
     /// The network; `None` for a node that is alone, and for knet.
     pub net: Option<NetConfig>,
     /// The transport that the file names, whether or not there is anybody to reach.
-    pub transport: Transport,
+    pub transport: TransportKind,
     /// The nodes of the file's list.
     pub nodes: Vec<Node>,
     /// The log.
@@ -226,10 +226,10 @@ fn built_in(ident: &str) -> Outcome {
     let notes = problems.into_sorted();
     let config = DaemonConfig {
         source: Source::BuiltIn,
-        node: node_config(&tree.root, Transport::Udpu, NodeId(own.node_id), vec![NodeId(own.node_id)], &own),
+        node: node_config(&tree.root, TransportKind::Udpu, NodeId(own.node_id), vec![NodeId(own.node_id)], &own),
         keys: alone(NodeId(own.node_id)),
         net: None,
-        transport: Transport::Udpu,
+        transport: TransportKind::Udpu,
         nodes: Vec::new(),
         log: LogConfig { ident: ident.to_owned(), ..LogConfig::default() },
         system: SystemConfig::default(),
@@ -345,7 +345,7 @@ fn membership(
         problems.error(&entry.at, "evensong.single_node", text);
     }
     let clear = clears_high_bit(root);
-    if totem::transport(root) != Transport::Knet {
+    if totem::transport(root) != TransportKind::Knet {
         network::derive_ids(nodes, clear, host, problems);
     }
     let local = nodes::check(nodes, host, problems)?;
@@ -372,12 +372,12 @@ fn ring_ids(nodes: &[Node], root: &Section) -> Vec<NodeId> {
 }
 
 /// Bytes of a packet.
-fn frame_size(root: &Section, transport: Transport, problems: &mut Problems) -> u32 {
+fn frame_size(root: &Section, transport: TransportKind, problems: &mut Problems) -> u32 {
     let v6 = || root.all("nodelist.node").into_iter().flat_map(|node| &node.entries).any(is_v6_address);
     let default = match transport {
-        Transport::Knet => MTU.1,
-        Transport::Udp | Transport::Udpu if v6() => MTU_V6,
-        Transport::Udp | Transport::Udpu => MTU.0,
+        TransportKind::Knet => MTU.1,
+        TransportKind::Udp | TransportKind::Udpu if v6() => MTU_V6,
+        TransportKind::Udp | TransportKind::Udpu => MTU.0,
     };
     let entry = root.last("totem", "netmtu");
     let set = entry.and_then(|entry| entry.value.parse::<u32>().ok()).filter(|mtu| *mtu != 0);
@@ -396,7 +396,7 @@ fn is_v6_address(entry: &parse::Entry) -> bool {
 
 fn node_config(
     root: &Section,
-    transport: Transport,
+    transport: TransportKind,
     node: NodeId,
     nodes: Vec<NodeId>,
     own: &settings::Own,

@@ -12,7 +12,7 @@ use super::nodes::Node;
 use super::parse::{Entry, Section};
 use super::problem::Problems;
 use super::{ring, totem};
-use crate::net::{IpVersion, NetConfig, Peer, Transport};
+use crate::net::{IpVersion, NetConfig, Peer, TransportKind};
 
 /// Port when none is set.
 pub const PORT: u16 = 5405;
@@ -56,7 +56,7 @@ pub fn read(
     problems: &mut Problems,
 ) -> Option<NetConfig> {
     let transport = totem::transport(root);
-    if transport == Transport::Knet {
+    if transport == TransportKind::Knet {
         return None;
     }
     let host = |node: &Node| node.addresses[0].as_ref().map(|(host, _)| host.clone());
@@ -87,19 +87,19 @@ pub fn read(
         ttl: number("ttl").and_then(|ttl| u8::try_from(ttl).ok()).unwrap_or(1),
         broadcast: interface("broadcast").is_some_and(|entry| entry.value == "yes"),
         // The original's udp hears everybody whatever is set; ours does unless told not to.
-        block_unlisted: totem("block_unlisted_ips").map_or(transport == Transport::Udpu, |value| value != "no"),
+        block_unlisted: totem("block_unlisted_ips").map_or(transport == TransportKind::Udpu, |value| value != "no"),
         ip_version: match totem("ip_version") {
             Some("ipv4") => IpVersion::V4,
             Some("ipv6") => IpVersion::V6,
             Some("ipv4-6") => IpVersion::V4First,
             Some("ipv6-4") => IpVersion::V6First,
-            _ if transport == Transport::Udp => IpVersion::V4,
+            _ if transport == TransportKind::Udp => IpVersion::V4,
             _ => IpVersion::V6First,
         },
         downcheck: Duration::from_millis(u64::from(ring::downcheck(root))),
         offload: root.last("evensong", "offload").is_none_or(|entry| entry.value != "no"),
     };
-    if transport == Transport::Udp {
+    if transport == TransportKind::Udp {
         multicast(root, &config, problems);
     }
     Some(config)

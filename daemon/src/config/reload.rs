@@ -16,7 +16,7 @@ use super::nodes::{Node, LINKS_MAX};
 use super::parse::{Entry, Section};
 use super::problem::{Problems, Severity};
 use super::{network, totem};
-use crate::net::{derived_group, Transport};
+use crate::net::{derived_group, TransportKind};
 
 /// Keys that are settled when the daemon starts.
 const FIXED: [(&str, &[&str]); 4] = [
@@ -60,7 +60,7 @@ pub fn keep_fixed(root: &mut Section, before: &Keys, problems: &mut Problems) {
             keep(root, section, entry, &format!("{section}.{key}"), before, problems);
         }
     }
-    if totem::transport(root) != Transport::Knet {
+    if totem::transport(root) != TransportKind::Knet {
         for key in FIXED_LINK {
             let (entry, path) = (network::interface(root, key).cloned(), format!("totem.interface.0.{key}"));
             let new = entry.as_ref().and_then(|entry| value("totem.interface", entry));
@@ -82,7 +82,7 @@ fn unset(root: &Section, key: &str, known: Option<&Value>) -> Option<Value> {
         "broadcast" => Value::text("no"),
         "mcastport" => Value::U16(network::PORT),
         "ttl" => Value::U8(1),
-        _ if totem::transport(root) != Transport::Udp => return None,
+        _ if totem::transport(root) != TransportKind::Udp => return None,
         _ if network::interface(root, "broadcast").is_some_and(|entry| entry.value == "yes") => {
             Value::text(Ipv4Addr::BROADCAST.to_string())
         }
@@ -181,7 +181,7 @@ mod tests {
         let (outcome, said) = change("udpu", "udp\ntoken: 5000");
         assert_eq!(said, ["t:4: warning: totem.transport: cannot be changed while the daemon runs, it stays \"udpu\""]);
         let config = outcome.config.expect("the rest is good");
-        assert_eq!((config.transport, config.keys["totem.token"].as_u64()), (Transport::Udpu, Some(5000)));
+        assert_eq!((config.transport, config.keys["totem.token"].as_u64()), (TransportKind::Udpu, Some(5000)));
         let (outcome, said) = change("mcastport: 5405", "mcastport: 6000");
         assert!(said[0].contains("totem.interface.0.mcastport: cannot be changed"), "{said:?}");
         assert_eq!(outcome.config.and_then(|config| config.net).map(|net| net.port), Some(5405));

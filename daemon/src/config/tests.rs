@@ -148,7 +148,7 @@ fn the_network_of_two() {
     assert_eq!(config.node.nodes, [NodeId(1), NodeId(2)]);
     assert_eq!((config.node.config_version, config.node.frame_size), (0, 1500));
     let net = config.net.expect("there is a peer");
-    assert_eq!((net.transport, net.own.as_str(), net.port), (Transport::Udpu, "127.0.0.1", 5405));
+    assert_eq!((net.transport, net.own.as_str(), net.port), (TransportKind::Udpu, "127.0.0.1", 5405));
     assert_eq!(net.peers, [crate::net::Peer { node: NodeId(2), host: "127.0.0.2".to_owned() }]);
     assert!(net.block_unlisted && net.offload && !net.broadcast);
     let text = two().replace("    version: 2", "    version: 2\n    block_unlisted_ips: no\n    config_version: 7\n    interface {\n        mcastport: 6000\n    }");

@@ -10,7 +10,7 @@ use super::nodes::{Node, LINKS_MAX};
 use super::parse::{Entry, Section};
 use super::problem::{Place, Problems, Severity};
 use super::ring;
-use crate::net::Transport;
+use crate::net::TransportKind;
 
 /// Bytes that a key file holds at least.
 const KEY_MIN: u64 = 128;
@@ -20,11 +20,11 @@ const KEY_FILE: &str = "/etc/corosync/authkey";
 const KNET_ID_END: u32 = 65_536;
 
 /// The transport that the file names, the default when it names none or a wrong one.
-pub fn transport(root: &Section) -> Transport {
+pub fn transport(root: &Section) -> TransportKind {
     match root.last("totem", "transport").map(|entry| entry.value.as_str()) {
-        Some("udp") => Transport::Udp,
-        Some("udpu") => Transport::Udpu,
-        _ => Transport::Knet,
+        Some("udp") => TransportKind::Udp,
+        Some("udpu") => TransportKind::Udpu,
+        _ => TransportKind::Knet,
     }
 }
 
@@ -80,7 +80,7 @@ fn crypto(root: &Section, state_dir: &Path, problems: &mut Problems) {
             .error(&entry.at, "totem.crypto_cipher", "encryption needs a crypto_hash other than none")
             .hint("for example crypto_hash: sha256");
     }
-    if transport(root) != Transport::Knet {
+    if transport(root) != TransportKind::Knet {
         problems.error(&entry.at, "totem.crypto_cipher", "only the knet transport can encrypt or authenticate");
     }
     key_file(root, entry, state_dir, problems);
@@ -119,16 +119,16 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
         if let Some((_, entry)) = number("mcastport").filter(|(port, _)| *port == 0) {
             problems.warning(&entry.at, "totem.interface.mcastport", format!("0 stands for the default, {PORT}"));
         }
-        if let Some((ttl, entry)) = number("ttl").filter(|(ttl, _)| *ttl != 1 && transport != Transport::Udp) {
+        if let Some((ttl, entry)) = number("ttl").filter(|(ttl, _)| *ttl != 1 && transport != TransportKind::Udp) {
             let text = format!("{ttl} can be set for the udp transport only");
             problems.error(&entry.at, "totem.interface.ttl", text);
         }
         let priority = number("knet_link_priority");
-        if let Some((_, entry)) = priority.filter(|(number, _)| *number > 1 && transport != Transport::Knet) {
+        if let Some((_, entry)) = priority.filter(|(number, _)| *number > 1 && transport != TransportKind::Knet) {
             let text = "can be set for the knet transport only";
             problems.error(&entry.at, "totem.interface.knet_link_priority", text);
         }
-        if let Some(entry) = last("mcastaddr").filter(|_| transport == Transport::Udp) {
+        if let Some(entry) = last("mcastaddr").filter(|_| transport == TransportKind::Udp) {
             if entry.value.parse::<std::net::IpAddr>().is_ok_and(|address| !address.is_multicast()) {
                 let text = format!("{} is not a multicast address", entry.value);
                 problems.error(&entry.at, "totem.interface.mcastaddr", text);
@@ -149,7 +149,7 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
 }
 
 fn node_ids(root: &Section, nodes: &[Node], problems: &mut Problems) {
-    let knet = transport(root) == Transport::Knet;
+    let knet = transport(root) == TransportKind::Knet;
     for node in nodes {
         match &node.id {
             Some((id, at)) if knet && *id >= KNET_ID_END => {

@@ -10,7 +10,7 @@ use super::network::Network;
 use super::{EventLoop, Surroundings, TOKEN_NET};
 use crate::config::{self, DaemonConfig};
 use crate::errands::{Done, Errand};
-use crate::net::Net;
+use crate::net;
 use crate::{readings, watchdog};
 
 /// Whether the configuration is being read again.
@@ -36,7 +36,7 @@ impl<S: Surroundings> EventLoop<S> {
                 Follower::Log => self.around.follow_log(self.node.map()),
                 Follower::Network => {
                     if let Some(network) = &mut self.network {
-                        network.net.follow(self.node.map());
+                        network.net.apply_map(self.node.map());
                     }
                 }
                 Follower::Watchdog => {
@@ -120,7 +120,7 @@ impl<S: Surroundings> EventLoop<S> {
             let now = Instant::now();
             let done = match &mut self.network {
                 Some(network) => network.net.reconfigure(net, now),
-                None => Net::new(net, now).and_then(|net| {
+                None => net::open(self.node.id(), net, now).and_then(|net| {
                     self.epoll.add(&net, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_NET))?;
                     self.network = Some(Network::new(net));
                     Ok(())

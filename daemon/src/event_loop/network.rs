@@ -14,7 +14,7 @@ use super::{ship, EventLoop, Surroundings};
 use crate::effects::Effects;
 use crate::ipc::Now;
 use crate::log::flight::{Traffic, Way};
-use crate::net::{Net, Outbox};
+use crate::net::{Event, Outbox, Transport};
 
 /// Most reads from the sockets in one turn; clients wait meanwhile.
 const READS_PER_TURN: usize = 4;
@@ -29,7 +29,7 @@ const TURNS_PER_TOKEN: usize = 64;
 #[derive(Debug)]
 pub struct Network {
     /// The transport.
-    pub net: Net,
+    pub net: Box<dyn Transport>,
     runs: Vec<Run>,
     /// More had come when they were read.
     more: bool,
@@ -42,7 +42,7 @@ pub struct Network {
 
 impl Network {
     /// Nothing heard so far.
-    pub fn new(net: Net) -> Network {
+    pub fn new(net: Box<dyn Transport>) -> Network {
         let (arrived, gone) = (Traffic::default(), Traffic::default());
         Network { net, runs: Vec::new(), more: false, token: None, arrived, gone }
     }
@@ -153,7 +153,7 @@ impl<S: Surroundings> EventLoop<S> {
     /// Lets the transport see to what is not frames.
     pub(super) fn attend(&mut self) {
         if let Some(network) = &mut self.network {
-            network.net.attend(Instant::now());
+            network.net.handle_ready(Instant::now());
         }
     }
 
@@ -163,31 +163,29 @@ impl<S: Surroundings> EventLoop<S> {
         if network.net.deadline().is_some() {
             network.net.tick(Instant::now());
         }
-        for (level, text) in network.net.take_log() {
-            self.around.log(level, "TOTEM", &text);
-        }
-        let foreign = network.net.take_foreign().into_iter().map(|(node, what)| MapEdit::SetFigure {
-            key: format!("stats.peers.{}.speaks", node.0),
-            value: Value::text(what),
-        });
-        let trouble = network.net.take_trouble().map(|why| match why.is_empty() {
-            true => MapEdit::DeleteFigure { key: TROUBLE.to_owned() },
-            false => MapEdit::SetFigure { key: TROUBLE.to_owned(), value: Value::text(why) },
-        });
-        let figures: Vec<MapEdit> = foreign.chain(trouble).collect();
-        let links = network.net.changed_links(self.node.id());
-        if !figures.is_empty() {
-            self.input(Input::Map(figures));
-        }
-        if let Some(links) = links {
-            self.input(Input::Links(links));
+        while let Some(event) = self.network.as_mut().and_then(|network| network.net.poll_event()) {
+            match event {
+                Event::Log { level, subsystem, text } => self.around.log(level, subsystem, &text),
+                Event::Foreign { node, protocol } => {
+                    let key = format!("stats.peers.{}.speaks", node.0);
+                    self.input(Input::Map(vec![MapEdit::SetFigure { key, value: Value::text(protocol) }]));
+                }
+                Event::Fault(reason) => {
+                    let key = TROUBLE.to_owned();
+                    self.input(Input::Map(vec![match reason {
+                        Some(reason) => MapEdit::SetFigure { key, value: Value::text(reason) },
+                        None => MapEdit::DeleteFigure { key },
+                    }]));
+                }
+                Event::Links(links) => self.input(Input::Links(links)),
+            }
         }
     }
 
     /// One line about the network for the log.
     pub(super) fn tell_network_counters(&mut self) {
         let Some(network) = &self.network else { return };
-        let counters = network.net.counters();
+        let counters = network.net.stats();
         let text = format!(
             "Network since start: {} frames received ({} reads brought several), {} sent ({} sends carried several, \
              {} refused); dropped {} of unlisted addresses, {} of our own; lost {} for full queues, {} without a way, \

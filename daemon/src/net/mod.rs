@@ -1,33 +1,36 @@
 //! Frames to and from other nodes.
 //!
-//! `plan` is what the configuration says, `transport` the whole as the event loop sees it:
-//! `outbox` collects what the node wants sent, `ports` are the sockets of udpu and udp, `port`
-//! is one socket with its batches and runs, `sender` one with what waits for room in it,
-//! `buffers` the memory that datagrams arrive in. `interface` knows whether the own address is
-//! there, `names` looks names up, `links` is what programs are told of all that, `dialect` tells
-//! what others speak, `way` how long packets may be. Nothing here blocks, and nothing that goes
-//! wrong on a network ends the daemon: it is counted, said in the log, and tried again; what was
-//! lost the ring repairs.
+//! The event loop sees only [`Transport`]; `udp` implements it for udp and udpu. The other modules are
+//! shared between transports: sockets with GSO and GRO (`port`), send queues (`sender`), receive buffers
+//! (`buffers`), the resolver (`names`), the interface watch (`interface`) and protocol detection (`foreign`).
 
 mod buffers;
-mod counters;
-mod dialect;
+mod foreign;
 mod interface;
 pub mod links;
 mod names;
 mod outbox;
-mod peers;
 mod plan;
 mod port;
-mod ports;
 mod sender;
+mod stats;
 mod transport;
+mod udp;
 pub mod way;
 
-pub use counters::Counters;
-pub use outbox::Outbox;
-pub use plan::{derived_group, IpVersion, NetConfig, Peer, Transport};
-pub use transport::Net;
+use std::io;
+use std::time::Instant;
 
-#[cfg(test)]
-mod tests;
+use evensong_proto::ids::NodeId;
+pub use outbox::Outbox;
+pub use plan::{derived_group, IpVersion, NetConfig, Peer, TransportKind};
+pub use stats::Stats;
+pub use transport::{Event, SocketBuffers, Transport};
+
+/// Starts the configured transport for the local node `node`.
+pub fn open(node: NodeId, config: NetConfig, now: Instant) -> io::Result<Box<dyn Transport>> {
+    match config.transport {
+        TransportKind::Udp | TransportKind::Udpu => Ok(Box::new(udp::Udp::new(node, config, now)?)),
+        TransportKind::Knet => Err(io::Error::new(io::ErrorKind::Unsupported, "knet is not supported between nodes")),
+    }
+}

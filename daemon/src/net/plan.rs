@@ -7,7 +7,7 @@ use evensong_proto::ids::NodeId;
 
 /// How nodes talk to each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Transport {
+pub enum TransportKind {
     /// Kronosnet.
     #[default]
     Knet,
@@ -58,7 +58,7 @@ pub struct Peer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetConfig {
     /// The transport; knet is not one that this module knows.
-    pub transport: Transport,
+    pub transport: TransportKind,
     /// Address or name of this node on link 0.
     pub own: String,
     /// The other nodes.

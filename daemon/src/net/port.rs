@@ -6,7 +6,7 @@
 //! go one by one, and which size was refused is remembered for the life of the socket.
 
 use std::io::{self, IoSlice};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
 use evensong_core::run::Run;
@@ -17,8 +17,8 @@ use quinn_udp::{RecvMeta, UdpSockRef, UdpSocketState, BATCH_SIZE};
 use socket2::{Domain, Protocol, Socket, Type};
 
 use super::buffers::Buffers;
-use super::counters::Counters;
-use super::dialect;
+use super::stats::Stats;
+use super::transport::SocketBuffers;
 use crate::sys::socket::set_option;
 
 /// What the original asks for: room for 16 of its largest packets.
@@ -98,9 +98,9 @@ impl Port {
         self.socket.set_recv_buffer_size(1)
     }
 
-    /// Bytes that may wait in the socket to be read: what was got of what was asked.
-    pub fn receive_room(&self) -> io::Result<usize> {
-        self.socket.recv_buffer_size()
+    /// The buffer sizes that the kernel granted.
+    pub fn buffers(&self) -> io::Result<SocketBuffers> {
+        Ok(SocketBuffers { receive: self.socket.recv_buffer_size()?, send: self.socket.send_buffer_size()? })
     }
 
     /// Reads one batch. `accept` says whether datagrams from an address are wanted. True:
@@ -108,43 +108,40 @@ impl Port {
     pub fn receive(
         &self,
         buffers: &mut Buffers,
-        counters: &mut Counters,
-        mut accept: impl FnMut(IpAddr, &mut Counters) -> bool,
-        runs: &mut Vec<Run>,
+        stats: &mut Stats,
+        mut accept: impl FnMut(IpAddr, &mut Stats) -> bool,
+        mut deliver: impl FnMut(IpAddr, Run),
     ) -> bool {
         let mut metas = [RecvMeta::default(); BATCH_SIZE];
         let count = match self.state.recv(UdpSockRef::from(&self.socket), &mut buffers.batch(), &mut metas) {
             Ok(count) => count,
             Err(error) => {
                 if error.kind() != io::ErrorKind::WouldBlock {
-                    counters.read_errors += 1;
+                    stats.read_errors += 1;
                 }
                 return false;
             }
         };
         for (at, meta) in metas[..count].iter().enumerate() {
             // What is empty is no frame.
-            if accept(meta.addr.ip(), counters) && meta.len > 0 {
-                counters.merged += u64::from(meta.len > meta.stride);
+            if accept(meta.addr.ip(), stats) && meta.len > 0 {
+                stats.merged += u64::from(meta.len > meta.stride);
                 let run = buffers.take(at, meta.len, meta.stride);
-                if let Some(what) = dialect::foreign(run.frame(0)) {
-                    counters.foreign = Some((meta.addr.ip(), what));
-                }
-                counters.received += run.len() as u64;
-                runs.push(run);
+                stats.received += run.len() as u64;
+                deliver(meta.addr.ip(), run);
             }
         }
         count == BATCH_SIZE
     }
 
     /// Sends frames in order; returns what is left because the socket's queue is full.
-    pub fn send(&mut self, to: &Destination, runs: &[&Run], counters: &mut Counters) -> Vec<Run> {
+    pub fn send(&mut self, to: &Destination, runs: &[&Run], stats: &mut Stats) -> Vec<Run> {
         let mut at = Place { run: 0, frame: 0 };
         while at.run < runs.len() {
             let load = self.load(runs, at);
-            let sent = match self.send_load(to, &load, counters) {
+            let sent = match self.send_load(to, &load, stats) {
                 Ok(sent) => {
-                    counters.sent += sent as u64;
+                    stats.sent += sent as u64;
                     sent
                 }
                 Err(Errno::EAGAIN) => {
@@ -153,7 +150,7 @@ impl Port {
                 }
                 Err(Errno::EINTR) => 0,
                 Err(errno) => {
-                    counters.lost(errno, load.frames);
+                    stats.lost(errno, load.frames);
                     load.frames
                 }
             };
@@ -199,7 +196,7 @@ impl Port {
     }
 
     /// Sends what leaves in one call; returns how many of its frames went: all or the first.
-    fn send_load(&mut self, to: &Destination, load: &Load<'_>, counters: &mut Counters) -> nix::Result<usize> {
+    fn send_load(&mut self, to: &Destination, load: &Load<'_>, stats: &mut Stats) -> nix::Result<usize> {
         let fd = self.socket.as_raw_fd();
         let parts = &load.parts[..load.count];
         if load.frames == 1 {
@@ -209,14 +206,14 @@ impl Port {
         let cut = [ControlMessage::UdpGsoSegments(&segment)];
         match sendmsg(fd, parts, &cut, MsgFlags::MSG_NOSIGNAL, Some(&to.storage)) {
             Ok(_) => {
-                counters.runs += 1;
+                stats.runs += 1;
                 Ok(load.frames)
             }
             Err(refusal @ (Errno::EINVAL | Errno::EIO | Errno::EMSGSIZE | Errno::ENOPROTOOPT | Errno::EOPNOTSUPP)) => {
                 // No way to the address says EINVAL too; then a plain frame fails as well.
                 let first = [IoSlice::new(&parts[0][..load.size])];
                 sendmsg(fd, &first, &[], MsgFlags::MSG_NOSIGNAL, Some(&to.storage))?;
-                counters.refused += 1;
+                stats.refused += 1;
                 self.segment_max = if refusal == Errno::EIO { 0 } else { self.segment_max.min(load.size - 1) };
                 Ok(1)
             }
@@ -250,5 +247,15 @@ impl Destination {
     /// Prepares an address.
     pub fn new(address: SocketAddr) -> Destination {
         Destination { storage: SockaddrStorage::from(address) }
+    }
+}
+
+/// An address with a port, and with the interface where the address needs one.
+pub fn socket_address(address: IpAddr, port: u16, index: u32) -> SocketAddr {
+    match address {
+        IpAddr::V6(v6) if v6.is_unicast_link_local() || v6.is_multicast() => {
+            SocketAddr::V6(SocketAddrV6::new(v6, port, 0, index))
+        }
+        other => SocketAddr::new(other, port),
     }
 }

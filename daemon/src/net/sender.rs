@@ -6,9 +6,9 @@ use std::os::fd::{AsFd, BorrowedFd};
 use evensong_core::run::Run;
 use nix::errno::Errno;
 
-use super::counters::Counters;
 use super::outbox::count;
 use super::port::{Destination, Port};
+use super::stats::Stats;
 
 /// Most bytes that wait for room; more is lost.
 const WAITING_MAX: usize = 4 << 20;
@@ -33,18 +33,18 @@ impl Sender {
     }
 
     /// Sends frames, or keeps them until there is room.
-    pub fn send(&mut self, to: &Destination, list: &[&Run], counters: &mut Counters) {
+    pub fn send(&mut self, to: &Destination, list: &[&Run], stats: &mut Stats) {
         // Nothing may overtake what waits.
         let left = match self.waiting.is_empty() {
-            true => self.port.send(to, list, counters),
+            true => self.port.send(to, list, stats),
             false => list.iter().map(|run| (*run).clone()).collect(),
         };
         if !left.is_empty() {
-            self.keep(to, left, counters);
+            self.keep(to, left, stats);
         }
     }
 
-    fn keep(&mut self, to: &Destination, mut runs: Vec<Run>, counters: &mut Counters) {
+    fn keep(&mut self, to: &Destination, mut runs: Vec<Run>, stats: &mut Stats) {
         let (all, mut room) = (count(&runs), WAITING_MAX - self.bytes);
         let fits = |run: &Run| {
             let fits = run.bytes().len() <= room;
@@ -53,7 +53,7 @@ impl Sender {
         };
         let kept = runs.iter().map(fits).take_while(|fits| *fits).count();
         runs.truncate(kept);
-        counters.lost(Errno::EAGAIN, all - count(&runs));
+        stats.lost(Errno::EAGAIN, all - count(&runs));
         self.bytes = WAITING_MAX - room;
         if !runs.is_empty() {
             self.waiting.push_back((*to, runs));
@@ -61,11 +61,11 @@ impl Sender {
     }
 
     /// Sends what waits, as far as there is room.
-    pub fn go_on(&mut self, counters: &mut Counters) {
+    pub fn go_on(&mut self, stats: &mut Stats) {
         while let Some((to, runs)) = self.waiting.front_mut() {
             let bytes = |runs: &[Run]| runs.iter().map(|run| run.bytes().len()).sum::<usize>();
             let list: Vec<&Run> = runs.iter().collect();
-            let left = self.port.send(to, &list, counters);
+            let left = self.port.send(to, &list, stats);
             self.bytes -= bytes(runs) - bytes(&left);
             if !left.is_empty() {
                 *runs = left;

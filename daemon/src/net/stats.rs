@@ -1,12 +1,10 @@
-//! What the transport did and what got lost, for the log and later for the statistics map.
-
-use std::net::IpAddr;
+//! Transport statistics.
 
 use nix::errno::Errno;
 
 /// Counts since the start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counters {
+pub struct Stats {
     /// Frames received and handed on.
     pub received: u64,
     /// Reads that brought several frames merged into one.
@@ -29,11 +27,9 @@ pub struct Counters {
     pub lost_other: u64,
     /// Reads that failed.
     pub read_errors: u64,
-    /// Who spoke last what is not understood, and what that was.
-    pub foreign: Option<(IpAddr, &'static str)>,
 }
 
-impl Counters {
+impl Stats {
     /// Counts `frames` that were lost.
     pub fn lost(&mut self, errno: Errno, frames: usize) {
         let counter = match errno {

@@ -15,6 +15,7 @@ use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sched::{unshare, CloneFlags};
 
 use super::*;
+use crate::net::{IpVersion, Peer};
 use crate::sys::refuse::refuse;
 
 const ALL: NodeId = NodeId(0);
@@ -24,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// A configuration for udpu: this node, the others with ids 2, 3, ...
 pub fn config(own: &str, peers: &[&str], port: u16) -> NetConfig {
     NetConfig {
-        transport: Transport::Udpu,
+        transport: TransportKind::Udpu,
         own: own.to_owned(),
         peers: (2..).zip(peers).map(|(id, host)| Peer { node: NodeId(id), host: (*host).to_owned() }).collect(),
         port,
@@ -39,8 +40,8 @@ pub fn config(own: &str, peers: &[&str], port: u16) -> NetConfig {
     }
 }
 
-fn start(config: NetConfig) -> Net {
-    Net::new(config, Instant::now()).expect("sockets can be made")
+fn start(config: NetConfig) -> Udp {
+    Udp::new(NodeId(1), config, Instant::now()).expect("sockets can be made")
 }
 
 /// A port for a test alone, below those that the kernel gives to sockets of other tests. It is not tried out: a process
@@ -52,7 +53,7 @@ fn free_port() -> u16 {
 }
 
 /// A pair over the loopback.
-fn pair(change: impl Fn(&mut NetConfig)) -> (Net, Net, u16) {
+fn pair(change: impl Fn(&mut NetConfig)) -> (Udp, Udp, u16) {
     let port = free_port();
     let mut one = config("127.0.0.1", &["127.0.0.2"], port);
     let mut two = config("127.0.0.2", &["127.0.0.1"], port);
@@ -71,7 +72,7 @@ fn frame(number: u32, len: usize) -> Bytes {
     Bytes::from(bytes)
 }
 
-fn send(net: &mut Net, frames: impl IntoIterator<Item = (NodeId, Bytes)>) {
+fn send(net: &mut Udp, frames: impl IntoIterator<Item = (NodeId, Bytes)>) {
     let mut outbox = Outbox::default();
     frames.into_iter().for_each(|(to, frame)| outbox.push(to, frame));
     net.send(&mut outbox);
@@ -79,40 +80,48 @@ fn send(net: &mut Net, frames: impl IntoIterator<Item = (NodeId, Bytes)>) {
 }
 
 /// All frames that are there, each by itself.
-fn drain(net: &mut Net) -> Vec<Bytes> {
+fn drain(net: &mut Udp) -> Vec<Bytes> {
     let mut runs = Vec::new();
     while net.receive(&mut runs) {}
     runs.iter().flat_map(|run| run.frames().map(|frame| run.bytes().slice_ref(frame))).collect()
 }
 
 /// Takes `count` frames, as the event loop would; the patience of a test is limited.
-fn take(net: &mut Net, count: usize) -> Vec<Bytes> {
+fn take(net: &mut Udp, count: usize) -> Vec<Bytes> {
     let end = Instant::now() + PATIENCE;
     let mut frames = Vec::new();
     while frames.len() < count && Instant::now() < end {
-        net.attend(Instant::now());
+        net.handle_ready(Instant::now());
         frames.extend(drain(net));
         if frames.len() < count {
             wait(net, Duration::from_millis(20));
         }
     }
-    assert_eq!(frames.len(), count, "{:?}", net.counters());
+    assert_eq!(frames.len(), count, "{:?}", net.stats());
     frames
 }
 
-fn wait(net: &mut Net, most: Duration) {
+fn take_log(net: &mut Udp) -> Vec<String> {
+    let text = |event| match event {
+        Event::Log { text, .. } => Some(text),
+        _ => None,
+    };
+    std::iter::from_fn(|| net.poll_event()).filter_map(text).collect()
+}
+
+fn wait(net: &mut Udp, most: Duration) {
     let mut fds = [PollFd::new(net.as_fd(), PollFlags::POLLIN)];
     let timeout = PollTimeout::try_from(most).expect("it is short");
     poll(&mut fds, timeout).expect("it can be waited for");
 }
 
 /// Runs the transport's clock until `done`.
-fn until(net: &mut Net, done: impl Fn(&Net) -> bool) {
+fn until(net: &mut Udp, done: impl Fn(&Udp) -> bool) {
     let end = Instant::now() + PATIENCE;
     while !done(net) {
         assert!(Instant::now() < end, "{net:?}");
         wait(net, Duration::from_millis(20));
-        net.attend(Instant::now());
+        net.handle_ready(Instant::now());
         net.tick(Instant::now());
     }
 }
@@ -168,9 +177,9 @@ fn frames_arrive_whole_and_in_order() {
         let got = take(&mut two, 201);
         assert_eq!(got[..200], sent);
         assert_eq!(got[200], frame(900, 57));
-        assert_eq!(one.counters().sent, 201);
-        assert_eq!(one.counters().runs > 0, offload, "{:?}", one.counters());
-        assert_eq!(two.counters().merged > 0, offload, "{:?}", two.counters());
+        assert_eq!(one.stats().sent, 201);
+        assert_eq!(one.stats().runs > 0, offload, "{:?}", one.stats());
+        assert_eq!(two.stats().merged > 0, offload, "{:?}", two.stats());
         // The other way, from what has been received.
         send(&mut two, got.iter().take(9).map(|frame| (ALL, frame.clone())));
         assert_eq!(take(&mut one, 9), sent[..9]);
@@ -193,7 +202,7 @@ fn runs_of_any_length_arrive_as_their_frames() {
         assert_eq!(outbox.len(), sent.len());
         one.send(&mut outbox);
         assert_eq!(take(&mut two, sent.len()), sent);
-        assert_eq!(one.counters().sent, sent.len() as u64);
+        assert_eq!(one.stats().sent, sent.len() as u64);
     }
 }
 
@@ -204,7 +213,7 @@ fn sizes_that_do_not_fit_a_run_go_alone() {
     let sent: Vec<Bytes> = (0..).zip(sizes).map(|(number, size)| frame(number, size)).collect();
     send(&mut one, sent.iter().map(|frame| (ALL, frame.clone())));
     assert_eq!(take(&mut two, sizes.len()), sent);
-    assert_eq!(one.counters().refused, 0);
+    assert_eq!(one.stats().refused, 0);
 }
 
 #[test]
@@ -218,7 +227,7 @@ fn a_token_goes_to_its_node_alone() {
     assert_eq!(take(&mut two, 3), [frame(1, 1455), frame(7, 57), frame(2, 1455)]);
     assert_eq!(take(&mut three, 2), [frame(1, 1455), frame(2, 1455)]);
     send(&mut one, [(NodeId(9), frame(3, 9))]);
-    assert_eq!(one.counters().sent, 5);
+    assert_eq!(one.stats().sent, 5);
 }
 
 #[test]
@@ -233,9 +242,9 @@ fn packets_of_strangers_are_dropped_and_counted() {
         socket.send_to(bytes, ("127.0.0.2", port)).expect("loopback takes it");
     }
     assert_eq!(take(&mut two, 1), [Bytes::from_static(b"garbage")], "what is in a frame is not looked at here");
-    two.attend(Instant::now());
-    assert_eq!((two.counters().unlisted, two.counters().own, two.counters().received), (1, 1, 1));
-    assert!(two.take_log().iter().any(|(_, text)| text.contains("127.0.0.77")));
+    two.handle_ready(Instant::now());
+    assert_eq!((two.stats().unlisted, two.stats().own, two.stats().received), (1, 1, 1));
+    assert!(take_log(&mut two).iter().any(|text| text.contains("127.0.0.77")));
     let (_, mut open, port) = pair(|config| config.block_unlisted = false);
     stranger.send_to(b"hello", ("127.0.0.2", port)).expect("loopback takes it");
     assert_eq!(take(&mut open, 1), [Bytes::from_static(b"hello")]);
@@ -274,7 +283,7 @@ fn ipv6_works_the_same() {
         let sent: Vec<Bytes> = (0..100).map(|number| frame(number, 1452)).collect();
         send(&mut one, sent.iter().map(|frame| (ALL, frame.clone())));
         assert_eq!(take(&mut two, 100), sent);
-        assert!(one.counters().runs > 0);
+        assert!(one.stats().runs > 0);
     });
 }
 
@@ -289,10 +298,10 @@ fn a_wire_that_is_too_narrow_gets_fragments() {
         let sent: Vec<Bytes> = (0..100).map(|number| frame(number, 1455)).collect();
         send(&mut one, sent.iter().map(|frame| (ALL, frame.clone())));
         assert_eq!(take(&mut two, 100), sent);
-        assert_eq!((one.counters().refused, one.counters().runs), (1, 0), "refused once, then not tried again");
+        assert_eq!((one.stats().refused, one.stats().runs), (1, 0), "refused once, then not tried again");
         send(&mut one, (0..10).map(|number| (ALL, frame(number, 1000))));
         assert_eq!(take(&mut two, 10).len(), 10);
-        assert_eq!(one.counters().runs, 1, "smaller frames still go in runs");
+        assert_eq!(one.stats().runs, 1, "smaller frames still go in runs");
     });
 }
 
@@ -305,29 +314,29 @@ fn an_address_that_comes_later_and_goes() {
         let mut one = start(config("10.7.0.1", &["10.7.0.2"], 5405));
         assert!(!one.is_up());
         send(&mut one, [(ALL, frame(1, 100))]);
-        assert_eq!(one.counters().lost_unreachable, 1);
-        assert!(one.take_log().iter().any(|(_, text)| text.contains("10.7.0.1")));
+        assert_eq!(one.stats().lost_unreachable, 1);
+        assert!(take_log(&mut one).iter().any(|text| text.contains("10.7.0.1")));
         ip("address add 10.7.0.1/24 dev d0");
-        until(&mut one, Net::is_up);
+        until(&mut one, Udp::is_up);
         // Nobody answers for the peer: frames are lost without an error, or with one.
         send(&mut one, [(ALL, frame(1, 100))]);
         ip("link set d0 down");
         until(&mut one, |net| !net.is_up());
         ip("link set d0 up");
-        until(&mut one, Net::is_up);
+        until(&mut one, Udp::is_up);
         ip("link delete d0");
         until(&mut one, |net| !net.is_up());
         ip("link add d0 type veth peer name d1");
         ip("address add 10.7.0.1/24 dev d0");
         ip("link set d0 up");
-        until(&mut one, Net::is_up);
-        let said = one.take_log();
-        assert_eq!(said.iter().filter(|(_, text)| text.contains("is now up")).count(), 3, "{said:?}");
+        until(&mut one, Udp::is_up);
+        let said = take_log(&mut one);
+        assert_eq!(said.iter().filter(|text| text.contains("is now up")).count(), 3, "{said:?}");
         let stranger = UdpSocket::bind("10.7.0.1:0").expect("the address is there");
         stranger.send_to(b"mirror", "10.7.0.1:5405").expect("it can be reached");
-        until(&mut one, |net| net.counters().own == 0);
+        until(&mut one, |net| net.stats().own == 0);
         let mut none = Vec::new();
-        while one.counters().own == 0 {
+        while one.stats().own == 0 {
             one.receive(&mut none);
         }
         assert!(none.is_empty());
@@ -347,25 +356,25 @@ fn a_full_socket_keeps_some_and_goes_on() {
         for number in 0..200 {
             send(&mut one, (0..50).map(|at| (ALL, frame(number * 50 + at, 1455))));
         }
-        let full = *one.counters();
+        let full = *one.stats();
         assert!(full.lost_full > 0 && full.lost_full < 9000, "{full:?}");
         assert!(full.sent + full.lost_full < 10_000, "some must wait: {full:?}");
         ip("neighbour replace 10.7.0.9 lladdr 02:00:00:00:00:09 dev d0 nud permanent");
-        until(&mut one, |net| net.counters().sent + net.counters().lost_full == 10_000);
-        assert_eq!(one.counters().lost_full, full.lost_full, "what waited was sent");
-        let before = one.counters().sent;
+        until(&mut one, |net| net.stats().sent + net.stats().lost_full == 10_000);
+        assert_eq!(one.stats().lost_full, full.lost_full, "what waited was sent");
+        let before = one.stats().sent;
         send(&mut one, [(ALL, frame(1, 100))]);
-        assert_eq!(one.counters().sent, before + 1);
+        assert_eq!(one.stats().sent, before + 1);
     });
 }
 
 fn multicast(own: &str, peer: &str) -> NetConfig {
-    NetConfig { transport: Transport::Udp, block_unlisted: false, ..config(own, &[peer], 5405) }
+    NetConfig { transport: TransportKind::Udp, block_unlisted: false, ..config(own, &[peer], 5405) }
 }
 
 /// Multicasts and a token behind them; the loopback brings own multicasts back, which are not
 /// taken.
-fn exchange(mut one: Net, mut two: Net, size: usize) {
+fn exchange(mut one: Udp, mut two: Udp, size: usize) {
     assert!(one.is_up() && two.is_up(), "{one:?}");
     let sent: Vec<Bytes> = (0..100).map(|number| frame(number, size)).collect();
     send(&mut one, sent.iter().map(|frame| (ALL, frame.clone())).chain([(NodeId(2), frame(900, 57))]));
@@ -417,15 +426,15 @@ fn names_are_looked_up_beside_the_loop() {
     loop {
         assert!(Instant::now() < end, "{one:?}");
         wait(&mut one, Duration::from_millis(20));
-        one.attend(Instant::now());
+        one.handle_ready(Instant::now());
         send(&mut one, [(ALL, frame(5, 64))]);
-        if one.counters().sent > 0 {
+        if one.stats().sent > 0 {
             break;
         }
     }
     let mut bytes = [0; 100];
     assert_eq!(socket.recv(&mut bytes).expect("the frame arrives"), 64);
-    one.reread(Instant::now());
+    one.refresh(Instant::now());
 }
 
 /// When local clients have taken all descriptors, say.
@@ -435,8 +444,8 @@ fn sockets_stay_while_nobody_can_tell_whether_the_address_does() {
         let mut one = start(config("127.0.0.1", &["127.0.0.2"], free_port()));
         assert!(one.is_up());
         refuse(libc::SYS_socket, Errno::EMFILE);
-        one.reread(Instant::now());
-        assert!(one.is_up(), "{:?}", { one.take_log() });
+        one.refresh(Instant::now());
+        assert!(one.is_up(), "{:?}", take_log(&mut one));
         assert!(one.deadline().is_some(), "it looks again");
     });
     thread.join().expect("the test passes");
@@ -452,11 +461,11 @@ fn a_node_that_speaks_this_and_that_does_not_fill_the_log() {
         for bytes in [[1, 0x81, 0], [9, 9, 9]] {
             listed.send_to(&bytes, ("127.0.0.2", port)).expect("loopback takes it");
             take(&mut two, 1);
-            two.attend(Instant::now());
+            two.handle_ready(Instant::now());
         }
     }
-    let said = two.take_log();
-    assert_eq!(said.iter().filter(|(_, text)| text.contains("speaks")).count(), 2, "{said:?}");
+    let said = take_log(&mut two);
+    assert_eq!(said.iter().filter(|text| text.contains("speaks")).count(), 2, "{said:?}");
 }
 
 /// Frames to neighbours that do not answer stay in the account of the socket that they were sent from.
@@ -472,13 +481,23 @@ fn nodes_that_are_off_do_not_hold_up_the_others() {
         for number in 0..40 {
             send(&mut one, (0..10).map(|at| (ALL, frame(number * 10 + at, 1455))));
         }
-        let before = one.counters().sent;
+        let before = one.stats().sent;
         send(&mut one, [(NodeId(2), frame(1, 100))]);
         assert_eq!(
-            one.counters().sent,
+            one.stats().sent,
             before + 1,
             "what goes to one node waits for those who are off: {:?}",
-            one.counters()
+            one.stats()
         );
     });
+}
+
+#[test]
+fn socket_buffers_are_those_that_the_kernel_granted() {
+    let (one, _two, port) = pair(|_| ());
+    let socket = socket2::SockRef::from(one.ports.as_ref().expect("it is bound").hearing());
+    socket.set_recv_buffer_size(10_000).expect("shrinking needs no privilege");
+    socket.set_send_buffer_size(20_000).expect("shrinking needs no privilege");
+    assert_eq!(one.socket_buffers(), Some(SocketBuffers { receive: 20_000, send: 40_000 }));
+    assert_eq!(start(config("127.0.0.1", &["127.0.0.2"], port)).socket_buffers(), None, "the port is taken");
 }

@@ -15,15 +15,15 @@
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::io;
-use std::net::{IpAddr, SocketAddr, SocketAddrV6};
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd};
 
 use evensong_proto::ids::NodeId;
 use socket2::Socket;
 
-use super::plan::{NetConfig, Transport};
-use super::port::{Destination, Port};
-use super::sender::Sender;
+use crate::net::plan::{NetConfig, TransportKind};
+use crate::net::port::{socket_address, Destination, Port};
+use crate::net::sender::Sender;
 
 /// The sockets.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl Ports {
     /// Makes and binds the sockets at the address `own` of the interface `index`.
     pub fn bind(config: &NetConfig, own: IpAddr, index: u32) -> io::Result<Ports> {
         let at = |port: u16| socket_address(own, port, index);
-        if config.transport != Transport::Udp {
+        if config.transport != TransportKind::Udp {
             let socket = Port::unbound(own)?;
             socket.bind(&at(config.port).into())?;
             let (main, offload) = (Port::new(socket, config.offload)?, config.offload);
@@ -133,16 +133,6 @@ impl Ports {
             Ports::Udp { group, token, .. } => [Some(group), Some(token)],
         };
         list.into_iter().flatten().map(AsFd::as_fd)
-    }
-}
-
-/// An address with a port, and with the interface where the address needs one.
-pub fn socket_address(address: IpAddr, port: u16, index: u32) -> SocketAddr {
-    match address {
-        IpAddr::V6(v6) if v6.is_unicast_link_local() || v6.is_multicast() => {
-            SocketAddr::V6(SocketAddrV6::new(v6, port, 0, index))
-        }
-        other => SocketAddr::new(other, port),
     }
 }
 

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use evensong_proto::ids::NodeId;
 
-use super::plan::{IpVersion, NetConfig};
-use super::port::Destination;
-use super::ports::socket_address;
+use crate::net::plan::{IpVersion, NetConfig};
+use crate::net::port::socket_address;
+use crate::net::port::Destination;
 
 /// A node of the list, this one or another.
 #[derive(Debug)]
@@ -128,7 +128,7 @@ impl Peers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::tests::config;
+    use crate::net::udp::tests::config;
 
     #[test]
     fn names_get_their_addresses() {

@@ -1,0 +1,464 @@
+//! The udp (multicast) and udpu (unicast) transports: one link, one frame per datagram.
+
+mod peers;
+mod ports;
+mod reports;
+#[cfg(test)]
+mod tests;
+
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::time::{Duration, Instant};
+
+use evensong_core::links::Link;
+use evensong_core::map::Map;
+use evensong_core::output::LogLevel;
+use evensong_core::run::Run;
+use evensong_proto::ids::NodeId;
+use evensong_proto::Value;
+use nix::errno::Errno;
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+
+use self::peers::Peers;
+use self::ports::Ports;
+use self::reports::Reports;
+use crate::net::buffers::Buffers;
+use crate::net::interface::{self, Watch};
+use crate::net::names::Names;
+use crate::net::outbox::{count, Outbox};
+use crate::net::plan::{NetConfig, TransportKind};
+use crate::net::port::Destination;
+use crate::net::stats::Stats;
+use crate::net::{foreign, links, Event, SocketBuffers, Transport};
+
+/// How often names that are not found are looked up again.
+const ASK_AGAIN: Duration = Duration::from_secs(2);
+/// Most batches of multicasts that are read for one token.
+const BATCHES: usize = 16;
+
+/// Bytes that go to one peer before the next one gets them.
+const TURN: usize = 60_000;
+
+const SOCKET: u64 = 0;
+const WATCH: u64 = 1;
+const NAMES: u64 = 2;
+const ROOM: u64 = 3;
+
+/// The transport.
+#[derive(Debug)]
+pub struct Udp {
+    node: NodeId,
+    config: NetConfig,
+    peers: Peers,
+    ports: Option<Ports>,
+    /// The interface that `ports` are bound on.
+    index: u32,
+    epoll: Epoll,
+    watch: Option<Watch>,
+    names: Option<Names>,
+    buffers: Buffers,
+    held: Vec<Run>,
+    stats: Stats,
+    look_at: Option<Instant>,
+    ask_at: Option<Instant>,
+    /// The last unlisted sender, and the last one with an incompatible protocol, until they are reported.
+    stranger: Option<IpAddr>,
+    foreign: Option<(IpAddr, &'static str)>,
+    reports: Reports,
+    /// What the node was told last.
+    links: Vec<Link>,
+}
+
+impl Udp {
+    /// Sets it up; sockets are bound when the address is there, at once or later.
+    pub fn new(node: NodeId, config: NetConfig, now: Instant) -> io::Result<Udp> {
+        let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
+        let mut reports = Reports::default();
+        let kind = if config.transport == TransportKind::Udp { "Multicast" } else { "Unicast" };
+        reports.log(LogLevel::Notice, format!("Initializing transport (UDP/IP {kind})."));
+        let watch = match Watch::new() {
+            Ok(watch) => {
+                epoll.add(&watch, EpollEvent::new(EpollFlags::EPOLLIN, WATCH))?;
+                Some(watch)
+            }
+            Err(error) => {
+                reports.log(LogLevel::Warning, format!("Changes of interfaces are not told by the kernel: {error}"));
+                None
+            }
+        };
+        let peers = Peers::new(&config);
+        let mut names = None;
+        if peers.names(true).next().is_some() {
+            let thread = Names::new()?;
+            epoll.add(&thread, EpollEvent::new(EpollFlags::EPOLLIN, NAMES))?;
+            names = Some(thread);
+        }
+        let mut net = Udp {
+            node,
+            config,
+            peers,
+            ports: None,
+            index: 0,
+            epoll,
+            watch,
+            names,
+            buffers: Buffers::new(),
+            held: Vec::new(),
+            stats: Stats::default(),
+            look_at: None,
+            ask_at: None,
+            stranger: None,
+            foreign: None,
+            reports,
+            links: Vec::new(),
+        };
+        net.ask(true, now);
+        net.look(now);
+        Ok(net)
+    }
+
+    /// Addresses and links of all nodes, if they are not what was told last.
+    fn changed_links(&mut self) -> Option<Vec<Link>> {
+        let (up, transport) = (self.is_up(), self.config.transport);
+        let others = self.peers.list().iter().map(|peer| (peer.node, peer.address));
+        let link = |(node, address)| links::one(node, 0, address, up, transport);
+        let now: Vec<Link> = others.chain([(self.node, self.peers.own())]).map(link).collect();
+        (now != self.links).then(|| {
+            self.links.clone_from(&now);
+            now
+        })
+    }
+
+    /// Whether there are sockets.
+    fn is_up(&self) -> bool {
+        self.ports.is_some()
+    }
+
+    /// Every peer gets its frames, some at a time: while one peer works on them they are on
+    /// their way to another, and still in the processor's cache. The one that gets the
+    /// token comes last, so that nobody can hear of frames before they are on their way to him.
+    fn send_to_each(&mut self, runs: &[(NodeId, Run)]) {
+        let single = |node: NodeId| runs.iter().any(|(to, _)| *to == node);
+        let (mut first, mut last) = (Vec::new(), Vec::new());
+        for peer in self.peers.list() {
+            let Some(to) = peer.to else {
+                let for_it = runs.iter().filter(|(to, _)| to.0 == 0 || *to == peer.node).map(|(_, run)| run);
+                self.stats.lost(Errno::EHOSTUNREACH, count(for_it));
+                continue;
+            };
+            if single(peer.node) { &mut last } else { &mut first }.push((peer.node, to));
+        }
+        first.append(&mut last);
+        let mut list: Vec<&Run> = Vec::new();
+        let mut rest = runs;
+        while !rest.is_empty() {
+            let mut bytes = 0;
+            let ends = |(_, run): &(NodeId, Run)| {
+                bytes += run.bytes().len();
+                bytes >= TURN
+            };
+            let (turn, later) = rest.split_at(rest.iter().position(ends).map_or(rest.len(), |at| at + 1));
+            rest = later;
+            for (node, to) in &first {
+                list.clear();
+                list.extend(turn.iter().filter(|(to, _)| to.0 == 0 || to == node).map(|(_, run)| run));
+                if !list.is_empty() {
+                    self.send_list(*node, to, &list);
+                }
+            }
+        }
+    }
+
+    fn send_to_group(&mut self, runs: &[(NodeId, Run)]) {
+        let Some(Ports::Udp { to: group, .. }) = &self.ports else { return };
+        let group = *group;
+        for same in runs.chunk_by(|(a, _), (b, _)| a == b) {
+            let list: Vec<&Run> = same.iter().map(|(_, run)| run).collect();
+            let node = same[0].0;
+            if node.0 == 0 {
+                self.send_list(node, &group, &list);
+            } else if let Some(to) = self.peers.list().iter().find(|peer| peer.node == node).and_then(|peer| peer.to) {
+                self.send_list(node, &to, &list);
+            } else {
+                self.stats.lost(Errno::EHOSTUNREACH, count(list));
+            }
+        }
+    }
+
+    fn send_list(&mut self, node: NodeId, to: &Destination, list: &[&Run]) {
+        let Some(ports) = &mut self.ports else { return };
+        let sender = match ports.sender(node) {
+            Ok(sender) => sender,
+            Err(error) => {
+                let errno = error.raw_os_error().map_or(Errno::UnknownErrno, Errno::from_raw);
+                return self.stats.lost(errno, count(list.iter().copied()));
+            }
+        };
+        let waited = sender.waits();
+        sender.send(to, list, &mut self.stats);
+        if sender.waits() && !waited {
+            if let Err(error) = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, ROOM)) {
+                self.reports.log(LogLevel::Warning, format!("Cannot watch a socket for room: {error}"));
+            }
+        }
+    }
+
+    fn send_waiting(&mut self) {
+        let Some(ports) = &mut self.ports else { return };
+        for sender in ports.senders().filter(|sender| sender.waits()) {
+            sender.go_on(&mut self.stats);
+            if !sender.waits() {
+                // It fails where it could not be added.
+                let _unwatched = self.epoll.delete(&*sender);
+            }
+        }
+    }
+
+    fn ask(&mut self, all: bool, now: Instant) {
+        self.ask_at = None;
+        let Some(names) = &mut self.names else { return };
+        names.ask(self.peers.names(all));
+        if self.peers.names(false).next().is_some() {
+            self.ask_at = Some(now + ASK_AGAIN);
+        }
+    }
+
+    fn hear(&mut self, now: Instant) {
+        let Some(names) = &mut self.names else { return };
+        let answers = names.take();
+        let before = self.peers.own();
+        let mut said = Vec::new();
+        let changed = self.peers.found(&answers, &mut said);
+        for (good, text) in said {
+            self.reports.log(if good { LogLevel::Notice } else { LogLevel::Warning }, text);
+        }
+        if self.peers.own() != before {
+            self.close();
+        }
+        if changed {
+            self.peers.aim(self.config.port, self.index);
+            self.look(now);
+        }
+    }
+
+    /// Looks whether the own address is there, and makes or gives up the sockets.
+    fn look(&mut self, now: Instant) {
+        let found = match self.peers.own().map(|own| (own, interface::find(own))) {
+            Some((own, Ok(index))) => index.map(|index| (own, index)),
+            Some((_, Err(error))) => {
+                // Sockets that are there stay: others must not take this node for dead because of it.
+                if self.ports.is_none() {
+                    self.reports.fault(format!("Cannot list the interfaces: {error}"));
+                }
+                self.look_at = Some(now + self.config.downcheck);
+                return;
+            }
+            None => None,
+        };
+        match found {
+            Some((_, index)) if self.ports.is_some() && index == self.index => {}
+            Some((own, index)) => {
+                self.close();
+                self.open(own, index);
+            }
+            None if self.ports.is_some() => {
+                self.close();
+                self.reports.log(LogLevel::Notice, "The network interface is down.".to_owned());
+            }
+            None => {
+                let why = match self.peers.own() {
+                    Some(own) => format!("No interface that is up has the address {own} of this node"),
+                    None => format!("The address of this node, {}, is not known yet", self.config.own),
+                };
+                self.reports.fault(why);
+            }
+        }
+        // While there are sockets, the kernel tells when that may have changed.
+        let wait = self.ports.is_none() || self.watch.is_none();
+        self.look_at = wait.then(|| now + self.config.downcheck);
+    }
+
+    fn open(&mut self, own: IpAddr, index: u32) {
+        let ports = Ports::bind(&self.config, own, index).and_then(|ports| {
+            for socket in ports.readable() {
+                self.epoll.add(socket, EpollEvent::new(EpollFlags::EPOLLIN, SOCKET))?;
+            }
+            Ok(ports)
+        });
+        match ports {
+            Ok(ports) => {
+                self.reports.log(LogLevel::Notice, format!("The network interface [{own}] is now up."));
+                if let Ok(SocketBuffers { receive, send }) = ports.hearing().buffers() {
+                    self.reports
+                        .log(LogLevel::Debug, format!("Socket buffers: receive {receive} bytes, send {send} bytes"));
+                }
+                let far = |peer: &peers::Listed| peer.address.is_some_and(|address| !address.is_loopback());
+                if own.is_loopback() && self.peers.list().iter().any(far) {
+                    let text = format!("{} is {own}, which other hosts cannot reach: see /etc/hosts", self.config.own);
+                    self.reports.log(LogLevel::Error, text);
+                }
+                self.reports.clear_fault();
+                self.ports = Some(ports);
+                self.index = index;
+                self.peers.aim(self.config.port, index);
+            }
+            Err(error) => {
+                self.reports.fault(format!("Cannot use the address {own}, port {}: {error}", self.config.port));
+            }
+        }
+    }
+
+    /// Gives the sockets up, with what waits in them.
+    fn close(&mut self) {
+        // Closing takes a socket out of the epoll set.
+        let ports = self.ports.take();
+        let waiting: usize =
+            ports.into_iter().map(|mut ports| ports.senders().map(|s| s.waiting()).sum::<usize>()).sum();
+        self.stats.lost(Errno::ENETDOWN, waiting);
+    }
+}
+
+impl Transport for Udp {
+    fn reconfigure(&mut self, config: NetConfig, now: Instant) -> io::Result<()> {
+        let peers = self.peers.renewed(&config);
+        if self.names.is_none() && peers.names(true).next().is_some() {
+            let thread = Names::new()?;
+            self.epoll.add(&thread, EpollEvent::new(EpollFlags::EPOLLIN, NAMES))?;
+            self.names = Some(thread);
+        }
+        (self.peers, self.config) = (peers, config);
+        if let Some(ports) = &mut self.ports {
+            self.peers.aim(self.config.port, self.index);
+            ports.retain(|node| self.peers.list().iter().any(|peer| peer.node == node));
+        }
+        self.refresh(now);
+        Ok(())
+    }
+
+    fn apply_map(&mut self, map: &Map) {
+        let listed = map.get("totem.block_unlisted_ips").and_then(Value::as_text);
+        self.config.block_unlisted = listed.map_or(self.config.transport == TransportKind::Udpu, |word| word != "no");
+        let downcheck = map.get("runtime.config.totem.downcheck").and_then(Value::as_u64);
+        self.config.downcheck = downcheck.map_or(self.config.downcheck, Duration::from_millis);
+    }
+
+    fn refresh(&mut self, now: Instant) {
+        self.ask(true, now);
+        self.look(now);
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        [self.look_at, self.ask_at].into_iter().flatten().min()
+    }
+
+    fn tick(&mut self, now: Instant) {
+        if self.ask_at.is_some_and(|at| at <= now) {
+            self.ask(false, now);
+        }
+        if self.look_at.is_some_and(|at| at <= now) {
+            self.look(now);
+        }
+    }
+
+    fn handle_ready(&mut self, now: Instant) {
+        let mut events = [EpollEvent::empty(); 8];
+        let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
+        for event in &events[..count] {
+            match event.data() {
+                WATCH => {
+                    if let Some(watch) = &self.watch {
+                        watch.drain();
+                    }
+                    self.look(now);
+                }
+                NAMES => self.hear(now),
+                ROOM => self.send_waiting(),
+                _ => {}
+            }
+        }
+        if let Some(from) = self.stranger.take() {
+            self.reports.unlisted(from, self.stats.unlisted, now);
+        }
+        if let Some((from, protocol)) = self.foreign.take() {
+            if let Some(peer) = self.peers.list().iter().find(|peer| peer.address == Some(from)) {
+                self.reports.foreign(peer.node, from, protocol);
+            }
+        }
+    }
+
+    fn receive(&mut self, frames: &mut Vec<Run>) -> bool {
+        let Udp { ports: Some(ports), buffers, stats, peers, config, held, stranger, foreign, .. } = self else {
+            return false;
+        };
+        let own = peers.own();
+        let mut accept = |from: IpAddr, stats: &mut Stats| {
+            if Some(from) == own {
+                stats.own += 1;
+                return false;
+            }
+            if config.block_unlisted && !peers.has(from) {
+                stats.unlisted += 1;
+                *stranger = Some(from);
+                return false;
+            }
+            true
+        };
+        let mut keep = |list: &mut Vec<Run>, from, run: Run| {
+            if let Some(protocol) = foreign::foreign(run.frame(0)) {
+                *foreign = Some((from, protocol));
+            }
+            list.push(run);
+        };
+        match ports {
+            Ports::Udpu { main, .. } => main.receive(buffers, stats, accept, |from, run| keep(frames, from, run)),
+            Ports::Udp { group, token, .. } => {
+                // A token is delivered after all multicasts that arrived before it.
+                let mut more = token.receive(buffers, stats, &mut accept, |from, run| keep(held, from, run));
+                let mut batches = 0;
+                while group.receive(buffers, stats, &mut accept, |from, run| keep(frames, from, run)) {
+                    batches += 1;
+                    if batches == BATCHES {
+                        more = true;
+                        break;
+                    }
+                }
+                frames.append(held);
+                more
+            }
+        }
+    }
+
+    fn send(&mut self, outbox: &mut Outbox) {
+        if outbox.is_empty() {
+            return;
+        }
+        if self.ports.is_none() {
+            self.stats.lost(Errno::ENETDOWN, outbox.len());
+        } else if matches!(self.ports, Some(Ports::Udp { .. })) {
+            self.send_to_group(outbox.runs());
+        } else {
+            self.send_to_each(outbox.runs());
+        }
+        outbox.clear();
+    }
+
+    fn poll_event(&mut self) -> Option<Event> {
+        self.reports.pop().or_else(|| self.changed_links().map(Event::Links))
+    }
+
+    fn socket_buffers(&self) -> Option<SocketBuffers> {
+        // All sockets request the same sizes under the same limits.
+        self.ports.as_ref()?.hearing().buffers().ok()
+    }
+
+    fn stats(&self) -> &Stats {
+        &self.stats
+    }
+}
+
+impl AsFd for Udp {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.epoll.0.as_fd()
+    }
+}

@@ -1,0 +1,99 @@
+//! The event queue of udp and udpu, with deduplication and rate limits.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use evensong_core::output::LogLevel;
+use evensong_proto::ids::NodeId;
+
+use crate::net::Event;
+
+/// Shortest interval between log messages about unlisted senders.
+const UNLISTED_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Pending events, and what has been reported already.
+#[derive(Debug, Default)]
+pub struct Reports {
+    events: VecDeque<Event>,
+    fault: Option<String>,
+    protocols: BTreeMap<NodeId, &'static str>,
+    protocols_logged: BTreeSet<(NodeId, &'static str)>,
+    unlisted_logged: Option<Instant>,
+}
+
+impl Reports {
+    /// Takes the oldest event.
+    pub fn pop(&mut self) -> Option<Event> {
+        self.events.pop_front()
+    }
+
+    /// Queues a log message.
+    pub fn log(&mut self, level: LogLevel, text: String) {
+        self.events.push_back(Event::Log { level, subsystem: "TOTEM", text });
+    }
+
+    /// Reports why no socket is bound, unless the reason is unchanged.
+    pub fn fault(&mut self, reason: String) {
+        if self.fault.as_ref() != Some(&reason) {
+            self.log(LogLevel::Error, format!("{reason}; retrying"));
+            self.fault = Some(reason);
+            self.events.push_back(Event::Fault(self.fault.clone()));
+        }
+    }
+
+    /// Ends the current fault, if any.
+    pub fn clear_fault(&mut self) {
+        if self.fault.take().is_some() {
+            self.events.push_back(Event::Fault(None));
+        }
+    }
+
+    /// Reports a configured node that uses an incompatible protocol.
+    pub fn foreign(&mut self, node: NodeId, from: IpAddr, protocol: &'static str) {
+        if self.protocols.insert(node, protocol) != Some(protocol) {
+            self.events.push_back(Event::Foreign { node, protocol });
+        }
+        // Once per pair: a sender that alternates between protocols must not fill the disk.
+        if self.protocols_logged.insert((node, protocol)) {
+            let text = format!(
+                "Node {} ({from}) speaks {protocol} and cannot join this ring. All nodes must use the same \
+                 totem.transport and run corosync 3 or evensong",
+                node.0
+            );
+            self.log(LogLevel::Error, text);
+        }
+    }
+
+    /// Reports packets dropped because of their source address, at a limited rate.
+    pub fn unlisted(&mut self, from: IpAddr, total: u64, now: Instant) {
+        if self.unlisted_logged.is_none_or(|at| now.duration_since(at) >= UNLISTED_INTERVAL) {
+            self.unlisted_logged = Some(now);
+            let text = format!("Packet rejected from {from}: address not in the nodelist ({total} rejected so far)");
+            self.log(LogLevel::Warning, text);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_and_its_end_are_reported_once() {
+        let mut reports = Reports::default();
+        (0..2).for_each(|_| reports.fault("down".to_owned()));
+        (0..2).for_each(|_| reports.clear_fault());
+        let events: Vec<_> = std::iter::from_fn(|| reports.pop()).collect();
+        assert!(matches!(events[..], [Event::Log { .. }, Event::Fault(Some(_)), Event::Fault(None)]), "{events:?}");
+    }
+
+    #[test]
+    fn unlisted_senders_are_logged_once_a_minute() {
+        let (mut reports, start) = (Reports::default(), Instant::now());
+        for (seconds, logged) in [(0, true), (59, false), (60, true), (61, false)] {
+            reports.unlisted(IpAddr::from([127, 0, 0, 9]), 1, start + Duration::from_secs(seconds));
+            assert_eq!(reports.pop().is_some(), logged, "after {seconds} s");
+        }
+    }
+}
