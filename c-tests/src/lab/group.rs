@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::compare;
@@ -55,11 +54,6 @@ impl Group {
 
     /// As `add`, with another build of the member program.
     pub fn add_executable(&mut self, node: &Node, executable: &Path) -> usize {
-        self.add_program(node, &compile(&source(self.program), Against::Staged))
-    }
-
-    /// As [`Group::add`], with another build of the member program.
-    pub fn add_program(&mut self, node: &Node, program: &Path) -> usize {
         let stream = Stream { original: node.engine() == Some(Engine::Corosync), ..Stream::default() };
         let running = node.client(executable).arg(&self.name).timeout(Duration::from_secs(3600)).spawn();
         self.members.push(Member { node: node.number(), running, stream });
