@@ -16,7 +16,9 @@ mod errands;
 mod leaving;
 mod neighbour;
 mod network;
+mod outputs;
 mod state;
+mod throttle;
 
 use std::io;
 use std::path::PathBuf;
@@ -37,10 +39,12 @@ use self::delays::Delays;
 use self::errands::Reading;
 use self::leaving::Leaving;
 use self::neighbour::Neighbour;
+use self::outputs::Outputs;
+use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
 use crate::errands::Errands;
-use crate::ipc::{serve, Arrival, Bell, Clients, Listener, Now, Scratch, Served};
+use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Router, Server, Wait};
 use crate::net::Transport;
 use crate::sys::wait::epoll_wait;
 use crate::watchdog::Watchdog;
@@ -59,8 +63,6 @@ const LAG_LATE: Duration = Duration::from_secs(1);
 const TOKEN_SOON: Duration = Duration::from_micros(500);
 /// How soon it looks again while the token waits for a member that reads.
 const MEMBER_SOON: Duration = Duration::from_micros(150);
-/// How soon the loop looks again while a handshake is under way.
-const ARRIVAL_LOOK: Duration = Duration::from_secs(1);
 /// Most events taken from one look at the descriptors.
 const EVENTS_MAX: usize = 64;
 /// How often a spinning loop looks at its descriptors.
@@ -74,8 +76,7 @@ const TOKEN_LISTENER: u64 = 0;
 const TOKEN_SIGNALS: u64 = 1;
 const TOKEN_NET: u64 = 2;
 const TOKEN_ERRANDS: u64 = 3;
-const TOKEN_ARRIVAL: u64 = 1 << 32;
-const TOKEN_CLIENT: u64 = 2 << 32;
+const TOKEN_CLIENT: u64 = 1 << 32;
 
 /// What the loop needs from the process around it.
 pub trait Surroundings {
@@ -100,17 +101,17 @@ pub trait Surroundings {
 /// The loop and all it owns.
 pub struct EventLoop<S: Surroundings> {
     node: Node,
-    clients: Clients,
-    listener: Listener,
+    ipc: Server,
+    acceptor: Acceptor,
     signals: SignalFd,
     epoll: Epoll,
-    arrivals: Vec<Option<Arrival>>,
     active: Vec<(ClientId, u32)>,
     /// Clients have sent something since the loop last slept.
     fed: bool,
     leaving: Vec<Leaving>,
     network: Option<Network>,
-    scratch: Scratch,
+    requests: Requests,
+    outputs: Outputs,
     errands: Errands,
     reading: Reading,
     delays: Delays,
@@ -118,7 +119,8 @@ pub struct EventLoop<S: Surroundings> {
     epoch: Instant,
     neighbour: Neighbour,
     spin: Duration,
-    refusals: (Instant, u32, u64),
+    refusals: Throttle,
+    disconnects: Throttle,
     /// Set when the loop is to end: what the daemon ends with.
     stop: Option<u8>,
     /// Fed while the loop runs, if there is one.
@@ -129,14 +131,15 @@ impl<S: Surroundings> EventLoop<S> {
     /// Sets the loop up; clients can connect as soon as it runs.
     pub fn new(
         node: Node,
-        clients: Clients,
-        listener: Listener,
+        ipc: Server,
+        listeners: Vec<Listener>,
         signals: SignalFd,
         net: Option<Box<dyn Transport>>,
         around: S,
     ) -> io::Result<EventLoop<S>> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
-        epoll.add(listener.socket(), EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_LISTENER))?;
+        let acceptor = Acceptor::new(listeners)?;
+        epoll.add(&acceptor, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_LISTENER))?;
         epoll.add(&signals, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_SIGNALS))?;
         if let Some(net) = &net {
             epoll.add(net, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_NET))?;
@@ -146,24 +149,25 @@ impl<S: Surroundings> EventLoop<S> {
         let now = Instant::now();
         Ok(EventLoop {
             neighbour: Neighbour::default(),
-            spin: clients.limits().spin_max,
+            spin: ipc.limits().spin_max,
             node,
-            clients,
-            listener,
+            ipc,
+            acceptor,
             signals,
             epoll,
-            arrivals: Vec::new(),
             active: Vec::new(),
             fed: false,
             leaving: Vec::new(),
             network: net.map(Network::new),
-            scratch: Scratch::default(),
+            requests: Requests::default(),
+            outputs: Outputs::default(),
             errands,
             reading: Reading::default(),
             delays: Delays::default(),
             around,
             epoch: now,
-            refusals: (now, 0, 0),
+            refusals: Throttle::new(5, "connections were refused"),
+            disconnects: Throttle::new(10, "connections were closed"),
             stop: None,
             watchdog: None,
         })
@@ -190,7 +194,7 @@ impl<S: Surroundings> EventLoop<S> {
         }
         // The last frames, which say that this node leaves, are sent as part of it.
         self.input(Input::Stop);
-        self.clients.flush();
+        self.ipc.clients.flush();
         // Whoever was killed by others is not to come back by itself.
         if let Some(watchdog) = self.watchdog.take().filter(|_| status == 0) {
             watchdog.disarm();
@@ -224,13 +228,13 @@ impl<S: Surroundings> EventLoop<S> {
     fn input(&mut self, input: Input) {
         let now = self.now();
         self.node.handle(input, now.core);
-        self.clients.carry_out(&mut self.node, Body::of_slice(&[]), &mut self.scratch.effects);
+        self.outputs.route(&mut self.node, &mut self.ipc, Body::of_slice(&[]));
         self.settle();
     }
 
     /// Does what the last inputs left to do outside of the clients.
     fn settle(&mut self) {
-        let effects = &mut self.scratch.effects;
+        let effects = &mut self.outputs.effects;
         ship(effects, &mut self.network, &mut self.around);
         if let Some(votes) = effects.expected_votes.take() {
             self.around.store_expected_votes(votes);
@@ -239,7 +243,7 @@ impl<S: Surroundings> EventLoop<S> {
             self.around.log(event.level, event.subsystem, &event.text);
         }
         if let Some((reason, status)) = effects.shutdown.take() {
-            self.around.log(LogLevel::Notice, "MAIN", &format!("The daemon ends: {reason}"));
+            self.around.log(LogLevel::Notice, "MAIN", &format!("Shutting down: {reason}"));
             self.stop = Some(status);
         }
         self.begin_errands();
@@ -253,9 +257,7 @@ impl<S: Surroundings> EventLoop<S> {
         if let Some(late) = late {
             self.is_late(late);
         }
-        self.clients.pass_the_time(now.system);
-        self.clients.sweep(now.system);
-        self.clients.look_after_the_left_alone(now.system);
+        self.ipc.tick(now.system);
         let mut worked = self.serve_active(now);
         self.serve_leaving();
         // Frames that requests brought about: a token that is being held goes on at once.
@@ -264,7 +266,7 @@ impl<S: Surroundings> EventLoop<S> {
         // Something that came meanwhile may be what was waited for.
         if late.is_some() && self.late(now).is_some() {
             self.input(Input::Tick);
-            self.clients.flush();
+            self.ipc.clients.flush();
         }
         self.close_marked();
         worked
@@ -273,16 +275,16 @@ impl<S: Surroundings> EventLoop<S> {
     /// Serves every active client once; whether any had sent something.
     fn serve_active(&mut self, now: Now) -> bool {
         let mut worked = false;
-        self.clients.share_among(self.active.len(), self.node.placement() == Placement::Frame);
+        self.ipc.set_load(self.active.len(), self.node.placement() == Placement::Frame);
         let mut at = 0;
         while at < self.active.len() {
             let (id, idle) = self.active[at];
-            let served = serve(id, &mut self.clients, &mut self.node, &mut self.scratch, now);
-            self.clients.flush();
-            let took = matches!(served, Served::Some | Served::Held { taken: true } | Served::Full { taken: true });
+            let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut self.outputs, now);
+            self.ipc.clients.flush();
+            let took = served.requests > 0;
             worked |= took;
-            self.active[at].1 = if took || served != Served::Nothing { 0 } else { idle + 1 };
-            if self.active[at].1 > IDLE_TURNS && self.fall_asleep(id) {
+            self.active[at].1 = if took || served.wait.is_some() { 0 } else { idle + 1 };
+            if self.active[at].1 > IDLE_TURNS && self.ipc.deactivate(id) {
                 self.active.swap_remove(at);
             } else {
                 at += 1;
@@ -292,19 +294,9 @@ impl<S: Surroundings> EventLoop<S> {
         worked
     }
 
-    fn fall_asleep(&mut self, id: ClientId) -> bool {
-        let Some(client) = self.clients.get(id) else { return true };
-        let asleep = !client.waits() && client.link.fall_asleep();
-        client.active = !asleep;
-        if asleep {
-            self.clients.share_asleep(id);
-        }
-        asleep
-    }
-
     fn activate(&mut self, id: ClientId) {
-        let Some(client) = self.clients.get(id) else { return };
-        client.link.wake_up();
+        let Some(client) = self.ipc.clients.get(id) else { return };
+        client.connection.resume();
         if !client.active {
             client.active = true;
             self.active.push((id, 0));
@@ -317,7 +309,7 @@ impl<S: Surroundings> EventLoop<S> {
         let start = Instant::now();
         let limit = self.spin;
         let mut look = SPIN_LOOK;
-        let ready = |(id, _): &(ClientId, u32)| self.clients.get(*id).is_some_and(|client| !client.waits());
+        let ready = |(id, _): &(ClientId, u32)| self.ipc.clients.get(*id).is_some_and(|client| client.wait.is_none());
         if !self.active.iter().any(ready) || !self.node.has_token() || self.neighbour.is_in_the_way() {
             return Ok(false);
         }
@@ -326,12 +318,12 @@ impl<S: Surroundings> EventLoop<S> {
                 std::hint::spin_loop();
             }
             if self.anything_waits() || self.anything_heard() {
-                self.spin = (limit * 2).min(self.clients.limits().spin_max);
+                self.spin = (limit * 2).min(self.ipc.limits().spin_max);
                 return Ok(true);
             }
             let spun = start.elapsed();
-            self.clients.look_after_the_left_alone(start + spun);
-            if spun >= limit && !self.clients.leaves_anyone_alone() {
+            self.ipc.clients.poll_deferred(start + spun);
+            if spun >= limit && !self.ipc.clients.has_deferred() {
                 return Ok(false);
             }
             // A client may wait for the answer to a bell.
@@ -343,16 +335,16 @@ impl<S: Surroundings> EventLoop<S> {
     }
 
     fn anything_waits(&mut self) -> bool {
-        let clients = &mut self.clients;
+        let clients = &mut self.ipc.clients;
         self.active.iter().any(|(id, _)| {
-            clients.get(*id).is_some_and(|client| !client.waits() && !matches!(client.link.next(), Ok(None)))
+            clients.get(*id).is_some_and(|client| client.wait.is_none() && client.connection.has_request())
         })
     }
 
     /// Announces to all active clients that they must ring, then waits.
     fn sleep(&mut self) -> io::Result<()> {
         // Nobody would look after them.
-        self.clients.leave_nobody_alone();
+        self.ipc.clients.wake_deferred();
         if self.network.as_ref().is_some_and(Network::keeps_token) {
             return self.look(Some(MEMBER_SOON));
         }
@@ -363,12 +355,12 @@ impl<S: Surroundings> EventLoop<S> {
         let mut at = 0;
         while at < self.active.len() {
             let id = self.active[at].0;
-            let (held, full) = self.clients.get(id).map_or((false, false), |client| (client.held, client.full));
-            if self.fall_asleep(id) {
+            let wait = self.ipc.clients.get(id).and_then(|client| client.wait);
+            if self.ipc.deactivate(id) {
                 self.active.swap_remove(at);
             } else {
-                awake |= !held && !full;
-                any_held |= held;
+                awake |= wait.is_none();
+                any_held |= wait == Some(Wait::Reader);
                 at += 1;
             }
         }
@@ -380,16 +372,16 @@ impl<S: Surroundings> EventLoop<S> {
         let waits = [
             deadline.map(|deadline| Duration::from_nanos(deadline.since(now.core).0)),
             self.network.as_ref().and_then(|network| network.wait(now.system)),
-            self.clients.shortest_lag(now.system).map(|lag| if lag < LAG_LATE { LAG_LOOK } else { LAG_LOOK_LATE }),
+            self.ipc.shortest_stall(now.system).map(|lag| if lag < LAG_LATE { LAG_LOOK } else { LAG_LOOK_LATE }),
             any_held.then_some(LAG_LOOK_LATE),
-            self.arrivals.iter().any(Option::is_some).then_some(ARRIVAL_LOOK),
-            self.clients.sweep_due().map(|due| due.saturating_duration_since(now.system)),
+            self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
+            self.ipc.deadline().map(|due| due.saturating_duration_since(now.system)),
         ];
         self.look(waits.into_iter().flatten().min())?;
         self.learn_from_sleep(now.system.elapsed());
-        if self.clients.shortest_lag(now.system).is_some() {
-            self.clients.look_after_backlogs(Instant::now());
-            self.clients.flush();
+        if self.ipc.shortest_stall(now.system).is_some() {
+            self.ipc.poll_lagging(Instant::now());
+            self.ipc.clients.flush();
             self.close_marked();
         }
         Ok(())
@@ -399,7 +391,7 @@ impl<S: Surroundings> EventLoop<S> {
     /// the next spin shorter. What the spins themselves saw cannot tell: once they are short,
     /// they all fail, also when the next request is always just a little later.
     fn learn_from_sleep(&mut self, slept: Duration) {
-        let most = self.clients.limits().spin_max;
+        let most = self.ipc.limits().spin_max;
         self.spin = if slept < most { self.spin * 4 } else { self.spin / 2 }.clamp(SPIN_MIN.min(most), most);
     }
 
@@ -418,11 +410,12 @@ impl<S: Surroundings> EventLoop<S> {
                 TOKEN_SIGNALS => self.take_signals(),
                 TOKEN_NET => self.attend(),
                 TOKEN_ERRANDS => self.end_errands(),
-                token if token & TOKEN_CLIENT != 0 => self.client_rang(ClientId(token as u32)),
-                token => self.proceed(token as u32 as usize),
+                token => self.on_client_ready(ClientId(token as u32)),
             }
         }
-        self.drop_late_arrivals();
+        if self.acceptor.deadline().is_some_and(|due| due <= Instant::now()) {
+            self.accept_some();
+        }
         self.network_clock();
         Ok(())
     }
@@ -451,18 +444,16 @@ impl<S: Surroundings> EventLoop<S> {
         }
     }
 
-    fn client_rang(&mut self, id: ClientId) {
-        let Some(client) = self.clients.get(id) else { return };
-        match client.link.answer_bell() {
-            Bell::HungUp => self.gone(id),
-            Bell::Rung | Bell::Quiet => {
-                self.neighbour.rung_from(client.link.processor());
-                if client.has_backlog() {
-                    self.clients.move_backlog(id);
-                    self.clients.flush();
-                }
+    fn on_client_ready(&mut self, id: ClientId) {
+        match self.ipc.clients.with(id, |client| Ok((client.connection.on_ready()?, client.connection.cpu()))) {
+            Some((Liveness::HungUp, _)) => self.gone(id),
+            Some((Liveness::Open, cpu)) => {
+                self.neighbour.rung_from(cpu);
+                self.ipc.drain_backlog(id);
+                self.ipc.clients.flush();
                 self.activate(id);
             }
+            None => {}
         }
     }
 }

@@ -17,6 +17,7 @@ pub mod net;
 mod process;
 mod readings;
 mod start;
+mod stats;
 mod sys;
 mod watchdog;
 

@@ -19,7 +19,7 @@ use crate::compare::FILE_FIGURE;
 use crate::config::{self, DaemonConfig, Severity, Source};
 use crate::error::{exit, Error};
 use crate::event_loop::{EventLoop, Surroundings};
-use crate::ipc::{Clients, Limits, Listener};
+use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, tell, Level, Subsystem};
 use crate::net;
 use crate::process::{self, Background, Instance, State, Writer};
@@ -93,12 +93,12 @@ fn serve(
     state: State,
 ) -> Result<u8, Error> {
     let path = dir.join(SOCKET_NAME);
-    let listener = Listener::bind(&path, config.socket_mode).map_err(system("listen for clients"))?;
+    let listeners = vec![native::listen(&path, config.socket_mode).map_err(system("listen for clients"))?];
     process::prepare(&config.system, config.limits.clients_max);
     let (work_dir, writer) = (config.system.state_dir.clone(), Writer::new(state, config.node.last_ring_seq));
     let around = Process { source: config.source.clone(), background, work_dir, writer };
     let kept_max = process::usable_memory().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
-    let clients = Clients::new(Limits { kept_max, ..config.limits });
+    let ipc = Server::new(Limits { kept_max, ..config.limits });
     let alone = config::standalone_links(&config);
     let open = |net| net::open(config.node.node, net, std::time::Instant::now());
     let net = config.net.map(open).transpose().map_err(system("reach other nodes"))?;
@@ -107,7 +107,7 @@ fn serve(
     let mut edits = config::edits(node.map(), &config.keys);
     edits.extend(unusual_file(&config.source));
     node.handle(Input::Map(edits), Instant(0));
-    EventLoop::new(node, clients, listener, signals, net, around)
+    EventLoop::new(node, ipc, listeners, signals, net, around)
         .and_then(|mut event_loop| event_loop.run())
         .map_err(system("wait for events"))
 }

@@ -28,10 +28,10 @@ pub(super) enum Reading {
 impl<S: Surroundings> EventLoop<S> {
     /// Begins what the last inputs asked for.
     pub(super) fn begin_errands(&mut self) {
-        if std::mem::take(&mut self.scratch.effects.reload) {
+        if std::mem::take(&mut self.outputs.effects.reload) {
             self.read_configuration();
         }
-        for follower in self.scratch.effects.followers.drain(..) {
+        for follower in self.outputs.effects.followers.drain(..) {
             match follower {
                 Follower::Log => self.around.follow_log(self.node.map()),
                 Follower::Network => {
@@ -46,26 +46,26 @@ impl<S: Surroundings> EventLoop<S> {
                 }
             }
         }
-        if std::mem::take(&mut self.scratch.effects.forget_delays) {
+        if std::mem::take(&mut self.outputs.effects.forget_delays) {
             self.delays.clear();
         }
-        for key in std::mem::take(&mut self.scratch.effects.figures) {
-            let figures = self.clients.figures(&key);
+        for key in std::mem::take(&mut self.outputs.effects.figures) {
+            let figures = self.outputs.ipc_keys.refresh(&key, &self.ipc);
             self.input(Input::Map(figures));
         }
-        for reading in std::mem::take(&mut self.scratch.effects.readings) {
+        for reading in std::mem::take(&mut self.outputs.effects.readings) {
             self.input(Input::Map(readings::measure(reading)));
         }
-        for recovery in std::mem::take(&mut self.scratch.effects.recoveries) {
+        for recovery in std::mem::take(&mut self.outputs.effects.recoveries) {
             watchdog::recover(recovery, self.watchdog.as_ref());
         }
-        if std::mem::take(&mut self.scratch.effects.tell) {
+        if std::mem::take(&mut self.outputs.effects.tell) {
             self.tell_state();
         }
-        for ticket in self.scratch.effects.dump.drain(..) {
+        for ticket in self.outputs.effects.dump.drain(..) {
             self.errands.begin(Errand::Dump(ticket, self.around.state_dir()));
         }
-        for ticket in self.scratch.effects.reopen.drain(..) {
+        for ticket in self.outputs.effects.reopen.drain(..) {
             self.errands.begin(Errand::ReopenLogs(ticket));
         }
     }
@@ -106,7 +106,7 @@ impl<S: Surroundings> EventLoop<S> {
                 Done::LogsReopened(ticket, done) => self.input(Input::LogsReopened { ticket, done }),
             }
         }
-        self.clients.flush();
+        self.ipc.clients.flush();
     }
 
     /// Has the network go over to a configuration that was read; what is left for the node. None:

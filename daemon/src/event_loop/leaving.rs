@@ -7,7 +7,7 @@ use evensong_core::output::LogLevel;
 use evensong_proto::ids::ClientId;
 
 use super::{EventLoop, Surroundings};
-use crate::ipc::{serve, Served, TURN_LEAST};
+use crate::ipc::BATCH_BYTES_MIN;
 
 /// How long what a client left behind may wait for room: a member that lags is closed before, and
 /// a ring has formed by then.
@@ -29,12 +29,12 @@ impl<S: Surroundings> EventLoop<S> {
     /// A client's process is gone, or it closed: what it sent before is still taken.
     pub(super) fn gone(&mut self, id: ClientId) {
         self.active.retain(|(active, _)| *active != id);
-        if let Some(client) = self.clients.get(id) {
+        if let Some(client) = self.ipc.clients.get(id) {
             // Else it would be reported gone again and again.
-            let _watched = self.epoll.delete(client.link.socket());
+            let _watched = self.epoll.delete(client.connection.fd());
             client.gone = true;
         }
-        let turns = self.clients.limits().ring_size / TURN_LEAST + 1;
+        let turns = self.ipc.limits().ring_size / BATCH_BYTES_MIN + 1;
         self.leaving.push(Leaving { client: id, turns, until: Instant::now() + LEAVING_MAX });
         self.serve_leaving();
     }
@@ -45,20 +45,25 @@ impl<S: Surroundings> EventLoop<S> {
             let now = self.now();
             let leaving = &mut self.leaving[at];
             let id = leaving.client;
-            match serve(id, &mut self.clients, &mut self.node, &mut self.scratch, now) {
-                Served::Some if leaving.turns > 0 => leaving.turns -= 1,
-                Served::Full { .. } | Served::Held { .. } if now.system < leaving.until => at += 1,
-                _ => self.forget(id),
+            let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut self.outputs, now);
+            match served.wait {
+                None if served.requests > 0 && leaving.turns > 0 => leaving.turns -= 1,
+                Some(_) if now.system < leaving.until => at += 1,
+                _ => {
+                    // A fault in its last requests is still logged.
+                    self.close_marked();
+                    self.forget(id);
+                }
             }
         }
     }
 
     pub(super) fn close_marked(&mut self) {
-        while let Some((id, reason)) = self.clients.next_closing() {
-            if let Some(client) = self.clients.get(id) {
-                client.link.mark_closed();
+        while let Some((id, reason)) = self.ipc.clients.next_closing() {
+            if let Some(client) = self.ipc.clients.get(id) {
+                client.connection.mark_closed();
                 let text = format!("Connection of process {} closed: {reason}", client.peer_pid);
-                self.around.log(LogLevel::Warning, "IPC", &text);
+                self.disconnects.offer(&text, Instant::now(), |line| self.around.log(LogLevel::Warning, "IPC", line));
             }
             self.forget(id);
         }
@@ -67,14 +72,15 @@ impl<S: Surroundings> EventLoop<S> {
     pub(super) fn forget(&mut self, id: ClientId) {
         self.active.retain(|(active, _)| *active != id);
         self.leaving.retain(|leaving| leaving.client != id);
-        let mut figures = self.clients.remove(id).map(|client| client.without_figures(id)).unwrap_or_default();
+        let Some(stats) = self.ipc.clients.remove(id).map(|client| client.stats()) else { return };
+        let mut figures = self.outputs.ipc_keys.disconnected(id, &stats);
         if self.node.tracks_figures() {
-            figures.extend(self.clients.changed_totals());
+            figures.extend(self.outputs.ipc_keys.totals(&self.ipc));
         }
         self.input(Input::Disconnect { client: id });
         if !figures.is_empty() {
             self.input(Input::Map(figures));
         }
-        self.clients.flush();
+        self.ipc.clients.flush();
     }
 }

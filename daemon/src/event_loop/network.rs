@@ -90,7 +90,7 @@ impl<S: Surroundings> EventLoop<S> {
                 self.node.handle(Input::Packets { run }, now.core);
                 let (network, around) = (&mut self.network, &mut self.around);
                 let send = |effects: &mut Effects| ship(effects, network, around);
-                self.clients.carry_out_later(&mut self.node, Body::of_slice(&[]), &mut self.scratch.effects, send);
+                self.outputs.route_sending(&mut self.node, &mut self.ipc, Body::of_slice(&[]), send);
             }
             // Other nodes wait for the token; local clients are rung after it is on its way.
             self.settle();
@@ -99,7 +99,7 @@ impl<S: Surroundings> EventLoop<S> {
             }
         }
         if heard {
-            self.clients.flush();
+            self.ipc.clients.flush();
         }
         heard
     }
@@ -117,7 +117,7 @@ impl<S: Surroundings> EventLoop<S> {
     /// not alone.
     fn without_token(&mut self, run: Run, now: Instant) -> Option<Run> {
         let last = run.len() - 1;
-        if !ends_with_token(&run) || !self.clients.want_a_pause(now) {
+        if !ends_with_token(&run) || !self.ipc.holds_token(now) {
             return Some(run);
         }
         let Some(network) = &mut self.network else { return Some(run) };
@@ -131,13 +131,13 @@ impl<S: Surroundings> EventLoop<S> {
     fn release_token(&mut self) {
         let Some(since) = self.network.as_ref().and_then(|network| Some(network.token.as_ref()?.1)) else { return };
         let longest = Duration::from_nanos(self.node.longest_pause().0);
-        if since.elapsed() < longest && self.clients.want_a_pause(Instant::now()) {
+        if since.elapsed() < longest && self.ipc.holds_token(Instant::now()) {
             return;
         }
         let token = self.network.as_mut().and_then(|network| network.token.take());
         if let Some((bytes, _)) = token {
             self.input(Input::Packet { bytes });
-            self.clients.flush();
+            self.ipc.clients.flush();
         }
     }
 

@@ -12,17 +12,17 @@ impl<S: Surroundings> EventLoop<S> {
         let text = format!("Node {}, ring of [{}]; since start: {ring:?}", self.node.id().0, members.join(" "));
         self.around.log(LogLevel::Notice, "TOTEM", &text);
         self.tell_network_counters();
-        let counters = &self.clients.counters;
+        let counters = self.ipc.clients.stats();
         let text = format!(
-            "{} clients; since start: {} connected, {} requests, {} events, {} times held back for a slow member, \
-             {} closed for not reading, {} for what they sent",
-            self.clients.len(),
+            "{} clients; since start: {} connected, {} requests, {} events, {} times backpressure, \
+             {} closed for not reading, {} for invalid requests",
+            counters.active,
             counters.connected,
             counters.requests,
             counters.events,
-            counters.held,
+            counters.blocked,
             counters.closed_slow,
-            counters.closed_bad
+            counters.closed_invalid
         );
         self.around.log(LogLevel::Notice, "MAIN", &text);
     }

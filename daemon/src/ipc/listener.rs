@@ -1,236 +1,118 @@
-//! The listening socket and the handshake.
+//! A listening socket, the handshake interface of a dialect, and the admission rules that all dialects share.
 //!
-//! Everybody may connect (mode 0666 unless configured otherwise, so that a refusal can be told apart from a missing
-//! daemon); who is let in is decided by the kernel's word on the peer (SO_PEERCRED). A peer
-//! that connects and says nothing holds a descriptor for a bounded time only.
+//! Any process may connect, so that it can tell a refusal from a missing daemon. The peer's credentials
+//! (`SO_PEERCRED`) decide whether it is accepted.
 
-use std::fs::{File, Permissions};
-use std::io::{self, ErrorKind, IoSlice, Read};
-use std::os::fd::{AsRawFd, OwnedFd};
-use std::os::unix::fs::PermissionsExt;
+use std::fmt::Debug;
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use evensong_core::map::Map;
-use evensong_proto::{Hello, Service, Welcome, HELLO_SIZE, VERSION};
-use evensong_shm::Memory;
-use nix::sys::socket::{getsockopt, sendmsg, sockopt::PeerCredentials, ControlMessage, MsgFlags, UnixAddr};
+use evensong_core::node::Node;
+use evensong_proto::{Service, Status};
+use nix::sys::socket::UnixCredentials;
 
-use super::{may_connect, Limits};
+use super::connection::Connection;
+use super::{may_connect, Server};
 
-/// Longest time from connect to a complete hello.
-const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
-/// Most peers that may be in their handshake at a time; one more and the oldest has to go.
-pub const ARRIVALS_MAX: usize = 256;
+/// A listening socket and the dialect spoken on it.
+#[derive(Debug)]
+pub struct Listener {
+    /// The socket.
+    pub socket: UnixListener,
+    /// Its dialect.
+    pub dialect: Box<dyn Dialect>,
+}
 
-/// `cs_error_t` values of refusals.
-mod refusal {
-    pub const LIBRARY: u32 = 2;
-    pub const VERSION: u32 = 3;
-    pub const ACCESS: u32 = 11;
-    pub const NO_RESOURCES: u32 = 18;
-    pub const NOT_SUPPORTED: u32 = 19;
+/// The listening side of a wire dialect.
+pub trait Dialect: Debug {
+    /// The handshake for a new peer.
+    fn handshake(&mut self) -> Box<dyn Handshake>;
 
-    /// The value for a system call that failed.
-    pub fn of(error: &std::io::Error) -> u32 {
-        match error.raw_os_error() {
-            Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM | libc::EFBIG) => NO_RESOURCES,
-            _ => LIBRARY,
-        }
+    /// Refuses a peer without reading from it, if the dialect has a way to.
+    fn refuse(&self, _stream: &UnixStream, _status: Status) {}
+}
+
+/// The state of one pending connection. The acceptor bounds their number and lifetime.
+pub trait Handshake: Debug {
+    /// Continues after the peer connected, when its socket is readable, and at [`Handshake::deadline`].
+    /// The acceptor closes `peer.stream` afterwards, so an accepted connection keeps a duplicate.
+    fn proceed(&mut self, peer: &Peer, gate: &Gate<'_>, now: Instant) -> Progress;
+
+    /// When to continue even without input. Checked after every step of any handshake.
+    fn deadline(&self) -> Option<Instant> {
+        None
     }
 }
 
-/// The listening socket; its path is removed on drop.
+/// The other end of a pending connection.
 #[derive(Debug)]
-pub struct Listener {
-    socket: UnixListener,
-    path: PathBuf,
-    /// Given up for a moment to turn a peer away when all other descriptors are in use.
-    spare: Option<File>,
+pub struct Peer {
+    /// Its socket, non-blocking.
+    pub stream: UnixStream,
+    /// Its process and effective ids according to the kernel.
+    pub credentials: UnixCredentials,
 }
 
-/// A peer in its handshake.
+/// The result of a handshake step.
 #[derive(Debug)]
-pub struct Arrival {
-    stream: UnixStream,
-    since: Instant,
-    hello: [u8; HELLO_SIZE],
-    got: usize,
+pub enum Progress {
+    /// More input is needed.
+    Waiting,
+    /// The client is accepted.
+    Accepted(Accepted),
+    /// The handshake ended without a client, with a log line if it deserves one.
+    Ended(Option<String>),
 }
 
-/// A peer that was let in.
+/// A client that completed its handshake.
 #[derive(Debug)]
-pub struct Admitted {
-    /// Its socket.
-    pub socket: OwnedFd,
-    /// Its shared memory.
-    pub memory: Memory,
-    /// What it wants.
+pub struct Accepted {
+    /// Its connection.
+    pub connection: Box<dyn Connection>,
+    /// The service that it uses.
     pub service: Service,
-    /// Process id by its own account (its pid namespace).
+    /// Its process id in its own pid namespace.
     pub pid: u32,
-    /// Process id by the kernel's account.
+    /// Its process id according to the kernel.
     pub peer_pid: i32,
 }
 
-/// How far a handshake has come.
+/// Why a peer is not accepted.
 #[derive(Debug)]
-pub enum Progress {
-    /// More bytes are needed.
-    Waiting,
-    /// Complete, let in.
-    Admitted(Box<Admitted>),
-    /// Over; the text says why (for the log), if it is worth a line.
-    Over(Option<String>),
+pub struct Refusal {
+    /// The error for the peer.
+    pub status: Status,
+    /// The line for the log.
+    pub text: Option<String>,
 }
 
-impl Listener {
-    /// Listens at `path`, which an instance lock protects: a socket left there by a killed
-    /// daemon is removed. `mode` says who may try to connect.
-    pub fn bind(path: &Path, mode: u32) -> io::Result<Listener> {
-        match std::fs::remove_file(path) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let socket = UnixListener::bind(path)?;
-        std::fs::set_permissions(path, Permissions::from_mode(mode))?;
-        socket.set_nonblocking(true)?;
-        Ok(Listener { socket, path: path.to_owned(), spare: Some(File::open("/dev/null")?) })
-    }
-
-    /// The descriptor to poll.
-    pub fn socket(&self) -> &UnixListener {
-        &self.socket
-    }
-
-    /// Accepts the next peer, if there is one.
-    pub fn accept(&self) -> io::Result<Option<Arrival>> {
-        match self.socket.accept() {
-            Ok((stream, _)) => {
-                stream.set_nonblocking(true)?;
-                Ok(Some(Arrival { stream, since: Instant::now(), hello: [0; HELLO_SIZE], got: 0 }))
-            }
-            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Refuses the next peer, after an accept that failed for want of a descriptor: it would wait
-    /// for ever, and the loop would be told of it again and again. False when that did not help.
-    pub fn turn_away(&mut self) -> bool {
-        if self.spare.take().is_none() {
-            return false;
-        }
-        let turned = match self.accept() {
-            Ok(Some(arrival)) => {
-                let _why = arrival.refuse(refusal::NO_RESOURCES, None);
-                true
-            }
-            _ => false,
-        };
-        self.spare = File::open("/dev/null").ok();
-        turned
-    }
+/// Decides which peers are accepted.
+#[derive(Clone, Copy, Debug)]
+pub struct Gate<'a> {
+    /// Knows the permitted users and the available services.
+    pub node: &'a Node,
+    /// Knows the limits.
+    pub server: &'a Server,
 }
 
-impl Drop for Listener {
-    fn drop(&mut self) {
-        // A path that is already gone is what we want.
-        let _gone = std::fs::remove_file(&self.path);
-    }
-}
-
-impl Arrival {
-    /// The descriptor to poll.
-    pub fn stream(&self) -> &UnixStream {
-        &self.stream
-    }
-
-    /// When it connected.
-    pub fn since(&self) -> Instant {
-        self.since
-    }
-
-    /// Whether the peer took too long.
-    pub fn is_late(&self, now: Instant) -> bool {
-        now.duration_since(self.since) > HELLO_TIMEOUT
-    }
-
-    /// Reads what is there and, when the hello is complete, decides. The map says who may connect,
-    /// `room` whether the limits allow one more connection, `offers` whether there is a service.
-    pub fn proceed(&mut self, map: &Map, limits: &Limits, room: bool, offers: impl Fn(Service) -> bool) -> Progress {
-        while self.got < HELLO_SIZE {
-            match self.stream.read(&mut self.hello[self.got..]) {
-                Ok(0) => return Progress::Over(None),
-                Ok(count) => self.got += count,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(_) => return Progress::Over(None),
-            }
+impl Gate<'_> {
+    /// Checks the peer's credentials.
+    pub fn authorize(&self, peer: &Peer) -> Result<(), Refusal> {
+        let (uid, gid) = (peer.credentials.uid(), peer.credentials.gid());
+        if may_connect(self.node.map(), uid, gid) {
+            return Ok(());
         }
-        self.decide(map, limits, room, offers)
+        Err(Refusal { status: Status::Access, text: Some(format!("Denied connection attempt from {uid}:{gid}")) })
     }
 
-    fn decide(&mut self, map: &Map, limits: &Limits, room: bool, offers: impl Fn(Service) -> bool) -> Progress {
-        let Ok(peer) = getsockopt(&self.stream, PeerCredentials) else { return Progress::Over(None) };
-        if !may_connect(map, peer.uid(), peer.gid()) {
-            let text = format!("Denied connection attempt from {}:{}", peer.uid(), peer.gid());
-            return self.refuse(refusal::ACCESS, Some(text));
+    /// Checks that the service is available and that the limits allow another connection of `memory` bytes.
+    pub fn admit(&self, peer: &Peer, service: Service, memory: u64) -> Result<(), Refusal> {
+        if !self.node.offers(service) {
+            // corosync has no socket for such a service, which its libraries report like this.
+            return Err(Refusal { status: Status::Library, text: None });
         }
-        let Some(hello) = Hello::from_bytes(&self.hello) else {
-            return Progress::Over(Some(format!("Process {} connected with a handshake of another kind", peer.pid())));
-        };
-        if hello.version_min > VERSION || hello.version_max < VERSION {
-            let text = format!(
-                "Process {} speaks versions {} to {} of the local protocol, this daemon {VERSION}",
-                peer.pid(),
-                hello.version_min,
-                hello.version_max
-            );
-            return self.refuse(refusal::VERSION, Some(text));
-        }
-        let Some(service) = Service::from_number(hello.service) else {
-            let text = format!("Process {} asks for service {}, which is not there", peer.pid(), hello.service);
-            return self.refuse(refusal::NOT_SUPPORTED, Some(text));
-        };
-        if !offers(service) {
-            // As if nobody listened: that is what the original's programs see.
-            return self.refuse(refusal::LIBRARY, None);
-        }
-        if !room {
-            let text = format!("Process {} refused: limit of connections or memory reached", peer.pid());
-            return self.refuse(refusal::NO_RESOURCES, Some(text));
-        }
-        let layout = Welcome::accept(limits.ring_size);
-        match self.welcome(layout) {
-            Ok((socket, memory)) => {
-                Progress::Admitted(Box::new(Admitted { socket, memory, service, pid: hello.pid, peer_pid: peer.pid() }))
-            }
-            Err(error) => {
-                let text = format!("Process {} refused: shared memory: {error}", peer.pid());
-                self.refuse(refusal::of(&error), Some(text))
-            }
-        }
-    }
-
-    fn welcome(&self, layout: Welcome) -> io::Result<(OwnedFd, Memory)> {
-        // Whatever can fail comes first: after the welcome the peer counts on being let in.
-        let socket = self.stream.try_clone()?.into();
-        let (memory, fd) = Memory::create(layout)?;
-        let bytes = layout.to_bytes();
-        let fds = [fd.as_raw_fd()];
-        let control = [ControlMessage::ScmRights(&fds)];
-        let flags = MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT;
-        sendmsg::<UnixAddr>(self.stream.as_raw_fd(), &[IoSlice::new(&bytes)], &control, flags, None)?;
-        Ok((socket, memory))
-    }
-
-    fn refuse(&self, status: u32, text: Option<String>) -> Progress {
-        let bytes = Welcome::refusal(status).to_bytes();
-        let flags = MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT;
-        // A peer that is gone already has no use for the answer.
-        let _sent = sendmsg::<UnixAddr>(self.stream.as_raw_fd(), &[IoSlice::new(&bytes)], &[], flags, None);
-        Progress::Over(text)
+        let Some(setting) = self.server.exhausted_limit(memory) else { return Ok(()) };
+        let text = format!("Process {} refused: the limit evensong.{setting} is reached", peer.credentials.pid());
+        Err(Refusal { status: Status::NoResources, text: Some(text) })
     }
 }

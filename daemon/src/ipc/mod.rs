@@ -1,28 +1,35 @@
-//! Local clients: accepting them, their shared memory, serving their requests, delivering to
-//! them, holding senders back for members that lag.
+//! The IPC server: accepts local clients, feeds their requests to the node, and delivers replies and events.
 //!
-//! `listener` lets clients in, `link` is one client's wire (our own dialect: two rings and a
-//! reply area in a sealed memfd; libqb's would be a second one), `clients` keeps all of them
-//! and delivers, `serve` takes requests, `pace` decides about members that do not read,
-//! `alone` looks after those who look by themselves, `backlog` keeps what rings
-//! have no room for, `large` the pieces of messages that are not whole yet.
+//! A wire dialect implements the traits of `listener` and `connection`; `native` is evensong's own. The rest is
+//! common to all dialects: `clients` is the connection table, `requests` the inbound path and `server` the outbound
+//! one. `backlog`, `backpressure` and `reassembly` hold per-client state and do not know the table.
 
+mod acceptor;
 mod access;
-mod alone;
 mod backlog;
+mod backpressure;
+mod chunk;
+mod client;
 mod clients;
-mod figures;
-mod large;
-mod link;
+mod connection;
+mod fault;
 mod listener;
-mod pace;
-mod serve;
+pub mod native;
+mod reassembly;
+mod requests;
+mod server;
+mod stats;
+#[cfg(test)]
+mod tests;
 
+pub use acceptor::Acceptor;
 pub use access::{may_connect, Access};
-pub use clients::Clients;
-pub use link::{Bell, Link};
-pub use listener::{Admitted, Arrival, Listener, Progress, ARRIVALS_MAX};
-pub use serve::{serve, Now, Scratch, Served, TURN_LEAST};
+pub use connection::{Event, Liveness};
+pub use listener::{Accepted, Gate, Listener, Progress};
+pub use reassembly::Fragment;
+pub use requests::{Now, Requests, Router, Wait, BATCH_BYTES_MIN};
+pub use server::Server;
+pub use stats::{ClientStats, Stats};
 
 use std::time::Duration;
 

@@ -22,7 +22,6 @@
 //! Synchronous requests carry their number, not 0, in `b`. The daemon copies header and
 //! arguments out of the shared memory before it decodes them; messages it need not copy.
 
-use super::cfg;
 use super::control::{self, ControlRequest};
 use super::fields::{self, EVS_GROUP_SIZE};
 use super::layout::{RecordHeader, Service, MAX_ATOMIC};
@@ -132,13 +131,6 @@ pub fn service(kind: u16) -> Option<Service> {
 /// Whether a request of this kind is answered by a reply.
 pub fn is_synchronous(kind: u16) -> bool {
     service(kind).is_some() && !matches!(kind, kind::CPG_MCAST | kind::EVS_MCAST_JOINED | kind::EVS_MCAST_GROUPS)
-}
-
-/// Whether carrying a request of this kind out puts a message on the ring; the others are
-/// answered at any time.
-pub fn goes_to_the_ring(kind: u16) -> bool {
-    use kind::{CPG_JOIN, CPG_LEAVE, CPG_PARTIAL_MCAST};
-    matches!(kind, CPG_JOIN | CPG_LEAVE | CPG_PARTIAL_MCAST) || cfg::goes_to_the_ring(kind) || !is_synchronous(kind)
 }
 
 /// Where in the body the message starts: `None` when the whole body is arguments, else the

@@ -174,6 +174,27 @@ pub enum Request {
 }
 
 impl Request {
+    /// The message that the request carries, if any.
+    #[inline]
+    pub fn payload(&self) -> Option<Payload> {
+        match self {
+            Request::CpgMcast { payload, .. }
+            | Request::CpgPartialMcast { payload, .. }
+            | Request::EvsMcastJoined { payload, .. }
+            | Request::EvsMcastGroups { payload, .. } => Some(*payload),
+            _ => None,
+        }
+    }
+
+    /// Whether executing the request sends a message on the ring. Other requests are answered at any time.
+    pub fn needs_ring(&self) -> bool {
+        match self {
+            Request::CpgJoin { .. } | Request::CpgLeave { .. } => true,
+            Request::Control(request) => crate::cfg::goes_to_the_ring(request.kind()),
+            _ => self.payload().is_some(),
+        }
+    }
+
     /// The same request with its message elsewhere.
     #[must_use]
     pub fn with_payload(mut self, held: Payload) -> Request {

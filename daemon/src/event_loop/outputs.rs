@@ -1,0 +1,110 @@
+//! Routes the node's outputs: replies and events to the IPC server, everything else into [`Effects`].
+
+use evensong_core::input::Input;
+use evensong_core::node::Node;
+use evensong_core::output::Output;
+use evensong_proto::Payload;
+use evensong_shm::Body;
+
+use crate::effects::Effects;
+use crate::ipc::{Event, Fragment, Router, Server};
+use crate::stats::IpcKeys;
+
+/// The destination of all outputs.
+#[derive(Debug, Default)]
+pub struct Outputs {
+    /// Work that the event loop has yet to do.
+    pub effects: Effects,
+    /// The statistics keys of the connections.
+    pub ipc_keys: IpcKeys,
+}
+
+impl Outputs {
+    /// Drains the node. `send` is called for pending frames before a message is copied to a client, because other
+    /// nodes wait for the token among them.
+    #[inline]
+    pub fn route_sending(
+        &mut self,
+        node: &mut Node,
+        server: &mut Server,
+        body: Body<'_>,
+        mut send: impl FnMut(&mut Effects),
+    ) {
+        let effects = &mut self.effects;
+        while let Some(output) = node.poll_output() {
+            let copies = matches!(output, Output::CpgDeliver { .. } | Output::CpgPartialDeliver { .. });
+            if copies && !effects.outbox.is_empty() {
+                send(effects);
+            }
+            match output {
+                Output::CpgDeliver { to, node: from, pid, payload } => with_data(node, payload, body, |data| {
+                    server.deliver(to, &Event::CpgDeliver { node: from, pid, payload, data });
+                }),
+                Output::CpgPartialDeliver { to, node: from, pid, part, total, payload } => {
+                    let fragment = Fragment { from: (from, pid), part, total, payload };
+                    with_data(node, payload, body, |data| server.deliver_fragment(to, fragment, data));
+                }
+                Output::EvsDeliver { to, node: from, payload } => {
+                    let data = match payload {
+                        Payload::Caller { .. } => body,
+                        Payload::Frame { .. } => Body::of_slice(node.payload(payload)),
+                    };
+                    server.deliver(to, &Event::EvsDeliver { node: from, data });
+                }
+                Output::CpgConfchg { to, change } => server.deliver_confchg(to, &change, node.is_in_group(to)),
+                Output::CpgTotemConfchg { to, change } => server.deliver(to, &Event::CpgTotemConfchg(&change)),
+                Output::EvsConfchg { to, change } => server.deliver(to, &Event::EvsConfchg(&change)),
+                Output::ControlEvent { to, event } => server.deliver(to, &Event::Control(&event)),
+                Output::Reply { client, reply } => server.reply(client, &reply),
+                Output::Log(event) => effects.log.push(*event),
+                Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
+                Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),
+                Output::Shutdown { reason, status } => effects.shutdown = Some((reason, status)),
+                Output::Reload => effects.reload = true,
+                Output::Follow(follower) => effects.followers.push(follower),
+                Output::ReadFigure { key } => effects.figures.push(key),
+                Output::ClearFigures(cleared) => {
+                    effects.forget_delays |= cleared.schedmiss;
+                    if cleared.ipc {
+                        server.clients.clear_stats();
+                    }
+                }
+                Output::ReopenLogs { ticket } => effects.reopen.push(ticket),
+                Output::Dump { ticket } => effects.dump.push(ticket),
+                Output::TellState => effects.tell = true,
+                Output::Measure(reading) => effects.readings.push(reading),
+                Output::Recover(recovery) => effects.recoveries.push(recovery),
+                Output::Send { to, frames, .. } => effects.outbox.push(to, *frames),
+            }
+        }
+        server.end_outputs();
+    }
+}
+
+impl Router for Outputs {
+    fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
+        self.route_sending(node, server, body, |_| {});
+    }
+
+    fn refresh_stats(&mut self, prefix: &str, server: &mut Server) -> Input {
+        Input::Map(self.ipc_keys.refresh(prefix, server))
+    }
+}
+
+/// Calls `deliver` with the bytes of a payload. Allocates only for a message that spans many frames.
+#[inline]
+fn with_data(node: &Node, payload: Payload, caller: Body<'_>, deliver: impl FnOnce(&[Body<'_>])) {
+    if matches!(payload, Payload::Caller { .. }) {
+        return deliver(&[caller]);
+    }
+    let mut parts = node.payload_pieces(payload).map(Body::of_slice);
+    let mut few = [Body::of_slice(&[]); 8];
+    for count in 0..few.len() {
+        let Some(part) = parts.next() else { return deliver(&few[..count]) };
+        few[count] = part;
+    }
+    let mut all = Vec::with_capacity(2 * few.len() + payload.len() as usize / 1024);
+    all.extend(few);
+    all.extend(parts);
+    deliver(&all);
+}

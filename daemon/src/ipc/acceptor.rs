@@ -1,0 +1,143 @@
+//! Accepts peers on all listeners and drives their handshakes.
+//!
+//! Pending connections are limited in number and time, so peers that connect and stay silent keep nobody out.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixStream;
+use std::time::{Duration, Instant};
+
+use evensong_proto::Status;
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
+
+use super::listener::{Gate, Handshake, Listener, Peer, Progress};
+
+/// Longest time from connect to a complete handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Most pending connections; one more evicts the oldest.
+const PENDING_MAX: usize = 256;
+
+#[derive(Debug)]
+struct Pending {
+    peer: Peer,
+    handshake: Box<dyn Handshake>,
+    expires: Instant,
+}
+
+impl Pending {
+    fn deadline(&self) -> Instant {
+        self.handshake.deadline().map_or(self.expires, |deadline| deadline.min(self.expires))
+    }
+}
+
+/// The listeners and their pending connections, behind one pollable descriptor.
+#[derive(Debug)]
+pub struct Acceptor {
+    /// The key of a listener is its index; those of pending connections follow, in order of arrival.
+    epoll: Epoll,
+    listeners: Vec<Listener>,
+    pending: BTreeMap<u64, Pending>,
+    next_key: u64,
+    /// Closed for a moment to refuse a peer when the process is out of descriptors.
+    spare: Option<File>,
+}
+
+impl Acceptor {
+    /// Starts to watch the listeners.
+    pub fn new(listeners: Vec<Listener>) -> io::Result<Acceptor> {
+        let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
+        for (key, listener) in (0..).zip(&listeners) {
+            listener.socket.set_nonblocking(true)?;
+            epoll.add(&listener.socket, EpollEvent::new(EpollFlags::EPOLLIN, key))?;
+        }
+        let (next_key, spare) = (listeners.len() as u64, Some(File::open("/dev/null")?));
+        Ok(Acceptor { epoll, listeners, pending: BTreeMap::new(), next_key, spare })
+    }
+
+    /// When [`Acceptor::poll`] is due even if the descriptor is not ready.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.pending.values().map(Pending::deadline).min()
+    }
+
+    /// Takes one step of one handshake; `None` when there is nothing to do.
+    pub fn poll(&mut self, gate: &Gate<'_>, now: Instant) -> Option<Progress> {
+        if let Some((key, _)) = self.pending.iter().find(|(_, pending)| pending.deadline() <= now) {
+            return self.proceed(*key, gate, now);
+        }
+        let mut events = [EpollEvent::empty()];
+        if self.epoll.wait(&mut events, EpollTimeout::ZERO).ok()? == 0 {
+            return None;
+        }
+        let key = events[0].data();
+        if key >= self.listeners.len() as u64 {
+            return self.proceed(key, gate, now);
+        }
+        let index = key as usize;
+        match self.listeners[index].socket.accept().and_then(|(stream, _)| self.add(index, stream, now)) {
+            // The first message usually arrives with the connection.
+            Ok(key) => self.proceed(key, gate, now),
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => None,
+            Err(error) => {
+                if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE)) {
+                    self.refuse_next(index);
+                }
+                Some(Progress::Ended(Some(format!("Cannot accept a connection: {error}"))))
+            }
+        }
+    }
+
+    fn add(&mut self, listener: usize, stream: UnixStream, now: Instant) -> io::Result<u64> {
+        if let Some(oldest) = self.pending.keys().next().filter(|_| self.pending.len() >= PENDING_MAX) {
+            self.remove(*oldest);
+        }
+        stream.set_nonblocking(true)?;
+        let peer = Peer { credentials: getsockopt(&stream, PeerCredentials)?, stream };
+        let key = self.next_key;
+        self.next_key += 1;
+        self.epoll.add(&peer.stream, EpollEvent::new(EpollFlags::EPOLLIN, key))?;
+        let handshake = self.listeners[listener].dialect.handshake();
+        self.pending.insert(key, Pending { peer, handshake, expires: now + HANDSHAKE_TIMEOUT });
+        Ok(key)
+    }
+
+    fn proceed(&mut self, key: u64, gate: &Gate<'_>, now: Instant) -> Option<Progress> {
+        let pending = self.pending.get_mut(&key)?;
+        let progress = match pending.handshake.proceed(&pending.peer, gate, now) {
+            Progress::Waiting if now < pending.expires => return Some(Progress::Waiting),
+            Progress::Waiting => Progress::Ended(Some(format!(
+                "Process {} refused: no complete handshake within {} s",
+                pending.peer.credentials.pid(),
+                HANDSHAKE_TIMEOUT.as_secs()
+            ))),
+            done => done,
+        };
+        self.remove(key);
+        Some(progress)
+    }
+
+    fn remove(&mut self, key: u64) {
+        if let Some(pending) = self.pending.remove(&key) {
+            // Closing is not enough while a duplicate exists. Cannot fail: the descriptor is open and registered.
+            let _registered = self.epoll.delete(&pending.peer.stream);
+        }
+    }
+
+    /// Without a free descriptor a peer would wait forever and keep the listener ready.
+    fn refuse_next(&mut self, listener: usize) {
+        self.spare = None;
+        let Listener { socket, dialect } = &self.listeners[listener];
+        if let Ok((stream, _)) = socket.accept() {
+            dialect.refuse(&stream, Status::NoResources);
+        }
+        self.spare = File::open("/dev/null").ok();
+    }
+}
+
+impl AsFd for Acceptor {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.epoll.0.as_fd()
+    }
+}

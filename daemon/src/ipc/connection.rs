@@ -1,0 +1,172 @@
+//! The interface between the IPC server and one client's wire dialect.
+//!
+//! A connection decodes requests and encodes replies and events. It has a bounded event queue (a ring buffer, or
+//! socket buffers); events that do not fit go to the client's [`Backlog`] as opaque records. No method may block.
+//! Methods with a default are optimizations that a dialect may leave out.
+
+use std::fmt::Debug;
+use std::os::fd::BorrowedFd;
+use std::rc::Rc;
+
+use evensong_proto::control::ControlEvent;
+use evensong_proto::ids::NodeId;
+use evensong_proto::{CpgConfchg, Payload, Reply, Request, TotemConfchg};
+use evensong_shm::Body;
+
+use super::backlog::{Backlog, Queued};
+use super::backpressure::{QueueLevel, Space};
+use super::fault::Fault;
+
+/// Memory that holds the payloads of requests. It is shared because a payload is read while events are pushed to
+/// the same connection; the server drops its reference before the next [`Connection::peek`].
+pub trait Buffer {
+    /// The `len` bytes at offset `at`, which the connection has validated.
+    fn body(&self, at: u32, len: u32) -> Body<'_>;
+}
+
+impl Buffer for Vec<u8> {
+    fn body(&self, at: u32, len: u32) -> Body<'_> {
+        Body::of_slice(&self[at as usize..][..len as usize])
+    }
+}
+
+/// A decoded request that has not been consumed yet.
+pub struct Incoming {
+    /// The request, for the connection's own service. Its payload, if any, is a [`Payload::Caller`].
+    pub request: Request,
+    /// Holds the payload.
+    pub buffer: Rc<dyn Buffer>,
+    /// Offset of the payload in `buffer`.
+    pub at: u32,
+    /// Length of the request on the wire, for scheduling.
+    pub size: u32,
+    /// Whether the payload takes no space in the sender's event queue when the sender is its only recipient.
+    pub returns_in_place: bool,
+}
+
+/// An event for a client. A cpg message belongs to the group of the latest [`Event::CpgConfchg`].
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    /// A cpg message; `data` holds the bytes of `payload`.
+    CpgDeliver { node: NodeId, pid: u32, payload: Payload, data: &'a [Body<'a>] },
+    /// An evs message.
+    EvsDeliver { node: NodeId, data: Body<'a> },
+    /// A membership change of the client's group.
+    CpgConfchg(&'a CpgConfchg),
+    /// A membership change of the ring, for a cpg client.
+    CpgTotemConfchg(&'a TotemConfchg),
+    /// A membership change of the ring, for an evs client.
+    EvsConfchg(&'a TotemConfchg),
+    /// An event of any other service.
+    Control(&'a ControlEvent),
+}
+
+/// Whether the client is still connected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Liveness {
+    /// It is.
+    Open,
+    /// It closed the connection or died. Requests that it left behind are still served.
+    HungUp,
+}
+
+/// The state of a client's backlog, for dialects that can report it to the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BacklogState {
+    /// All events are in the event queue.
+    Empty,
+    /// More events follow as the client reads.
+    Pending,
+    /// The client must read before it sends more.
+    Full,
+}
+
+/// The daemon's load, from which a dialect may derive a quota of its queues.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Load {
+    /// Clients that may be sending at the same time.
+    pub senders: usize,
+    /// Whether messages wait for a token that other nodes share.
+    pub multi_node: bool,
+}
+
+/// One client's connection.
+pub trait Connection: Debug {
+    /// The descriptor that the event loop polls for input, level-triggered. A dialect with several sockets, or one
+    /// that waits for writability, returns an epoll descriptor of its own.
+    fn fd(&self) -> BorrowedFd<'_>;
+
+    /// Handles readiness of [`Connection::fd`]. The descriptor must not stay ready merely because a request is
+    /// blocked. The server then drains the backlog and polls for requests.
+    fn on_ready(&mut self) -> Result<Liveness, Fault>;
+
+    /// Bytes that the connection may occupy, charged against `ipc_memory_max`. Constant.
+    fn memory_size(&self) -> u64;
+
+    /// Whether [`Connection::peek`] would return a request or a fault. Called in the spin loop.
+    fn has_request(&mut self) -> bool;
+
+    /// Decodes the oldest request. A blocked request is peeked again later.
+    fn peek(&mut self) -> Result<Option<Incoming>, Fault>;
+
+    /// The peeked request is about to be executed. `loopback`: it is a message that is delivered before
+    /// [`Connection::consume`], to its sender only.
+    fn begin(&mut self, loopback: bool) -> Result<(), Fault>;
+
+    /// The peeked request has been executed and its payload is no longer needed. The node does not reply to
+    /// unfragmented multicasts: a dialect that acknowledges them does so here.
+    fn consume(&mut self, backlog: &mut Backlog) -> Result<(), Fault>;
+
+    /// Ends a batch of one or more consumed requests.
+    fn end_batch(&mut self) {}
+
+    /// Answers the oldest unanswered request.
+    fn reply(&mut self, reply: &Reply) -> Result<(), Fault>;
+
+    /// Encodes an event into the event queue or, if that is full or `backlog` is not empty, into `backlog`.
+    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault>;
+
+    /// Moves an entry of the backlog into the event queue; false if it does not fit yet.
+    fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault>;
+
+    /// Whether a message of `len` bytes fits into the event queue. Called for each message.
+    fn space(&mut self, len: u32) -> Result<Space, Fault>;
+
+    /// How full the event queue is.
+    fn level(&mut self) -> Result<QueueLevel, Fault>;
+
+    /// Makes [`Connection::fd`] ready once the client has freed space in the event queue.
+    fn notify_on_space(&mut self);
+
+    /// Publishes pushed events and wakes the client. True: the wake-up is deferred, and the server must call
+    /// [`Connection::poll_wakeup`] or [`Connection::wake`] before it sleeps.
+    fn flush(&mut self, backlog: BacklogState) -> bool;
+
+    /// Sends a deferred wake-up unless the client is reading; true if it stays deferred.
+    fn poll_wakeup(&mut self) -> bool {
+        false
+    }
+
+    /// Sends a deferred wake-up now.
+    fn wake(&mut self) {}
+
+    /// Reports to the client whether its messages are under backpressure.
+    fn set_flow_control(&mut self, blocked: bool);
+
+    /// Reports the daemon's load.
+    fn set_load(&mut self, _load: Load) {}
+
+    /// Makes [`Connection::fd`] ready at the next request; false if a request is already pending.
+    fn prepare_to_sleep(&mut self) -> bool;
+
+    /// The server polls for requests again, so the client need not signal them.
+    fn resume(&mut self) {}
+
+    /// The CPU from which the client last woke the daemon, if known.
+    fn cpu(&self) -> Option<usize> {
+        None
+    }
+
+    /// The daemon is about to drop the connection because of a fault.
+    fn mark_closed(&mut self) {}
+}

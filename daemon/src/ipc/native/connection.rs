@@ -1,0 +1,231 @@
+//! A native connection: joins the request and event ring buffers with the wake-up socket, quotas and zero-copy buffers.
+
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::rc::Rc;
+use std::sync::atomic::Ordering;
+
+use evensong_proto::{event, request, Payload, Reply, Service, LOAN_LEAST};
+use evensong_shm::{signal, Body, Control, Memory};
+use nix::errno::Errno;
+use nix::sys::socket::{recv, send, MsgFlags};
+
+use super::events::EventQueue;
+use super::requests::RequestQueue;
+use super::wakeup::Wakeup;
+use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backpressure::{QueueLevel, Space};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load};
+use crate::ipc::fault::Fault;
+
+/// Smallest quota of the request ring buffer, however many clients send.
+const QUOTA_MIN: u32 = 16 * 1024;
+/// Largest quota with several nodes: more than one token visit takes would only fall out of the CPU cache.
+const QUOTA_MULTI_NODE: u32 = 2 << 20;
+/// With more senders than this, zero-copy buffers are disabled because they bypass the quota.
+const ZERO_COPY_SENDERS: usize = 4;
+
+/// The zero-copy buffer of the request that is being executed.
+#[derive(Clone, Copy, Debug)]
+struct ZeroCopy {
+    at: u32,
+    len: u32,
+    /// The message may be delivered in place.
+    loopback: bool,
+}
+
+/// The connection of a client that uses evensong's libraries.
+#[derive(Debug)]
+pub struct NativeConnection {
+    socket: OwnedFd,
+    memory: Rc<Memory>,
+    requests: RequestQueue,
+    events: EventQueue,
+    wakeup: Wakeup,
+    /// Only cpg and evs clients poll often enough to gain from deferred wake-ups.
+    may_defer: bool,
+    zero_copy: Option<ZeroCopy>,
+    zero_copy_enabled: bool,
+    load: Load,
+    /// Bytes of the request ring buffer that the client should use.
+    quota: u32,
+}
+
+impl NativeConnection {
+    /// The connection that a handshake set up.
+    pub fn new(socket: OwnedFd, memory: Memory, service: Service) -> NativeConnection {
+        NativeConnection {
+            socket,
+            requests: RequestQueue::new(&memory, service),
+            events: EventQueue::new(&memory),
+            wakeup: Wakeup::default(),
+            may_defer: matches!(service, Service::Cpg | Service::Evs),
+            zero_copy: None,
+            zero_copy_enabled: false,
+            load: Load::default(),
+            quota: memory.requests().size,
+            memory: Rc::new(memory),
+        }
+    }
+
+    fn control(&self) -> Control<'_> {
+        Control(&self.memory)
+    }
+
+    /// Makes the client's descriptor readable if events are pending and it is not readable yet.
+    fn notify_if_armed(&self) {
+        if signal::must_ring(self.control().event_armed(), self.control().event_head(), self.events.tail()) {
+            self.notify();
+        }
+    }
+
+    fn notify(&self) {
+        // A full socket is readable anyway, and polling reports a closed one.
+        let _sent = send(self.socket.as_raw_fd(), b"!", MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL);
+    }
+}
+
+impl Connection for NativeConnection {
+    fn fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+
+    fn on_ready(&mut self) -> Result<Liveness, Fault> {
+        let mut bytes = [0; 64];
+        match recv(self.socket.as_raw_fd(), &mut bytes, MsgFlags::MSG_DONTWAIT) {
+            // The client asks for its descriptor to be made readable again.
+            Ok(count) if bytes[..count].contains(&b'R') => self.notify(),
+            Ok(1..) | Err(Errno::EAGAIN | Errno::EINTR) => {}
+            Ok(0) | Err(_) => return Ok(Liveness::HungUp),
+        }
+        Ok(Liveness::Open)
+    }
+
+    fn memory_size(&self) -> u64 {
+        self.memory.layout().size.into()
+    }
+
+    fn has_request(&mut self) -> bool {
+        self.requests.has_request(&self.memory)
+    }
+
+    fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
+        self.requests.peek(&self.memory)
+    }
+
+    fn begin(&mut self, loopback: bool) -> Result<(), Fault> {
+        let header = self.requests.begin()?;
+        self.zero_copy = request::lent(header)?.map(|(at, len)| ZeroCopy { at, len, loopback });
+        let len = self.zero_copy.map_or(header.len, |buffer| buffer.len);
+        let enable = loopback && self.load.senders <= ZERO_COPY_SENDERS;
+        if len >= LOAN_LEAST && header.kind == request::kind::CPG_MCAST && enable != self.zero_copy_enabled {
+            self.zero_copy_enabled = enable;
+            self.control().loans_open().store(enable.into(), Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    fn consume(&mut self, backlog: &mut Backlog) -> Result<(), Fault> {
+        self.requests.consume();
+        // A zero-copy message that was copied or dropped frees its buffer.
+        let Some(ZeroCopy { at, len, .. }) = self.zero_copy.take() else { return Ok(()) };
+        self.events.push_record(&self.memory, event::loan_back(at, len), &[], backlog)
+    }
+
+    fn end_batch(&mut self) {
+        self.requests.end_batch(&self.memory, self.quota);
+    }
+
+    fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
+        self.requests.reply(&self.memory, reply);
+        Ok(())
+    }
+
+    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+        if let Event::CpgDeliver { node, pid, payload: Payload::Caller { .. }, .. } = *event {
+            if let Some(ZeroCopy { at, len, .. }) = self.zero_copy.take_if(|buffer| buffer.loopback) {
+                let (header, place) = event::cpg_deliver_lent(node, pid, at, len);
+                return self.events.push_record(&self.memory, header, &[Body::of_slice(&place)], backlog);
+            }
+        }
+        self.events.push(&self.memory, event, backlog)
+    }
+
+    fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
+        self.events.push_queued(&self.memory, entry)
+    }
+
+    fn space(&mut self, len: u32) -> Result<Space, Fault> {
+        self.events.space(&self.memory, len)
+    }
+
+    fn level(&mut self) -> Result<QueueLevel, Fault> {
+        self.events.level(&self.memory)
+    }
+
+    fn notify_on_space(&mut self) {
+        signal::announce(self.control().event_room_wanted(), self.control().event_head());
+    }
+
+    fn flush(&mut self, backlog: BacklogState) -> bool {
+        self.events.publish(&self.memory, backlog);
+        if self.wakeup.is_deferred() {
+            return false;
+        }
+        let control = Control(&self.memory);
+        let deferred = self.may_defer
+            && control.event_armed().load(Ordering::Relaxed) != 0
+            && control.event_looks().load(Ordering::Relaxed) != 0
+            && self.wakeup.defer(control.event_head().load(Ordering::Relaxed));
+        if !deferred {
+            self.notify_if_armed();
+        }
+        deferred
+    }
+
+    fn poll_wakeup(&mut self) -> bool {
+        let head = self.control().event_head().load(Ordering::Acquire);
+        if self.wakeup.missed(head, self.events.tail()) {
+            self.notify_if_armed();
+        }
+        self.wakeup.is_deferred()
+    }
+
+    fn wake(&mut self) {
+        if self.wakeup.take() {
+            self.notify_if_armed();
+        }
+    }
+
+    fn set_flow_control(&mut self, blocked: bool) {
+        self.control().flow_state().store(blocked.into(), Ordering::Relaxed);
+    }
+
+    /// Each sender gets a part of its ring buffers. With all of them, the client that happens to run would queue
+    /// seconds' worth of its fair share.
+    fn set_load(&mut self, load: Load) {
+        if std::mem::replace(&mut self.load, load) == load {
+            return;
+        }
+        let size = self.memory.requests().size;
+        let most = if load.multi_node { size.min(QUOTA_MULTI_NODE) } else { size };
+        self.quota = (size / (load.senders as u32).next_power_of_two()).max(QUOTA_MIN).min(most);
+        self.control().request_share().store(self.quota, Ordering::Relaxed);
+        self.events.set_quota(&self.memory, self.quota, load.multi_node);
+    }
+
+    fn prepare_to_sleep(&mut self) -> bool {
+        self.requests.prepare_to_sleep(&self.memory)
+    }
+
+    fn resume(&mut self) {
+        self.control().request_asleep().store(0, Ordering::Relaxed);
+    }
+
+    fn cpu(&self) -> Option<usize> {
+        (self.control().client_cpu().load(Ordering::Relaxed) as usize).checked_sub(1)
+    }
+
+    fn mark_closed(&mut self) {
+        self.control().closed().store(1, Ordering::Release);
+    }
+}

@@ -1,0 +1,156 @@
+//! The daemon's end of an event ring buffer: encodes events as records and publishes them.
+
+use std::sync::atomic::Ordering;
+
+use evensong_proto::event::{self, kind};
+use evensong_proto::{control, event_share, RecordHeader};
+use evensong_shm::{record_size, Body, Control, Memory, Producer, Reach, Return};
+
+use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backpressure::{QueueLevel, Space};
+use crate::ipc::connection::{BacklogState, Event};
+use crate::ipc::fault::Fault;
+use crate::ipc::reassembly::Fragment;
+
+/// The part of the ring buffer that is reused while the client keeps up, so that it stays in the cache.
+const WARM: Return = Return::within(256 * 1024);
+/// The same with several nodes: events arrive a token visit at a time, while the client reads the previous visit.
+const WARM_MULTI_NODE: Return = Return { free: 2_000_000, unread: 2_000_000 };
+
+/// Events of one client.
+#[derive(Debug)]
+pub struct EventQueue {
+    producer: Producer,
+    /// Bytes written since the client connected.
+    written: u64,
+    /// The position that the next flush publishes.
+    tail: u32,
+    /// The state that the client was last told.
+    backlog: BacklogState,
+    /// Bytes of the ring buffer that senders should fill.
+    quota: u32,
+}
+
+impl EventQueue {
+    /// The queue of a new connection.
+    pub fn new(memory: &Memory) -> EventQueue {
+        let (producer, quota) = (Producer::new(memory.events(), WARM), memory.events().size);
+        EventQueue { producer, written: 0, tail: 0, backlog: BacklogState::Empty, quota }
+    }
+
+    /// Derives the quota from that of the request ring buffer.
+    pub fn set_quota(&mut self, memory: &Memory, request_quota: u32, multi_node: bool) {
+        self.quota = event_share(request_quota, memory.events().size);
+        self.producer.set_share(self.quota);
+        self.producer.set_return(if multi_node { WARM_MULTI_NODE } else { WARM });
+    }
+
+    /// Encodes an event into the ring buffer or the backlog.
+    #[inline]
+    pub fn push(&mut self, memory: &Memory, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+        let (kind, body) = match *event {
+            Event::CpgDeliver { node, pid, payload, data } => {
+                return self.push_record(memory, event::cpg_deliver(node, pid, payload.len()), data, backlog);
+            }
+            Event::EvsDeliver { node, data } => {
+                return self.push_record(memory, event::evs_deliver(node, data.len()), &[data], backlog);
+            }
+            Event::CpgConfchg(change) => (kind::CPG_CONFCHG, encoded(change, event::encode_cpg_confchg)),
+            Event::CpgTotemConfchg(change) => (kind::CPG_TOTEM_CONFCHG, encoded(change, event::encode_totem_confchg)),
+            Event::EvsConfchg(change) => (kind::EVS_CONFCHG, encoded(change, event::encode_evs_confchg)),
+            Event::Control(event) => (event.kind(), control::fields(|writer| event.write_fields(writer))),
+        };
+        let header = RecordHeader { len: body.len() as u32, kind, ..RecordHeader::default() };
+        self.push_record(memory, header, &[Body::of_slice(&body)], backlog)
+    }
+
+    /// Writes a record into the ring buffer or the backlog.
+    #[inline]
+    pub fn push_record(
+        &mut self,
+        memory: &Memory,
+        header: RecordHeader,
+        body: &[Body<'_>],
+        backlog: &mut Backlog,
+    ) -> Result<(), Fault> {
+        if backlog.is_empty() && self.write(memory, header, body)? {
+            return Ok(());
+        }
+        backlog.push(&header.to_bytes(), body)
+    }
+
+    /// Writes an entry of the backlog; false if it does not fit.
+    pub fn push_queued(&mut self, memory: &Memory, entry: Queued<'_>) -> Result<bool, Fault> {
+        match entry {
+            Queued::Record(record) => {
+                let (header, body) = record.split_first_chunk().expect("push_record stores the header first");
+                self.write(memory, RecordHeader::from_bytes(header), &[Body::of_slice(body)])
+            }
+            Queued::Fragment(Fragment { from: (node, pid), part, total, .. }, data) => {
+                let header = event::cpg_partial_deliver(node, pid, part, data.len() as u32);
+                self.write(memory, header, &[Body::of_slice(&event::partial_prefix(total)), Body::of_slice(data)])
+            }
+        }
+    }
+
+    #[inline]
+    fn write(&mut self, memory: &Memory, header: RecordHeader, body: &[Body<'_>]) -> Result<bool, Fault> {
+        if !self.producer.push(memory, Control(memory).event_head(), header, body, Reach::Ring)? {
+            return Ok(false);
+        }
+        self.written += u64::from(record_size(header.len));
+        // A returned zero-copy buffer causes no callback, so it is published with the next event.
+        if header.kind != kind::LOAN_BACK {
+            self.tail = self.producer.tail();
+        }
+        Ok(true)
+    }
+
+    /// Whether a message or fragment of `len` bytes fits.
+    #[inline]
+    pub fn space(&mut self, memory: &Memory, len: u32) -> Result<Space, Fault> {
+        let (head, len) = (Control(memory).event_head(), len + event::PARTIAL_PREFIX as u32);
+        if self.producer.has_room(head, len, Reach::Share)? {
+            return Ok(Space::Free);
+        }
+        Ok(if self.producer.has_room(head, len, Reach::Ring)? { Space::OverQuota } else { Space::Full })
+    }
+
+    /// How full the ring buffer is.
+    pub fn level(&mut self, memory: &Memory) -> Result<QueueLevel, Fault> {
+        let control = Control(memory);
+        let unread = self.producer.unread(control.event_head())?;
+        Ok(QueueLevel {
+            unread,
+            occupied: self.producer.occupied(control.event_head())?,
+            quota: self.quota,
+            read: self.written.saturating_sub(unread.into()),
+            in_call: control.call_waits().load(Ordering::Relaxed) != 0,
+        })
+    }
+
+    /// Publishes the written events. A backlog is announced before them and withdrawn after them, so a client that
+    /// sees neither events nor a backlog has read everything.
+    pub fn publish(&mut self, memory: &Memory, backlog: BacklogState) {
+        let control = Control(memory);
+        let changed = std::mem::replace(&mut self.backlog, backlog) != backlog;
+        if changed && backlog != BacklogState::Empty {
+            control.event_follows().store(if backlog == BacklogState::Full { 2 } else { 1 }, Ordering::Relaxed);
+        }
+        control.event_tail().store(self.tail, Ordering::Release);
+        if changed && backlog == BacklogState::Empty {
+            control.event_follows().store(0, Ordering::Release);
+        }
+    }
+
+    /// The position after the last event.
+    pub fn tail(&self) -> u32 {
+        self.tail
+    }
+}
+
+fn encoded<T>(value: &T, encode: fn(&T, &mut Vec<u8>)) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    encode(value, &mut bytes);
+    bytes
+}

@@ -1,0 +1,27 @@
+//! The native dialect: two ring buffers and a reply area in a sealed memfd, and a socket for wake-ups.
+//!
+//! The layout is in `evensong_proto`. No other part of the daemon knows about ring buffers or zero-copy buffers.
+
+mod connection;
+mod events;
+mod handshake;
+mod requests;
+mod wakeup;
+
+use evensong_proto::request::BadRequest;
+use evensong_shm::Corrupt;
+pub use handshake::listen;
+
+use super::fault::Fault;
+
+impl From<Corrupt> for Fault {
+    fn from(_: Corrupt) -> Fault {
+        Fault::invalid("invalid data in its shared-memory ring buffer")
+    }
+}
+
+impl From<BadRequest> for Fault {
+    fn from(bad: BadRequest) -> Fault {
+        Fault::invalid(format!("it sent a {bad}"))
+    }
+}

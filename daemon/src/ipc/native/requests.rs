@@ -1,0 +1,154 @@
+//! The daemon's end of a request ring buffer and of the reply area.
+//!
+//! The client can write to this memory at any time, so headers and arguments are copied before they are decoded.
+
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::sync::atomic::Ordering;
+
+use evensong_proto::request::{self, BadRequest};
+use evensong_proto::{reply, Payload, RecordHeader, Reply, Service};
+use evensong_shm::{futex_wake, signal, Area, Body, Consumer, Control, Memory, Record};
+
+use crate::ipc::connection::{Buffer, Incoming};
+use crate::ipc::fault::Fault;
+
+/// Most unanswered synchronous requests of one client.
+const CALLS_MAX: usize = 64;
+/// Extra polls (about 200 ns) before a batch of a polling client ends. It then gets several events at a time, which
+/// is cheaper for both sides.
+const LINGER: u32 = 8;
+/// Capacity of the argument buffer that is kept between requests.
+const ARGUMENTS_KEPT: usize = 4096;
+
+impl Buffer for Memory {
+    fn body(&self, at: u32, len: u32) -> Body<'_> {
+        Body::of_area(self, Area { offset: 0, size: self.layout().size }, at, len)
+    }
+}
+
+/// Requests of one client.
+#[derive(Debug)]
+pub struct RequestQueue {
+    consumer: Consumer,
+    service: Service,
+    /// The record that was peeked last.
+    current: Record,
+    /// Whether the running batch has consumed a request.
+    in_batch: bool,
+    /// Numbers of unanswered synchronous requests, oldest first.
+    calls: VecDeque<u32>,
+    /// Holds copied arguments, and encoded replies.
+    scratch: Vec<u8>,
+}
+
+impl RequestQueue {
+    /// The queue of a new connection.
+    pub fn new(memory: &Memory, service: Service) -> RequestQueue {
+        RequestQueue {
+            consumer: Consumer::new(memory.requests(), 0),
+            service,
+            current: Record { header: RecordHeader::default(), at: 0, end: 0 },
+            in_batch: false,
+            calls: VecDeque::new(),
+            scratch: Vec::new(),
+        }
+    }
+
+    /// Whether the client has published a record that is not consumed yet.
+    pub fn has_request(&mut self, memory: &Memory) -> bool {
+        !self.consumer.is_empty(Control(memory).request_tail())
+    }
+
+    /// Decodes the oldest request.
+    #[inline]
+    pub fn peek(&mut self, memory: &Rc<Memory>) -> Result<Option<Incoming>, Fault> {
+        let control = Control(memory);
+        let mut polls = 0;
+        self.current = loop {
+            match self.consumer.peek(memory, control.request_tail())? {
+                Some(record) => break record,
+                None if self.in_batch && polls < LINGER && control.event_looks().load(Ordering::Relaxed) != 0 => {
+                    polls += 1;
+                    std::hint::spin_loop();
+                }
+                None => return Ok(None),
+            }
+        };
+        let header = self.current.header;
+        if request::service(header.kind) != Some(self.service) {
+            return Err(BadRequest::Kind(header.kind).into());
+        }
+        let arguments = request::payload_offset(&header)?.unwrap_or(header.len);
+        let zero_copy = request::lent(&header)?;
+        let (at, len) = match zero_copy {
+            None => (self.consumer.area().offset + self.current.at + arguments, header.len - arguments),
+            Some((at, len)) if at.saturating_add(len) <= memory.loans().size => (memory.loans().offset + at, len),
+            Some(_) => return Err(request::outside_the_loans().into()),
+        };
+        self.scratch.clear();
+        if arguments > 0 {
+            self.scratch.resize(arguments as usize, 0);
+            self.consumer.read(memory, &self.current, 0, &mut self.scratch);
+        }
+        let request = request::decode(&header, &self.scratch, Payload::Caller { key: 0, len })?;
+        let buffer: Rc<Memory> = Rc::clone(memory);
+        Ok(Some(Incoming { request, buffer, at, size: header.len, returns_in_place: zero_copy.is_some() }))
+    }
+
+    /// Registers the peeked request for a reply if it expects one, and returns its header.
+    #[inline]
+    pub fn begin(&mut self) -> Result<&RecordHeader, Fault> {
+        let header = &self.current.header;
+        if request::is_synchronous(header.kind) {
+            if self.calls.len() >= CALLS_MAX {
+                return Err(Fault::invalid(format!("it has more than {CALLS_MAX} unanswered requests")));
+            }
+            self.calls.push_back(header.b);
+        }
+        Ok(header)
+    }
+
+    /// Advances past the peeked request.
+    pub fn consume(&mut self) {
+        self.consumer.advance(&self.current);
+        self.in_batch = true;
+    }
+
+    /// Releases the consumed records, and wakes a thread that waits for space once half of `quota` is free.
+    pub fn end_batch(&mut self, memory: &Memory, quota: u32) {
+        self.in_batch = false;
+        self.scratch.clear();
+        self.scratch.shrink_to(ARGUMENTS_KEPT);
+        let control = Control(memory);
+        let head = self.consumer.head();
+        control.request_head().store(head, Ordering::Release);
+        let tail = control.request_tail().load(Ordering::Relaxed);
+        let queued = if tail >= head { tail - head } else { quota.saturating_sub(head - tail) };
+        if queued <= quota / 2 && signal::must_wake(control.request_room_wanted()) {
+            futex_wake(control.request_head());
+        }
+    }
+
+    /// Answers the oldest synchronous request.
+    pub fn reply(&mut self, memory: &Memory, answer: &Reply) {
+        let Some(number) = self.calls.pop_front() else { return };
+        self.scratch.clear();
+        reply::encode(answer, number, &mut self.scratch);
+        memory.write(memory.replies(), 0, &self.scratch);
+        let control = Control(memory);
+        if signal::publish(control.reply_seq(), number, control.reply_waiting()) {
+            futex_wake(control.reply_seq());
+        }
+    }
+
+    /// Asks the client to signal its next request; false if one is already pending.
+    pub fn prepare_to_sleep(&self, memory: &Memory) -> bool {
+        let control = Control(memory);
+        let idle = signal::announce(control.request_asleep(), control.request_tail()) == self.consumer.head();
+        if !idle {
+            signal::withdraw(control.request_asleep());
+        }
+        idle
+    }
+}

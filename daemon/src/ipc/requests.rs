@@ -1,0 +1,207 @@
+//! The inbound path: feeds a bounded batch of one client's requests to the node.
+//!
+//! A message stays in the sender's buffer and is copied once, into frames or into the recipient's event queue. With
+//! several local recipients it is copied aside first, because the sender could change it between two deliveries.
+
+use std::time::Instant;
+
+use evensong_core::input::{Input, Placement};
+use evensong_core::node::Node;
+use evensong_core::time::Instant as CoreInstant;
+use evensong_proto::ids::ClientId;
+use evensong_proto::{Part, Reply, Request};
+use evensong_shm::Body;
+
+use super::connection::Incoming;
+use super::fault::Fault;
+use super::reassembly::Fragment;
+use super::server::Server;
+
+/// Most requests in a batch.
+const BATCH_REQUESTS: u32 = 128;
+/// A batch ends with the request that reaches this many bytes.
+const BATCH_BYTES: u32 = 128 * 1024;
+/// A full batch takes at least this many bytes from a connection; no dialect has a shorter request header.
+pub const BATCH_BYTES_MIN: u32 = BATCH_REQUESTS * 8;
+
+/// What a request waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// A recipient that lags.
+    Reader,
+    /// Space in the queue in front of the token.
+    Ring,
+}
+
+/// The result of a batch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Served {
+    /// Requests executed.
+    pub requests: u32,
+    /// What the next request waits for.
+    pub wait: Option<Wait>,
+}
+
+/// Both clocks at the start of a loop iteration.
+#[derive(Clone, Copy, Debug)]
+pub struct Now {
+    /// The system's.
+    pub system: Instant,
+    /// The core's.
+    pub core: CoreInstant,
+}
+
+/// The event loop's part in executing a request.
+pub trait Router {
+    /// Drains the node's outputs; `body` holds the bytes of the request's payload.
+    fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>);
+
+    /// An input that updates the statistics whose keys start with `prefix`.
+    fn refresh_stats(&mut self, prefix: &str, server: &mut Server) -> Input;
+}
+
+/// Executes requests; holds the buffers that are reused for each.
+#[derive(Debug, Default)]
+pub struct Requests {
+    message: Vec<u8>,
+    recipients: Vec<ClientId>,
+}
+
+impl Requests {
+    /// Serves one batch of a client.
+    pub fn serve(
+        &mut self,
+        id: ClientId,
+        server: &mut Server,
+        node: &mut Node,
+        router: &mut impl Router,
+        now: Now,
+    ) -> Served {
+        let mut served = Served::default();
+        if let Err(fault) = self.batch(id, server, node, router, now.core, &mut served) {
+            server.clients.close(id, fault);
+        }
+        server.clients.stats.requests += u64::from(served.requests);
+        let load = server.load();
+        let Some(client) = server.clients.get(id) else { return served };
+        client.connection.set_load(load);
+        if served.requests > 0 {
+            client.connection.end_batch();
+        }
+        let blocked = served.wait == Some(Wait::Reader);
+        if blocked != (std::mem::replace(&mut client.wait, served.wait) == Some(Wait::Reader)) {
+            client.connection.set_flow_control(blocked);
+            client.counters.blocked += u64::from(blocked);
+            server.clients.stats.blocked += u64::from(blocked);
+        }
+        served
+    }
+
+    fn batch(
+        &mut self,
+        id: ClientId,
+        server: &mut Server,
+        node: &mut Node,
+        router: &mut impl Router,
+        now: CoreInstant,
+        served: &mut Served,
+    ) -> Result<(), Fault> {
+        let mut bytes = 0;
+        while served.requests < BATCH_REQUESTS && bytes < BATCH_BYTES {
+            let Some(client) = server.clients.get(id).filter(|client| !client.closing) else { break };
+            let Some(incoming) = client.connection.peek()? else { break };
+            bytes += incoming.size;
+            served.wait = self.execute(id, incoming, server, node, router, now)?;
+            let Some(client) = server.clients.get(id).filter(|_| served.wait.is_none()) else { break };
+            served.requests += 1;
+            client.counters.requests += 1;
+            let before = client.backlog.bytes();
+            client.connection.consume(&mut client.backlog)?;
+            if let queued @ 1.. = client.backlog.bytes() - before {
+                server.on_backlogged(id, queued);
+            }
+        }
+        Ok(())
+    }
+
+    /// Feeds one request to the node, or says what it waits for.
+    #[inline]
+    fn execute(
+        &mut self,
+        id: ClientId,
+        incoming: Incoming,
+        server: &mut Server,
+        node: &mut Node,
+        router: &mut impl Router,
+        now: CoreInstant,
+    ) -> Result<Option<Wait>, Fault> {
+        let Incoming { request, buffer, at, returns_in_place, .. } = incoming;
+        if !node.has_room() && request.needs_ring() {
+            return Ok(Some(Wait::Ring));
+        }
+        let Some(payload) = request.payload() else {
+            begin(id, server, false)?;
+            if let Some(prefix) = node.reads_figures(id, &request) {
+                node.handle(router.refresh_stats(prefix, server), now);
+            }
+            node.handle(Input::Request { client: id, request }, now);
+            router.route(node, server, Body::of_slice(&[]));
+            return Ok(None);
+        };
+        self.recipients.clear();
+        node.recipients(id, &request, &mut self.recipients);
+        let local = node.placement() == Placement::Caller;
+        let loopback = local && self.recipients == [id];
+        let fragment = match request {
+            // The node refuses a sender that is in no group.
+            Request::CpgPartialMcast { part, total, .. } => {
+                node.sending_process(id).map(|pid| Fragment { from: (node.id(), pid), part, total, payload })
+            }
+            _ => None,
+        };
+        // A large message is blocked at its start or not at all.
+        let exempt = fragment.is_some_and(|fragment| {
+            fragment.part != Part::First || self.recipients.iter().all(|to| server.keeps_up(*to))
+        });
+        let len = if loopback && returns_in_place { 0 } else { payload.len() };
+        if !exempt && !server.accepts(id, &self.recipients, len) {
+            return Ok(Some(Wait::Reader));
+        }
+        begin(id, server, loopback)?;
+        if let Some(Err(status)) = fragment.map(|fragment| server.admit_fragment(id, fragment)) {
+            server.reply(id, &Reply::from(Err(status)));
+            return Ok(None);
+        }
+        let mut body = buffer.body(at, payload.len());
+        if local && self.recipients.len() > 1 && fragment.is_none() {
+            self.message.clear();
+            body.append_to(&mut self.message);
+            body = Body::of_slice(&self.message);
+        }
+        multicast(id, request, body, node, now);
+        router.route(node, server, body);
+        Ok(None)
+    }
+}
+
+#[inline]
+fn begin(id: ClientId, server: &mut Server, loopback: bool) -> Result<(), Fault> {
+    server.clients.get(id).map_or(Ok(()), |client| client.connection.begin(loopback))
+}
+
+/// Gives a message to the node, and copies it there if the node builds frames.
+#[inline]
+fn multicast(client: ClientId, request: Request, mut body: Body<'_>, node: &mut Node, now: CoreInstant) {
+    match (node.placement(), request) {
+        (Placement::Caller, request) => node.handle(Input::Request { client, request }, now),
+        (Placement::Frame, Request::CpgMcast { guarantee, payload }) => {
+            let mut fill = |into: &mut [u8]| body.split_to(into.len() as u32).copy_to(into);
+            node.mcast_filled(client, guarantee, payload.len(), &mut fill, now);
+        }
+        (Placement::Frame, request) => {
+            let (payload, memory) = node.reserve(body.len());
+            body.copy_to(memory);
+            node.handle(Input::Request { client, request: request.with_payload(payload) }, now);
+        }
+    }
+}

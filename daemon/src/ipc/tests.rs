@@ -1,0 +1,293 @@
+//! The IPC server with a real node and in-memory connections.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::os::fd::BorrowedFd;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use evensong_core::config::NodeConfig;
+use evensong_core::input::Input;
+use evensong_core::node::Node;
+use evensong_core::output::Output;
+use evensong_core::time::Instant as CoreInstant;
+use evensong_proto::ids::{ClientId, GroupName, NodeId};
+use evensong_proto::{Guarantee, Part, Payload, Reply, Request, Service, Status};
+use evensong_shm::Body;
+
+use super::backlog::{Backlog, Queued};
+use super::backpressure::{QueueLevel, Space};
+use super::connection::{BacklogState, Connection, Incoming};
+use super::fault::{Fault, FaultKind};
+use super::reassembly::RESERVED;
+use super::*;
+
+/// Capacity of an event queue.
+const QUEUE: u32 = 1 << 20;
+
+/// The client's side of a connection.
+#[derive(Debug, Default)]
+struct Wire {
+    requests: VecDeque<(Request, Rc<Vec<u8>>)>,
+    replies: Vec<u32>,
+    /// The first byte of each unread message.
+    events: Vec<u8>,
+    level: QueueLevel,
+    blocked: bool,
+    corrupt: bool,
+}
+
+#[derive(Debug)]
+struct InMemory(Rc<RefCell<Wire>>);
+
+impl Connection for InMemory {
+    fn fd(&self) -> BorrowedFd<'_> {
+        unreachable!("only the event loop polls")
+    }
+
+    fn on_ready(&mut self) -> Result<Liveness, Fault> {
+        Ok(Liveness::Open)
+    }
+
+    fn memory_size(&self) -> u64 {
+        QUEUE.into()
+    }
+
+    fn has_request(&mut self) -> bool {
+        !self.0.borrow().requests.is_empty()
+    }
+
+    fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
+        let wire = self.0.borrow();
+        if wire.corrupt {
+            return Err(Fault::invalid("corrupt"));
+        }
+        let Some((request, buffer)) = wire.requests.front().cloned() else { return Ok(None) };
+        Ok(Some(Incoming { request, size: buffer.len() as u32, buffer, at: 0, returns_in_place: false }))
+    }
+
+    fn begin(&mut self, _: bool) -> Result<(), Fault> {
+        Ok(())
+    }
+
+    fn consume(&mut self, _: &mut Backlog) -> Result<(), Fault> {
+        self.0.borrow_mut().requests.pop_front();
+        Ok(())
+    }
+
+    fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
+        self.0.borrow_mut().replies.push(reply.error);
+        Ok(())
+    }
+
+    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+        let Event::CpgDeliver { data, .. } = event else { return Ok(()) };
+        let mut record = Vec::new();
+        data.iter().for_each(|part| part.append_to(&mut record));
+        if backlog.is_empty() && self.push_queued(Queued::Record(&record))? {
+            return Ok(());
+        }
+        backlog.push(&record, &[])
+    }
+
+    fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
+        let (Queued::Record(bytes) | Queued::Fragment(_, bytes)) = entry;
+        let fits = self.space(bytes.len() as u32)? == Space::Free;
+        if fits {
+            let mut wire = self.0.borrow_mut();
+            wire.events.push(bytes[0]);
+            wire.level.unread += bytes.len() as u32;
+        }
+        Ok(fits)
+    }
+
+    fn space(&mut self, len: u32) -> Result<Space, Fault> {
+        Ok(if self.0.borrow().level.unread + len <= QUEUE { Space::Free } else { Space::Full })
+    }
+
+    fn level(&mut self) -> Result<QueueLevel, Fault> {
+        let level = self.0.borrow().level;
+        Ok(QueueLevel { occupied: level.unread, quota: QUEUE, ..level })
+    }
+
+    fn notify_on_space(&mut self) {}
+
+    fn flush(&mut self, _: BacklogState) -> bool {
+        false
+    }
+
+    fn set_flow_control(&mut self, blocked: bool) {
+        self.0.borrow_mut().blocked = blocked;
+    }
+
+    fn prepare_to_sleep(&mut self) -> bool {
+        !self.has_request()
+    }
+}
+
+struct CpgOnly;
+
+impl Router for CpgOnly {
+    fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
+        while let Some(output) = node.poll_output() {
+            match output {
+                Output::Reply { client, reply } => server.reply(client, &reply),
+                Output::CpgDeliver { to, node, pid, payload } => {
+                    server.deliver(to, &Event::CpgDeliver { node, pid, payload, data: &[body] });
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn refresh_stats(&mut self, _: &str, _: &mut Server) -> Input {
+        unreachable!("cpg clients read no statistics")
+    }
+}
+
+struct Rig {
+    node: Node,
+    server: Server,
+    wires: Vec<Rc<RefCell<Wire>>>,
+    now: Now,
+}
+
+impl Rig {
+    /// One client for each entry of `groups`, which it has joined.
+    fn new(limits: Limits, groups: &[&str]) -> Rig {
+        let (node, server) = (Node::new(NodeConfig::default()), Server::new(limits));
+        let mut rig =
+            Rig { node, server, wires: Vec::new(), now: Now { system: Instant::now(), core: CoreInstant(1) } };
+        rig.node.handle(Input::Start, rig.now.core);
+        for (pid, group) in (1..).zip(groups) {
+            let (wire, service) = (Rc::new(RefCell::new(Wire::default())), Service::Cpg);
+            let connection = Box::new(InMemory(Rc::clone(&wire)));
+            let client = rig.server.add(Accepted { connection, service, pid, peer_pid: pid as i32 });
+            rig.node.handle(Input::Connect { client, service, pid }, rig.now.core);
+            let group = Box::new(GroupName::new(group.as_bytes()).expect("short"));
+            wire.borrow_mut().requests.push_back((Request::CpgJoin { pid, group, flags: 0 }, Rc::default()));
+            rig.run(Duration::from_millis(1), &[]);
+            assert_eq!(wire.borrow().replies, [Status::Ok.code()]);
+            rig.wires.push(wire);
+        }
+        rig
+    }
+
+    /// Queues messages of `len` bytes, numbered from 0.
+    fn send(&mut self, client: usize, count: u8, len: u32) {
+        let request = Request::CpgMcast { guarantee: Guarantee::Agreed, payload: Payload::Caller { key: 0, len } };
+        let messages = (0..count).map(|number| (request.clone(), Rc::new(vec![number; len as usize])));
+        self.wires[client].borrow_mut().requests.extend(messages);
+    }
+
+    /// Runs a loop iteration every millisecond, after which `readers` empty their event queues.
+    fn run(&mut self, span: Duration, readers: &[usize]) {
+        for _ in 0..span.as_millis() {
+            self.now.system += Duration::from_millis(1);
+            self.now.core.0 += 1_000_000;
+            self.server.tick(self.now.system);
+            for id in self.server.clients.ids() {
+                self.server.drain_backlog(id);
+                Requests::default().serve(id, &mut self.server, &mut self.node, &mut CpgOnly, self.now);
+            }
+            for reader in readers {
+                let level = &mut self.wires[*reader].borrow_mut().level;
+                level.read += u64::from(std::mem::take(&mut level.unread));
+            }
+        }
+    }
+
+    /// How many messages a client got, which must be in order and without a gap.
+    fn received(&self, client: usize) -> usize {
+        let events = &self.wires[client].borrow().events;
+        assert!(events.iter().enumerate().all(|(at, number)| at == usize::from(*number)), "{events:?}");
+        events.len()
+    }
+
+    fn closed(&mut self) -> Vec<(u32, FaultKind)> {
+        std::iter::from_fn(|| self.server.clients.next_closing()).map(|(id, fault)| (id.0, fault.kind())).collect()
+    }
+
+    /// Another node sends messages of 2 MB to clients 0 and 1; only 1 reads.
+    fn receive_large(&mut self, count: u32) {
+        let bytes = vec![0; 1_000_000];
+        for part in (0..count).flat_map(|_| [Part::First, Part::Last]) {
+            for to in [0, 1] {
+                self.server.deliver_fragment(ClientId(to), fragment(part, 2_000_000), &[Body::of_slice(&bytes)]);
+            }
+            self.server.end_outputs();
+            self.run(Duration::from_millis(2), &[1]);
+        }
+    }
+}
+
+fn fragment(part: Part, total: u32) -> Fragment {
+    Fragment { from: (NodeId(2), 10), part, total, payload: Payload::Caller { key: 0, len: 1_000_000 } }
+}
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn a_stalled_reader_blocks_only_its_group_and_is_then_disconnected() {
+    let mut rig = Rig::new(Limits::default(), &["a", "a", "b"]);
+    rig.send(0, 200, 100_000);
+    rig.send(2, 200, 100_000);
+    rig.run(SECOND, &[0, 2]);
+    assert!(rig.wires[0].borrow().blocked && rig.received(0) < 200);
+    assert_eq!((rig.received(2), rig.closed()), (200, vec![]));
+    rig.run(4 * SECOND, &[0, 2]);
+    assert_eq!((rig.received(0), rig.closed()), (200, vec![(1, FaultKind::Slow)]));
+    assert!(!rig.wires[0].borrow().blocked && rig.received(1) < 200);
+}
+
+#[test]
+fn a_senders_own_messages_go_through_its_backlog_in_order() {
+    let mut rig = Rig::new(Limits::default(), &["a"]);
+    rig.send(0, 200, 100_000);
+    rig.run(10 * SECOND, &[]);
+    assert!(rig.wires[0].borrow().requests.is_empty());
+    rig.run(SECOND, &[0]);
+    assert_eq!((rig.received(0), rig.closed()), (200, vec![]));
+}
+
+#[test]
+fn an_invalid_request_costs_only_its_connection() {
+    let mut rig = Rig::new(Limits::default(), &["a", "a"]);
+    rig.wires[0].borrow_mut().corrupt = true;
+    rig.send(1, 5, 10);
+    rig.run(SECOND, &[0, 1]);
+    assert_eq!((rig.received(0), rig.received(1), rig.closed()), (0, 5, vec![(0, FaultKind::Invalid)]));
+}
+
+#[test]
+fn exhausted_memory_costs_only_the_stalled_reader() {
+    let mut rig = Rig::new(Limits { kept_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
+    rig.receive_large(100);
+    assert_eq!(rig.closed(), [(0, FaultKind::Slow)]);
+    assert_eq!(rig.wires[1].borrow().events.len(), 200);
+}
+
+#[test]
+fn large_messages_count_against_a_stalled_reader() {
+    let mut rig = Rig::new(Limits::default(), &["a", "a"]);
+    rig.receive_large(50);
+    assert_eq!(rig.closed(), []);
+    rig.run(4 * SECOND, &[1]);
+    rig.receive_large(1);
+    assert_eq!(rig.closed(), [(0, FaultKind::Slow)]);
+}
+
+#[test]
+fn a_new_large_message_leaves_memory_for_those_in_progress() {
+    let mut rig = Rig::new(Limits { kept_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
+    let total = 30_000_000;
+    let admit = |rig: &mut Rig, id, part, total| rig.server.admit_fragment(ClientId(id), fragment(part, total));
+    assert_eq!(admit(&mut rig, 0, Part::First, total), Ok(()));
+    assert_eq!(admit(&mut rig, 1, Part::First, total), Err(Status::TryAgain));
+    assert_eq!(admit(&mut rig, 1, Part::First, total / 2), Ok(()));
+    assert_eq!(admit(&mut rig, 0, Part::Last, total), Ok(()));
+    assert_eq!(admit(&mut rig, 1, Part::First, total), Ok(()), "it replaces the earlier one");
+    assert_eq!(admit(&mut rig, 0, Part::First, total), Err(Status::TryAgain));
+    rig.run(RESERVED, &[]);
+    assert_eq!(admit(&mut rig, 0, Part::First, total), Ok(()), "the other one has stalled");
+}

@@ -1,0 +1,120 @@
+//! The `stats.ipcs` keys. A connection gets its keys when a client first reads or tracks them.
+
+use std::collections::BTreeMap;
+
+use evensong_core::input::MapEdit;
+use evensong_proto::ids::ClientId;
+use evensong_proto::Value;
+
+use crate::ipc::{ClientStats, Server, Stats};
+
+const GLOBAL: &str = "stats.ipcs.global.";
+const SERVICE: &str = "stats.ipcs.service";
+
+/// Knows which connections have keys in the map.
+#[derive(Debug, Default)]
+pub struct IpcKeys {
+    process_names: BTreeMap<ClientId, String>,
+}
+
+impl IpcKeys {
+    /// Edits that update the keys starting with `wanted`.
+    pub fn refresh(&mut self, wanted: &str, server: &Server) -> Vec<MapEdit> {
+        let mut edits: Vec<MapEdit> = set(GLOBAL, totals(server.clients.stats()), wanted).collect();
+        let only = client_of(wanted);
+        for (id, client) in server.clients.iter().filter(|(id, _)| only.is_none_or(|only| only == *id)) {
+            let stats = client.stats();
+            let prefix = prefix(id, &stats);
+            if prefix.starts_with(wanted) || wanted.starts_with(&prefix) {
+                let name = self.process_names.entry(id).or_insert_with(|| process_name(stats.pid));
+                edits.extend(set(&prefix, values(&stats, name), wanted));
+            }
+        }
+        edits
+    }
+
+    /// Edits that update the totals.
+    pub fn totals(&mut self, server: &Server) -> Vec<MapEdit> {
+        set(GLOBAL, totals(server.clients.stats()), "").collect()
+    }
+
+    /// Edits that announce a new connection.
+    pub fn connected(&mut self, id: ClientId, stats: &ClientStats, server: &Server) -> Vec<MapEdit> {
+        [self.totals(server), self.refresh(&prefix(id, stats), server)].concat()
+    }
+
+    /// Edits that remove the keys of a closed connection.
+    pub fn disconnected(&mut self, id: ClientId, stats: &ClientStats) -> Vec<MapEdit> {
+        let Some(name) = self.process_names.remove(&id) else { return Vec::new() };
+        let prefix = prefix(id, stats);
+        values(stats, &name)
+            .into_iter()
+            .map(|(key, _)| MapEdit::DeleteFigure { key: format!("{prefix}{key}") })
+            .collect()
+    }
+}
+
+type Values = Vec<(&'static str, Value)>;
+
+fn set<'a>(prefix: &'a str, values: Values, wanted: &'a str) -> impl Iterator<Item = MapEdit> + 'a {
+    let keys = values.into_iter().map(move |(key, value)| (format!("{prefix}{key}"), value));
+    keys.filter(move |(key, _)| key.starts_with(wanted)).map(|(key, value)| MapEdit::SetFigure { key, value })
+}
+
+fn totals(stats: Stats) -> Values {
+    vec![("active", Value::U64(stats.active)), ("closed", Value::U64(stats.closed))]
+}
+
+fn values(stats: &ClientStats, process: &str) -> Values {
+    let counters = &stats.counters;
+    vec![
+        // First, so that a tracker learns which process a new connection belongs to.
+        ("procname", Value::text(process)),
+        ("queueing", Value::I32((stats.queued > 0).into())),
+        ("queued", Value::U32(stats.queued as u32)),
+        // An invalid request closes the connection.
+        ("invalid_request", Value::U64(0)),
+        // Overload blocks senders; it drops nothing.
+        ("overload", Value::U64(0)),
+        ("sent", Value::U32(counters.events as u32)),
+        ("requests", Value::U64(counters.requests)),
+        ("responses", Value::U64(counters.responses)),
+        ("dispatched", Value::U64(counters.events)),
+        ("send_retries", Value::U64(counters.backlogged)),
+        ("recv_retries", Value::U64(0)),
+        ("flow_control", Value::U32(stats.blocked.into())),
+        ("flow_control_count", Value::U64(counters.blocked)),
+    ]
+}
+
+/// The prefix of a connection's keys. corosync has an address where this has the client id plus one.
+fn prefix(id: ClientId, stats: &ClientStats) -> String {
+    format!("{SERVICE}{}.{}.{:#x}.", stats.service as u32, stats.pid, id.0 + 1)
+}
+
+/// The connection that a key or prefix selects, if it selects only one.
+fn client_of(key: &str) -> Option<ClientId> {
+    let mut parts = key.strip_prefix(SERVICE)?.split('.').skip(2);
+    let (address, _counter) = (parts.next()?, parts.next()?);
+    u32::from_str_radix(address.strip_prefix("0x")?, 16).ok()?.checked_sub(1).map(ClientId)
+}
+
+/// Empty if the process has exited.
+fn process_name(pid: i32) -> String {
+    std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default().trim_end().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_complete_key_selects_one_connection() {
+        assert_eq!(client_of("stats.ipcs.service2.4711.0x1f.requests"), Some(ClientId(30)));
+        for other in
+            ["", "stats.", "stats.ipcs.global.active", "stats.ipcs.service2.4711.0x1", "stats.ipcs.service2.1.0x0.x"]
+        {
+            assert_eq!(client_of(other), None, "{other}");
+        }
+    }
+}
