@@ -207,5 +207,5 @@ fn case_b38_a_node_that_was_taken_off_the_list_disturbs_nobody() {
     group.check();
     assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring);
     let log = lab.node(1).log();
-    assert!(log.contains("Packets from 10.88.0.4 are dropped"), "{log}");
+    assert!(log.contains("Packet rejected from 10.88.0.4"), "{log}");
 }

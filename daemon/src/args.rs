@@ -23,10 +23,11 @@ pub const FOLLOWS: &str = "3.1.7";
     about = "The evensong daemon: group communication for clusters, a replacement for corosync",
     disable_version_flag = true,
     args_override_self = true,
-    after_help = "Without a configuration file a single node runs on built-in defaults. See evensongd(8)."
+    after_help = "Without a configuration file, the daemon runs a single node with built-in defaults. See \
+             evensongd(8)."
 )]
 pub struct Args {
-    /// Stay in the foreground
+    /// Run in the foreground
     #[arg(short = 'f', long = "foreground")]
     pub foreground: bool,
     /// Configuration file
@@ -35,7 +36,7 @@ pub struct Args {
     /// Test the configuration, list every problem, and exit
     #[arg(short = 't', long = "test")]
     pub test: bool,
-    /// With -t: warnings too make the test fail
+    /// With -t: treat warnings as errors
     #[arg(long = "strict", requires = "test")]
     pub strict: bool,
     /// Show the version and exit

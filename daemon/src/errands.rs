@@ -68,7 +68,7 @@ impl Errands {
         let (work, tell_later) = (errand.clone(), tell.clone());
         let thread = std::thread::Builder::new().name("errand".to_owned());
         if let Err(error) = thread.spawn(move || tell_later(run(work))) {
-            log::error!(Subsystem::Main, "Cannot start a thread: {error}");
+            log::error!(Subsystem::Main, "Cannot start a thread for a background task: {error}");
             tell(match errand {
                 Errand::Read(..) => Done::Read(None),
                 Errand::ReopenLogs(ticket) => Done::LogsReopened(ticket, false),
@@ -107,7 +107,7 @@ fn run(errand: Errand) -> Done {
 fn dump(dir: &Path) -> Option<PathBuf> {
     match flight::dump(dir) {
         Ok(path) => {
-            log::notice!(Subsystem::Main, "The flight recorder was written to {}", path.display());
+            log::notice!(Subsystem::Main, "Blackbox written to {}", path.display());
             Some(path)
         }
         Err(error) => {
@@ -129,7 +129,10 @@ fn read(source: Source, before: &Keys) -> Option<DaemonConfig> {
         Ok(config) => return Some(config),
         Err(config::Rejected(problems)) => problems.iter().for_each(tell),
     }
-    log::error!(Subsystem::Config, "The configuration has errors and is not used: everything stays as it was");
+    log::error!(
+        Subsystem::Config,
+        "Reload failed: the configuration has errors; the previous configuration remains active"
+    );
     None
 }
 

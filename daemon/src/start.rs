@@ -52,14 +52,14 @@ pub fn run(args: &Args) -> Result<u8, Error> {
     let source = Source::locate(args.config.as_deref());
     let mut config = config::load(source.clone(), &ident()).for_start()?;
     config.node.seed =
-        getrandom::u64().map_err(|error| system("draw a random number")(std::io::Error::other(error.to_string())))?;
+        getrandom::u64().map_err(|error| system("get a random seed")(std::io::Error::other(error.to_string())))?;
     // Whoever may connect must get to the socket, also when the mask of whoever starts the daemon is 077.
     umask(Mode::from_bits_truncate(0o022));
     let dir = config::run_dir();
     let mut instance = Instance::claim(&dir)?;
     instance.write_pid()?;
     // Before the first thread, which inherits it.
-    let signals = block_signals().map_err(system("watch signals"))?;
+    let signals = block_signals().map_err(system("set up signal handling"))?;
     log::abort_on_panic();
     let _logger = log::init(&config.log)?;
     log::notice!(
@@ -68,7 +68,7 @@ pub fn run(args: &Args) -> Result<u8, Error> {
         env!("CARGO_PKG_VERSION")
     );
     if let Source::File(path) = &source {
-        log::notice!(Subsystem::Config, "The configuration is that of {}", path.display());
+        log::notice!(Subsystem::Config, "Using configuration file {}", path.display());
     }
     for note in &config.notes {
         log::log(note.severity.into(), Subsystem::Config, note.for_log());
@@ -101,7 +101,7 @@ fn serve(
     let ipc = Server::new(Limits { kept_max, ..config.limits });
     let alone = config::standalone_links(&config);
     let open = |net| net::open(config.node.node, net, std::time::Instant::now());
-    let net = config.net.map(open).transpose().map_err(system("reach other nodes"))?;
+    let net = config.net.map(open).transpose().map_err(system("initialize the transport"))?;
     let mut node = Node::new(config.node);
     node.handle(Input::Links(alone), Instant(0));
     let mut edits = config::edits(node.map(), &config.keys);
@@ -109,7 +109,7 @@ fn serve(
     node.handle(Input::Map(edits), Instant(0));
     EventLoop::new(node, ipc, listeners, signals, net, around)
         .and_then(|mut event_loop| event_loop.run())
-        .map_err(system("wait for events"))
+        .map_err(system("run the event loop"))
 }
 
 /// Tells programs which file is in force, if it is not the one where they would look.
@@ -191,7 +191,7 @@ impl Surroundings for Process {
 
     fn reopen_logs(&mut self) {
         log::reopen();
-        log::notice!(Subsystem::Config, "Log files are opened again, and the configuration is read");
+        log::notice!(Subsystem::Config, "Reopening log files and reloading the configuration");
     }
 
     fn follow_log(&mut self, map: &Map) {

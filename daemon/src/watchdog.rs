@@ -37,14 +37,17 @@ pub fn recover(recovery: Recovery, watchdog: Option<&Watchdog>) {
     let mode = match (recovery, watchdog) {
         (Recovery::Watchdog, Some(watchdog)) => return watchdog.starve(),
         (Recovery::Watchdog, None) => {
-            log::warning!(Subsystem::Wd, "Nothing happens: resources {{ watchdog_device }} names no watchdog");
+            log::warning!(
+                Subsystem::Wd,
+                "Watchdog recovery skipped: no watchdog is active; check resources.watchdog_device"
+            );
             return;
         }
         (Recovery::Reboot, _) => RebootMode::RB_AUTOBOOT,
         (Recovery::PowerOff, _) => RebootMode::RB_POWER_OFF,
     };
     let Err(error) = reboot(mode);
-    log::error!(Subsystem::Wd, "This machine cannot be restarted or switched off: {error}");
+    log::error!(Subsystem::Wd, "Cannot reboot or power off this host: {error}");
 }
 
 enum Order {
@@ -81,13 +84,13 @@ impl Watchdog {
             Ok(device) => device.keep(&wanted, &heard, &bell),
             Err(error) => {
                 let path = path.display();
-                log::error!(Subsystem::Wd, "The watchdog {path} cannot be opened: {error}; this node runs without");
+                log::error!(Subsystem::Wd, "Cannot open watchdog {path}: {error}; running without a watchdog");
             }
         };
         match std::thread::Builder::new().name("watchdog".to_owned()).spawn(work) {
             Ok(thread) => Some(Watchdog { orders, answered, thread }),
             Err(error) => {
-                log::error!(Subsystem::Wd, "Cannot start a thread for the watchdog: {error}; this node runs without");
+                log::error!(Subsystem::Wd, "Cannot start the watchdog thread: {error}; running without a watchdog");
                 None
             }
         }
@@ -138,7 +141,7 @@ impl Device {
         let (path, seconds) = (path.display(), device.timeout.as_secs());
         log::notice!(
             Subsystem::Wd,
-            "The watchdog {path} is armed: it restarts this machine after {seconds} s without food"
+            "Watchdog {path} is armed: it resets this host after {seconds} s without a keepalive"
         );
         Ok(device)
     }
@@ -148,7 +151,7 @@ impl Device {
         let set = watchdog::set_timeout(&self.file, seconds).unwrap_or(seconds);
         if set != seconds {
             let path = self.path.display();
-            log::warning!(Subsystem::Wd, "The watchdog {path} waits {set} s, not {seconds} s: it knows no other time");
+            log::warning!(Subsystem::Wd, "Watchdog {path} does not support a timeout of {seconds} s; using {set} s");
         }
         self.timeout = Duration::from_secs(set.max(1).into());
     }
@@ -164,10 +167,7 @@ impl Device {
                 Ok(Order::Starve) => {
                     starves = true;
                     let seconds = self.timeout.as_secs();
-                    log::error!(
-                        Subsystem::Wd,
-                        "The watchdog gets no more food: this machine restarts within {seconds} s"
-                    );
+                    log::error!(Subsystem::Wd, "Watchdog keepalives stopped: this host will reset within {seconds} s");
                 }
                 Err(RecvTimeoutError::Timeout) if answered.swap(false, Ordering::Relaxed) => silent = Duration::ZERO,
                 Err(RecvTimeoutError::Timeout) => silent += pace,
@@ -178,7 +178,10 @@ impl Device {
             let _rung = bell.arm();
             let hung = std::mem::replace(&mut hangs, silent > self.timeout);
             if hangs && !hung {
-                log::error!(Subsystem::Wd, "The event loop hangs: no food for the watchdog until it goes on");
+                log::error!(
+                    Subsystem::Wd,
+                    "The event loop is stalled: watchdog keepalives are suspended until it resumes"
+                );
             }
             if !hangs && !starves {
                 self.feed();
@@ -190,15 +193,15 @@ impl Device {
         let fed = self.file.write_all(FOOD);
         let known = std::mem::replace(&mut self.failing, fed.is_err());
         if let Some(error) = fed.err().filter(|_| !known) {
-            log::error!(Subsystem::Wd, "The watchdog {} takes no food: {error}", self.path.display());
+            log::error!(Subsystem::Wd, "Cannot send a keepalive to watchdog {}: {error}", self.path.display());
         }
     }
 
     fn disarm(mut self) {
         let path = self.path.display();
         match self.file.write_all(MAGIC) {
-            Ok(()) => log::notice!(Subsystem::Wd, "The watchdog {path} is disarmed"),
-            Err(error) => log::error!(Subsystem::Wd, "The watchdog {path} cannot be disarmed: {error}"),
+            Ok(()) => log::notice!(Subsystem::Wd, "Watchdog {path} is disarmed"),
+            Err(error) => log::error!(Subsystem::Wd, "Cannot disarm watchdog {path}: {error}"),
         }
     }
 }

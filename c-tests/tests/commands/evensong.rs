@@ -185,7 +185,7 @@ fn says_what_keeps_an_instance_from_reaching_others() {
         std::thread::sleep(Duration::from_millis(10));
     }
     let shown = second(evensong(&lab, "status")).run();
-    let words = "! This node reaches nobody. Cannot use the address 10.88.0.1, port 5405: Address already in use";
+    let words = "! This node reaches nobody. Cannot bind to 10.88.0.1, port 5405: Address already in use";
     assert!(shown.code() == Some(3) && shown.stdout.contains(words), "{shown:?}");
     assert!(shown.stdout.contains("ss -ulnp sport = :5405"), "{shown:?}");
     let shown = second(evensong(&lab, "report")).run();

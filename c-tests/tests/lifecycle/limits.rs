@@ -123,7 +123,7 @@ fn case_b87_without_rights_it_warns_and_serves() {
     logged(&daemon, "Could not set scheduling class SCHED_RR");
     logged(&daemon, "Memory is not locked");
     // It has tried that in place of the class, and has no right to it either.
-    logged(&daemon, "Could not raise the priority either");
+    logged(&daemon, "Could not set nice level -20");
     let status = std::fs::read_to_string(format!("/proc/{}/status", daemon.pid())).expect("it runs");
     assert!(status.lines().any(|line| line.split_whitespace().eq(["VmLck:", "0", "kB"])), "{status}");
     assert!(daemon.stop().0.success());

@@ -67,7 +67,7 @@ const MISTAKES: &[Mistake] = &[
     ("two ways out of a tie", &[("two_node: 1", "two_node: 1\n    auto_tie_breaker: 1")], 0, &[":20: warning: quorum.two_node|auto_tie_breaker"]),
     ("a bracket on a line of its own", &[("totem {", "totem\n{")], 8, &[":1: error: totem|same line"]),
     ("an id that knet cannot have", &[("udpu", "knet"), ("nodeid: 2", "nodeid: 65536")], 8, &[":14: error|65536"]),
-    ("no node is this one", &[("127.0.0.1", "192.0.2.77"), ("127.0.0.2", "192.0.2.78")], 8, &["error: nodelist|this machine|127.0.0.1"]),
+    ("no node is this one", &[("127.0.0.1", "192.0.2.77"), ("127.0.0.2", "192.0.2.78")], 8, &["error: nodelist|this host|127.0.0.1"]),
     ("words for numbers and numbers for words", &[("two_node: 1", "two_node: yes"), ("to_syslog: no", "to_syslog: maybe")], 8, &[
         ":20: error: quorum.two_node|255|yes",
         ":24: error: logging.to_syslog|maybe",
@@ -78,7 +78,7 @@ const MISTAKES: &[Mistake] = &[
         ":26: error: logging.logfile|/nowhere/c.log",
     ]),
     ("a blank that is none", &[("nodeid: 2", "nodeid:\u{a0}2")], 8, &[":14: error: nodelist.node.nodeid|U+00A0"]),
-    ("a name that is empty", &[("cluster_name: lab", "cluster_name:")], 0, &[":3: warning: totem.cluster_name|not set"]),
+    ("a name that is empty", &[("cluster_name: lab", "cluster_name:")], 0, &[":3: warning: totem.cluster_name|unset"]),
 ];
 
 #[test]

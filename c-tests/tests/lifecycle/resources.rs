@@ -78,8 +78,8 @@ fn a_watchdog_that_knows_other_times_is_taken_at_its_word() {
     let mut daemon = setup.prepare();
     let _device = Device::new(daemon.dir());
     daemon.restart();
-    logged(&daemon, "waits 5 s, not 2 s");
-    logged(&daemon, "restarts this machine after 5 s without food");
+    logged(&daemon, "does not support a timeout of 2 s; using 5 s");
+    logged(&daemon, "resets this host after 5 s without a keepalive");
 }
 
 /// Case F23.
@@ -102,7 +102,7 @@ fn a_limit_that_is_exceeded_has_the_configured_consequence() {
     let mut device = Device::new(daemon.dir());
     daemon.restart();
     logged(&daemon, "resources.system.memory_used is");
-    logged(&daemon, "The watchdog gets no more food");
+    logged(&daemon, "Watchdog keepalives stopped");
     let shown = daemon.client(&stage::usr().join("sbin/corosync-cmapctl")).args(["resources.system.memory_used"]).run();
     assert!(shown.stdout.contains("resources.system.memory_used.state (str) = failed\n"), "{}", shown.stdout);
     device.eaten();

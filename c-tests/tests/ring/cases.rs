@@ -187,7 +187,7 @@ fn case_b89_a_state_directory_that_stalls_costs_no_ring() {
     node.shell("mkfifo /var/lib/corosync/ringid_1.new");
     lab.start(&[1, 2, 3], Engine::Evensong);
     let ring = lab.wait_for_ring(&[1, 2, 3]);
-    node.wait_for_log("does not answer; the ring goes on, and after a restart ring ids may repeat");
+    node.wait_for_log("is not responding; the ring continues, but after a restart ring ids may repeat");
     let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
     group.talk(&[0, 1, 2], 200, 0);
     group.wait_for_messages(&[0, 1, 2], 1500);
@@ -203,14 +203,14 @@ fn case_b89_a_state_directory_that_stalls_costs_no_ring() {
     group.wait_for_members(&[0, 1, third]);
     let ring = lab.wait_for_ring(&[1, 2, 3]);
     node.shell("cd /var/lib/corosync; mv ringid_1.new pipe; exec 3<>pipe");
-    node.wait_for_log("answers again");
+    node.wait_for_log("is responding again");
     let stored = std::fs::read(node.path("/var/lib/corosync/ringid_1")).expect("it is written");
     let stored = u64::from_ne_bytes(stored.try_into().expect("a number"));
     assert!(stored >= ring.seq, "{stored} after {ring:?}");
     group.settle(&[0, 1, third]);
     group.check();
     assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring);
-    let complaints = node.log().matches("does not answer").count();
+    let complaints = node.log().matches("is not responding").count();
     assert_eq!(complaints, 1, "{}", node.log());
 }
 

@@ -47,8 +47,8 @@ fn unknown_section(section: &Section, parent: &str, problems: &mut Problems) {
         problem.hint(format!("did you mean \"{near}\"?"));
     } else if let Some(rule) = elsewhere {
         problem.hint(match rule.path.rsplit_once('.') {
-            Some((outer, _)) => format!("it belongs into section {outer}"),
-            None => "it belongs outside of other sections".to_owned(),
+            Some((outer, _)) => format!("it belongs in section {outer}"),
+            None => "it belongs at the top level".to_owned(),
         });
     }
 }
@@ -62,14 +62,14 @@ fn unknown_key(section: &Section, entry: &Entry, problems: &mut Problems) {
     let path = section.key_path(&entry.key);
     let problem = if strict {
         let allowed: Vec<&str> = own.iter().map(|(name, _)| *name).collect();
-        problems.error(&entry.at, &path, format!("only {} may stand here", allowed.join(" and ")))
+        problems.error(&entry.at, &path, format!("only {} are allowed here", allowed.join(" and ")))
     } else {
         problems.warning(&entry.at, &path, "unknown key, ignored")
     };
     if let Some(near) = near {
         problem.hint(format!("did you mean \"{near}\"?"));
     } else if let Some(rule) = elsewhere {
-        problem.hint(format!("\"{}\" belongs into section {}", entry.key, rule.path));
+        problem.hint(format!("\"{}\" belongs in section {}", entry.key, rule.path));
     }
 }
 
@@ -81,36 +81,36 @@ fn check_value(path: &str, entry: &Entry, kind: Kind, problems: &mut Problems) {
             None
         }
         Kind::Int(min, max) => (!parse_int(value).is_some_and(|number| (min..=max).contains(&number)))
-            .then(|| format!("a whole number between {min} and {max} is needed, not {}", quoted(value))),
+            .then(|| format!("expected an integer between {min} and {max}, not {}", quoted(value))),
         Kind::Long => value
             .parse::<u64>()
             .is_err()
-            .then(|| format!("a whole number between 0 and {} is needed, not {}", u64::MAX, quoted(value))),
+            .then(|| format!("expected an integer between 0 and {}, not {}", u64::MAX, quoted(value))),
         Kind::Size(min, max) => (!parse_size(value).is_some_and(|size| (min..=max).contains(&size))).then(|| {
-            format!("a size between {min} and {max} bytes is needed (as 8388608 or 8M), not {}", quoted(value))
+            format!("expected a size between {min} and {max} bytes (such as 8388608 or 8M), not {}", quoted(value))
         }),
         Kind::Mode => parse_mode(value)
             .is_none()
-            .then(|| format!("permissions in octal between 0600 and 0666 are needed, not {}", quoted(value))),
+            .then(|| format!("expected an octal mode between 0600 and 0666, not {}", quoted(value))),
         Kind::Choice(words) => {
-            (!words.contains(&value)).then(|| format!("one of {} is needed, not {}", words.join(", "), quoted(value)))
+            (!words.contains(&value)).then(|| format!("expected one of {}, not {}", words.join(", "), quoted(value)))
         }
         Kind::AnyCase(words) => (!words.iter().any(|word| word.eq_ignore_ascii_case(value)))
-            .then(|| format!("one of {} is needed, not {}", words.join(", "), quoted(value))),
+            .then(|| format!("expected one of {}, not {}", words.join(", "), quoted(value))),
         Kind::Word(words) => {
             if !words.contains(&value) {
-                let text = format!("{} is none of {}, the default counts", quoted(value), words.join(", "));
+                let text = format!("{} is not one of {}; using the default", quoted(value), words.join(", "));
                 problems.warning(&entry.at, path, text);
             }
             None
         }
         Kind::Address => {
-            (!is_address(value)).then(|| format!("an address or a host name is needed, not {}", quoted(value)))
+            (!is_address(value)).then(|| format!("expected an IP address or a host name, not {}", quoted(value)))
         }
-        Kind::Priority => parse_priority(value)
-            .is_none()
-            .then(|| format!("max, min or a whole number is needed, not {}", quoted(value))),
-        Kind::Identity => value.is_empty().then(|| "a name or a number is needed".to_owned()),
+        Kind::Priority => {
+            parse_priority(value).is_none().then(|| format!("expected max, min or an integer, not {}", quoted(value)))
+        }
+        Kind::Identity => value.is_empty().then(|| "expected a name or a numeric id".to_owned()),
         Kind::Obsolete(instead) => {
             problems.warning(&entry.at, path, "key is obsolete and ignored").hint(instead);
             None
@@ -128,13 +128,13 @@ fn value_hint(value: &str, kind: Kind) -> String {
         return "the value is missing".to_owned();
     }
     if let Some(c) = value.chars().find(|c| !c.is_ascii_graphic() && !matches!(c, ' ' | '\t') && !c.is_alphanumeric()) {
-        return format!("it contains the invisible or odd character U+{:04X}", u32::from(c));
+        return format!("it contains the invisible or unexpected character U+{:04X}", u32::from(c));
     }
     if value.contains('#') {
-        return "a comment must stand on a line of its own: # starts one only at the beginning of a line".to_owned();
+        return "a comment must be on a line of its own".to_owned();
     }
     if is_quoted(value) {
-        return "quotes are part of a value, leave them out".to_owned();
+        return "quotes are part of the value; remove them".to_owned();
     }
     match kind {
         Kind::Choice(words) | Kind::AnyCase(words) => {
@@ -149,13 +149,13 @@ fn value_hint(value: &str, kind: Kind) -> String {
 fn odd_text(path: &str, entry: &Entry, problems: &mut Problems) {
     let value = entry.value.as_str();
     if value.is_empty() {
-        problems.warning(&entry.at, path, "value is empty, it counts as not set");
+        problems.warning(&entry.at, path, "value is empty and treated as unset");
     } else if value.contains(" #") || value.contains("\t#") {
         problems
             .warning(&entry.at, path, format!("the value is {}", quoted(value)))
             .hint(value_hint(value, Kind::Text));
     } else if is_quoted(value) {
-        problems.warning(&entry.at, path, format!("the value keeps its quotes: {value}"));
+        problems.warning(&entry.at, path, format!("the value includes its quotes: {value}"));
     } else if value.chars().any(|c| c.is_control() || c == '\u{a0}' || c == '\u{feff}' || c == '\u{200b}') {
         problems
             .warning(&entry.at, path, format!("the value is {}", quoted(value)))
@@ -173,7 +173,7 @@ fn repeated(root: &Section, problems: &mut Problems) {
     for path in ["totem", "quorum", "logging", "system", "evensong", "pload", "resources", "quorum.device"] {
         for entry in root.all(path).into_iter().flat_map(|section| &section.entries) {
             if let Some(line) = seen.insert((path.to_owned(), &entry.key), entry.at.line) {
-                let text = format!("set on line {line} already, this line counts");
+                let text = format!("overrides the value on line {line}");
                 problems.add(Severity::Warning, Some(&entry.at), &format!("{path}.{}", entry.key), text);
             }
         }
@@ -181,7 +181,7 @@ fn repeated(root: &Section, problems: &mut Problems) {
     for node in root.all("nodelist.node") {
         for (n, entry) in node.entries.iter().enumerate() {
             if let Some(earlier) = node.entries[..n].iter().rfind(|earlier| earlier.key == entry.key) {
-                let text = format!("set on line {} already, this line counts", earlier.at.line);
+                let text = format!("overrides the value on line {}", earlier.at.line);
                 problems.warning(&entry.at, &node.key_path(&entry.key), text);
             }
         }

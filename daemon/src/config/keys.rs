@@ -53,7 +53,7 @@ const YES_NO: Kind = Choice(&["yes", "no"]);
 const ON_OFF: Kind = Choice(&["on", "off"]);
 const SWITCH: Kind = Choice(&["yes", "no", "on", "off"]);
 const YES_NO_WORD: Kind = Word(&["yes", "no"]);
-const NO_RRP: Kind = Obsolete("redundant rings are links of the knet transport now");
+const NO_RRP: Kind = Obsolete("knet links replace redundant rings");
 
 /// Words for the priority of a message.
 pub const PRIORITIES: &[&str] = &["alert", "crit", "debug", "emerg", "err", "error", "info", "notice", "warning"];
@@ -111,7 +111,7 @@ const TOTEM: &[(&str, Kind)] = &[
     ("rrp_problem_count_threshold", NO_RRP),
     ("rrp_problem_count_mcast_threshold", NO_RRP),
     ("rrp_autorecovery_check_timeout", NO_RRP),
-    ("vsftype", Obsolete("virtual synchrony is built in, quorum comes from the quorum section")),
+    ("vsftype", Obsolete("virtual synchrony is built in; configure quorum in the quorum section")),
 ];
 
 const INTERFACE: &[(&str, Kind)] = &[
@@ -247,7 +247,7 @@ const UIDGID: &[(&str, Kind)] = &[("uid", Identity), ("gid", Identity)];
 
 /// All sections that are known, `""` being the file itself.
 pub const RULES: &[Rule] = &[
-    Rule { path: "", keys: &[("compatibility", Obsolete("whitetank is no longer spoken"))], free: false },
+    Rule { path: "", keys: &[("compatibility", Obsolete("whitetank compatibility is not supported"))], free: false },
     Rule { path: "totem", keys: TOTEM, free: false },
     Rule { path: "totem.interface", keys: INTERFACE, free: false },
     Rule { path: "totem.interface.member", keys: &[("memberaddr", Address)], free: false },
@@ -281,11 +281,11 @@ pub const RULES: &[Rule] = &[
 /// Sections of older generations, with what replaces them.
 pub const OBSOLETE: &[(&str, &str)] = &[
     ("aisexec", "the daemon runs as the user that starts it"),
-    ("service", "programs are started by themselves, no plug-ins are loaded"),
-    ("amf", "the availability management framework is gone"),
-    ("event", "options of the event service are gone"),
-    ("confdb", "the configuration is read from the file alone"),
-    ("runtime", "values at run time are not read from the file"),
+    ("service", "service plug-ins are not loaded; start applications separately"),
+    ("amf", "the availability management framework is not supported"),
+    ("event", "event service options are not supported"),
+    ("confdb", "the configuration is read only from the file"),
+    ("runtime", "runtime keys cannot be set in the file"),
 ];
 
 /// The rule for a section.

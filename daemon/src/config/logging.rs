@@ -41,7 +41,7 @@ pub fn build(root: &Section, ident: &str, problems: &mut Problems) -> LogConfig 
         subsystem(&mut config, section, problems);
     }
     for section in others {
-        problems.info(&section.at, &section.path, "read, and without effect: it is for daemons other than this");
+        problems.info(&section.at, &section.path, "ignored: it applies to another daemon");
     }
     config
 }
@@ -78,7 +78,7 @@ pub fn from_map(map: &Map, ident: &str) -> (LogConfig, Vec<Problem>) {
 
 fn subsystem(config: &mut LogConfig, section: &Section, problems: &mut Problems) {
     let Some(name) = section.entries.iter().rfind(|entry| entry.key == "subsys" && !entry.value.is_empty()) else {
-        problems.error(&section.at, "logging.logger_subsys.subsys", "missing: which subsystem is meant?");
+        problems.error(&section.at, "logging.logger_subsys.subsys", "missing: name the subsystem to configure");
         return;
     };
     let known = name.value.to_ascii_uppercase();
@@ -91,7 +91,7 @@ fn subsystem(config: &mut LogConfig, section: &Section, problems: &mut Problems)
         let names: Vec<&str> = Subsystem::ALL.iter().map(|subsystem| subsystem.name()).collect();
         problems
             .info(&name.at, "logging.logger_subsys.subsys", format!("{} does not exist in this build", name.value))
-            .hint(format!("there are {}", names.join(", ")));
+            .hint(format!("valid subsystems: {}", names.join(", ")));
     }
     config.subsystems.insert(known, target);
 }
@@ -105,7 +105,7 @@ fn set(target: &mut Target, section: &str, entry: &Entry, problems: &mut Problem
     };
     let old_name = |now: &str, problems: &mut Problems| {
         let path = format!("{section}.{}", entry.key);
-        problems.warning(&entry.at, &path, "old name").hint(format!("it is called {now} now"));
+        problems.warning(&entry.at, &path, "deprecated name").hint(format!("use {now}"));
     };
     match entry.key.as_str() {
         "to_stderr" => target.to_stderr = on.unwrap_or(target.to_stderr),
@@ -183,12 +183,12 @@ pub fn check_files(root: &Section, config: &LogConfig, problems: &mut Problems) 
         if let Some(trouble) = trouble {
             problems
                 .add(Severity::Flaw, Some(&entry.at), &section.key_path("logfile"), trouble)
-                .hint("a starting daemon goes on without the file");
+                .hint("the daemon will start without this log file");
         }
     }
     if config.general.to_logfile && config.general.logfile.is_none() {
         if let Some(entry) = root.last("logging", "to_logfile") {
-            problems.warning(&entry.at, "logging.to_logfile", "no logfile is named, so there is none");
+            problems.warning(&entry.at, "logging.to_logfile", "logfile is not set, so no log file is written");
         }
     }
 }

@@ -75,7 +75,7 @@ impl Writer<'_> {
         if is_name(&key) {
             self.keys.insert(key, value);
         } else {
-            let text = "cannot be a key of the configuration map: letters, digits and . _ - / : are allowed";
+            let text = "invalid cmap key: only letters, digits and . _ - / : are allowed";
             self.problems.error(&entry.at, &key, text);
         }
     }

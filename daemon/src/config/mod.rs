@@ -169,8 +169,8 @@ fn knet_comes_later(config: &DaemonConfig, severity: Severity) -> Problem {
     let mut problems = Problems::default();
     let count = config.node.nodes.len();
     let text = format!(
-        "lists {count} nodes, and the transport is knet, as it is where none is set. This build does not know knet \
-         yet: it refuses to start"
+        "lists {count} nodes with transport knet (the default). knet is not supported between nodes, \
+             so the daemon refuses to start"
     );
     problems
         .add(severity, config.nodes.first().map(|node| &node.at), "nodelist", text)
@@ -327,7 +327,9 @@ fn membership(
 ) -> Option<NodeId> {
     let root = &tree.root;
     if root.entries.is_empty() && root.sections.is_empty() {
-        problems.error(&root.at, "", "the file is empty").hint("see corosync.conf(5); without any file one node runs");
+        problems
+            .error(&root.at, "", "the file is empty")
+            .hint("see corosync.conf(5); without a file the daemon runs a single node");
         return None;
     }
     if nodes.is_empty() && own.single_node {
@@ -336,7 +338,8 @@ fn membership(
     totem::check(root, nodes, &system.state_dir, problems);
     if nodes.is_empty() {
         problems.error(&root.at, "nodelist", "the file lists no nodes").hint(
-            "list all of them in nodelist { node { } }, or set evensong { single_node: yes } for one that stays alone",
+            "list every node in nodelist { node { } }, or set evensong { single_node: \
+             yes } for a standalone node",
         );
         return None;
     }
@@ -353,7 +356,7 @@ fn membership(
     let id = node.ring_id(clear).map(NodeId);
     // Of one with an address that does not do it has been said.
     if id.is_none() && node.addresses[0].is_none() {
-        let text = format!("{} has no id, and no address on link 0 to make one of", node.label());
+        let text = format!("{} has no nodeid, and no ring0_addr to derive one from", node.label());
         problems.error(&node.at, "nodelist.node.nodeid", text);
     }
     id
@@ -384,7 +387,7 @@ fn frame_size(root: &Section, transport: TransportKind, problems: &mut Problems)
     let mtu = set.unwrap_or(default);
     if let Some(entry) = entry.filter(|_| !(MTU_MIN..=MTU.1).contains(&mtu)) {
         let used = mtu.clamp(MTU_MIN, MTU.1);
-        let text = format!("is {mtu}, {used} is used: packets have {MTU_MIN} to {} bytes", MTU.1);
+        let text = format!("{mtu} is out of range ({MTU_MIN} to {} bytes); using {used}", MTU.1);
         problems.warning(&entry.at, "totem.netmtu", text);
     }
     mtu.clamp(MTU_MIN, MTU.1)

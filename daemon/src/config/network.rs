@@ -33,8 +33,7 @@ pub fn derive_ids(nodes: &mut [Node], clear_high_bit: bool, host: &Host, problem
         match addresses.filter_map(v4).next() {
             Some(address) => node.id = Some((id_of(address, clear_high_bit), at)),
             None => {
-                let text =
-                    format!("{} has no id, and no IPv4 address is known for {name} to make one of", node.label());
+                let text = format!("{} has no nodeid, and {name} has no IPv4 address to derive one from", node.label());
                 problems.error(&node.at, "nodelist.node.nodeid", text).hint("set nodeid");
             }
         }
@@ -67,9 +66,7 @@ pub fn read(
         problems.error(&node.at, "nodelist.node.ring0_addr", text);
     }
     for (_, at) in nodes.iter().flat_map(|node| node.addresses[1..].iter().flatten()) {
-        problems
-            .error(at, "nodelist.node", "a second link is for the knet transport only")
-            .hint("keep ring0_addr alone");
+        problems.error(at, "nodelist.node", "multiple links require the knet transport").hint("keep only ring0_addr");
     }
     let own = host(&nodes[local])?;
     let peers = nodes.iter().zip(ids).enumerate().filter(|(n, _)| *n != local);
@@ -120,7 +117,7 @@ fn multicast(root: &Section, config: &NetConfig, problems: &mut Problems) {
     let own = config.own.parse::<IpAddr>().ok();
     if let Some(entry) = interface(root, "broadcast").filter(|_| config.broadcast) {
         if own.is_some_and(|own| own.is_ipv6()) {
-            let text = "there is no broadcast with IPv6, and the addresses of the nodelist are IPv6";
+            let text = "broadcast requires IPv4, but the nodelist has IPv6 addresses";
             problems.error(&entry.at, "totem.interface.broadcast", text);
         }
         if let Some(group) = group {
@@ -130,16 +127,16 @@ fn multicast(root: &Section, config: &NetConfig, problems: &mut Problems) {
     }
     match (group, config.group) {
         (Some(entry), None) => {
-            let text = format!("{} is not an address", entry.value);
+            let text = format!("{} is not an IP address", entry.value);
             problems.error(&entry.at, "totem.interface.mcastaddr", text);
         }
         (Some(entry), Some(group)) if own.is_some_and(|own| own.is_ipv4() != group.is_ipv4()) => {
-            let text = format!("{group} does not go with the address of this node, {}", config.own);
+            let text = format!("{group} is not in the same address family as the local address {}", config.own);
             problems.error(&entry.at, "totem.interface.mcastaddr", text);
         }
         (None, _) if root.last("totem", "cluster_name").is_none() => {
             problems
-                .error(&totem::place(root), "totem.cluster_name", "missing: the multicast address follows from it")
+                .error(&totem::place(root), "totem.cluster_name", "missing: the multicast address is derived from it")
                 .hint("set cluster_name, or mcastaddr in interface { }");
         }
         _ => {}

@@ -57,7 +57,7 @@ pub fn read(root: &Section, problems: &mut Problems) -> Vec<Node> {
     for (n, list) in root.all("nodelist").into_iter().enumerate() {
         if n > 0 {
             problems
-                .warning(&list.at, "nodelist", "second list: its nodes replace those of the first one by one")
+                .warning(&list.at, "nodelist", "duplicate nodelist: its nodes override those of the first by position")
                 .hint("put all nodes into one nodelist");
         }
         for (position, section) in list.sections.iter().filter(|section| section.name() == "node").enumerate() {
@@ -75,7 +75,7 @@ pub fn read(root: &Section, problems: &mut Problems) -> Vec<Node> {
         }
     }
     if nodes.len() > NODES_MAX {
-        let text = format!("lists {} nodes, at most {NODES_MAX} form a ring", nodes.len());
+        let text = format!("lists {} nodes; a ring has at most {NODES_MAX}", nodes.len());
         problems.error(&nodes[NODES_MAX].at.clone(), "nodelist", text);
     }
     nodes
@@ -128,11 +128,11 @@ fn links(nodes: &[Node], problems: &mut Problems) {
     for node in nodes {
         let has_one = node.addresses.iter().any(Option::is_some);
         for link in used.iter().filter(|link| has_one && node.addresses[**link].is_none()) {
-            let text = format!("{} has no address on link {link}, others have", node.label());
+            let text = format!("{} has no address on link {link}, which other nodes use", node.label());
             problems.error(&node.at, "nodelist.node", text).hint(format!("add ring{link}_addr"));
         }
         if used.len() > 1 && node.name.is_none() {
-            let text = format!("{} needs a name, because there are several links", node.label());
+            let text = format!("{} needs a name when multiple links are configured", node.label());
             problems.error(&node.at, "nodelist.node.name", text);
         }
     }
@@ -180,10 +180,10 @@ fn local(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usize> 
             Severity::Error,
             nodes.first().map(|node| &node.at),
             "nodelist",
-            format!("no listed node is this machine, which is called {} and has {}", host.name(), host.address_list()),
+            format!("no node matches this host, which has name {} and addresses {}", host.name(), host.address_list()),
         );
         if !unknown.is_empty() {
-            problem.hint(format!("no answer about {}", unknown.join(", ")));
+            problem.hint(format!("cannot resolve {}", unknown.join(", ")));
         }
     }
     found

@@ -136,7 +136,7 @@ pub fn parse(text: &[u8], file: &Arc<Path>, problems: &mut Problems) -> Tree {
     let mut reader = Reader { open: vec![root], problems, balanced: true, suspect: None, lone_word: None };
     if text.len() > FILE_MAX {
         let at = reader.open[0].at.clone();
-        reader.problems.error(&at, "", format!("file has {} bytes, at most {FILE_MAX} are read", text.len()));
+        reader.problems.error(&at, "", format!("file has {} bytes; the limit is {FILE_MAX}", text.len()));
         return reader.finish(0);
     }
     let mut line = 0;
@@ -169,7 +169,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn take(&mut self, raw: &[u8], at: Place) {
         if raw.len() > LINE_MAX {
-            self.problems.error(&at, "", format!("line has {} bytes, at most {LINE_MAX} are allowed", raw.len()));
+            self.problems.error(&at, "", format!("line has {} bytes; the limit is {LINE_MAX}", raw.len()));
             return;
         }
         if raw.contains(&0) {
@@ -186,7 +186,7 @@ impl Reader<'_> {
             self.problems.warning(
                 &at,
                 "",
-                format!("line is not valid UTF-8, odd bytes are replaced: \"{}\"", raw.escape_ascii()),
+                format!("line is not valid UTF-8; invalid bytes replaced: \"{}\"", raw.escape_ascii()),
             );
         }
         let indent = text.len() - text.trim_start_matches([' ', '\t']).len();
@@ -213,7 +213,7 @@ impl Reader<'_> {
         let problem =
             self.problems.error(at, "", format!("line {} is neither a section nor a key with a value", quoted(line)));
         if let Some((key, value)) = line.split_once('=') {
-            problem.hint(format!("a value follows a colon: \"{}: {}\"", key.trim(), value.trim()));
+            problem.hint(format!("separate key and value with a colon: \"{}: {}\"", key.trim(), value.trim()));
         } else {
             problem.hint("a section is opened by \"name {\", a key is \"name: value\"");
         }
@@ -227,8 +227,8 @@ impl Reader<'_> {
             match word {
                 Some((word, word_at)) => {
                     self.problems
-                        .error(&word_at, &word, format!("section {word} is opened on a line of its own"))
-                        .hint("the bracket must stand on the same line as the name: \"name {\"");
+                        .error(&word_at, &word, format!("the opening brace of section {word} is on a separate line"))
+                        .hint("put the brace on the same line as the name: \"name {\"");
                     (name, opened) = (word, word_at);
                 }
                 None => {
@@ -242,7 +242,7 @@ impl Reader<'_> {
         if !after.is_empty() {
             let problem = self.problems.error(at, &name, format!("text after \"{{\": {}", quoted(after)));
             if name.contains(':') {
-                problem.hint("a bracket in a value cannot be written: any line with \"{\" opens a section");
+                problem.hint("a value cannot contain a brace: any line with \"{\" opens a section");
             } else {
                 problem.hint("each key needs a line of its own");
             }
@@ -253,7 +253,7 @@ impl Reader<'_> {
         }
         let path = join(&self.top().path, &name);
         if path.len() > PATH_MAX {
-            self.problems.error(at, "", format!("path of the section has {} bytes, at most {PATH_MAX}", path.len()));
+            self.problems.error(at, "", format!("section path has {} bytes; the limit is {PATH_MAX}", path.len()));
             // Still opened, under a short name, so that its bracket finds it.
             name = "?".to_owned();
         }
@@ -268,7 +268,7 @@ impl Reader<'_> {
     fn entry(&mut self, key: &str, value: &str, at: Place) {
         let path = self.top().key_path(key);
         if path.len() > PATH_MAX {
-            self.problems.error(&at, "", format!("path of the key has {} bytes, at most {PATH_MAX}", path.len()));
+            self.problems.error(&at, "", format!("key path has {} bytes; the limit is {PATH_MAX}", path.len()));
             return;
         }
         if key.is_empty() {
@@ -278,7 +278,7 @@ impl Reader<'_> {
         }
         if !is_name(key) {
             self.problems
-                .error(&at, "", format!("{} cannot be a key", quoted(key)))
+                .error(&at, "", format!("{} is not a valid key", quoted(key)))
                 .hint("letters, digits and . _ - / are allowed");
             return;
         }
@@ -293,11 +293,11 @@ impl Reader<'_> {
     fn close_section(&mut self, line: &str, indent: usize, at: &Place) {
         if line != "}" {
             self.problems
-                .error(at, "", format!("text around the closing bracket: {}", quoted(line)))
-                .hint("\"}\" must stand alone on its line");
+                .error(at, "", format!("text around the closing brace: {}", quoted(line)))
+                .hint("\"}\" must be alone on its line");
         }
         if self.open.len() == 1 {
-            self.problems.error(at, "", "closing bracket without an open section");
+            self.problems.error(at, "", "closing brace without an open section");
             self.balanced = false;
             return;
         }
@@ -323,12 +323,12 @@ impl Reader<'_> {
             let problem = self.problems.error(
                 &at,
                 &section.path,
-                format!("closing bracket missing for the section opened on line {}", section.at.line),
+                format!("closing brace missing for the section opened on line {}", section.at.line),
             );
             if let Some(suspect) = &self.suspect {
                 problem.hint(format!(
-                    "by its indentation, the bracket on line {} is not the one of {} opened on line {}; \
-                     one may be missing before it",
+                    "indentation suggests that the brace on line {} does not close {} opened on line {}; one may \
+             be missing before it",
                     suspect.closed, suspect.path, suspect.opened
                 ));
             }

@@ -53,7 +53,7 @@ pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &m
     if !options.votequorum {
         if !section.entries.is_empty() || options.device.is_some() {
             problems
-                .warning(&section.at, "quorum", "has no effect without a provider: every partition may act")
+                .warning(&section.at, "quorum", "has no effect without a provider: every partition is quorate")
                 .hint(format!("add provider: {PROVIDER}"));
         }
         return;

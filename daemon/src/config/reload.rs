@@ -101,8 +101,8 @@ fn keep(root: &mut Section, section: &str, new: Option<Entry>, path: &str, befor
     }
     let at = new.map_or_else(|| root.at.clone(), |entry| entry.at);
     let text = old.map(text);
-    let stays = text.as_ref().map_or_else(|| "not set".to_owned(), |text| format!("\"{text}\""));
-    problems.warning(&at, path, format!("cannot be changed while the daemon runs, it stays {stays}"));
+    let stays = text.as_ref().map_or_else(|| "unset".to_owned(), |text| format!("\"{text}\""));
+    problems.warning(&at, path, format!("cannot be changed without a restart; it remains {stays}"));
     let key = path.rsplit('.').next().unwrap_or_default();
     root.put(section, key, text.map(|value| Entry { key: key.to_owned(), value, at }));
 }
@@ -119,8 +119,8 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
     let own = own.and_then(|at| before.get(&format!("nodelist.node.{at}.nodeid"))).and_then(Value::as_u64);
     if let Some(own) = own.filter(|own| *own != u64::from(id.0)) {
         let at = nodes.iter().zip(ids).find(|(_, other)| **other == id).map(|(node, _)| &node.at);
-        let text = format!("this node runs with id {own}, which cannot become {}", id.0);
-        problems.add(Severity::Error, at, "nodelist.node.nodeid", text).hint("to change it, stop the daemon first");
+        let text = format!("a reload cannot change the local nodeid from {own} to {}", id.0);
+        problems.add(Severity::Error, at, "nodelist.node.nodeid", text).hint("restart the daemon to change it");
     }
     for (node, id) in nodes.iter().zip(ids) {
         let same = |key: &&String| key.ends_with(".nodeid") && before.get(*key) == Some(&Value::U32(id.0));
@@ -129,10 +129,10 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
             let Some((new, line)) = &node.addresses[link] else { continue };
             let Some(old) = before.get(&format!("{old}.ring{link}_addr")).and_then(Value::as_text) else { continue };
             if old != new && !is_same_host(old, new, host) {
-                let text = format!("{} has the address {old} there, which cannot become {new}", node.label());
+                let text = format!("a reload cannot change the address of {} from {old} to {new}", node.label());
                 problems
                     .error(line, &format!("nodelist.node.ring{link}_addr"), text)
-                    .hint("take the node out of the file, read it again, and put the node in again");
+                    .hint("remove the node and reload, then add it with the new address and reload again");
             }
         }
     }
@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn what_is_settled_at_the_start_stays_and_the_rest_counts() {
         let (outcome, said) = change("udpu", "udp\ntoken: 5000");
-        assert_eq!(said, ["t:4: warning: totem.transport: cannot be changed while the daemon runs, it stays \"udpu\""]);
+        assert_eq!(said, ["t:4: warning: totem.transport: cannot be changed without a restart; it remains \"udpu\""]);
         let config = outcome.config.expect("the rest is good");
         assert_eq!((config.transport, config.keys["totem.token"].as_u64()), (TransportKind::Udpu, Some(5000)));
         let (outcome, said) = change("mcastport: 5405", "mcastport: 6000");
@@ -254,8 +254,8 @@ mod tests {
             assert!(outcome.config.is_some(), "{said:?}");
         }
         let (outcome, said) = change("127.0.0.2", "127.0.0.3");
-        assert!(outcome.config.is_none() && said[0].contains("127.0.0.2 there, which cannot become 127.0.0.3"));
+        assert!(outcome.config.is_none() && said[0].contains("from 127.0.0.2 to 127.0.0.3"));
         let (outcome, said) = change("nodeid: 1", "nodeid: 7");
-        assert!(outcome.config.is_none() && said[0].contains("runs with id 1, which cannot become 7"), "{said:?}");
+        assert!(outcome.config.is_none() && said[0].contains("nodeid from 1 to 7"), "{said:?}");
     }
 }

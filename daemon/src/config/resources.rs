@@ -14,28 +14,30 @@ const RECOVERIES: [&str; 6] = ["none", "watchdog", "reboot", "shutdown", "quit",
 /// Checks the whole section.
 pub fn check(root: &Section, problems: &mut Problems) {
     if let Some(entry) = root.last("resources", "watchdog_timeout") {
-        range(entry, "resources.watchdog_timeout", (2, 120), "seconds, and stays 6", problems);
+        range(entry, "resources.watchdog_timeout", (2, 120), "seconds; using 6", problems);
     }
     if let Some(entry) = root.last("resources", "watchdog_device").filter(|entry| !off(&entry.value)) {
         let problem = match std::fs::metadata(&entry.value) {
             Ok(device) if device.file_type().is_char_device() => None,
-            Ok(_) => Some("is no device: nothing restarts this machine".to_owned()),
+            Ok(_) => Some("is not a character device: it cannot reset this host".to_owned()),
             Err(error) => Some(format!("cannot be used: {error}; the daemon runs without a watchdog")),
         };
         if let Some(problem) = problem {
             let text = format!("{} {problem}", quoted(&entry.value));
-            problems.warning(&entry.at, "resources.watchdog_device", text).hint("load its module, or say off");
+            problems
+                .warning(&entry.at, "resources.watchdog_device", text)
+                .hint("load the watchdog driver, or set the value to off");
         }
     }
     for path in ["resources.system.memory_used", "resources.system.load_15min"] {
         if let Some(entry) = root.last(path, "poll_period") {
-            range(entry, &format!("{path}.poll_period"), (500, 120_000), "ms, and stays 3000", problems);
+            range(entry, &format!("{path}.poll_period"), (500, 120_000), "ms; using 3000", problems);
         }
         if let Some(entry) = root.last(path, "max") {
             most(entry, path, problems);
         }
         if let Some(entry) = root.last(path, "recovery").filter(|entry| !RECOVERIES.contains(&entry.value.as_str())) {
-            let text = format!("{} does nothing; there are {}", quoted(&entry.value), RECOVERIES.join(", "));
+            let text = format!("{} has no effect; expected one of {}", quoted(&entry.value), RECOVERIES.join(", "));
             problems.warning(&entry.at, &format!("{path}.recovery"), text);
         }
     }
@@ -58,11 +60,11 @@ fn most(entry: &Entry, path: &str, problems: &mut Problems) {
     match Reading::limit(&entry.value) {
         Some(most) if most >= 0.0 => {
             if is_percent && most >= 100.0 {
-                problems.warning(&entry.at, &key, format!("is {most} percent: there is never more in use"));
+                problems.warning(&entry.at, &key, format!("is {most} percent, which can never be exceeded"));
             }
         }
         _ => {
-            let text = format!("{} is no number: nothing is watched", quoted(&entry.value));
+            let text = format!("{} is not a valid limit; the resource is not monitored", quoted(&entry.value));
             problems.add(Severity::Flaw, Some(&entry.at), &key, text);
         }
     }

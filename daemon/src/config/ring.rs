@@ -65,7 +65,7 @@ fn zeros(root: &Section, derived: &TotemConfig, problems: &mut Problems) {
     ];
     for (key, default) in defaults {
         if let Some(entry) = root.last("totem", key).filter(|entry| number(entry) == Some(0)) {
-            problems.warning(&entry.at, &format!("totem.{key}"), format!("0 stands for the default, {default}"));
+            problems.warning(&entry.at, &format!("totem.{key}"), format!("0 selects the default, {default}"));
         }
     }
 }

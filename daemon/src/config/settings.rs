@@ -138,7 +138,7 @@ pub fn limits(root: &Section, problems: &mut Problems) -> Limits {
     };
     let one = limits.connection_size();
     if let Some(entry) = last("ipc_memory_max").filter(|_| limits.memory_max < one * 2) {
-        let text = format!("{} bytes: less than two connections, each takes {one} bytes", limits.memory_max);
+        let text = format!("{} bytes is less than two connections need ({one} bytes each)", limits.memory_max);
         problems.error(&entry.at, "evensong.ipc_memory_max", text);
     }
     limits

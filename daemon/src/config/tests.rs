@@ -78,7 +78,7 @@ fn a_good_file_is_taken_without_a_word() {
 
 #[test]
 fn brackets() {
-    rejected(&with("}\nlogging", "logging"), &["error", "nodelist", "line 6", "closing bracket missing"]);
+    rejected(&with("}\nlogging", "logging"), &["error", "nodelist", "line 6", "closing brace missing"]);
     rejected(&with("totem {", "totem\n{"), &["1: error", "same line"]);
     rejected(&with("}\nlogging {", "}\n}\nlogging {"), &["13: error"]);
 }
@@ -93,7 +93,7 @@ fn keys_and_words() {
     rejected(&with("transport: udpu", "transport: \"udpu\""), &["4: error", "quotes"]);
     rejected(&with("to_syslog: no", "to_syslog: maybe"), &["15: error: logging.to_syslog", "yes, no"]);
     rejected(&with("to_syslog: no", "syslog_priority: loud"), &["15: error: logging.syslog_priority", "notice"]);
-    rejected(&with("127.0.0.1", "127.0.0.1 # me"), &["10: error", "comment must stand on a line of its own"]);
+    rejected(&with("127.0.0.1", "127.0.0.1 # me"), &["10: error", "comment must be on a line of its own"]);
     rejected(&with("nodeid: 1", "nodeid: \u{a0}1"), &["9: error", "\\xc2\\xa0"]);
     accepted(&with("cluster_name: lab", "cluster_name:"), &["3: warning: totem.cluster_name", "empty"]);
     rejected(&load_here(""), &["the file is empty"]);
@@ -108,7 +108,7 @@ fn numbers_and_their_ranges() {
     accepted(&token("0"), &["3: warning: totem.token", "default, 3000"]);
     let join = "version: 2\n    token: 1000\n    join: 5000";
     rejected(&with("version: 2", join), &["4: error: totem.join", "5000 ms", "1200 ms"]);
-    accepted(&with("version: 2", "version: 2\n    netmtu: 70000"), &["3: warning: totem.netmtu", "65536 is used"]);
+    accepted(&with("version: 2", "version: 2\n    netmtu: 70000"), &["3: warning: totem.netmtu", "using 65536"]);
     let port = "version: 2\n    interface {\n        mcastport: 70000\n    }";
     rejected(&with("version: 2", port), &["4: error: totem.interface.mcastport", "between 0 and 65535"]);
 }
@@ -120,7 +120,7 @@ fn nodes() {
     rejected(&second(&SECOND.replace("        ring0_addr: 127.0.0.2\n", "")), &["12: error", "no address"]);
     rejected(&second(&SECOND.replace("127.0.0.2", "fd00::2")), &["15: error", "mixes IPv4 and IPv6"]);
     let outcome = load_here(&GOOD.replace("name: a", "name: z").replace("127.0.0.1", "10.1.1.1"));
-    rejected(&outcome, &["7: error: nodelist", "called a", "127.0.0.1"]);
+    rejected(&outcome, &["7: error: nodelist", "has name a", "127.0.0.1"]);
     let knet = GOOD.replace("udpu", "knet").replace("nodeid: 1", "nodeid: 65536");
     rejected(&load_here(&knet), &["9: error", "below 65536"]);
 }
@@ -218,7 +218,7 @@ fn multicast_needs_its_group() {
     assert_eq!((net.port, net.group(IpAddr::from([127, 0, 0, 1]))), (1, Some(IpAddr::from([239, 192, 0, 0]))));
     let nameless = two().replace("udpu", "udp").replace("    cluster_name: lab\n", "");
     rejected(&load_here(&nameless), &["error: totem.cluster_name", "multicast address"]);
-    rejected(&udp(&interface("mcastaddr: ff15::1")), &["totem.interface.mcastaddr", "does not go with"]);
+    rejected(&udp(&interface("mcastaddr: ff15::1")), &["totem.interface.mcastaddr", "not in the same address family"]);
 }
 
 #[test]
@@ -262,7 +262,7 @@ fn crypto_needs_its_key() {
 fn a_log_file_that_cannot_be_fails_the_test_only() {
     let text = "to_logfile: yes\n    logfile: /nowhere/at/all/c.log";
     let outcome = with("to_syslog: no", text);
-    accepted(&outcome, &["16: error: logging.logfile", "goes on without"]);
+    accepted(&outcome, &["16: error: logging.logfile", "will start without"]);
     let (problems, passes) = outcome.for_test(false);
     assert!(!passes);
     assert!(Rejected(problems).only_logging());
@@ -369,7 +369,7 @@ fn resources_are_checked_and_keep_nothing_from_starting() {
     assert_eq!(said(&section("watchdog_device: off")), [""; 0]);
     let memory = |text: &str| section(&format!("system {{\nmemory_used {{\n{text}\n}}\n}}"));
     accepted(&memory("max: much"), &["16: error: resources.system.memory_used.max", "\"much\""]);
-    accepted(&memory("max: 100"), &["16: warning", "never more"]);
+    accepted(&memory("max: 100"), &["16: warning", "never be exceeded"]);
     accepted(&memory("poll_period: 10"), &["16: error", "between 500 and 120000"]);
     accepted(&memory("recovery: pray"), &["16: warning", "none, watchdog, reboot"]);
     assert_eq!(said(&memory("max: 90%")), [""; 0]);

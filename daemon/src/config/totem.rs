@@ -38,7 +38,7 @@ pub fn check(root: &Section, nodes: &[Node], state_dir: &Path, problems: &mut Pr
     for entry in root.all("totem").into_iter().flat_map(|section| &section.entries) {
         let why = match entry.key.as_str() {
             "nodeid" => "the node id is set in nodelist { node { } }",
-            "threads" => "no threads are needed to seal messages",
+            "threads" => "send threads are not supported",
             _ => continue,
         };
         problems.warning(&entry.at, &format!("totem.{}", entry.key), "ignored").hint(why);
@@ -53,10 +53,10 @@ pub fn place(root: &Section) -> Place {
 fn version(root: &Section, problems: &mut Problems) {
     match root.last("totem", "version") {
         None => {
-            problems.error(&place(root), "totem.version", "missing, it must be 2");
+            problems.error(&place(root), "totem.version", "missing; it must be 2");
         }
         Some(entry) if parse_int(&entry.value) != Some(2) => {
-            problems.error(&entry.at, "totem.version", format!("is {}, only 2 can be read", entry.value));
+            problems.error(&entry.at, "totem.version", format!("is {}; only version 2 is supported", entry.value));
         }
         Some(_) => {}
     }
@@ -98,13 +98,13 @@ fn key_file(root: &Section, because: &Entry, state_dir: &Path, problems: &mut Pr
     };
     let trouble = match std::fs::File::open(&path).and_then(|file| file.metadata()) {
         Err(error) => format!("key file {}: {error}", path.display()),
-        Ok(data) if !data.is_file() => format!("key file {} is not a file", path.display()),
+        Ok(data) if !data.is_file() => format!("key file {} is not a regular file", path.display()),
         Ok(data) if data.len() < KEY_MIN => {
-            format!("key file {} holds {} bytes, at least {KEY_MIN} are needed", path.display(), data.len())
+            format!("key file {} has {} bytes; at least {KEY_MIN} are required", path.display(), data.len())
         }
         Ok(_) => return,
     };
-    problems.error(at, "totem.keyfile", trouble).hint("make one with corosync-keygen and copy it to all nodes");
+    problems.error(at, "totem.keyfile", trouble).hint("generate one with corosync-keygen and copy it to all nodes");
 }
 
 fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
@@ -117,7 +117,7 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
             problems.error(&entry.at, "totem.interface.linknumber", text);
         }
         if let Some((_, entry)) = number("mcastport").filter(|(port, _)| *port == 0) {
-            problems.warning(&entry.at, "totem.interface.mcastport", format!("0 stands for the default, {PORT}"));
+            problems.warning(&entry.at, "totem.interface.mcastport", format!("0 selects the default, {PORT}"));
         }
         if let Some((ttl, entry)) = number("ttl").filter(|(ttl, _)| *ttl != 1 && transport != TransportKind::Udp) {
             let text = format!("{ttl} can be set for the udp transport only");
@@ -135,7 +135,7 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
             }
         }
         if let Some(entry) = last("bindnetaddr").filter(|_| !nodes.is_empty()) {
-            let text = "ignored, the addresses of the nodelist count";
+            let text = "ignored: the nodelist addresses take precedence";
             problems.warning(&entry.at, "totem.interface.bindnetaddr", text);
         }
         for member in &section.sections {
@@ -158,14 +158,14 @@ fn node_ids(root: &Section, nodes: &[Node], problems: &mut Problems) {
             }
             None if node.id_is_wrong => {}
             None if knet => {
-                problems.error(&node.at, "nodelist.node.nodeid", format!("{} has none", node.label()));
+                problems.error(&node.at, "nodelist.node.nodeid", format!("missing for {}", node.label()));
             }
             None => {
                 problems.add(
                     Severity::Info,
                     Some(&node.at),
                     "nodelist.node.nodeid",
-                    format!("{} has none, it follows from the address of link 0", node.label()),
+                    format!("missing for {}; derived from ring0_addr", node.label()),
                 );
             }
             Some(_) => {}

@@ -40,7 +40,7 @@ pub fn directory(config: &Path, access: &mut Access, problems: &mut Problems) {
     for path in files.iter().take(FILES_MAX) {
         let place = Place { file: Arc::from(path.as_path()), line: 0 };
         if is_stray(path) {
-            problems.info(&place, "", "passed over: by its name it is an old copy");
+            problems.info(&place, "", "ignored: the name indicates a backup file");
             continue;
         }
         let mut own = Problems::default();
@@ -48,7 +48,7 @@ pub fn directory(config: &Path, access: &mut Access, problems: &mut Problems) {
         if own.rejected() {
             for mut problem in own.into_sorted() {
                 problem.severity = Severity::Warning;
-                problem.hint("nothing in this file counts");
+                problem.hint("the whole file is ignored");
                 problems.add(problem.severity, problem.at.as_ref(), &problem.key, problem.text).hint(problem.hint);
             }
         } else {
@@ -81,11 +81,11 @@ fn file(path: &Path, place: &Place, problems: &mut Problems) -> Access {
     }
     for section in &tree.root.sections {
         if section.path != "uidgid" {
-            problems.error(&section.at, &section.path, "only uidgid sections may stand here");
+            problems.error(&section.at, &section.path, "only uidgid sections are allowed here");
             continue;
         }
         for inner in &section.sections {
-            problems.error(&inner.at, &inner.path, "no section may stand here");
+            problems.error(&inner.at, &inner.path, "subsections are not allowed here");
         }
         for entry in &section.entries {
             grant(&mut access, entry, problems);
@@ -113,7 +113,7 @@ fn grant(access: &mut Access, entry: &Entry, problems: &mut Problems) {
         // In the main file the key check has said so.
         other => {
             if entry.at.file.parent().is_some_and(|dir| dir.ends_with("uidgid.d")) {
-                problems.error(&entry.at, &format!("uidgid.{other}"), "only uid and gid may stand here");
+                problems.error(&entry.at, &format!("uidgid.{other}"), "only uid and gid are allowed here");
             }
         }
     }
@@ -121,7 +121,9 @@ fn grant(access: &mut Access, entry: &Entry, problems: &mut Problems) {
 
 fn unknown(key: &str, what: &str, entry: &Entry, problems: &mut Problems) {
     if !entry.value.is_empty() {
-        let text = format!("there is no {what} {}", quoted(&entry.value));
-        problems.error(&entry.at, &format!("uidgid.{key}"), text).hint("a name or a number up to 4294967295 is needed");
+        let text = format!("unknown {what} {}", quoted(&entry.value));
+        problems
+            .error(&entry.at, &format!("uidgid.{key}"), text)
+            .hint("expected a name or a numeric id up to 4294967295");
     }
 }

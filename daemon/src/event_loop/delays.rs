@@ -65,12 +65,15 @@ impl<S: Surroundings> EventLoop<S> {
         let Some(limit) = token.map(|token| Duration::from_millis(token) * 4 / 5).filter(|limit| late > *limit) else {
             return;
         };
-        self.delays.add(SystemTime::now(), late);
+        let now = SystemTime::now();
+        self.delays.add(now, late);
+        let at = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        // Log monitors match this line of corosync.
         let text = format!(
-            "This process was not scheduled for {} ms; after {} ms it is close to being taken for dead. If the \
-             machine is that busy, a longer totem.token helps",
-            late.as_millis(),
-            limit.as_millis()
+            "Corosync main process was not scheduled (@{at}) for {:.4} ms (threshold is {:.4} ms). \
+             Consider token timeout increase.",
+            late.as_secs_f64() * 1000.0,
+            limit.as_secs_f64() * 1000.0
         );
         self.around.log(LogLevel::Warning, "MAIN", &text);
         self.input(Input::Map(self.delays.figures()));

@@ -127,7 +127,11 @@ impl<S: Surroundings> EventLoop<S> {
                 }),
             };
             if let Err(error) = done {
-                self.around.log(LogLevel::Error, "TOTEM", &format!("Cannot reach the new nodes: {error}"));
+                self.around.log(
+                    LogLevel::Error,
+                    "TOTEM",
+                    &format!("Reload failed: cannot reconfigure the transport: {error}"),
+                );
                 return None;
             }
         }

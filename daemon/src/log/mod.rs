@@ -215,7 +215,7 @@ fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &Atomi
         }
         let lost = dropped.swap(0, Ordering::Relaxed);
         if lost > 0 {
-            let text = format!("{lost} log messages were lost, the log's targets do not keep up");
+            let text = format!("{lost} log messages were lost: the log destinations are too slow");
             targets.write(&record(Level::Warning, Subsystem::Main, text, (module_path!(), file!(), line!())));
         }
     }

@@ -53,7 +53,7 @@ impl Targets {
                 continue;
             }
             let file = open(path).map_err(|error| {
-                complaints.push(format!("cannot write to log file {}: {error}; going on without it", path.display()));
+                complaints.push(format!("cannot write to log file {}: {error}; continuing without it", path.display()));
             });
             files.insert(path.clone(), LogFile { failing: file.is_err(), file: file.ok() });
         }
@@ -113,9 +113,8 @@ impl Targets {
             }
             Err(error) => {
                 let first = !std::mem::replace(&mut file.failing, true);
-                first.then(|| {
-                    format!("writing to log file {} fails: {error}; messages are missing there", path.display())
-                })
+                first
+                    .then(|| format!("writing to log file {} failed: {error}; messages are being lost", path.display()))
             }
         }
     }
@@ -135,7 +134,7 @@ impl Targets {
     fn send_to_syslog(&mut self, record: &Record, facility: u8) {
         let line = self.format.for_syslog(record, facility);
         self.syslog.send(&line, |lost| {
-            let text = format!("{lost} messages are missing here: the system log did not keep up");
+            let text = format!("{lost} messages were dropped: syslog is too slow");
             let record = Record { level: Level::Warning, subsystem: Subsystem::Main, text, ..record.clone() };
             self.format.for_syslog(&record, facility)
         });

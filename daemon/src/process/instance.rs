@@ -29,10 +29,13 @@ impl Instance {
     pub fn claim(dir: &Path) -> Result<Instance, Error> {
         let unfit = |reason: String| Error::Directory { path: dir.to_owned(), reason };
         if SocketAddr::from_pathname(dir.join(SOCKET_NAME)).is_err() {
-            return Err(unfit(format!("the path of a socket in it is longer than {SOCKET_PATH_MAX} bytes: name a shorter one in {RUN_DIR_ENV}")));
+            return Err(unfit(format!(
+                "the socket path would be longer than {SOCKET_PATH_MAX} bytes: set {RUN_DIR_ENV} to a \
+             shorter directory"
+            )));
         }
         match DirBuilder::new().recursive(true).mode(0o755).create(dir) {
-            Err(error) => return Err(unfit(format!("cannot be made: {error}"))),
+            Err(error) => return Err(unfit(format!("cannot be created: {error}"))),
             Ok(()) => trusted(dir).map_err(unfit)?,
         }
         let path = dir.join(PID_FILE);
@@ -82,10 +85,10 @@ fn trusted(dir: &Path) -> Result<(), String> {
         return Err("is not a directory".to_owned());
     }
     if data.uid() != me && data.uid() != 0 {
-        return Err(format!("belongs to user {}, who could replace the socket in it", data.uid()));
+        return Err(format!("is owned by uid {}, which could replace the socket in it", data.uid()));
     }
     if data.mode() & 0o002 != 0 && data.mode() & 0o1000 == 0 {
-        return Err("can be written by everybody: take that right away (chmod o-w)".to_owned());
+        return Err("is world-writable: remove that permission (chmod o-w)".to_owned());
     }
     Ok(())
 }

@@ -47,7 +47,11 @@ fn descriptors(wanted: u64) {
     }
     let reachable = hard.min(wanted);
     if setrlimit(Resource::RLIMIT_NOFILE, reachable, hard).is_err() || reachable < wanted {
-        log::warning!(Subsystem::Main, "Only {reachable} descriptors can be open, {wanted} are needed for all clients");
+        log::warning!(
+            Subsystem::Main,
+            "The open file limit is {reachable}, but the maximum number of clients needs {wanted}: raise \
+             RLIMIT_NOFILE"
+        );
     }
 }
 
@@ -65,7 +69,7 @@ fn file_sizes() {
 fn lock_memory() {
     if setrlimit(Resource::RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY).is_err() {
         // With a limit in force, locking would make later allocations fail.
-        log::info!(Subsystem::Main, "Memory is not locked: the limit of locked memory cannot be raised");
+        log::info!(Subsystem::Main, "Memory is not locked: cannot raise RLIMIT_MEMLOCK");
         return;
     }
     // On fault only: the rings of clients are large and mostly untouched.
@@ -86,7 +90,7 @@ fn round_robin(cgroup: RootCgroup) {
         Err(error) => {
             log::warning!(Subsystem::Main, "Could not set scheduling class SCHED_RR: {error}");
             if let Err(error) = set_nice(-20) {
-                log::info!(Subsystem::Main, "Could not raise the priority either: {error}");
+                log::info!(Subsystem::Main, "Could not set nice level -20 as a fallback: {error}");
             }
         }
     }
@@ -99,7 +103,7 @@ fn leave_cgroup() -> bool {
     let files = ["/sys/fs/cgroup/cpu/tasks", "/sys/fs/cgroup/cgroup.procs"];
     let moved = files.iter().filter(|file| Path::new(file).exists()).any(|file| std::fs::write(file, &pid).is_ok());
     if !moved {
-        log::info!(Subsystem::Main, "Could not move to the root control group");
+        log::info!(Subsystem::Main, "Could not move to the root cgroup");
     }
     moved
 }

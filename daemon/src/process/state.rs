@@ -43,7 +43,7 @@ impl State {
         match read(&self.ring).map(u64::from_ne_bytes) {
             Some(seq) if number::may_be_stored(seq) => seq,
             Some(_) => {
-                let text = "does not hold the number of a ring; ring numbers start anew";
+                let text = "contains an invalid ring sequence number; the sequence restarts";
                 log::warning!(Subsystem::Totem, "{} {text}", self.ring.display());
                 0
             }
@@ -63,7 +63,7 @@ impl State {
 
     /// Stores the most votes that were ever expected.
     pub fn store_expected_votes(&self, votes: u32) {
-        self.store(&self.votes, &votes.to_ne_bytes(), "after a restart fewer may be enough");
+        self.store(&self.votes, &votes.to_ne_bytes(), "after a restart expected_votes may be too low");
     }
 
     fn store(&self, path: &Path, number: &[u8], consequence: &str) -> bool {
@@ -96,13 +96,13 @@ fn read<const N: usize>(path: &Path) -> Option<[u8; N]> {
         Ok(bytes) => {
             let number = <[u8; N]>::try_from(bytes.as_slice()).ok();
             if number.is_none() {
-                log::warning!(Subsystem::Totem, "{} does not hold a number; it counts as missing", path.display());
+                log::warning!(Subsystem::Totem, "{} is corrupt; ignoring it", path.display());
             }
             number
         }
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         Err(error) => {
-            log::warning!(Subsystem::Totem, "Cannot read {}: {error}; it counts as missing", path.display());
+            log::warning!(Subsystem::Totem, "Cannot read {}: {error}; ignoring it", path.display());
             None
         }
     }

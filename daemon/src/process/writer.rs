@@ -76,7 +76,7 @@ impl Writer {
         if stored < seq && self.runs && !self.desk.papers().stalls {
             // Numbers that were on their way before may be enough.
             let is_missing = |papers: &mut Papers| papers.stored < seq && papers.are_unfinished();
-            self.wait(is_missing, "does not answer; the ring goes on, and after a restart ring ids may repeat");
+            self.wait(is_missing, "is not responding; the ring continues, but after a restart ring ids may repeat");
         }
     }
 
@@ -120,7 +120,7 @@ impl Drop for Writer {
         self.desk.papers().closed = true;
         self.desk.changed.notify_all();
         if self.runs {
-            let complaint = "does not answer, and the daemon ends; after a restart ring ids may repeat";
+            let complaint = "is not responding at shutdown; after a restart ring ids may repeat";
             self.wait(|papers| papers.are_unfinished(), complaint);
         }
     }
@@ -150,7 +150,7 @@ impl Desk {
         papers.writing = false;
         if !papers.wait_for_thread() {
             if std::mem::take(&mut papers.stalls) {
-                log::notice!(Subsystem::Totem, "The state directory {} answers again", state.dir().display());
+                log::notice!(Subsystem::Totem, "The state directory {} is responding again", state.dir().display());
             }
             self.changed.notify_all();
         }

@@ -10,7 +10,7 @@ use nix::unistd::{fork as nix_fork, ForkResult};
 /// stay locked in the child for ever.
 pub fn fork() -> io::Result<Option<i32>> {
     if threads()? != 1 {
-        return Err(io::Error::other("a process with several threads must not fork"));
+        return Err(io::Error::other("the process is already multithreaded"));
     }
     // SAFETY: this is the only thread (checked above), so the child may do everything the
     // parent may.

@@ -48,8 +48,8 @@ impl Token {
         let peer = peer(way, self.from);
         let Traffic { frames, bytes } = traffic;
         format!(
-            "token {peer}: {hop} on ring {}, {seq} sent, {aru} everywhere, {missing} asked for, after {frames} messages \
-             of {bytes} bytes",
+            "token {peer}: {hop} on ring {}, seq {seq}, aru {aru}, {missing} retransmit requests, after \
+             {frames} messages of {bytes} bytes",
             name(*ring)
         )
     }
@@ -73,7 +73,7 @@ fn list(nodes: &[NodeId]) -> String {
 
 /// One line for a frame about membership.
 pub fn describe(way: Way, frame: &[u8]) -> String {
-    let damaged = || format!("{} bytes that are no frame", frame.len());
+    let damaged = || format!("invalid frame of {} bytes", frame.len());
     let Ok(header) = FrameHeader::decode(frame) else { return damaged() };
     let peer = peer(way, header.node);
     let text = match header.kind {
@@ -81,7 +81,7 @@ pub fn describe(way: Way, frame: &[u8]) -> String {
             let word = if join.leaves { "leave" } else { "join" };
             let (from, ring) = (join.from.0, join.ring_seq);
             let way = if way == Way::In { format!("from {from}") } else { peer.clone() };
-            format!("{word} {way}: ring {ring}, knows [{}], failed [{}]", list(&join.proc), list(&join.failed))
+            format!("{word} {way}: ring {ring}, processors [{}], failed [{}]", list(&join.proc), list(&join.failed))
         }),
         FrameType::CommitToken => CommitToken::decode(frame, header.order).map(|commit| {
             let (ring, members) = (name(commit.ring), list(&commit.addrs));
@@ -94,5 +94,5 @@ pub fn describe(way: Way, frame: &[u8]) -> String {
         }
         FrameType::Token | FrameType::Mcast => return damaged(),
     };
-    text.unwrap_or_else(|error| format!("frame {peer} whose {error}"))
+    text.unwrap_or_else(|error| format!("invalid frame {peer}: {error}"))
 }

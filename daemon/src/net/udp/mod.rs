@@ -83,7 +83,10 @@ impl Udp {
                 Some(watch)
             }
             Err(error) => {
-                reports.log(LogLevel::Warning, format!("Changes of interfaces are not told by the kernel: {error}"));
+                reports.log(
+                    LogLevel::Warning,
+                    format!("Cannot monitor network interfaces: {error}; polling them instead"),
+                );
                 None
             }
         };
@@ -199,7 +202,7 @@ impl Udp {
         sender.send(to, list, &mut self.stats);
         if sender.waits() && !waited {
             if let Err(error) = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, ROOM)) {
-                self.reports.log(LogLevel::Warning, format!("Cannot watch a socket for room: {error}"));
+                self.reports.log(LogLevel::Warning, format!("Cannot poll a socket with a full send buffer: {error}"));
             }
         }
     }
@@ -249,7 +252,7 @@ impl Udp {
             Some((_, Err(error))) => {
                 // Sockets that are there stay: others must not take this node for dead because of it.
                 if self.ports.is_none() {
-                    self.reports.fault(format!("Cannot list the interfaces: {error}"));
+                    self.reports.fault(format!("Cannot list the network interfaces: {error}"));
                 }
                 self.look_at = Some(now + self.config.downcheck);
                 return;
@@ -268,8 +271,8 @@ impl Udp {
             }
             None => {
                 let why = match self.peers.own() {
-                    Some(own) => format!("No interface that is up has the address {own} of this node"),
-                    None => format!("The address of this node, {}, is not known yet", self.config.own),
+                    Some(own) => format!("The local address {own} is not on any interface that is up"),
+                    None => format!("The local node's name {} has not been resolved yet", self.config.own),
                 };
                 self.reports.fault(why);
             }
@@ -295,7 +298,10 @@ impl Udp {
                 }
                 let far = |peer: &peers::Listed| peer.address.is_some_and(|address| !address.is_loopback());
                 if own.is_loopback() && self.peers.list().iter().any(far) {
-                    let text = format!("{} is {own}, which other hosts cannot reach: see /etc/hosts", self.config.own);
+                    let text = format!(
+                        "{} resolves to the loopback address {own}, which other hosts cannot reach: check /etc/hosts",
+                        self.config.own
+                    );
                     self.reports.log(LogLevel::Error, text);
                 }
                 self.reports.clear_fault();
@@ -304,7 +310,7 @@ impl Udp {
                 self.peers.aim(self.config.port, index);
             }
             Err(error) => {
-                self.reports.fault(format!("Cannot use the address {own}, port {}: {error}", self.config.port));
+                self.reports.fault(format!("Cannot bind to {own}, port {}: {error}", self.config.port));
             }
         }
     }

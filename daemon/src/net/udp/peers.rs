@@ -103,19 +103,19 @@ impl Peers {
                 let known = listed.address.filter(|known| found.contains(known));
                 known
                     .or_else(|| self.ip_version.choose(&found))
-                    .ok_or_else(|| "it has no address of the IP version in use".to_owned())
+                    .ok_or_else(|| "no address matches totem.ip_version".to_owned())
             });
             match found {
                 Ok(address) => {
                     if listed.address != Some(address) {
-                        said.push((true, format!("{} is {address}", listed.host)));
+                        said.push((true, format!("Resolved {} to {address}", listed.host)));
                         listed.address = Some(address);
                         changed = true;
                     }
                     listed.trouble.clear();
                 }
                 Err(why) if why != listed.trouble => {
-                    said.push((false, format!("{} cannot be looked up: {why}", listed.host)));
+                    said.push((false, format!("Cannot resolve {}: {why}", listed.host)));
                     listed.trouble = why;
                 }
                 Err(_) => {}

@@ -65,7 +65,7 @@ impl Ports {
             return Ok(Ports::Udpu { main, to: BTreeMap::new(), from: at(0), offload });
         }
         let Some(group) = config.group(own) else {
-            return Err(io::Error::other("there is no broadcast with IPv6"));
+            return Err(io::Error::other("broadcast requires IPv4"));
         };
         let hear = Port::unbound(own)?;
         hear.set_reuse_address(true)?;
@@ -150,7 +150,9 @@ fn join(socket: &Socket, config: &NetConfig, group: IpAddr, own: IpAddr, index: 
             let _old = socket.set_multicast_all_v6(false);
             socket.join_multicast_v6(&group, index)
         }
-        _ => Err(io::Error::other(format!("group {group} does not go with address {own}"))),
+        _ => Err(io::Error::other(format!(
+            "multicast group {group} and local address {own} are in different address families"
+        ))),
     }
 }
 
