@@ -1,37 +1,19 @@
 //! What the libraries of cmap, cfg, quorum and votequorum share: a handle with its connection, a
 //! request and its answer as plain values, and the dispatching of events.
 //!
-//! A library says by [`Library`] what its events mean: which call of which of the program's
-//! functions. Its entry point for dispatching goes from step to step:
-//!
-//! ```ignore
-//! let mut active = match Active::<Quorum>::begin(handle, flags, FINALIZED) {
-//!     Ok(active) => active,
-//!     Err(error) => return error,
-//! };
-//! loop {
-//!     match active.step() {
-//!         Step::Call(call) => unsafe { call.run(handle) },
-//!         Step::Wait(fd) => evensong_runtime::wait(fd),
-//!         Step::Return(error) => return error,
-//!     }
-//! }
-//! ```
-//!
-//! It waits and calls back in its own frame, with nothing to destroy there, since a thread may be
-//! cancelled in either (see `turns.rs`).
+//! A library maps its events to callbacks through [`Library`], and its entry point calls [`dispatch()`].
 
 use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::Arc;
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Course, Extent, Next};
+use evensong_client::{Connection, Event, Extent};
 use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
 use evensong_proto::{Service, Status};
 
-use crate::turns::{self, Turns};
-use crate::{guard_quick, Handles};
+use crate::dispatch::{Decoded, Dispatch, Finalized, Source};
+use crate::{Handles, Turns};
 
 /// What a value of `cs_dispatch_flags_t` means; those that mean nothing act as blocking.
 fn extent(flags: u32) -> Extent {
@@ -41,15 +23,6 @@ fn extent(flags: u32) -> Extent {
         4 => Extent::OneNonblocking,
         _ => Extent::Blocking,
     }
-}
-
-/// What a dispatch answers when its handle was finalized meanwhile.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Finalized {
-    /// While the program was called.
-    called: Status,
-    /// While nothing was due.
-    waiting: Status,
 }
 
 /// Since corosync 2.
@@ -65,7 +38,7 @@ pub trait Library: Sized + 'static {
     type State: Send + Sync + 'static;
     /// What the entry point does for an event: plain data, pointers into `Held`.
     type Call: Copy;
-    /// What the pointers of a call lead to; it lives until the next step.
+    /// What the pointers of a call lead to; it lives until the callback returns.
     type Held;
 
     /// The library's handles.
@@ -131,131 +104,45 @@ impl<L: Library> Instance<L> {
     }
 }
 
-/// What the entry point does next.
-#[derive(Clone, Copy)]
-pub enum Step<C> {
-    /// Call the program; what the call points to holds until the next step.
-    Call(C),
-    /// Poll this descriptor.
-    Wait(i32),
-    /// Return this code; the turn is over.
-    Return(Status),
-}
+/// The state of one dispatch call.
+pub type Turn<L> = Dispatch<Instance<L>>;
 
-/// One call of a dispatch function. Plain data on purpose, see the module's head.
-pub struct Turn<L: Library> {
-    /// From `Arc::into_raw`; null when the turn is over.
-    instance: *const Instance<L>,
-    course: Course,
+/// [`crate::dispatch::dispatch`] for a `cs_dispatch_flags_t` value.
+pub fn dispatch<L: Library>(
+    handle: u64,
+    flags: u32,
     finalized: Finalized,
-    /// What the last call pointed to, from `Box::into_raw`; or null.
-    held: *mut L::Held,
+    callback: impl Fn(L::Call) + Copy,
+) -> Status {
+    crate::dispatch::dispatch(handle, extent(flags), finalized, |_: &Instance<L>, call| callback(call))
 }
 
-impl<L: Library> Clone for Turn<L> {
-    fn clone(&self) -> Self {
-        *self
-    }
-}
+impl<L: Library> Source for Instance<L> {
+    type Call = L::Call;
+    type Held = Box<L::Held>;
 
-impl<L: Library> Copy for Turn<L> {}
-
-/// A turn that has begun.
-pub struct Active<L: Library>(turns::Active<Turn<L>>);
-
-impl<L: Library> Active<L> {
-    /// Before anything is done but looking the handle up.
-    pub fn begin(handle: u64, flags: u32, finalized: Finalized) -> Result<Active<L>, Status> {
-        let turn = || {
-            let instance = Arc::into_raw(Instance::get(handle)?);
-            Ok(Turn { instance, course: Course::new(extent(flags)), finalized, held: std::ptr::null_mut() })
-        };
-        turns::Active::begin(L::turns(), turn).map(Active)
+    fn handles() -> &'static Handles<Self> {
+        L::handles()
     }
 
-    /// The next step; not to be called again after it said `Return`.
-    pub fn step(&mut self) -> Step<L::Call> {
-        let turn = self.0.turn();
-        let mut step = Step::Return(Status::Library);
-        guard_quick(|| {
-            step = turn.advance();
-            Status::Ok
-        });
-        if let Step::Return(_) = step {
-            guard_quick(|| {
-                turn.end(Course::end);
-                Status::Ok
-            });
-        }
-        step
-    }
-}
-
-impl<L: Library> Turn<L> {
-    fn advance(&mut self) -> Step<L::Call> {
-        self.let_go();
-        // SAFETY: from `Arc::into_raw`, given back in `end` and not before.
-        let instance = unsafe { &*self.instance };
-        if instance.finalized.load(Ordering::Relaxed) {
-            let Finalized { called, waiting } = self.finalized;
-            return Step::Return(if self.course.has_called() { called } else { waiting });
-        }
-        loop {
-            match self.course.next(&instance.connection, |_| ()) {
-                Next::Event(event) => {
-                    // One that the program has no function for counts, too.
-                    self.course.serves();
-                    // SAFETY: just taken, so the body lies in the ring and is ours; the daemon does
-                    // not write to what it has handed over.
-                    let body = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) };
-                    let Ok(event) = ControlEvent::decode(event.kind, body) else {
-                        return Step::Return(Status::Library);
-                    };
-                    if let Some((call, held)) = L::call(instance, event) {
-                        self.held = Box::into_raw(held);
-                        return Step::Call(call);
-                    }
-                }
-                Next::Wait(fd) => return Step::Wait(fd),
-                Next::Over(error) => return Step::Return(error),
-                Next::Gone if instance.finalized.load(Ordering::Acquire) => {
-                    return Step::Return(self.finalized.waiting)
-                }
-                Next::Gone => return Step::Return(Status::Library),
-            }
-        }
+    fn turns() -> &'static LocalKey<Turns<Turn<L>>> {
+        L::turns()
     }
 
-    /// Frees what the last call pointed to.
-    fn let_go(&mut self) {
-        if !self.held.is_null() {
-            // SAFETY: from `Box::into_raw`, freed once: it is null from now on.
-            drop(unsafe { Box::from_raw(self.held) });
-            self.held = std::ptr::null_mut();
-        }
+    fn connection(&self) -> &Connection {
+        &self.connection
     }
 
-    /// The turn is over: what it had is given back.
-    fn end(&mut self, last: impl FnOnce(&mut Course, &Connection)) {
-        self.let_go();
-        if !self.instance.is_null() {
-            // SAFETY: from `Arc::into_raw`, given back once: it is null from now on.
-            let instance = unsafe { Arc::from_raw(self.instance) };
-            self.instance = std::ptr::null();
-            last(&mut self.course, &instance.connection);
-        }
-    }
-}
-
-impl<L: Library> turns::Turn for Turn<L> {
-    fn is_over(&self) -> bool {
-        self.instance.is_null()
+    fn is_finalized(&self) -> bool {
+        self.finalized.load(Ordering::Acquire)
     }
 
-    fn abandon(&mut self) {
-        guard_quick(|| {
-            self.end(Course::abandon);
-            Status::Ok
-        });
+    unsafe fn decode(&self, event: &Event, held: &mut Option<Self::Held>) -> Decoded<L::Call> {
+        // SAFETY: the daemon does not write to an event until it is released.
+        let body = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) };
+        let Ok(event) = ControlEvent::decode(event.kind, body) else { return Decoded::Fatal(Status::Library) };
+        let Some((call, memory)) = L::call(self, event) else { return Decoded::Skip };
+        *held = Some(memory);
+        Decoded::Call(call)
     }
 }

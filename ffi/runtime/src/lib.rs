@@ -5,6 +5,7 @@
 
 pub mod arguments;
 pub mod control;
+pub mod dispatch;
 mod guard;
 mod handles;
 mod sys;
@@ -12,4 +13,4 @@ mod turns;
 
 pub use guard::{guard, guard_quick};
 pub use handles::Handles;
-pub use turns::{wait, Active, Turn, Turns};
+pub use turns::Turns;

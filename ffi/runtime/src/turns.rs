@@ -134,8 +134,10 @@ impl<T> Clone for Active<T> {
 
 impl<T> Copy for Active<T> {}
 
-impl<T: Turn + Copy + 'static> Active<T> {
-    /// Makes a turn and puts it into a place of this thread.
+impl<T: Turn + 'static> Active<T> {
+    /// Makes a turn and puts it into a place of this thread. Not inlined, to keep `catch_unwind` out of
+    /// the frame that waits and calls back.
+    #[inline(never)]
     pub fn begin(
         turns: &'static LocalKey<Turns<T>>,
         turn: impl FnOnce() -> Result<T, Status>,
@@ -144,15 +146,12 @@ impl<T: Turn + Copy + 'static> Active<T> {
         // Its distance from the frame that calls back is always the same.
         let frame = (&raw const begun).addr();
         guard_quick(|| {
-            if turns.try_with(Turns::is_interrupted).unwrap_or(false) {
-                begun = Err(Status::TryAgain);
-                return Status::Ok;
-            }
-            begun = turn().map(|turn| {
-                let put = turns.try_with(|turns| turns.put(turn, frame));
+            begun = match turns.try_with(Turns::is_interrupted) {
+                Ok(true) => Err(Status::TryAgain),
+                Ok(false) => turn().map(|turn| Active(turns.with(|turns| turns.put(turn, frame)))),
                 // Dispatching while the thread ends is allowed; that place is never freed.
-                Active(put.unwrap_or_else(|_| NonNull::from(Box::leak(Box::new(turn)))))
-            });
+                Err(_) => turn().map(|turn| Active(NonNull::from(Box::leak(Box::new(turn))))),
+            };
             Status::Ok
         });
         begun
@@ -163,19 +162,6 @@ impl<T: Turn + Copy + 'static> Active<T> {
         // SAFETY: a place is used by one turn at a time, and by its own thread.
         unsafe { self.0.as_mut() }
     }
-}
-
-extern "C-unwind" {
-    /// Cancellation may unwind out of it, hence not the libc crate's.
-    fn poll(fds: *mut libc::pollfd, nfds: libc::nfds_t, timeout: std::ffi::c_int) -> std::ffi::c_int;
-}
-
-/// Waits until the descriptor is readable. A signal ends the wait early, which is harmless. To be
-/// called from the entry point's own frame: a thread can be cancelled here.
-pub fn wait(fd: i32) {
-    let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
-    // SAFETY: one entry on our stack.
-    unsafe { poll(&raw mut entry, 1, -1) };
 }
 
 #[cfg(test)]

@@ -36,18 +36,8 @@ pub extern "C-unwind" fn corosync_cfg_dispatch(
     dispatch_flags: MaybeUninit<cs_dispatch_flags_t>,
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let mut active = match Active::<evensong_cfg::Cfg>::begin(cfg_handle, unsafe { number(dispatch_flags) }, FINALIZED)
-    {
-        Ok(active) => active,
-        Err(error) => return cs_error_t::from_status(error),
-    };
-    loop {
-        match active.step() {
-            Step::Call(ask) => ask.run(cfg_handle),
-            Step::Wait(fd) => evensong_runtime::wait(fd),
-            Step::Return(error) => return cs_error_t::from_status(error),
-        }
-    }
+    let flags = unsafe { number(dispatch_flags) };
+    cs_error_t::from_status(dispatch::<evensong_cfg::Cfg>(cfg_handle, flags, FINALIZED, |ask| ask.run(cfg_handle)))
 }
 
 /// The id of this node.

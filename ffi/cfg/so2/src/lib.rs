@@ -14,7 +14,8 @@ use std::mem::MaybeUninit;
 use evensong_cfg::{Cfg, Ways, Words};
 use evensong_proto::Status;
 use evensong_runtime::arguments;
-use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
+use evensong_runtime::control::{dispatch, Instance};
+use evensong_runtime::dispatch::Finalized;
 use evensong_types::number;
 use evensong_types::openais::length;
 use evensong_types::saais::*;
@@ -55,19 +56,10 @@ pub extern "C-unwind" fn openais_cfg_dispatch(
     dispatchFlags: MaybeUninit<SaDispatchFlagsT>,
 ) -> SaAisErrorT {
     // SAFETY: arguments of a C call are initialized.
-    let mut active = match Active::<Cfg>::begin(cfg_handle, unsafe { number(dispatchFlags) }, FINALIZED) {
-        Ok(active) => active,
-        Err(error) => return SaAisErrorT::from_status(error),
-    };
-    loop {
-        match active.step() {
-            Step::Call(ask) => ask.run(cfg_handle),
-            Step::Wait(fd) => evensong_runtime::wait(fd),
-            // The handle was finalized meanwhile.
-            Step::Return(Status::BadHandle) => return SaAisErrorT::SA_AIS_OK,
-            Step::Return(error) => return SaAisErrorT::from_status(error),
-        }
-    }
+    let flags = unsafe { number(dispatchFlags) };
+    SaAisErrorT::from_status(dispatch::<Cfg>(cfg_handle, flags, Finalized::always(Status::Ok), |ask| {
+        ask.run(cfg_handle)
+    }))
 }
 
 /// Closes the connection; the handle is bad from now on.

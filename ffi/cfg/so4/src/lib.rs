@@ -14,7 +14,7 @@ use evensong_cfg::{tell, Cfg, Ways, Words};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
 use evensong_runtime::arguments::needed;
-use evensong_runtime::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
+use evensong_runtime::control::{dispatch, Instance, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use types::*;

@@ -15,7 +15,7 @@ use evensong_cfg::types::*;
 use evensong_cfg::{tell, Cfg, Ways, Words};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
-use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
+use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 type NodeNumber = c_uint;

@@ -16,7 +16,7 @@ use evensong_cfg::{tell, Ways, Words};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
 use evensong_runtime::arguments::needed;
-use evensong_runtime::control::{Active, Step, FINALIZED};
+use evensong_runtime::control::{dispatch, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use types::*;

@@ -7,7 +7,7 @@
 //! functions of trackers.
 //!
 //! Functions check, convert and call one safe function, all inside the guard; `cmap_dispatch` is
-//! the exception, see `evensong_runtime::control`.
+//! the exception, see `evensong_runtime::dispatch`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
@@ -24,7 +24,7 @@ use std::sync::atomic::Ordering;
 use evensong_proto::cmap::Request;
 use evensong_proto::{Status, Value};
 use evensong_runtime::arguments::{answer, done, needed, store};
-use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
+use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use arguments::{key, status};
@@ -67,18 +67,9 @@ pub extern "C-unwind" fn cmap_dispatch(
     dispatch_types: MaybeUninit<cs_dispatch_flags_t>,
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let mut active = match Active::<Cmap>::begin(handle, unsafe { number(dispatch_types) }, FINALIZED) {
-        Ok(active) => active,
-        Err(error) => return cs_error_t::from_status(error),
-    };
-    loop {
-        match active.step() {
-            // SAFETY: what it points to holds until the next step.
-            Step::Call(notice) => unsafe { notice.run(handle) },
-            Step::Wait(fd) => evensong_runtime::wait(fd),
-            Step::Return(error) => return cs_error_t::from_status(error),
-        }
-    }
+    let flags = unsafe { number(dispatch_types) };
+    // SAFETY: the pointers in a call are valid until the closure returns.
+    cs_error_t::from_status(dispatch::<Cmap>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
 /// The pointer that the program keeps with the handle.

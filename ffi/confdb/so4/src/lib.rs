@@ -17,7 +17,7 @@ use evensong_confdb::types::*;
 use evensong_confdb::{bytes, handle_of, number_of, Confdb, Seen, State, Type, Which};
 use evensong_proto::Status;
 use evensong_runtime::arguments::{answer, needed};
-use evensong_runtime::control::{Active, Instance, Step, FINALIZED_1};
+use evensong_runtime::control::{dispatch, Instance, FINALIZED_1};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 use places::{put, put_anywhere, put_name, put_type, text};
@@ -101,18 +101,9 @@ pub extern "C-unwind" fn confdb_dispatch(
     dispatch_types: MaybeUninit<cs_dispatch_flags_t>,
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let mut active = match Active::<Confdb>::begin(handle, unsafe { number(dispatch_types) }, FINALIZED_1) {
-        Ok(active) => active,
-        Err(error) => return cs_error_t::from_status(error),
-    };
-    loop {
-        match active.step() {
-            // SAFETY: what they point to holds until the next step.
-            Step::Call(notices) => unsafe { notices.run(handle) },
-            Step::Wait(fd) => evensong_runtime::wait(fd),
-            Step::Return(error) => return cs_error_t::from_status(error),
-        }
-    }
+    let flags = unsafe { number(dispatch_types) };
+    // SAFETY: the pointers in a call are valid until the closure returns.
+    cs_error_t::from_status(dispatch::<Confdb>(handle, flags, FINALIZED_1, |notices| unsafe { notices.run(handle) }))
 }
 
 /// The program's functions are called, from now on, for changes of an object: its keys, and objects in it;

@@ -1,20 +1,15 @@
-//! Dispatching: from events in the ring to calls of the program's functions.
-//!
-//! Programs cancel threads that wait here (pthread_cancel), and their functions may end the
-//! thread. So [`dispatch`] waits and calls back outside the guard, in a frame where nothing needs
-//! to be destroyed; between that it takes guarded steps of a [`Turn`], which lies in a place of the
-//! thread. The end of a thread that was cancelled cleans it up: what the callback had is released,
-//! the reference to the handle is given back. No lock is held meanwhile.
+//! Decodes evs events into callbacks for the common dispatcher.
 
 use std::ffi::c_void;
 use std::sync::atomic::Ordering;
-use std::sync::Arc;
+use std::thread::LocalKey;
 
-use evensong_client::{Connection, Course, Event, Extent, Next};
+use evensong_client::{Connection, Event, Extent};
 use evensong_proto::event::{self, kind};
 use evensong_proto::ids::RingId;
 use evensong_proto::Status;
-use evensong_runtime::{guard_quick, Active};
+use evensong_runtime::dispatch::{Decoded, Dispatch, Finalized, Source};
+use evensong_runtime::{Handles, Turns};
 
 use crate::instance::{Generation, Instance};
 
@@ -51,123 +46,65 @@ pub struct Configuration {
     pub joined: List,
 }
 
-enum Step {
+/// The arguments of one callback.
+#[derive(Clone, Copy)]
+pub enum Call {
     Deliver(Message),
     Configuration(Configuration),
-    /// Poll this descriptor.
-    Wait(i32),
-    /// The turn is over.
-    Return(Status),
 }
 
-/// Calls the program's functions for what is due. The frame has nothing to destroy, see above.
+/// The state of one dispatch call.
+pub type Turn<G> = Dispatch<Instance<G>>;
+
+/// Runs the client's callbacks for pending events.
 pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> Status {
-    let begun = Active::begin(G::turns(), || match G::handles().get(handle) {
-        Some(instance) => Ok(Turn::new(instance, extent)),
-        None => Err(Status::BadHandle),
-    });
-    let mut turn = match begun {
-        Ok(turn) => turn,
-        Err(error) => return error,
+    // SAFETY: the pointers in a call are valid until this closure returns.
+    let callback = move |instance: &Instance<G>, call| unsafe {
+        match call {
+            Call::Deliver(message) => instance.callbacks.deliver(instance, handle, message),
+            Call::Configuration(change) => instance.callbacks.configuration(instance, handle, change),
+        }
     };
-    // SAFETY: from `Arc::into_raw`, given back by the step that says `Return` and not before.
-    let instance = unsafe { &*turn.turn().instance };
-    let callbacks = instance.callbacks;
-    loop {
-        match turn.turn().step() {
-            // SAFETY: the pointers hold until the next step.
-            Step::Deliver(message) => unsafe { callbacks.deliver(instance, handle, message) },
-            // SAFETY: as above.
-            Step::Configuration(change) => unsafe { callbacks.configuration(instance, handle, change) },
-            Step::Wait(fd) => evensong_runtime::wait(fd),
-            Step::Return(error) => return error,
-        }
-    }
+    evensong_runtime::dispatch::dispatch(
+        handle,
+        extent,
+        Finalized { called: G::FINALIZED, waiting: G::FINALIZED_WAITING },
+        callback,
+    )
 }
 
-/// The state of one dispatch. Plain data on purpose, see the module's head.
-#[derive(Clone, Copy)]
-pub struct Turn<G: Generation> {
-    /// From `Arc::into_raw`; null when the turn is over.
-    instance: *const Instance<G>,
-    course: Course,
-}
+impl<G: Generation> Source for Instance<G> {
+    type Call = Call;
+    type Held = ();
 
-impl<G: Generation> Turn<G> {
-    fn new(instance: Arc<Instance<G>>, extent: Extent) -> Turn<G> {
-        Turn { instance: Arc::into_raw(instance), course: Course::new(extent) }
+    fn handles() -> &'static Handles<Self> {
+        G::handles()
     }
 
-    /// Works up to the next thing that has to be done outside. Not called again after it said
-    /// `Return`.
-    fn step(&mut self) -> Step {
-        let mut step = Step::Return(Status::Library);
-        guard_quick(|| {
-            step = self.advance();
-            Status::Ok
-        });
-        if let Step::Return(_) = step {
-            guard_quick(|| {
-                self.end(Course::end);
-                Status::Ok
-            });
+    fn turns() -> &'static LocalKey<Turns<Turn<G>>> {
+        G::turns()
+    }
+
+    fn connection(&self) -> &Connection {
+        &self.connection
+    }
+
+    fn is_finalized(&self) -> bool {
+        self.finalized.load(Ordering::Acquire)
+    }
+
+    #[inline]
+    unsafe fn decode(&self, event: &Event, _: &mut Option<()>) -> Decoded<Call> {
+        match event.kind {
+            kind::EVS_DELIVER => Decoded::Call(Call::Deliver(Message {
+                node: event.a,
+                start: event.body.cast(),
+                len: event.len as usize,
+            })),
+            // SAFETY: the event has not been released.
+            kind::EVS_CONFCHG => unsafe { configuration(event) },
+            _ => Decoded::Fatal(Status::Library),
         }
-        step
-    }
-
-    fn advance(&mut self) -> Step {
-        // SAFETY: from `Arc::into_raw`, given back in `end` and not before.
-        let instance = unsafe { &*self.instance };
-        if instance.finalized.load(Ordering::Relaxed) {
-            return Step::Return(if self.course.has_called() { G::FINALIZED } else { G::FINALIZED_WAITING });
-        }
-        match self.course.next(&instance.connection, |_| ()) {
-            Next::Event(event) => {
-                self.course.serves();
-                // SAFETY: just taken, so the body lies in the ring and is ours.
-                unsafe { step_for(&event) }
-            }
-            Next::Wait(fd) => Step::Wait(fd),
-            Next::Over(error) => Step::Return(error),
-            Next::Gone if instance.finalized.load(Ordering::Acquire) => Step::Return(G::FINALIZED_WAITING),
-            Next::Gone => Step::Return(Status::Library),
-        }
-    }
-
-    /// The turn is over: what it had is given back.
-    fn end(&mut self, last: impl FnOnce(&mut Course, &Connection)) {
-        if !self.instance.is_null() {
-            // SAFETY: from `Arc::into_raw`, given back once: it is null from now on.
-            let instance = unsafe { Arc::from_raw(self.instance) };
-            self.instance = std::ptr::null();
-            last(&mut self.course, &instance.connection);
-        }
-    }
-}
-
-impl<G: Generation> evensong_runtime::Turn for Turn<G> {
-    fn is_over(&self) -> bool {
-        self.instance.is_null()
-    }
-
-    fn abandon(&mut self) {
-        guard_quick(|| {
-            self.end(Course::abandon);
-            Status::Ok
-        });
-    }
-}
-
-/// # Safety
-/// The body of the event lies in memory of ours.
-unsafe fn step_for(event: &Event) -> Step {
-    match event.kind {
-        kind::EVS_DELIVER => {
-            Step::Deliver(Message { node: event.a, start: event.body.cast(), len: event.len as usize })
-        }
-        // SAFETY: the caller's promise.
-        kind::EVS_CONFCHG => unsafe { configuration(event) },
-        _ => Step::Return(Status::Library),
     }
 }
 
@@ -176,20 +113,20 @@ unsafe fn step_for(event: &Event) -> Step {
 ///
 /// # Safety
 /// The body of the event lies in memory of ours.
-unsafe fn configuration(event: &Event) -> Step {
+unsafe fn configuration(event: &Event) -> Decoded<Call> {
     // SAFETY: the caller's promise; the daemon does not write to what it has handed over.
     let copy = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) }.to_vec();
-    let Ok(change) = event::decode_evs_confchg(&copy) else { return Step::Return(Status::Library) };
+    let Ok(change) = event::decode_evs_confchg(&copy) else { return Decoded::Fatal(Status::Library) };
     let (members, left, joined) = (change.members.len(), change.left.len(), change.joined.len());
     let lists = copy.len() - (members + left + joined) * size_of::<u32>();
     let list = |before: usize, len: usize| {
         let at = lists + before * size_of::<u32>();
         List { start: event.body.wrapping_add(at).cast(), len }
     };
-    Step::Configuration(Configuration {
+    Decoded::Call(Call::Configuration(Configuration {
         ring: change.ring,
         members: list(0, members),
         left: list(members, left),
         joined: list(members + left, joined),
-    })
+    }))
 }

@@ -27,18 +27,8 @@ pub extern "C-unwind" fn quorum_dispatch(
     if !(1..=FLAGS as u32).contains(&flags) {
         return cs_error_t::CS_ERR_INVALID_PARAM;
     }
-    let mut active = match Active::<Quorum>::begin(handle, flags, FINALIZED) {
-        Ok(active) => active,
-        Err(error) => return cs_error_t::from_status(error),
-    };
-    loop {
-        match active.step() {
-            // SAFETY: what it points to holds until the next step.
-            Step::Call(notice) => unsafe { notice.run(handle) },
-            Step::Wait(fd) => evensong_runtime::wait(fd),
-            Step::Return(error) => return cs_error_t::from_status(error),
-        }
-    }
+    // SAFETY: the pointers in a call are valid until the closure returns.
+    cs_error_t::from_status(dispatch::<Quorum>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
 /// Whether this partition has quorum.

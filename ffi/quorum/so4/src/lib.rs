@@ -15,7 +15,7 @@ use evensong_proto::Status;
 use evensong_quorum::types::*;
 use evensong_quorum::{ask, connect, Callbacks, Quorum};
 use evensong_runtime::arguments::{self, answer, done};
-use evensong_runtime::control::{Active, Instance, Step, FINALIZED_1 as FINALIZED};
+use evensong_runtime::control::{dispatch, Instance, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;

@@ -1,6 +1,7 @@
 //! What the watching parent asks the daemon: whether there is quorum, and to keep the state of its
 //! child in the configuration map, in keys `resources.process.PID.`.
 
+use std::cell::Cell;
 use std::os::fd::RawFd;
 use std::thread::LocalKey;
 
@@ -8,7 +9,8 @@ use evensong_client::Service;
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::{quorum, Status, Value};
-use evensong_runtime::control::{Active, Instance, Library, Step, Turn, FINALIZED};
+use evensong_runtime::arguments::done;
+use evensong_runtime::control::{dispatch, Instance, Library, Turn, FINALIZED};
 use evensong_runtime::{Handles, Turns};
 
 /// `CS_TRACK_CHANGES`: the present state comes first, then each change.
@@ -69,15 +71,8 @@ impl Cluster {
     }
 
     fn hear_quorum(&mut self, flags: u32) -> Result<(), Status> {
-        let mut active = Active::<Quorum>::begin(self.quorum.unwrap_or_default(), flags, FINALIZED)?;
-        loop {
-            match active.step() {
-                Step::Call(quorate) => self.quorate = quorate,
-                Step::Wait(fd) => evensong_runtime::wait(fd),
-                Step::Return(Status::Ok) => return Ok(()),
-                Step::Return(error) => return Err(error),
-            }
-        }
+        let quorate = Cell::from_mut(&mut self.quorate);
+        done(dispatch::<Quorum>(self.quorum.unwrap_or_default(), flags, FINALIZED, |now| quorate.set(now)))
     }
 
     /// Whether there was quorum when that was last looked at.

@@ -20,18 +20,8 @@ pub extern "C-unwind" fn votequorum_dispatch(
     if !(1..=FLAGS as u32).contains(&flags) {
         return cs_error_t::CS_ERR_INVALID_PARAM;
     }
-    let mut active = match Active::<Votequorum>::begin(handle, flags, FINALIZED) {
-        Ok(active) => active,
-        Err(error) => return cs_error_t::from_status(error),
-    };
-    loop {
-        match active.step() {
-            // SAFETY: what it points to holds until the next step.
-            Step::Call(notice) => unsafe { notice.run(handle) },
-            Step::Wait(fd) => evensong_runtime::wait(fd),
-            Step::Return(error) => return cs_error_t::from_status(error),
-        }
-    }
+    // SAFETY: the pointers in a call are valid until the closure returns.
+    cs_error_t::from_status(dispatch::<Votequorum>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
 /// A descriptor to poll: readable while `votequorum_dispatch` has something to do. Not to be read

@@ -14,7 +14,7 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::Request;
 use evensong_proto::Status;
 use evensong_runtime::arguments::{self, answer, done};
-use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
+use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::types::*;

@@ -17,7 +17,7 @@ use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::votequorum::Request;
 use evensong_proto::Status;
 use evensong_runtime::arguments::{self, answer, done};
-use evensong_runtime::control::{Active, Instance, Step, FINALIZED};
+use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::callbacks::votequorum_callbacks_t;
 use evensong_votequorum::info::votequorum_info;
