@@ -1,5 +1,10 @@
 /*
  * The configuration map: libcmap.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -31,12 +36,12 @@ enum cmap_map_t {
 typedef enum cmap_map_t cmap_map_t;
 
 /**
- * Longest name of a key.
+ * Maximum length of a key name.
  */
 #define CMAP_KEYNAME_MAXLEN 255
 
 /**
- * Shortest name of a key.
+ * Minimum length of a key name.
  */
 #define CMAP_KEYNAME_MINLEN 3
 
@@ -56,7 +61,7 @@ typedef enum cmap_map_t cmap_map_t;
 #define CMAP_TRACK_MODIFY 2
 
 /**
- * Track all keys that begin with the name. Callbacks never get this.
+ * Treat the key name as a prefix. Never passed to a callback.
  */
 #define CMAP_TRACK_PREFIX 8
 
@@ -105,50 +110,50 @@ enum cmap_value_types_t {
    */
   CMAP_VALUETYPE_DOUBLE = 10,
   /**
-   * Text with its final NUL.
+   * NUL-terminated string.
    */
   CMAP_VALUETYPE_STRING = 11,
   /**
-   * Any bytes.
+   * Binary data.
    */
   CMAP_VALUETYPE_BINARY = 12,
 };
 
 /**
- * Handle of a connection, from `cmap_initialize`. 0 is never valid.
+ * Connection handle from `cmap_initialize`. 0 is never valid.
  */
 typedef uint64_t cmap_handle_t;
 
 /**
- * Handle of an iteration, from `cmap_iter_init`.
+ * Iterator handle from `cmap_iter_init`.
  */
 typedef uint64_t cmap_iter_handle_t;
 
 /**
- * Handle of a tracker, from `cmap_track_add`.
+ * Tracker handle from `cmap_track_add`.
  */
 typedef uint64_t cmap_track_handle_t;
 
 /**
- * A value in a callback. Where there is none, `type` and `len` are 0.
+ * A value passed to a callback. `type` and `len` are 0 if there is no value.
  */
 struct cmap_notify_value {
   /**
-   * Its type.
+   * Type of the value.
    */
   enum cmap_value_types_t type;
   /**
-   * Its length in bytes; a text's includes its final NUL.
+   * Length in bytes, including a string's terminating NUL.
    */
   size_t len;
   /**
-   * Its bytes, valid until the function returns.
+   * The value, valid until the callback returns.
    */
   const void *data;
 };
 
 /**
- * Gets a change of a tracked key. `event` is one of `CMAP_TRACK_ADD`, `CMAP_TRACK_MODIFY` and
+ * Called when a tracked key changes. `event` is `CMAP_TRACK_ADD`, `CMAP_TRACK_MODIFY` or
  * `CMAP_TRACK_DELETE`.
  */
 typedef void (*cmap_notify_fn_t)(cmap_handle_t cmap_handle,
@@ -164,45 +169,48 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon, for the configuration.
+ * Connects to the daemon's configuration map and stores the new handle.
  */
 cs_error_t cmap_initialize(cmap_handle_t *handle);
 
 /**
- * Connects to the daemon, for one of the maps.
+ * Connects to the given map of the daemon and stores the new handle.
  */
 cs_error_t cmap_initialize_map(cmap_handle_t *handle, cmap_map_t map);
 
 /**
- * Closes the connection; the handle, its iterations and trackers are bad from now on.
+ * Closes the connection and invalidates the handle, its iterators and its trackers.
  */
 cs_error_t cmap_finalize(cmap_handle_t handle);
 
 /**
- * A descriptor to poll: readable while `cmap_dispatch` has something to do. Not to be read from,
- * not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for `cmap_dispatch` or
+ * the connection is lost. Do not read from it or close it.
  */
 cs_error_t cmap_fd_get(cmap_handle_t handle, int *fd);
 
 /**
- * Calls the functions of trackers for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `cmap_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `cmap_finalize`.
  */
 cs_error_t cmap_dispatch(cmap_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * The pointer that the program keeps with the handle.
+ * Gets the handle's context pointer.
  */
 cs_error_t cmap_context_get(cmap_handle_t handle, const void **context);
 
 /**
- * Sets the pointer that the program keeps with the handle.
+ * Sets the handle's context pointer. The library never dereferences it.
  */
 cs_error_t cmap_context_set(cmap_handle_t handle, const void *context);
 
 /**
- * Sets a key, which may be new. The length must be that of the type; a text's may leave the
- * final NUL out, or cut the text.
+ * Creates or updates a key. The length must match the type. A string's length may exclude the
+ * terminating NUL; a shorter length truncates the string.
+ *
+ * Returns `CS_ERR_ACCESS` if the key is read-only.
  */
 cs_error_t cmap_set(cmap_handle_t handle,
                     const char *key_name,
@@ -211,68 +219,72 @@ cs_error_t cmap_set(cmap_handle_t handle,
                     enum cmap_value_types_t type);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_int8(cmap_handle_t handle, const char *key_name, int8_t value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_uint8(cmap_handle_t handle, const char *key_name, uint8_t value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_int16(cmap_handle_t handle, const char *key_name, int16_t value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_uint16(cmap_handle_t handle, const char *key_name, uint16_t value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_int32(cmap_handle_t handle, const char *key_name, int32_t value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_uint32(cmap_handle_t handle, const char *key_name, uint32_t value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_int64(cmap_handle_t handle, const char *key_name, int64_t value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_uint64(cmap_handle_t handle, const char *key_name, uint64_t value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_float(cmap_handle_t handle, const char *key_name, float value);
 
 /**
- * As `cmap_set`.
+ * Creates or updates a key with a value of this type; see `cmap_set`.
  */
 cs_error_t cmap_set_double(cmap_handle_t handle, const char *key_name, double value);
 
 /**
- * Sets a key to a text.
+ * Creates or updates a key with a string value; see `cmap_set`.
  */
 cs_error_t cmap_set_string(cmap_handle_t handle, const char *key_name, const char *value);
 
 /**
  * Deletes a key.
+ *
+ * Returns `CS_ERR_NOT_EXIST` if there is no such key, and `CS_ERR_ACCESS` if it is read-only.
  */
 cs_error_t cmap_delete(cmap_handle_t handle, const char *key_name);
 
 /**
- * Length, type and value of a key; what is not wanted may be NULL. For a value `value_len` says
- * how much room there is, and then how much was used.
+ * Gets the value, length and type of a key. Outputs that are not needed may be NULL. If `value` is
+ * given, `value_len` holds the buffer size on entry and the value's length on return.
+ *
+ * Returns `CS_ERR_NOT_EXIST` if there is no such key.
  */
 cs_error_t cmap_get(cmap_handle_t handle,
                     const char *key_name,
@@ -281,80 +293,86 @@ cs_error_t cmap_get(cmap_handle_t handle,
                     enum cmap_value_types_t *type);
 
 /**
- * The value of a key that has this type; `CS_ERR_INVALID_PARAM` where it has another.
+ * Gets the value of a key of this type.
+ *
+ * Returns `CS_ERR_NOT_EXIST` if there is no such key, and `CS_ERR_INVALID_PARAM` if it has another
+ * type.
  */
 cs_error_t cmap_get_int8(cmap_handle_t handle, const char *key_name, int8_t *i8);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_uint8(cmap_handle_t handle, const char *key_name, uint8_t *u8);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_int16(cmap_handle_t handle, const char *key_name, int16_t *i16);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_uint16(cmap_handle_t handle, const char *key_name, uint16_t *u16);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_int32(cmap_handle_t handle, const char *key_name, int32_t *i32);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_uint32(cmap_handle_t handle, const char *key_name, uint32_t *u32);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_int64(cmap_handle_t handle, const char *key_name, int64_t *i64);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_uint64(cmap_handle_t handle, const char *key_name, uint64_t *u64);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_float(cmap_handle_t handle, const char *key_name, float *flt);
 
 /**
- * As `cmap_get_int8`.
+ * Gets the value of a key of this type; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_double(cmap_handle_t handle, const char *key_name, double *dbl);
 
 /**
- * The text of a key, in memory that the program gives back with `free`.
+ * Gets a copy of a string value, which the caller must `free`; see `cmap_get_int8`.
  */
 cs_error_t cmap_get_string(cmap_handle_t handle, const char *key_name, char **str);
 
 /**
- * Adds one to a key that is a whole number; it wraps at its width.
+ * Increments an integer key, wrapping on overflow.
  */
 cs_error_t cmap_inc(cmap_handle_t handle, const char *key_name);
 
 /**
- * Takes one from a key that is a whole number; it wraps at its width.
+ * Decrements an integer key, wrapping on underflow.
  */
 cs_error_t cmap_dec(cmap_handle_t handle, const char *key_name);
 
 /**
- * Begins to go through all keys that begin with `prefix`, in order; NULL: through all.
+ * Starts an ordered iteration over the keys that begin with `prefix`, or over all keys if it is
+ * NULL.
  */
 cs_error_t cmap_iter_init(cmap_handle_t handle,
                           const char *prefix,
                           cmap_iter_handle_t *cmap_iter_handle);
 
 /**
- * The next key, with length and type of its value if wanted; `CS_ERR_NO_SECTIONS` at the end.
- * `key_name` has room for `CMAP_KEYNAME_MAXLEN` characters and a NUL.
+ * Gets the next key and, optionally, the length and type of its value. `key_name` must hold
+ * `CMAP_KEYNAME_MAXLEN` + 1 bytes.
+ *
+ * Returns `CS_ERR_NO_SECTIONS` after the last key.
  */
 cs_error_t cmap_iter_next(cmap_handle_t handle,
                           cmap_iter_handle_t iter_handle,
@@ -363,13 +381,13 @@ cs_error_t cmap_iter_next(cmap_handle_t handle,
                           enum cmap_value_types_t *type);
 
 /**
- * Ends an iteration.
+ * Ends an iteration and invalidates its handle.
  */
 cs_error_t cmap_iter_finalize(cmap_handle_t handle, cmap_iter_handle_t iter_handle);
 
 /**
- * Has `notify_fn` called by `cmap_dispatch` whenever a key changes as `track_type` says, the sum of
- * `CMAP_TRACK_*`; NULL for `key_name` stands for a name without characters.
+ * Tracks a key: `cmap_dispatch` calls `notify_fn` for each change that matches `track_type`, a
+ * bitwise OR of `CMAP_TRACK_*`. A NULL `key_name` is treated as an empty string.
  */
 cs_error_t cmap_track_add(cmap_handle_t handle,
                           const char *key_name,
@@ -379,7 +397,7 @@ cs_error_t cmap_track_add(cmap_handle_t handle,
                           cmap_track_handle_t *cmap_track_handle);
 
 /**
- * Ends a tracker. Changes that it has not been told of yet are dropped.
+ * Removes a tracker and discards its pending notifications.
  */
 cs_error_t cmap_track_delete(cmap_handle_t handle, cmap_track_handle_t track_handle);
 

@@ -1,5 +1,6 @@
 /*
- * Numbers of the corosync services and limits of a cluster.
+ * Service ids and cluster limits.
+ *
  * Generated from the libraries' sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -9,20 +10,20 @@
 
 #include <netinet/in.h>
 
-/* Most nodes of a cluster. */
+/* Maximum number of nodes in a cluster. */
 #ifdef HAVE_SMALL_MEMORY_FOOTPRINT
 #define PROCESSOR_COUNT_MAX 16
 #else
 #define PROCESSOR_COUNT_MAX 384
 #endif
 
-/* Bytes that hold an address of any family. */
+/* Size of an address of any family, in bytes. */
 #ifndef TOTEMIP_ADDRLEN
 #define TOTEMIP_ADDRLEN (sizeof(struct in6_addr))
 #endif
 
 /**
- * Numbers of the services.
+ * Service ids.
  */
 enum corosync_service_types {
   /**
@@ -46,7 +47,7 @@ enum corosync_service_types {
    */
   PLOAD_SERVICE = 4,
   /**
-   * Votes.
+   * Vote-based quorum.
    */
   VOTEQUORUM_SERVICE = 5,
   /**

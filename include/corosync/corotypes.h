@@ -1,5 +1,6 @@
 /*
- * Common types of the corosync interfaces, as evensong serves them.
+ * Common types of the corosync APIs.
+ *
  * Generated from the libraries' sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -18,7 +19,7 @@
 #define CS_MAX(x, y) (((x) > (y)) ? (x) : (y))
 #define CS_TIME_END ((cs_time_t)0x7FFFFFFFFFFFFFFFULL)
 
-/* How node and ring ids are printed. */
+/* printf formats of node ids and ring ids. */
 #define CS_PRI_NODE_ID "%" PRIu32
 #define CS_PRI_NODE_ID_PADDED "%10" PRIu32
 #define CS_PRI_RING_ID_SEQ "%" PRIx64
@@ -35,43 +36,43 @@
 #define CS_TIME_NS_IN_USEC 1000ULL
 
 /**
- * Longest name in a `cs_name_t`, in bytes.
+ * Maximum length of a `cs_name_t`, in bytes.
  */
 #define CS_MAX_NAME_LENGTH 256
 
 /**
- * Tracking: tell the present state.
+ * Tracking flag: report the current state.
  */
 #define CS_TRACK_CURRENT 1
 
 /**
- * Tracking: tell every change, with all members.
+ * Tracking flag: report every change, with all members.
  */
 #define CS_TRACK_CHANGES 2
 
 /**
- * Tracking: tell every change, with the changed members only.
+ * Tracking flag: report every change, with the changed members only.
  */
 #define CS_TRACK_CHANGES_ONLY 4
 
 /**
- * How much a dispatch call does, and whether it waits.
+ * Dispatch mode: how many events a call delivers, and whether it blocks.
  */
 enum cs_dispatch_flags_t {
   /**
-   * Wait for one event and hand it out.
+   * Wait for one event and deliver it.
    */
   CS_DISPATCH_ONE = 1,
   /**
-   * Hand out what is there, without waiting.
+   * Deliver all pending events without blocking.
    */
   CS_DISPATCH_ALL = 2,
   /**
-   * Hand out events until the handle is finalized.
+   * Deliver events until the handle is finalized.
    */
   CS_DISPATCH_BLOCKING = 3,
   /**
-   * Hand out one event if there is one, else return `CS_ERR_TRY_AGAIN`.
+   * Deliver one pending event, or return `CS_ERR_TRY_AGAIN` if there is none.
    */
   CS_DISPATCH_ONE_NONBLOCKING = 4,
 };
@@ -85,7 +86,7 @@ enum cs_error_t {
    */
   CS_OK = 1,
   /**
-   * The daemon is not there, went away, or something failed inside the library.
+   * The daemon is not running, the connection was lost, or an internal error occurred.
    */
   CS_ERR_LIBRARY = 2,
   /**
@@ -97,15 +98,15 @@ enum cs_error_t {
    */
   CS_ERR_INIT = 4,
   /**
-   * Time ran out.
+   * The operation timed out.
    */
   CS_ERR_TIMEOUT = 5,
   /**
-   * Not possible just now; the same call may succeed later.
+   * Temporary failure; the same call may succeed later.
    */
   CS_ERR_TRY_AGAIN = 6,
   /**
-   * An argument is wrong.
+   * An argument is invalid.
    */
   CS_ERR_INVALID_PARAM = 7,
   /**
@@ -117,15 +118,15 @@ enum cs_error_t {
    */
   CS_ERR_BAD_HANDLE = 9,
   /**
-   * In use by someone else.
+   * The resource is busy.
    */
   CS_ERR_BUSY = 10,
   /**
-   * Not permitted.
+   * Permission denied.
    */
   CS_ERR_ACCESS = 11,
   /**
-   * What was named does not exist.
+   * The object does not exist.
    */
   CS_ERR_NOT_EXIST = 12,
   /**
@@ -133,7 +134,7 @@ enum cs_error_t {
    */
   CS_ERR_NAME_TOO_LONG = 13,
   /**
-   * It exists already.
+   * The object already exists.
    */
   CS_ERR_EXIST = 14,
   /**
@@ -149,7 +150,7 @@ enum cs_error_t {
    */
   CS_ERR_NAME_NOT_FOUND = 17,
   /**
-   * Out of some resource.
+   * A resource limit was reached.
    */
   CS_ERR_NO_RESOURCES = 18,
   /**
@@ -165,7 +166,7 @@ enum cs_error_t {
    */
   CS_ERR_FAILED_OPERATION = 21,
   /**
-   * A message is damaged.
+   * A message is invalid.
    */
   CS_ERR_MESSAGE_ERROR = 22,
   /**
@@ -181,11 +182,11 @@ enum cs_error_t {
    */
   CS_ERR_BAD_FLAGS = 25,
   /**
-   * Larger than the limit.
+   * The size limit was exceeded.
    */
   CS_ERR_TOO_BIG = 26,
   /**
-   * Nothing left to go through.
+   * The iteration has ended.
    */
   CS_ERR_NO_SECTIONS = 27,
   /**
@@ -203,20 +204,20 @@ enum cs_error_t {
 };
 
 /**
- * A point in time or a span, in nanoseconds.
+ * A timestamp or duration, in nanoseconds.
  */
 typedef int64_t cs_time_t;
 
 /**
- * A name: a length and that many bytes.
+ * A length-prefixed name.
  */
 struct cs_name_t {
   /**
-   * Bytes of `value` in use.
+   * Length of `value`, in bytes.
    */
   uint16_t length;
   /**
-   * The bytes, not ended by a NUL.
+   * The name, not NUL-terminated.
    */
   uint8_t value[CS_MAX_NAME_LENGTH];
 };
@@ -244,19 +245,17 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Turns a result of the libqb kind (0 or more: fine, negative: minus an errno) into an
- * error code.
+ * Returns the error code for a libqb result (0 or more for success, otherwise a negative errno).
  */
 enum cs_error_t qb_to_cs_error(int result);
 
 /**
- * Text of an error code; never NULL, not to be freed.
+ * Returns a static string that names an error code; never NULL.
  */
 const char *cs_strerror(enum cs_error_t err);
 
 /**
- * Turns a result of the handle database of `corosync/hdb.h` (0 or minus an errno) into an
- * error code.
+ * Returns the error code for a result of `corosync/hdb.h` (0 or a negative errno).
  */
 enum cs_error_t hdb_error_to_cs(int res);
 
@@ -270,7 +269,7 @@ typedef enum cs_dispatch_flags_t cs_dispatch_flags_t;
 typedef enum cs_error_t cs_error_t;
 
 /**
- * Nanoseconds of a clock that only goes forward, where the system has one.
+ * Returns the time in nanoseconds, from the monotonic clock if the system has one.
  */
 static inline uint64_t cs_timestamp_get(void)
 {

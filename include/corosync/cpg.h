@@ -1,5 +1,10 @@
 /*
  * Closed process groups: libcpg.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -13,22 +18,22 @@
 #include <corosync/corotypes.h>
 
 /**
- * Longest name of a group, in bytes.
+ * Maximum length of a group name, in bytes.
  */
 #define CPG_MAX_NAME_LENGTH 128
 
 /**
- * Most members of a group.
+ * Maximum number of members in a group.
  */
 #define CPG_MEMBERS_MAX 128
 
 /**
- * Flag of model 1: deliver the present ring when the handle first joins a group.
+ * Model 1 flag: deliver the current ring membership when the handle first joins a group.
  */
 #define CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF 1
 
 /**
- * Whether a program should hold back messages.
+ * Flow control state.
  */
 enum cpg_flow_control_state_t {
   /**
@@ -36,35 +41,35 @@ enum cpg_flow_control_state_t {
    */
   CPG_FLOW_CONTROL_DISABLED,
   /**
-   * Messages should be held back.
+   * The client should stop sending.
    */
   CPG_FLOW_CONTROL_ENABLED,
 };
 
 /**
- * What is promised about the delivery of a message.
+ * Delivery guarantee of a message.
  */
 enum cpg_guarantee_t {
   /**
-   * Served as agreed.
+   * Treated as agreed order.
    */
   CPG_TYPE_UNORDERED,
   /**
-   * Served as agreed.
+   * Treated as agreed order.
    */
   CPG_TYPE_FIFO,
   /**
-   * One order for all members.
+   * Agreed order: all members deliver messages in the same order.
    */
   CPG_TYPE_AGREED,
   /**
-   * As agreed, and delivered only when every member has it.
+   * Safe order: agreed order, and delivered only after every member has received the message.
    */
   CPG_TYPE_SAFE,
 };
 
 /**
- * What an iteration goes through.
+ * Scope of an iteration.
  */
 enum cpg_iteration_type_t {
   /**
@@ -82,7 +87,7 @@ enum cpg_iteration_type_t {
 };
 
 /**
- * Which struct `cpg_model_initialize` is given.
+ * Version of the structure passed to `cpg_model_initialize`.
  */
 enum cpg_model_t {
   /**
@@ -92,7 +97,7 @@ enum cpg_model_t {
 };
 
 /**
- * Why a process is in a list of a configuration change.
+ * Reason for an entry in a configuration change.
  */
 enum cpg_reason_t {
   /**
@@ -100,48 +105,48 @@ enum cpg_reason_t {
    */
   CPG_REASON_UNDEFINED = 0,
   /**
-   * It joined.
+   * The process joined the group.
    */
   CPG_REASON_JOIN = 1,
   /**
-   * It left.
+   * The process left the group.
    */
   CPG_REASON_LEAVE = 2,
   /**
-   * Its node went down.
+   * The process's node left the ring.
    */
   CPG_REASON_NODEDOWN = 3,
   /**
-   * Its node came up.
+   * The process's node joined the ring.
    */
   CPG_REASON_NODEUP = 4,
   /**
-   * It ended without leaving.
+   * The process exited without leaving the group.
    */
   CPG_REASON_PROCDOWN = 5,
 };
 
 /**
- * Handle of a connection, from `cpg_initialize`. 0 is never valid.
+ * Connection handle from `cpg_initialize`. 0 is never valid.
  */
 typedef uint64_t cpg_handle_t;
 
 /**
- * Name of a group: a length and that many bytes, which may be any.
+ * A length-prefixed group name, which may contain any bytes.
  */
 struct cpg_name {
   /**
-   * Bytes of `value` in use.
+   * Length of `value`, in bytes.
    */
   uint32_t length;
   /**
-   * The bytes.
+   * The name.
    */
   char value[CPG_MAX_NAME_LENGTH];
 };
 
 /**
- * Gets a message. `msg` may be written to; it is valid until the function returns.
+ * Called for each delivered message. `msg` is writable, and valid until the callback returns.
  */
 typedef void (*cpg_deliver_fn_t)(cpg_handle_t handle,
                                  const struct cpg_name *group_name,
@@ -151,15 +156,15 @@ typedef void (*cpg_deliver_fn_t)(cpg_handle_t handle,
                                  size_t msg_len);
 
 /**
- * A process of a group.
+ * A group member.
  */
 struct cpg_address {
   /**
-   * Its node.
+   * Node id.
    */
   uint32_t nodeid;
   /**
-   * Its process id, as it sees it itself.
+   * Process id, in the member's own PID namespace.
    */
   uint32_t pid;
   /**
@@ -169,7 +174,8 @@ struct cpg_address {
 };
 
 /**
- * Gets a change of a group: all members after it, who left, who joined.
+ * Called when the group's membership changes, with the new membership and the processes that left
+ * and joined.
  */
 typedef void (*cpg_confchg_fn_t)(cpg_handle_t handle,
                                  const struct cpg_name *group_name,
@@ -185,17 +191,17 @@ typedef void (*cpg_confchg_fn_t)(cpg_handle_t handle,
  */
 struct cpg_callbacks_t {
   /**
-   * For messages.
+   * Message delivery callback.
    */
   cpg_deliver_fn_t cpg_deliver_fn;
   /**
-   * For changes of the group.
+   * Group membership callback.
    */
   cpg_confchg_fn_t cpg_confchg_fn;
 };
 
 /**
- * What the structs of all models start with.
+ * Common prefix of all model structures.
  */
 struct cpg_model_data_t {
   /**
@@ -205,12 +211,12 @@ struct cpg_model_data_t {
 };
 
 /**
- * Handle of an iteration, from `cpg_iteration_initialize`.
+ * Iterator handle from `cpg_iteration_initialize`.
  */
 typedef uint64_t cpg_iteration_handle_t;
 
 /**
- * One step of an iteration.
+ * One entry of an iteration.
  */
 struct cpg_iteration_description_t {
   /**
@@ -218,31 +224,31 @@ struct cpg_iteration_description_t {
    */
   struct cpg_name group;
   /**
-   * Node of the member; 0 when only names are gone through.
+   * Node id of the member; 0 with `CPG_ITERATION_NAME_ONLY`.
    */
   uint32_t nodeid;
   /**
-   * Process id of the member; 0 when only names are gone through.
+   * Process id of the member; 0 with `CPG_ITERATION_NAME_ONLY`.
    */
   uint32_t pid;
 };
 
 /**
- * Identity of a ring.
+ * Ring id.
  */
 struct cpg_ring_id {
   /**
-   * Its representative.
+   * Node id of the ring's representative.
    */
   uint32_t nodeid;
   /**
-   * Its number.
+   * Ring sequence number.
    */
   uint64_t seq;
 };
 
 /**
- * Gets a change of the ring.
+ * Called when the ring membership changes.
  */
 typedef void (*cpg_totem_confchg_fn_t)(cpg_handle_t handle,
                                        struct cpg_ring_id ring_id,
@@ -254,19 +260,19 @@ typedef void (*cpg_totem_confchg_fn_t)(cpg_handle_t handle,
  */
 struct cpg_model_v1_data_t {
   /**
-   * The model; the argument of `cpg_model_initialize` counts, not this.
+   * Ignored; the argument of `cpg_model_initialize` selects the model.
    */
   enum cpg_model_t model;
   /**
-   * For messages.
+   * Message delivery callback.
    */
   cpg_deliver_fn_t cpg_deliver_fn;
   /**
-   * For changes of the group.
+   * Group membership callback.
    */
   cpg_confchg_fn_t cpg_confchg_fn;
   /**
-   * For changes of the ring.
+   * Ring membership callback.
    */
   cpg_totem_confchg_fn_t cpg_totem_confchg_fn;
   /**
@@ -280,12 +286,13 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL, and so may its functions.
+ * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
  */
 cs_error_t cpg_initialize(cpg_handle_t *handle, struct cpg_callbacks_t *callbacks);
 
 /**
- * Connects to the daemon, with the struct of `model`, which may be NULL, and a context.
+ * Connects to the daemon, stores the new handle and sets its context pointer. `model_data` is NULL
+ * or points to the structure that `model` selects.
  */
 cs_error_t cpg_model_initialize(cpg_handle_t *handle,
                                 enum cpg_model_t model,
@@ -293,39 +300,40 @@ cs_error_t cpg_model_initialize(cpg_handle_t *handle,
                                 void *context);
 
 /**
- * Closes the connection; the handle and its iterations are bad from now on.
+ * Closes the connection and invalidates the handle and its iterators.
  */
 cs_error_t cpg_finalize(cpg_handle_t handle);
 
 /**
- * A descriptor to poll: readable while `cpg_dispatch` has something to do. Not to be read from,
- * not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for `cpg_dispatch` or
+ * the connection is lost. Do not read from it or close it.
  */
 cs_error_t cpg_fd_get(cpg_handle_t handle, int *fd);
 
 /**
- * Largest message that is sent in one piece, in bytes. Larger ones are cut up on the way.
+ * Gets the size of the largest message that the library sends without fragmenting it, in bytes.
  */
 cs_error_t cpg_max_atomic_msgsize_get(cpg_handle_t handle, uint32_t *size);
 
 /**
- * The pointer that the program keeps with the handle.
+ * Gets the handle's context pointer.
  */
 cs_error_t cpg_context_get(cpg_handle_t handle, void **context);
 
 /**
- * Sets the pointer that the program keeps with the handle.
+ * Sets the handle's context pointer. The library never dereferences it.
  */
 cs_error_t cpg_context_set(cpg_handle_t handle, void *context);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `cpg_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `cpg_finalize`.
  */
 cs_error_t cpg_dispatch(cpg_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Joins a group. A handle is in one group at a time.
+ * Joins a group. A handle can be a member of one group at a time.
  */
 cs_error_t cpg_join(cpg_handle_t handle, const struct cpg_name *group);
 
@@ -335,8 +343,9 @@ cs_error_t cpg_join(cpg_handle_t handle, const struct cpg_name *group);
 cs_error_t cpg_leave(cpg_handle_t handle, const struct cpg_name *group);
 
 /**
- * Sends a message to the group that the handle is in, the sender included. `CS_ERR_TRY_AGAIN`:
- * nothing was sent, there is no room just now.
+ * Multicasts a message to all members of the joined group, including the sender.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` under backpressure; the message was not sent.
  */
 cs_error_t cpg_mcast_joined(cpg_handle_t handle,
                             enum cpg_guarantee_t guarantee,
@@ -344,7 +353,7 @@ cs_error_t cpg_mcast_joined(cpg_handle_t handle,
                             unsigned int iov_len);
 
 /**
- * Members of a group. `member_list` has room for `CPG_MEMBERS_MAX` entries.
+ * Gets the members of a group and their number. `member_list` must hold `CPG_MEMBERS_MAX` entries.
  */
 cs_error_t cpg_membership_get(cpg_handle_t handle,
                               struct cpg_name *groupName,
@@ -352,29 +361,29 @@ cs_error_t cpg_membership_get(cpg_handle_t handle,
                               int *member_list_entries);
 
 /**
- * Node id of the local node.
+ * Gets the id of the local node.
  */
 cs_error_t cpg_local_get(cpg_handle_t handle, unsigned int *local_nodeid);
 
 /**
- * Whether messages should be held back for a member that lags behind.
+ * Gets the flow control state, which is enabled while a slow member blocks the group's senders.
  */
 cs_error_t cpg_flow_control_state_get(cpg_handle_t handle,
                                       enum cpg_flow_control_state_t *flow_control_enabled);
 
 /**
- * Gets a buffer for `cpg_zcb_mcast_joined`, page aligned.
+ * Allocates a page-aligned buffer for `cpg_zcb_mcast_joined`.
  */
 cs_error_t cpg_zcb_alloc(cpg_handle_t handle, size_t size, void **buffer);
 
 /**
- * Gives a buffer of `cpg_zcb_alloc` back.
+ * Frees a buffer from `cpg_zcb_alloc`.
  */
 cs_error_t cpg_zcb_free(cpg_handle_t handle, void *buffer);
 
 /**
- * Sends the first bytes of a buffer of `cpg_zcb_alloc`. The buffer may be written again when
- * the call returns.
+ * Multicasts the first `msg_len` bytes of a buffer from `cpg_zcb_alloc`, like `cpg_mcast_joined`.
+ * The buffer may be reused when the call returns.
  */
 cs_error_t cpg_zcb_mcast_joined(cpg_handle_t handle,
                                 enum cpg_guarantee_t guarantee,
@@ -382,7 +391,8 @@ cs_error_t cpg_zcb_mcast_joined(cpg_handle_t handle,
                                 size_t msg_len);
 
 /**
- * Begins to go through groups or members. `group` is for `CPG_ITERATION_ONE_GROUP`, else NULL.
+ * Starts an iteration over groups or members. `group` is required with `CPG_ITERATION_ONE_GROUP`
+ * and must be NULL otherwise.
  */
 cs_error_t cpg_iteration_initialize(cpg_handle_t handle,
                                     enum cpg_iteration_type_t iteration_type,
@@ -390,13 +400,15 @@ cs_error_t cpg_iteration_initialize(cpg_handle_t handle,
                                     cpg_iteration_handle_t *cpg_iteration_handle);
 
 /**
- * The next step of an iteration; `CS_ERR_NO_SECTIONS` at the end.
+ * Gets the next entry of an iteration.
+ *
+ * Returns `CS_ERR_NO_SECTIONS` after the last entry.
  */
 cs_error_t cpg_iteration_next(cpg_iteration_handle_t handle,
                               struct cpg_iteration_description_t *description);
 
 /**
- * Ends an iteration.
+ * Ends an iteration and invalidates its handle.
  */
 cs_error_t cpg_iteration_finalize(cpg_iteration_handle_t handle);
 

@@ -1,21 +1,19 @@
 /*
- * Handle database: numbers that stand for reference-counted objects.
+ * Handle database: maps integer handles to reference-counted objects.
  *
- * For programs that keep such a database of their own; the libraries do not
- * use it. Everything is inline, so that a program needs no further library.
- * The names are those of libqb's qb/qbhdb.h, which corosync 2 and 3 wrap: if a
- * program included that before, this header adds the corosync names to it;
- * else it takes its place, and a later include of it does nothing.
+ * For use by applications; the libraries do not use it. All functions are inline. The names are
+ * those of libqb's qb/qbhdb.h. If that header is included first, this one adds only the corosync
+ * names; otherwise this one replaces it, and including it later has no effect.
  *
- * A handle is an entry's index with a random check value above it. Functions
- * return 0 or minus an errno. A check value of all ones matches any entry.
+ * A handle holds an index in its low bits and a random check value in its high bits. A check value
+ * of all ones matches any entry. Functions return 0 or a negative errno.
  *
  * SPDX-License-Identifier: BSD-3-Clause
  */
 #ifndef EVENSONG_HDB_H
 #define EVENSONG_HDB_H
 
-/* The header always asked for the extensions of the C library. */
+/* Like corosync's header, this one enables the C library's extensions. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -157,7 +155,7 @@ static inline int32_t qb_hdb_handle_get_always(struct qb_hdb *hdb, qb_handle_t h
 	return qb_hdb_handle_get(hdb, handle_in, instance);
 }
 
-/* Gives a reference back, and ends the handle first if asked to. */
+/* Releases a reference, optionally destroying the handle first. */
 static inline int32_t qb_hdb_give_back(struct qb_hdb *hdb, qb_handle_t handle_in, int ending)
 {
 	struct qb_hdb_handle *entry;
@@ -213,7 +211,7 @@ static inline void qb_hdb_iterator_reset(struct qb_hdb *hdb)
 	hdb->iterator = 0;
 }
 
-/* The next object in use, with a reference that the caller gives back; -1 at the end. */
+/* Gets the next object, with a reference that the caller must release. Returns -1 at the end. */
 static inline int32_t qb_hdb_iterator_next(struct qb_hdb *hdb, void **instance, qb_handle_t *handle)
 {
 	int32_t result = -1;

@@ -1,5 +1,10 @@
 /*
- * Members and quorum: libquorum.
+ * Membership and quorum: libquorum.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -12,36 +17,36 @@
 #include <corosync/corotypes.h>
 
 /**
- * There is no quorum provider: every partition may act.
+ * No quorum provider is configured: every partition is quorate.
  */
 #define QUORUM_FREE 0
 
 /**
- * A provider decides about quorum.
+ * A quorum provider is configured.
  */
 #define QUORUM_SET 1
 
 /**
- * Kinds of callbacks.
+ * Callback model.
  */
 enum quorum_model_t {
   /**
-   * One function for everything.
+   * One callback for quorum and membership.
    */
   QUORUM_MODEL_V0 = 0,
   /**
-   * One function for quorum, another one for members.
+   * Separate callbacks for quorum and membership.
    */
   QUORUM_MODEL_V1 = 1,
 };
 
 /**
- * Handle of a connection, from `quorum_initialize`. 0 is never valid.
+ * Connection handle from `quorum_initialize`. 0 is never valid.
  */
 typedef uint64_t quorum_handle_t;
 
 /**
- * Gets quorum and members whenever the quorum provider has decided.
+ * Called with the quorum state and the members whenever the quorum provider reports them.
  */
 typedef void (*quorum_notification_fn_t)(quorum_handle_t handle,
                                          uint32_t quorate,
@@ -50,7 +55,7 @@ typedef void (*quorum_notification_fn_t)(quorum_handle_t handle,
                                          uint32_t *view_list);
 
 /**
- * For `quorum_initialize`.
+ * Callbacks of `quorum_initialize`.
  */
 struct quorum_callbacks_t {
   /**
@@ -60,7 +65,7 @@ struct quorum_callbacks_t {
 };
 
 /**
- * What the structs of all models begin with.
+ * Common prefix of all model structures.
  */
 struct quorum_model_data_t {
   /**
@@ -70,7 +75,7 @@ struct quorum_model_data_t {
 };
 
 /**
- * For `QUORUM_MODEL_V0`.
+ * Callbacks of `QUORUM_MODEL_V0`.
  */
 struct quorum_model_v0_data_t {
   /**
@@ -84,21 +89,21 @@ struct quorum_model_v0_data_t {
 };
 
 /**
- * Identity of a ring.
+ * Ring id.
  */
 struct quorum_ring_id {
   /**
-   * The node that formed it.
+   * Node id of the ring's representative.
    */
   uint32_t nodeid;
   /**
-   * Its number.
+   * Ring sequence number.
    */
   uint64_t seq;
 };
 
 /**
- * Gets quorum and members whenever the quorum provider has decided.
+ * Called with the quorum state and the members whenever the quorum provider reports them.
  */
 typedef void (*quorum_v1_quorum_notification_fn_t)(quorum_handle_t handle,
                                                    uint32_t quorate,
@@ -107,8 +112,8 @@ typedef void (*quorum_v1_quorum_notification_fn_t)(quorum_handle_t handle,
                                                    const uint32_t *member_list);
 
 /**
- * Gets every change of members, also without a provider. A node that was away in between is in
- * both lists.
+ * Called for every membership change, even without a quorum provider. A node that left and
+ * rejoined is in both the joined and the left list.
  */
 typedef void (*quorum_v1_nodelist_notification_fn_t)(quorum_handle_t handle,
                                                      struct quorum_ring_id ring_id,
@@ -120,7 +125,7 @@ typedef void (*quorum_v1_nodelist_notification_fn_t)(quorum_handle_t handle,
                                                      const uint32_t *left_list);
 
 /**
- * For `QUORUM_MODEL_V1`.
+ * Callbacks of `QUORUM_MODEL_V1`.
  */
 struct quorum_model_v1_data_t {
   /**
@@ -142,15 +147,16 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` and `quorum_type` may be NULL; the latter is set to
- * `QUORUM_SET` or `QUORUM_FREE`.
+ * Connects to the daemon and stores the new handle. `quorum_type` receives `QUORUM_SET` or
+ * `QUORUM_FREE`. `callbacks` and `quorum_type` may be NULL.
  */
 cs_error_t quorum_initialize(quorum_handle_t *handle,
                              struct quorum_callbacks_t *callbacks,
                              uint32_t *quorum_type);
 
 /**
- * Connects to the daemon, with the struct of `model`, which may be NULL, and a context.
+ * Connects to the daemon, stores the new handle and sets its context pointer. `model_data` is NULL
+ * or points to the structure that `model` selects.
  */
 cs_error_t quorum_model_initialize(quorum_handle_t *handle,
                                    enum quorum_model_t model,
@@ -159,46 +165,46 @@ cs_error_t quorum_model_initialize(quorum_handle_t *handle,
                                    void *context);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 cs_error_t quorum_finalize(quorum_handle_t handle);
 
 /**
- * A descriptor to poll: readable while `quorum_dispatch` has something to do. Not to be read from,
- * not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for `quorum_dispatch`
+ * or the connection is lost. Do not read from it or close it.
  */
 cs_error_t quorum_fd_get(quorum_handle_t handle, int *fd);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `quorum_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `quorum_finalize`.
  */
 cs_error_t quorum_dispatch(quorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Whether this partition has quorum.
+ * Sets `quorate` to 1 if the local partition has quorum, otherwise to 0.
  */
 cs_error_t quorum_getquorate(quorum_handle_t handle, int *quorate);
 
 /**
- * Has the program's functions called by `quorum_dispatch`: with how things are for
- * `CS_TRACK_CURRENT` and `CS_TRACK_CHANGES`, with every change for the latter and
- * `CS_TRACK_CHANGES_ONLY`.
+ * Requests notifications, which `quorum_dispatch` delivers. `CS_TRACK_CURRENT` reports the current
+ * state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
  */
 cs_error_t quorum_trackstart(quorum_handle_t handle, unsigned int flags);
 
 /**
- * Ends tracking.
+ * Stops change notifications.
  */
 cs_error_t quorum_trackstop(quorum_handle_t handle);
 
 /**
- * Sets the pointer that the program keeps with the handle.
+ * Sets the handle's context pointer. The library never dereferences it.
  */
 cs_error_t quorum_context_set(quorum_handle_t handle, const void *context);
 
 /**
- * The pointer that the program keeps with the handle.
+ * Gets the handle's context pointer.
  */
 cs_error_t quorum_context_get(quorum_handle_t handle, const void **context);
 

@@ -1,5 +1,10 @@
 /*
- * Votes, and quorum devices: libvotequorum.
+ * Votes and quorum devices: libvotequorum.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -12,7 +17,7 @@
 #include <corosync/corotypes.h>
 
 /**
- * One of two nodes is enough.
+ * two_node: one of two nodes has quorum.
  */
 #define VOTEQUORUM_INFO_TWONODE 1
 
@@ -22,22 +27,22 @@
 #define VOTEQUORUM_INFO_QUORATE 2
 
 /**
- * There is no quorum before all nodes were there once.
+ * wait_for_all: no quorum until all nodes have joined once.
  */
 #define VOTEQUORUM_INFO_WAIT_FOR_ALL 4
 
 /**
- * After a while nodes that are gone no longer count.
+ * last_man_standing: expected votes are lowered some time after nodes fail.
  */
 #define VOTEQUORUM_INFO_LAST_MAN_STANDING 8
 
 /**
- * One node decides between two halves.
+ * auto_tie_breaker: a designated node decides an even split.
  */
 #define VOTEQUORUM_INFO_AUTO_TIE_BREAKER 16
 
 /**
- * Nodes that leave in order no longer count.
+ * allow_downscale: expected votes are lowered when a node leaves cleanly.
  */
 #define VOTEQUORUM_INFO_ALLOW_DOWNSCALE 32
 
@@ -47,7 +52,7 @@
 #define VOTEQUORUM_INFO_QDEVICE_REGISTERED 64
 
 /**
- * The device gives signs of life.
+ * The quorum device is sending heartbeats.
  */
 #define VOTEQUORUM_INFO_QDEVICE_ALIVE 128
 
@@ -57,67 +62,67 @@
 #define VOTEQUORUM_INFO_QDEVICE_CAST_VOTE 256
 
 /**
- * The device's vote alone is enough.
+ * The device's vote alone gives quorum.
  */
 #define VOTEQUORUM_INFO_QDEVICE_MASTER_WINS 512
 
 /**
- * Stands for the quorum device in lists of nodes.
+ * Node id of the quorum device in node lists.
  */
 #define VOTEQUORUM_QDEVICE_NODEID 0
 
 /**
- * Room for the name of a quorum device, its final NUL included.
+ * Maximum size of a quorum device name, including the terminating NUL.
  */
 #define VOTEQUORUM_QDEVICE_MAX_NAME_LEN 255
 
 /**
- * Longest time between two signs of life of a device, in milliseconds, unless configured.
+ * Default heartbeat timeout of a quorum device, in milliseconds.
  */
 #define VOTEQUORUM_QDEVICE_DEFAULT_TIMEOUT 10000
 
 /**
- * The same while the membership changes.
+ * Default heartbeat timeout of a quorum device during a membership change, in milliseconds.
  */
 #define VOTEQUORUM_QDEVICE_DEFAULT_SYNC_TIMEOUT 30000
 
 /**
- * On the ring.
+ * The node is a member.
  */
 #define VOTEQUORUM_NODESTATE_MEMBER 1
 
 /**
- * Gone.
+ * The node is no longer a member.
  */
 #define VOTEQUORUM_NODESTATE_DEAD 2
 
 /**
- * Said that it leaves.
+ * The node has announced that it is leaving.
  */
 #define VOTEQUORUM_NODESTATE_LEAVING 3
 
 /**
- * Handle of a connection, from `votequorum_initialize`. 0 is never valid.
+ * Connection handle from `votequorum_initialize`. 0 is never valid.
  */
 typedef uint64_t votequorum_handle_t;
 
 /**
- * A node in a list.
+ * An entry of a node list.
  */
 struct votequorum_node_t {
   /**
-   * The node.
+   * Node id.
    */
   uint32_t nodeid;
   /**
-   * Its state, one of the constants for that.
+   * One of the node state constants.
    */
   uint32_t state;
 };
 
 /**
- * Gets quorum, and all nodes that were ever seen, when the change of a ring is worked off and when
- * quorum is won or lost.
+ * Called with the quorum state and all known nodes after service synchronization, and when quorum
+ * is gained or lost.
  */
 typedef void (*votequorum_quorum_notification_fn_t)(votequorum_handle_t handle,
                                                     uint64_t context,
@@ -126,28 +131,28 @@ typedef void (*votequorum_quorum_notification_fn_t)(votequorum_handle_t handle,
                                                     struct votequorum_node_t *node_list);
 
 /**
- * Gets the votes expected in the whole cluster when they change.
+ * Called when the cluster's expected votes change.
  */
 typedef void (*votequorum_expectedvotes_notification_fn_t)(votequorum_handle_t handle,
                                                            uint64_t context,
                                                            uint32_t expected_votes);
 
 /**
- * Identity of a ring.
+ * Ring id.
  */
 struct votequorum_ring_id_t {
   /**
-   * The node that formed it.
+   * Node id of the ring's representative.
    */
   uint32_t nodeid;
   /**
-   * Its number.
+   * Ring sequence number.
    */
   uint64_t seq;
 };
 
 /**
- * Gets the members of a ring that is coming about, before quorum is known.
+ * Called with the members of a new ring, before quorum is calculated.
  */
 typedef void (*votequorum_nodelist_notification_fn_t)(votequorum_handle_t handle,
                                                       uint64_t context,
@@ -156,29 +161,29 @@ typedef void (*votequorum_nodelist_notification_fn_t)(votequorum_handle_t handle
                                                       uint32_t *node_list);
 
 /**
- * For `votequorum_initialize`. Each may be NULL.
+ * Callbacks of `votequorum_initialize`. Each may be NULL.
  */
 struct votequorum_callbacks_t {
   /**
-   * For quorum.
+   * Quorum callback.
    */
   votequorum_quorum_notification_fn_t votequorum_quorum_notify_fn;
   /**
-   * For expected votes.
+   * Expected votes callback.
    */
   votequorum_expectedvotes_notification_fn_t votequorum_expectedvotes_notify_fn;
   /**
-   * For members.
+   * Membership callback.
    */
   votequorum_nodelist_notification_fn_t votequorum_nodelist_notify_fn;
 };
 
 /**
- * What is known of a node, and of votes.
+ * Vote and quorum information for a node.
  */
 struct votequorum_info {
   /**
-   * The node.
+   * Node id.
    */
   unsigned int node_id;
   /**
@@ -186,15 +191,15 @@ struct votequorum_info {
    */
   unsigned int node_state;
   /**
-   * Its votes.
+   * Number of votes.
    */
   unsigned int node_votes;
   /**
-   * Votes that it expects in the whole cluster.
+   * The node's expected votes.
    */
   unsigned int node_expected_votes;
   /**
-   * Most votes that any member expects.
+   * Highest expected votes of any member.
    */
   unsigned int highest_expected;
   /**
@@ -202,11 +207,11 @@ struct votequorum_info {
    */
   unsigned int total_votes;
   /**
-   * Votes needed.
+   * Votes needed for quorum.
    */
   unsigned int quorum;
   /**
-   * Sum of `VOTEQUORUM_INFO_*`.
+   * Bitwise OR of `VOTEQUORUM_INFO_*`.
    */
   unsigned int flags;
   /**
@@ -224,84 +229,87 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL. Fails with `CS_ERR_LIBRARY` where votequorum is
- * not the quorum provider.
+ * Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+ *
+ * Returns `CS_ERR_LIBRARY` if votequorum is not the quorum provider.
  */
 cs_error_t votequorum_initialize(votequorum_handle_t *handle,
                                  struct votequorum_callbacks_t *callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on. A quorum device stays registered until it
- * counts as lost.
+ * Closes the connection and invalidates the handle. A quorum device stays registered until it
+ * times out.
  */
 cs_error_t votequorum_finalize(votequorum_handle_t handle);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `votequorum_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `votequorum_finalize`.
  */
 cs_error_t votequorum_dispatch(votequorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * A descriptor to poll: readable while `votequorum_dispatch` has something to do. Not to be read
- * from, not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for
+ * `votequorum_dispatch` or the connection is lost. Do not read from it or close it.
  */
 cs_error_t votequorum_fd_get(votequorum_handle_t handle, int *fd);
 
 /**
- * Sets the votes that are expected in the whole cluster. Refused with `CS_ERR_INVALID_PARAM`: fewer
- * than are there, and so many that quorum would be lost.
+ * Sets the cluster's expected votes.
+ *
+ * Returns `CS_ERR_INVALID_PARAM` if the value is below the votes present, or so high that quorum
+ * would be lost.
  */
 cs_error_t votequorum_setexpected(votequorum_handle_t handle, unsigned int expected_votes);
 
 /**
- * Has the program's functions called by `votequorum_dispatch`, with `context`: with how things are
- * for `CS_TRACK_CURRENT` and `CS_TRACK_CHANGES`, with every change for the latter and
- * `CS_TRACK_CHANGES_ONLY`.
+ * Requests notifications, which `votequorum_dispatch` delivers with `context`. `CS_TRACK_CURRENT`
+ * reports the current state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
  */
 cs_error_t votequorum_trackstart(votequorum_handle_t handle, uint64_t context, unsigned int flags);
 
 /**
- * Ends tracking.
+ * Stops change notifications.
  */
 cs_error_t votequorum_trackstop(votequorum_handle_t handle);
 
 /**
- * The pointer that the program keeps with the handle.
+ * Gets the handle's context pointer.
  */
 cs_error_t votequorum_context_get(votequorum_handle_t handle, void **context);
 
 /**
- * Sets the pointer that the program keeps with the handle.
+ * Sets the handle's context pointer. The library never dereferences it.
  */
 cs_error_t votequorum_context_set(votequorum_handle_t handle, void *context);
 
 /**
- * What is known of a node, 0 being the local one, and of votes.
+ * Gets vote and quorum information for a node (0: the local node).
  */
 cs_error_t votequorum_getinfo(votequorum_handle_t handle,
                               unsigned int nodeid,
                               struct votequorum_info *info);
 
 /**
- * Makes this program the node's quorum device. All nodes use one name.
+ * Registers the caller as the node's quorum device. All nodes must use the same name.
  */
 cs_error_t votequorum_qdevice_register(votequorum_handle_t handle, const char *name);
 
 /**
- * The node has no quorum device any more.
+ * Unregisters the node's quorum device.
  */
 cs_error_t votequorum_qdevice_unregister(votequorum_handle_t handle, const char *name);
 
 /**
- * Gives the device another name.
+ * Renames the quorum device.
  */
 cs_error_t votequorum_qdevice_update(votequorum_handle_t handle,
                                      const char *oldname,
                                      const char *newname);
 
 /**
- * Whether the device's vote alone gives a partition quorum.
+ * Sets whether the device's vote alone gives a partition quorum.
  */
 cs_error_t votequorum_qdevice_master_wins(votequorum_handle_t handle,
                                           const char *name,
@@ -313,8 +321,9 @@ cs_error_t votequorum_qdevice_master_wins(votequorum_handle_t handle,
 cs_error_t votequorum_setvotes(votequorum_handle_t handle, unsigned int nodeid, unsigned int votes);
 
 /**
- * A sign of life of the device, and whether it votes for this node's partition. `CS_ERR_MESSAGE_ERROR`:
- * there is another ring by now.
+ * Sends a quorum device heartbeat, stating whether the device votes for the local partition.
+ *
+ * Returns `CS_ERR_MESSAGE_ERROR` if the ring id is not the current one.
  */
 cs_error_t votequorum_qdevice_poll(votequorum_handle_t handle,
                                    const char *name,

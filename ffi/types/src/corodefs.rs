@@ -1,6 +1,6 @@
 //! Types of `corosync/corodefs.h`: numbers of the services, size of a cluster.
 
-/// Numbers of the services.
+/// Service ids.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_service_types {
@@ -14,7 +14,7 @@ pub enum corosync_service_types {
     QUORUM_SERVICE = 3,
     /// Load generator.
     PLOAD_SERVICE = 4,
-    /// Votes.
+    /// Vote-based quorum.
     VOTEQUORUM_SERVICE = 5,
     /// Resource monitor.
     MON_SERVICE = 6,

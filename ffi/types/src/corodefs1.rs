@@ -1,6 +1,6 @@
 //! Numbers of the services as `corosync/corodefs.h` of corosync 1 had them.
 
-/// Numbers of the services.
+/// Service ids.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]

@@ -4,19 +4,19 @@ use std::ffi::{c_char, c_uchar};
 
 use evensong_proto::Status;
 
-/// A point in time or a span, in nanoseconds.
+/// A timestamp or duration, in nanoseconds.
 pub type cs_time_t = i64;
 
-/// Longest name in a `cs_name_t`, in bytes.
+/// Maximum length of a `cs_name_t`, in bytes.
 pub const CS_MAX_NAME_LENGTH: usize = 256;
 
-/// A name: a length and that many bytes.
+/// A length-prefixed name.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cs_name_t {
-    /// Bytes of `value` in use.
+    /// Length of `value`, in bytes.
     pub length: u16,
-    /// The bytes, not ended by a NUL.
+    /// The name, not NUL-terminated.
     pub value: [u8; CS_MAX_NAME_LENGTH],
 }
 
@@ -33,25 +33,25 @@ pub struct cs_version_t {
     pub minorVersion: c_uchar,
 }
 
-/// How much a dispatch call does, and whether it waits.
+/// Dispatch mode: how many events a call delivers, and whether it blocks.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cs_dispatch_flags_t {
-    /// Wait for one event and hand it out.
+    /// Wait for one event and deliver it.
     CS_DISPATCH_ONE = 1,
-    /// Hand out what is there, without waiting.
+    /// Deliver all pending events without blocking.
     CS_DISPATCH_ALL = 2,
-    /// Hand out events until the handle is finalized.
+    /// Deliver events until the handle is finalized.
     CS_DISPATCH_BLOCKING = 3,
-    /// Hand out one event if there is one, else return `CS_ERR_TRY_AGAIN`.
+    /// Deliver one pending event, or return `CS_ERR_TRY_AGAIN` if there is none.
     CS_DISPATCH_ONE_NONBLOCKING = 4,
 }
 
-/// Tracking: tell the present state.
+/// Tracking flag: report the current state.
 pub const CS_TRACK_CURRENT: u32 = 1;
-/// Tracking: tell every change, with all members.
+/// Tracking flag: report every change, with all members.
 pub const CS_TRACK_CHANGES: u32 = 2;
-/// Tracking: tell every change, with the changed members only.
+/// Tracking flag: report every change, with the changed members only.
 pub const CS_TRACK_CHANGES_ONLY: u32 = 4;
 
 /// Result of a call.
@@ -60,31 +60,31 @@ pub const CS_TRACK_CHANGES_ONLY: u32 = 4;
 pub enum cs_error_t {
     /// The call succeeded.
     CS_OK = 1,
-    /// The daemon is not there, went away, or something failed inside the library.
+    /// The daemon is not running, the connection was lost, or an internal error occurred.
     CS_ERR_LIBRARY = 2,
     /// Version not supported.
     CS_ERR_VERSION = 3,
     /// Initialization failed.
     CS_ERR_INIT = 4,
-    /// Time ran out.
+    /// The operation timed out.
     CS_ERR_TIMEOUT = 5,
-    /// Not possible just now; the same call may succeed later.
+    /// Temporary failure; the same call may succeed later.
     CS_ERR_TRY_AGAIN = 6,
-    /// An argument is wrong.
+    /// An argument is invalid.
     CS_ERR_INVALID_PARAM = 7,
     /// Out of memory.
     CS_ERR_NO_MEMORY = 8,
     /// The handle is unknown or finalized.
     CS_ERR_BAD_HANDLE = 9,
-    /// In use by someone else.
+    /// The resource is busy.
     CS_ERR_BUSY = 10,
-    /// Not permitted.
+    /// Permission denied.
     CS_ERR_ACCESS = 11,
-    /// What was named does not exist.
+    /// The object does not exist.
     CS_ERR_NOT_EXIST = 12,
     /// A name is longer than allowed.
     CS_ERR_NAME_TOO_LONG = 13,
-    /// It exists already.
+    /// The object already exists.
     CS_ERR_EXIST = 14,
     /// No space.
     CS_ERR_NO_SPACE = 15,
@@ -92,7 +92,7 @@ pub enum cs_error_t {
     CS_ERR_INTERRUPT = 16,
     /// No such name.
     CS_ERR_NAME_NOT_FOUND = 17,
-    /// Out of some resource.
+    /// A resource limit was reached.
     CS_ERR_NO_RESOURCES = 18,
     /// Not supported.
     CS_ERR_NOT_SUPPORTED = 19,
@@ -100,7 +100,7 @@ pub enum cs_error_t {
     CS_ERR_BAD_OPERATION = 20,
     /// The operation failed.
     CS_ERR_FAILED_OPERATION = 21,
-    /// A message is damaged.
+    /// A message is invalid.
     CS_ERR_MESSAGE_ERROR = 22,
     /// A queue is full.
     CS_ERR_QUEUE_FULL = 23,
@@ -108,9 +108,9 @@ pub enum cs_error_t {
     CS_ERR_QUEUE_NOT_AVAILABLE = 24,
     /// Unknown or conflicting flags.
     CS_ERR_BAD_FLAGS = 25,
-    /// Larger than the limit.
+    /// The size limit was exceeded.
     CS_ERR_TOO_BIG = 26,
-    /// Nothing left to go through.
+    /// The iteration has ended.
     CS_ERR_NO_SECTIONS = 27,
     /// No such context.
     CS_ERR_CONTEXT_NOT_FOUND = 28,

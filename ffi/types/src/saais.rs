@@ -8,59 +8,59 @@ use evensong_proto::Status;
 
 use crate::CEnum;
 
-/// Whether something holds.
+/// A Boolean value.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SaBoolT {
-    /// It does not.
+    /// False.
     SA_FALSE = 0,
-    /// It does.
+    /// True.
     SA_TRUE = 1,
 }
 
-/// A number.
+/// A fixed-width numeric type.
 pub type SaInt8T = i8;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaInt16T = i16;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaInt32T = i32;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaInt64T = i64;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaUint8T = u8;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaUint16T = u16;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaUint32T = u32;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaUint64T = u64;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaFloatT = f32;
-/// A number.
+/// A fixed-width numeric type.
 pub type SaDoubleT = f64;
-/// A text that ends with a NUL.
+/// A NUL-terminated string.
 pub type SaStringT = *mut c_char;
-/// A point in time or a span, in nanoseconds.
+/// A timestamp or duration, in nanoseconds.
 pub type SaTimeT = SaInt64T;
-/// Number of a notification.
+/// Notification id.
 pub type SaNtfIdentifierT = SaUint64T;
 /// A descriptor to poll.
 pub type SaSelectionObjectT = SaUint64T;
-/// Number of a callback that wants an answer.
+/// Id that matches a response to its callback.
 pub type SaInvocationT = SaUint64T;
 /// A length in bytes.
 pub type SaSizeT = SaUint64T;
 
-/// Longest name, in bytes.
+/// Maximum length of a name, in bytes.
 pub const SA_MAX_NAME_LENGTH: usize = 256;
 
-/// A name: a length and that many bytes.
+/// A length-prefixed name.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct SaNameT {
-    /// Bytes of `value` in use.
+    /// Length of `value`, in bytes.
     pub length: SaUint16T,
-    /// The bytes, not ended by a NUL.
+    /// The name, not NUL-terminated.
     pub value: [SaUint8T; SA_MAX_NAME_LENGTH],
 }
 
@@ -76,15 +76,15 @@ pub struct SaVersionT {
     pub minorVersion: c_uchar,
 }
 
-/// How much a dispatch call does, and whether it waits.
+/// Dispatch mode: how many events a call delivers, and whether it blocks.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SaDispatchFlagsT {
-    /// Wait for one event and hand it out.
+    /// Wait for one event and deliver it.
     SA_DISPATCH_ONE = 1,
-    /// Hand out what is there, without waiting.
+    /// Deliver all pending events without blocking.
     SA_DISPATCH_ALL = 2,
-    /// Hand out events until the handle is finalized.
+    /// Deliver events until the handle is finalized.
     SA_DISPATCH_BLOCKING = 3,
 }
 
@@ -94,31 +94,31 @@ pub enum SaDispatchFlagsT {
 pub enum SaAisErrorT {
     /// The call succeeded.
     SA_AIS_OK = 1,
-    /// The daemon went away, or something failed inside the library.
+    /// The connection was lost, or an internal error occurred.
     SA_AIS_ERR_LIBRARY = 2,
     /// Version not supported.
     SA_AIS_ERR_VERSION = 3,
     /// Initialization failed.
     SA_AIS_ERR_INIT = 4,
-    /// Time ran out.
+    /// The operation timed out.
     SA_AIS_ERR_TIMEOUT = 5,
-    /// Not possible just now; the same call may succeed later.
+    /// Temporary failure; the same call may succeed later.
     SA_AIS_ERR_TRY_AGAIN = 6,
-    /// An argument is wrong.
+    /// An argument is invalid.
     SA_AIS_ERR_INVALID_PARAM = 7,
     /// Out of memory.
     SA_AIS_ERR_NO_MEMORY = 8,
     /// The handle is unknown or finalized.
     SA_AIS_ERR_BAD_HANDLE = 9,
-    /// In use by someone else.
+    /// The resource is busy.
     SA_AIS_ERR_BUSY = 10,
-    /// Not permitted.
+    /// Permission denied.
     SA_AIS_ERR_ACCESS = 11,
-    /// What was named does not exist.
+    /// The object does not exist.
     SA_AIS_ERR_NOT_EXIST = 12,
     /// A name is longer than allowed.
     SA_AIS_ERR_NAME_TOO_LONG = 13,
-    /// It exists already.
+    /// The object already exists.
     SA_AIS_ERR_EXIST = 14,
     /// No space.
     SA_AIS_ERR_NO_SPACE = 15,
@@ -126,7 +126,7 @@ pub enum SaAisErrorT {
     SA_AIS_ERR_INTERRUPT = 16,
     /// No such name.
     SA_AIS_ERR_NAME_NOT_FOUND = 17,
-    /// Out of some resource.
+    /// A resource limit was reached.
     SA_AIS_ERR_NO_RESOURCES = 18,
     /// Not supported.
     SA_AIS_ERR_NOT_SUPPORTED = 19,
@@ -134,7 +134,7 @@ pub enum SaAisErrorT {
     SA_AIS_ERR_BAD_OPERATION = 20,
     /// The operation failed.
     SA_AIS_ERR_FAILED_OPERATION = 21,
-    /// A message is damaged.
+    /// A message is invalid.
     SA_AIS_ERR_MESSAGE_ERROR = 22,
     /// A queue is full.
     SA_AIS_ERR_QUEUE_FULL = 23,
@@ -142,9 +142,9 @@ pub enum SaAisErrorT {
     SA_AIS_ERR_QUEUE_NOT_AVAILABLE = 24,
     /// Unknown or conflicting flags.
     SA_AIS_ERR_BAD_FLAGS = 25,
-    /// Larger than the limit.
+    /// The size limit was exceeded.
     SA_AIS_ERR_TOO_BIG = 26,
-    /// Nothing left to go through.
+    /// The iteration has ended.
     SA_AIS_ERR_NO_SECTIONS = 27,
     /// Refused for security reasons.
     SA_AIS_ERR_SECURITY = 29,

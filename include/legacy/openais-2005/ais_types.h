@@ -1,5 +1,6 @@
 /*
- * What programs of June 2005 include before evs.h. Later releases called it saAis.h.
+ * Common types for openais clients of June 2005, included before evs.h; see saAis.h.
+ *
  * SPDX-License-Identifier: BSD-3-Clause
  */
 #ifndef EVENSONG_AIS_TYPES_H
@@ -7,7 +8,7 @@
 
 #include "saAis.h"
 
-/* Results of the interfaces that were on their way out then. */
+/* Result codes of the older SA Forum APIs. */
 typedef enum {
 	SA_OK = 1,
 	SA_ERR_LIBRARY = 2,

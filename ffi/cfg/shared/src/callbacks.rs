@@ -6,6 +6,6 @@ use crate::types::corosync_cfg_shutdown_callback_t;
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct corosync_cfg_callbacks_t {
-    /// For shutdowns.
+    /// Shutdown request callback.
     pub corosync_cfg_shutdown_callback: corosync_cfg_shutdown_callback_t,
 }

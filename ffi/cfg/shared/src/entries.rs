@@ -1,7 +1,7 @@
 // Entry points that every libcfg of corosync has. A library includes this file in its `lib.rs`, with
 // the callbacks, `WAYS`, `NodeNumber` (what node ids are here) and `FINALIZED` in scope. What pointers may be is said in `ffi/cfg/shared/src/lib.rs`.
 
-/// Connects to the daemon. `cfg_callbacks` may be NULL, and so may what is in it.
+/// Connects to the daemon and stores the new handle. `cfg_callbacks` and its members may be NULL.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_initialize(
     cfg_handle: *mut corosync_cfg_handle_t,
@@ -14,22 +14,23 @@ pub unsafe extern "C" fn corosync_cfg_initialize(
     cs_error_t::from_status(unsafe { evensong_cfg::initialize(cfg_handle, call, &WAYS) })
 }
 
-/// Closes the connection; the handle is bad from now on.
+/// Closes the connection and invalidates the handle.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_finalize(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
     cs_error_t::from_status(evensong_cfg::finalize(cfg_handle))
 }
 
-/// A descriptor to poll: readable while `corosync_cfg_dispatch` has something to do. Not to be
-/// read from, not to be closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for
+/// `corosync_cfg_dispatch` or the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_fd_get(cfg_handle: corosync_cfg_handle_t, selection_fd: *mut i32) -> cs_error_t {
     // SAFETY: the program's pointer.
     cs_error_t::from_status(unsafe { evensong_cfg::fd_get(cfg_handle, selection_fd) })
 }
 
-/// Calls the program's function for what is due, and waits if `dispatch_flags` says so. The
-/// function may call anything of this library, `corosync_cfg_finalize` too.
+/// Runs the callbacks for pending events in the calling thread. `dispatch_flags` selects how many
+/// events are delivered and whether the call blocks. A callback may call any function of this
+/// library, including `corosync_cfg_finalize`.
 #[no_mangle]
 pub extern "C-unwind" fn corosync_cfg_dispatch(
     cfg_handle: corosync_cfg_handle_t,
@@ -40,7 +41,7 @@ pub extern "C-unwind" fn corosync_cfg_dispatch(
     cs_error_t::from_status(dispatch::<evensong_cfg::Cfg>(cfg_handle, flags, FINALIZED, |ask| ask.run(cfg_handle)))
 }
 
-/// The id of this node.
+/// Gets the id of the local node.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_local_get(
     handle: corosync_cfg_handle_t,
@@ -50,8 +51,8 @@ pub unsafe extern "C" fn corosync_cfg_local_get(
     cs_error_t::from_status(unsafe { evensong_cfg::local_get(handle, local_nodeid) })
 }
 
-/// This node's links: for each a name with its address, and a status. Both lists and all texts in them are
-/// for the program to free.
+/// Gets the local node's links: for each, a name containing its address, and a status string. The
+/// caller must `free` both arrays and every string in them.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_ring_status_get(
     cfg_handle: corosync_cfg_handle_t,
@@ -64,8 +65,8 @@ pub unsafe extern "C" fn corosync_cfg_ring_status_get(
     cs_error_t::from_status(told)
 }
 
-/// The addresses of a node, 0 for this one: as many as there is room for; `num_addrs` gets how many
-/// there are.
+/// Gets as many addresses of a node (0: the local node) as fit in the array. `num_addrs` receives
+/// the number of addresses that the node has.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_get_node_addrs(
     cfg_handle: corosync_cfg_handle_t,
@@ -80,8 +81,9 @@ pub unsafe extern "C" fn corosync_cfg_get_node_addrs(
     cs_error_t::from_status(told)
 }
 
-/// Ends the daemon of a member; `reason` goes to its log. `CS_ERR_NOT_EXIST`, since corosync 3: it is no
-/// member.
+/// Terminates the daemon on a member node, which logs `reason`.
+///
+/// libcfg.so.7 returns `CS_ERR_NOT_EXIST` if the node is not a member.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_kill_node(
     cfg_handle: corosync_cfg_handle_t,
@@ -92,8 +94,10 @@ pub unsafe extern "C" fn corosync_cfg_kill_node(
     cs_error_t::from_status(unsafe { evensong_cfg::kill(cfg_handle, nodeid, reason, &WAYS) })
 }
 
-/// Stops this node, and returns when that is decided. `CS_ERR_BUSY`: somebody refuses, or does not
-/// answer; `CS_ERR_EXIST`: somebody else is asking just now.
+/// Requests a shutdown of the local node and waits for the decision.
+///
+/// Returns `CS_ERR_BUSY` if a client vetoes or does not reply, and `CS_ERR_EXIST` if another
+/// shutdown request is in progress.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_try_shutdown(
     cfg_handle: corosync_cfg_handle_t,
@@ -104,7 +108,7 @@ pub extern "C" fn corosync_cfg_try_shutdown(
     status(|| tell(cfg_handle, Request::TryShutdown { flags }))
 }
 
-/// Answers the question of the shutdown callback. It is no error when nobody wants to know any more.
+/// Replies to a shutdown request. Succeeds even if the request is no longer pending.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_replyto_shutdown(
     cfg_handle: corosync_cfg_handle_t,

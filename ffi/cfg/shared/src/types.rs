@@ -5,32 +5,33 @@ use std::mem::MaybeUninit;
 
 use evensong_types::CEnum;
 
-/// Handle of a connection, from `corosync_cfg_initialize`. 0 is never valid.
+/// Connection handle from `corosync_cfg_initialize`. 0 is never valid.
 pub type corosync_cfg_handle_t = u64;
 
-/// Whether others have a say in a shutdown.
+/// Whether other clients can veto a shutdown.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_shutdown_flags_t {
-    /// Programs that track are asked, and may refuse.
+    /// Tracking clients are consulted and may veto.
     COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST = 0,
-    /// They are asked, but what they answer makes no difference.
+    /// Tracking clients are consulted, but cannot veto.
     COROSYNC_CFG_SHUTDOWN_FLAG_REGARDLESS = 1,
-    /// They are not asked.
+    /// No client is consulted.
     COROSYNC_CFG_SHUTDOWN_FLAG_IMMEDIATE = 2,
 }
 
-/// The answer of a program that was asked.
+/// A client's reply to a shutdown request.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_shutdown_reply_flags_t {
-    /// The node must go on.
+    /// Veto the shutdown.
     COROSYNC_CFG_SHUTDOWN_FLAG_NO = 0,
-    /// It may stop.
+    /// Allow the shutdown.
     COROSYNC_CFG_SHUTDOWN_FLAG_YES = 1,
 }
 
-/// Asks whether the node may stop; the answer is given by `corosync_cfg_replyto_shutdown`.
+/// Called when a shutdown of the local node is requested. Reply with
+/// `corosync_cfg_replyto_shutdown`.
 pub type corosync_cfg_shutdown_callback_t = Option<
     unsafe extern "C-unwind" fn(cfg_handle: corosync_cfg_handle_t, flags: MaybeUninit<corosync_cfg_shutdown_flags_t>),
 >;
@@ -39,7 +40,7 @@ pub type corosync_cfg_shutdown_callback_t = Option<
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct corosync_cfg_node_address_t {
-    /// Bytes of it in use.
+    /// Length of `address`, in bytes.
     pub address_length: c_int,
     /// A `struct sockaddr_in` or a `struct sockaddr_in6`, without a port.
     pub address: [c_char; 28],

@@ -6,8 +6,9 @@ fn outcome(body: impl FnOnce() -> Result<(), Status>) -> confdb_error_t {
     confdb_error_t::from_status(arguments::status(body))
 }
 
-/// Connects to the daemon. `callbacks` may be NULL: nothing in it is ever called. `CONFDB_ERR_TRY_AGAIN`: there is no
-/// daemon yet.
+/// Connects to the daemon and stores the new handle. `callbacks` is ignored and may be NULL.
+///
+/// Returns `CONFDB_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_initialize(
     handle: *mut confdb_handle_t,
@@ -20,14 +21,14 @@ pub unsafe extern "C" fn confdb_initialize(
     outcome(|| unsafe { arguments::answer(handle, connect) })
 }
 
-/// Closes the connection; the handle is bad from now on.
+/// Closes the connection and invalidates the handle.
 #[no_mangle]
 pub extern "C" fn confdb_finalize(handle: confdb_handle_t) -> confdb_error_t {
     let end = || Instance::<evensong_confdb::Confdb>::finalize(handle);
     confdb_error_t::from_status(evensong_runtime::guard(end))
 }
 
-/// Makes an object, also where others have the same name. Names are made of letters, digits and `_-/:`.
+/// Creates an object. Names consist of letters, digits and `_-/:`, and need not be unique.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_create(
     handle: confdb_handle_t,
@@ -43,13 +44,13 @@ pub unsafe extern "C" fn confdb_object_create(
     })
 }
 
-/// Destroys an object with its keys, and all objects in it.
+/// Destroys an object, its keys and its descendants.
 #[no_mangle]
 pub extern "C" fn confdb_object_destroy(handle: confdb_handle_t, object_handle: c_uint) -> confdb_error_t {
     outcome(|| evensong_confdb::destroy(handle, object_handle))
 }
 
-/// Sets a key of an object, which may be new.
+/// Creates or updates a key.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_create(
     handle: confdb_handle_t,
@@ -67,7 +68,7 @@ pub unsafe extern "C" fn confdb_key_create(
     })
 }
 
-/// The value of a key. There has to be room for 256 bytes; one that has more is refused.
+/// Gets the value of a key. The buffer must hold 256 bytes; the call fails if the value is longer.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_get(
     handle: confdb_handle_t,
@@ -88,7 +89,7 @@ pub unsafe extern "C" fn confdb_key_get(
     })
 }
 
-/// Begins to look for objects in an object.
+/// Starts a search by name among an object's children.
 #[no_mangle]
 pub extern "C" fn confdb_object_find_start(handle: confdb_handle_t, parent_object_handle: c_uint) -> confdb_error_t {
     outcome(|| {
@@ -97,7 +98,7 @@ pub extern "C" fn confdb_object_find_start(handle: confdb_handle_t, parent_objec
     })
 }
 
-/// The next object with this name, the latest first; after the last one it begins anew.
+/// Gets the next child with the given name, newest first. The search restarts after the last match.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_find(
     handle: confdb_handle_t,

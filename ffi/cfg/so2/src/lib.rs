@@ -26,7 +26,9 @@ use types::*;
 const WAYS: Ways =
     Ways { links: Words::Rings, no_daemon: Status::TryAgain, killed_stranger: Status::Ok, unknown_node: Status::Ok };
 
-/// Connects to the daemon. `cfgCallbacks` may be NULL. `SA_AIS_ERR_TRY_AGAIN`: there is no daemon yet.
+/// Connects to the daemon and stores the new handle. `cfgCallbacks` may be NULL.
+///
+/// Returns `SA_AIS_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn openais_cfg_initialize(
     cfg_handle: *mut openais_cfg_handle_t,
@@ -38,8 +40,8 @@ pub unsafe extern "C" fn openais_cfg_initialize(
     SaAisErrorT::from_status(unsafe { evensong_cfg::initialize(cfg_handle, None, &WAYS) })
 }
 
-/// A descriptor to poll: readable while `openais_cfg_dispatch` has something to do. Not to be read from, not to be
-/// closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for
+/// `openais_cfg_dispatch` or the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn openais_cfg_fd_get(
     cfg_handle: openais_cfg_handle_t,
@@ -49,7 +51,7 @@ pub unsafe extern "C" fn openais_cfg_fd_get(
     SaAisErrorT::from_status(unsafe { evensong_cfg::fd_get(cfg_handle, selectionObject.cast::<i64>()) })
 }
 
-/// Waits if `dispatchFlags` says so. There is nothing to hand out.
+/// Blocks if `dispatchFlags` requires it. This library has no events to deliver.
 #[no_mangle]
 pub extern "C-unwind" fn openais_cfg_dispatch(
     cfg_handle: openais_cfg_handle_t,
@@ -62,14 +64,14 @@ pub extern "C-unwind" fn openais_cfg_dispatch(
     }))
 }
 
-/// Closes the connection; the handle is bad from now on.
+/// Closes the connection and invalidates the handle.
 #[no_mangle]
 pub extern "C" fn openais_cfg_finalize(cfg_handle: openais_cfg_handle_t) -> SaAisErrorT {
     SaAisErrorT::from_status(evensong_cfg::finalize(cfg_handle))
 }
 
-/// This node's links: for each its address, and a sentence that says how it is. Both lists and all texts in them
-/// are for the program to free.
+/// Gets the address and a status string for each link of the local node. The caller must `free`
+/// both arrays and every string in them.
 #[no_mangle]
 pub unsafe extern "C" fn openais_cfg_ring_status_get(
     cfg_handle: openais_cfg_handle_t,
@@ -82,13 +84,13 @@ pub unsafe extern "C" fn openais_cfg_ring_status_get(
     SaAisErrorT::from_status(told)
 }
 
-/// Links that had a fault were used again from here on. They are by themselves now, so there is nothing to do.
+/// Succeeds without effect: faulty links are re-enabled automatically.
 #[no_mangle]
 pub extern "C" fn openais_cfg_ring_reenable(cfg_handle: openais_cfg_handle_t) -> SaAisErrorT {
     known(cfg_handle, Status::Ok)
 }
 
-/// Would tell an administrative state. There were never any: `SA_AIS_ERR_NOT_SUPPORTED`.
+/// Returns `SA_AIS_ERR_NOT_SUPPORTED`: there are no administrative states.
 #[no_mangle]
 pub unsafe extern "C" fn openais_cfg_administrative_state_get(
     cfg_handle: openais_cfg_handle_t,
@@ -99,7 +101,7 @@ pub unsafe extern "C" fn openais_cfg_administrative_state_get(
     known(cfg_handle, Status::NotSupported)
 }
 
-/// Would set an administrative state. There were never any: `SA_AIS_ERR_NOT_SUPPORTED`.
+/// Returns `SA_AIS_ERR_NOT_SUPPORTED`: there are no administrative states.
 #[no_mangle]
 pub extern "C" fn openais_cfg_administrative_state_set(
     cfg_handle: openais_cfg_handle_t,
@@ -132,7 +134,7 @@ pub extern "C" fn openais_cfg_admin_state_set(
     known(cfg_handle, Status::NotSupported)
 }
 
-/// Would tell of states. There were never any, so nothing follows.
+/// Succeeds without effect: there are no states to track.
 #[no_mangle]
 pub unsafe extern "C" fn openais_cfg_state_track(
     cfg_handle: openais_cfg_handle_t,
@@ -143,7 +145,7 @@ pub unsafe extern "C" fn openais_cfg_state_track(
     known(cfg_handle, Status::Ok)
 }
 
-/// Would end telling of states; see `openais_cfg_state_track`.
+/// Succeeds without effect; see `openais_cfg_state_track`.
 #[no_mangle]
 pub extern "C" fn openais_cfg_state_track_stop(cfg_handle: openais_cfg_handle_t) -> SaAisErrorT {
     known(cfg_handle, Status::Ok)

@@ -5,18 +5,18 @@ use std::ffi::{c_int, c_uint, c_void};
 use evensong_proto::Status;
 use evensong_types::openais;
 
-/// Handle of a connection, from `confdb_initialize`. 0 is never valid.
+/// Connection handle from `confdb_initialize`. 0 is never valid.
 pub type confdb_handle_t = u64;
 
-/// How much a dispatch call would do; there is none.
+/// Dispatch mode; unused, because this API has no dispatch function.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum confdb_dispatch_t {
     /// One event.
     CONFDB_DISPATCH_ONE,
-    /// All that are there.
+    /// All pending events.
     CONFDB_DISPATCH_ALL,
-    /// All that ever come.
+    /// All events, blocking.
     CONFDB_DISPATCH_BLOCKING,
 }
 
@@ -26,23 +26,23 @@ pub enum confdb_dispatch_t {
 pub enum confdb_error_t {
     /// The call succeeded.
     CONFDB_OK = 1,
-    /// The daemon went away, or something failed inside the library.
+    /// The connection was lost, or an internal error occurred.
     CONFDB_ERR_LIBRARY = 2,
-    /// Time ran out.
+    /// The operation timed out.
     CONFDB_ERR_TIMEOUT = 5,
-    /// Not possible just now; the same call may succeed later.
+    /// Temporary failure; the same call may succeed later.
     CONFDB_ERR_TRY_AGAIN = 6,
-    /// An argument is wrong.
+    /// An argument is invalid.
     CONFDB_ERR_INVALID_PARAM = 7,
     /// Out of memory.
     CONFDB_ERR_NO_MEMORY = 8,
     /// The handle is unknown or finalized.
     CONFDB_ERR_BAD_HANDLE = 9,
-    /// Whatever the database has against it.
+    /// The database rejected the request.
     CONFDB_ERR_ACCESS = 11,
-    /// What was named does not exist.
+    /// The object does not exist.
     CONFDB_ERR_NOT_EXIST = 12,
-    /// It exists already.
+    /// The object already exists.
     CONFDB_ERR_EXIST = 14,
     /// No such context.
     CONFDB_ERR_CONTEXT_NOT_FOUND = 17,
@@ -72,7 +72,7 @@ impl confdb_error_t {
     }
 }
 
-/// Would be told of changes; never called.
+/// Change callback; never called.
 pub type confdb_change_notify_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: confdb_handle_t,

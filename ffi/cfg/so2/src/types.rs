@@ -8,10 +8,10 @@ use std::mem::MaybeUninit;
 
 use evensong_types::saais::*;
 
-/// Handle of a connection, from `openais_cfg_initialize`. 0 is never valid.
+/// Connection handle from `openais_cfg_initialize`. 0 is never valid.
 pub type openais_cfg_handle_t = SaUint64T;
 
-/// What a state is of.
+/// Kind of entity that an administrative state applies to.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenaisCfgAdministrativeTargetT {
@@ -19,47 +19,47 @@ pub enum OpenaisCfgAdministrativeTargetT {
     OPENAIS_CFG_ADMINISTRATIVETARGET_SERVICEUNIT = 0,
     /// A service group.
     OPENAIS_CFG_ADMINISTRATIVETARGET_SERVICEGROUP = 1,
-    /// An instance of a component.
+    /// A component service instance.
     OPENAIS_CFG_ADMINISTRATIVETARGET_COMPONENTSERVICEINSTANCE = 2,
     /// A node.
     OPENAIS_CFG_ADMINISTRATIVETARGET_NODE = 3,
 }
 
-/// What an operator wants.
+/// Administrative state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenaisCfgAdministrativeStateT {
-    /// In use.
+    /// Allowed to provide service.
     OPENAIS_CFG_ADMINISTRATIVESTATE_UNLOCKED = 0,
-    /// Not in use.
+    /// Not allowed to provide service.
     OPENAIS_CFG_ADMINISTRATIVESTATE_LOCKED = 1,
-    /// On the way out of use.
+    /// Being taken out of service.
     OPENAIS_CFG_ADMINISTRATIVESTATE_STOPPING = 2,
 }
 
-/// Whether it works.
+/// Operational state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenaisCfgOperationalStateT {
-    /// It does.
+    /// Enabled.
     OPENAIS_CFG_OPERATIONALSTATE_ENABLED = 1,
-    /// It does not.
+    /// Disabled.
     OPENAIS_CFG_OPERATIONALSTATE_DISABLED = 2,
 }
 
-/// Whether it serves.
+/// Readiness state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenaisCfgReadinessStateT {
-    /// It does not.
+    /// Out of service.
     OPENAIS_CFG_READINESSSTATE_OUTOFSERVICE = 1,
-    /// It does.
+    /// In service.
     OPENAIS_CFG_READINESSSTATE_INSERVICE = 2,
-    /// It is about to end.
+    /// Stopping.
     OPENAIS_CFG_READINESSSTATE_STOPPING = 3,
 }
 
-/// Where it is in its life.
+/// Presence state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenaisCfgPresenceStateT {
@@ -69,54 +69,54 @@ pub enum OpenaisCfgPresenceStateT {
     OPENAIS_CFG_PRESENCESTATE_INSTANTIATING = 2,
     /// Started.
     OPENAIS_CFG_PRESENCESTATE_INSTANTIATED = 3,
-    /// Ending.
+    /// Terminating.
     OPENAIS_CFG_PRESENCESTATE_TERMINATING = 4,
-    /// Starting again.
+    /// Restarting.
     OPENAIS_CFG_PRESENCESTATE_RESTARTING = 5,
-    /// It did not start.
+    /// Failed to start.
     OPENAIS_CFG_PRESENCESTATE_INSTANTIATION_FAILED = 6,
-    /// It did not end.
+    /// Failed to terminate.
     OPENAIS_CFG_PRESENCESTATE_TERMINATION_FAILED = 7,
 }
 
-/// Which state is told.
+/// Kind of state in a notification.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenaisCfgStateTypeT {
-    /// Whether it works.
+    /// Operational state.
     OPENAIS_CFG_STATETYPE_OPERATIONAL = 0,
-    /// What an operator wants.
+    /// Administrative state.
     OPENAIS_CFG_STATETYPE_ADMINISTRATIVE = 1,
-    /// Whether it serves.
+    /// Readiness state.
     OPENAIS_CFG_STATETYPE_READINESS = 2,
-    /// Whether it is the active one.
+    /// High-availability state.
     OPENAIS_CFG_STATETYPE_HA = 3,
-    /// Where it is in its life.
+    /// Presence state.
     OPENAIS_CFG_STATETYPE_PRESENCE = 4,
 }
 
-/// A state that changed.
+/// A state change notification.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct OpenaisCfgStateNotificationT {
-    /// Of what.
+    /// Name of the entity.
     pub name: SaNameT,
-    /// Which state.
+    /// Kind of state.
     pub stateType: OpenaisCfgStateTypeT,
-    /// What it is now.
+    /// The new state.
     pub administrativeState: OpenaisCfgAdministrativeStateT,
 }
 
-/// States that changed.
+/// A list of state change notifications.
 #[repr(C)]
 pub struct OpenaisCfgStateNotificationBufferT {
-    /// How many.
+    /// Number of notifications.
     pub numberOfItems: SaUint32T,
-    /// The states.
+    /// The notifications.
     pub notification: *mut OpenaisCfgStateNotificationT,
 }
 
-/// Would be told of states; never called.
+/// State change callback; never called.
 pub type OpenaisCfgStateTrackCallbackT = Option<
     unsafe extern "C-unwind" fn(
         notificationBuffer: *mut OpenaisCfgStateNotificationBufferT,

@@ -26,14 +26,13 @@ const WAYS: Ways =
 
 include!("../../shared/src/entries.rs");
 
-/// Links that had a fault were used again from here on. They are by themselves now, so there is nothing to do.
+/// Succeeds without effect: faulty links are re-enabled automatically.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_ring_reenable(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| Instance::<Cfg>::get(cfg_handle).map(|_| ()))
 }
 
-/// Services were loaded into the daemon. All there are always run now; `CS_OK` never said more than that the
-/// daemon was asked.
+/// Returns `CS_OK` without effect: all services are always loaded.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_service_load(
     cfg_handle: corosync_cfg_handle_t,
@@ -44,7 +43,7 @@ pub unsafe extern "C" fn corosync_cfg_service_load(
     status(|| needed(service_name.cast_mut()).and_then(|_| Instance::<Cfg>::get(cfg_handle)).map(|_| ()))
 }
 
-/// Services were taken out of the daemon. They stay now; see `corosync_cfg_service_load`.
+/// Returns `CS_OK` without effect: services cannot be unloaded.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_service_unload(
     cfg_handle: corosync_cfg_handle_t,
@@ -55,7 +54,7 @@ pub unsafe extern "C" fn corosync_cfg_service_unload(
     status(|| needed(service_name.cast_mut()).and_then(|_| Instance::<Cfg>::get(cfg_handle)).map(|_| ()))
 }
 
-/// This program is asked, from now on, before the node stops. The other arguments never had a meaning.
+/// Subscribes to shutdown requests for the local node. All arguments except the handle are ignored.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_state_track(
     cfg_handle: corosync_cfg_handle_t,
@@ -66,14 +65,13 @@ pub unsafe extern "C" fn corosync_cfg_state_track(
     status(|| tell(cfg_handle, Request::TrackStart))
 }
 
-/// This program is not asked any more.
+/// Unsubscribes from shutdown requests.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_state_track_stop(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| tell(cfg_handle, Request::TrackStop))
 }
 
-/// Changed how messages are encrypted, on rings that were set up for it. What there was is no longer
-/// used on any ring, so it is `CS_ERR_INVALID_PARAM`, as on all others.
+/// Returns `CS_ERR_INVALID_PARAM`: this call cannot change the cipher.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_crypto_set(handle: corosync_cfg_handle_t, r#type: c_uint) -> cs_error_t {
     let _ = r#type;

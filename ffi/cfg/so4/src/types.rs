@@ -9,7 +9,7 @@ use evensong_cfg::types::corosync_cfg_shutdown_callback_t;
 use evensong_types::corotypes::cs_name_t;
 use evensong_types::cs_error_t;
 
-/// What a state is of.
+/// Kind of entity that an administrative state applies to.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_administrative_target_t {
@@ -17,47 +17,47 @@ pub enum corosync_cfg_administrative_target_t {
     COROSYNC_CFG_ADMINISTRATIVETARGET_SERVICEUNIT = 0,
     /// A service group.
     COROSYNC_CFG_ADMINISTRATIVETARGET_SERVICEGROUP = 1,
-    /// An instance of a component.
+    /// A component service instance.
     COROSYNC_CFG_ADMINISTRATIVETARGET_COMPONENTSERVICEINSTANCE = 2,
     /// A node.
     COROSYNC_CFG_ADMINISTRATIVETARGET_NODE = 3,
 }
 
-/// What an operator wants.
+/// Administrative state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_administrative_state_t {
-    /// In use.
+    /// Allowed to provide service.
     COROSYNC_CFG_ADMINISTRATIVESTATE_UNLOCKED = 0,
-    /// Not in use.
+    /// Not allowed to provide service.
     COROSYNC_CFG_ADMINISTRATIVESTATE_LOCKED = 1,
-    /// On the way out of use.
+    /// Being taken out of service.
     COROSYNC_CFG_ADMINISTRATIVESTATE_STOPPING = 2,
 }
 
-/// Whether it works.
+/// Operational state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_operational_state_t {
-    /// It does.
+    /// Enabled.
     COROSYNC_CFG_OPERATIONALSTATE_ENABLED = 1,
-    /// It does not.
+    /// Disabled.
     COROSYNC_CFG_OPERATIONALSTATE_DISABLED = 2,
 }
 
-/// Whether it serves.
+/// Readiness state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_readiness_state_t {
-    /// It does not.
+    /// Out of service.
     COROSYNC_CFG_READINESSSTATE_OUTOFSERVICE = 1,
-    /// It does.
+    /// In service.
     COROSYNC_CFG_READINESSSTATE_INSERVICE = 2,
-    /// It is about to end.
+    /// Stopping.
     COROSYNC_CFG_READINESSSTATE_STOPPING = 3,
 }
 
-/// Where it is in its life.
+/// Presence state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_presence_state_t {
@@ -67,54 +67,54 @@ pub enum corosync_cfg_presence_state_t {
     COROSYNC_CFG_PRESENCESTATE_INSTANTIATING = 2,
     /// Started.
     COROSYNC_CFG_PRESENCESTATE_INSTANTIATED = 3,
-    /// Ending.
+    /// Terminating.
     COROSYNC_CFG_PRESENCESTATE_TERMINATING = 4,
-    /// Starting again.
+    /// Restarting.
     COROSYNC_CFG_PRESENCESTATE_RESTARTING = 5,
-    /// It did not start.
+    /// Failed to start.
     COROSYNC_CFG_PRESENCESTATE_INSTANTIATION_FAILED = 6,
-    /// It did not end.
+    /// Failed to terminate.
     COROSYNC_CFG_PRESENCESTATE_TERMINATION_FAILED = 7,
 }
 
-/// Which state is told.
+/// Kind of state in a notification.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_state_type_t {
-    /// Whether it works.
+    /// Operational state.
     COROSYNC_CFG_STATETYPE_OPERATIONAL = 0,
-    /// What an operator wants.
+    /// Administrative state.
     COROSYNC_CFG_STATETYPE_ADMINISTRATIVE = 1,
-    /// Whether it serves.
+    /// Readiness state.
     COROSYNC_CFG_STATETYPE_READINESS = 2,
-    /// Whether it is the active one.
+    /// High-availability state.
     COROSYNC_CFG_STATETYPE_HA = 3,
-    /// Where it is in its life.
+    /// Presence state.
     COROSYNC_CFG_STATETYPE_PRESENCE = 4,
 }
 
-/// A state that changed.
+/// A state change notification.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct corosync_cfg_state_notification_t {
-    /// Of what.
+    /// Name of the entity.
     pub name: cs_name_t,
-    /// Which state.
+    /// Kind of state.
     pub state_type: corosync_cfg_state_type_t,
-    /// What it is now.
+    /// The new state.
     pub administrative_state: corosync_cfg_administrative_state_t,
 }
 
-/// States that changed.
+/// A list of state change notifications.
 #[repr(C)]
 pub struct corosync_cfg_state_notification_buffer_t {
-    /// How many.
+    /// Number of notifications.
     pub number_of_items: u32,
-    /// The states.
+    /// The notifications.
     pub notification: *mut corosync_cfg_state_notification_t,
 }
 
-/// Would be told of states; never called.
+/// State change callback; never called.
 pub type corosync_cfg_state_track_callback_t = Option<
     unsafe extern "C-unwind" fn(
         notification_buffer: *mut corosync_cfg_state_notification_buffer_t,
@@ -128,7 +128,7 @@ pub type corosync_cfg_state_track_callback_t = Option<
 pub struct corosync_cfg_callbacks_t {
     /// Never called.
     pub corosync_cfg_state_track_callback: corosync_cfg_state_track_callback_t,
-    /// For shutdowns.
+    /// Shutdown request callback.
     pub corosync_cfg_shutdown_callback: corosync_cfg_shutdown_callback_t,
 }
 

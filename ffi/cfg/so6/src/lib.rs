@@ -29,14 +29,16 @@ const WAYS: Ways = Ways {
 
 include!("../../shared/src/entries.rs");
 
-/// Links that had a fault were used again from here on. They are by themselves now, so there is nothing to do.
+/// Succeeds without effect: faulty links are re-enabled automatically.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_ring_reenable(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| Instance::<Cfg>::get(cfg_handle).map(|_| ()))
 }
 
-/// Lets all nodes read their configuration again, and returns when this one has. `CS_ERR_LIBRARY`: its
-/// file has errors, which are in its log, and nothing has changed.
+/// Reloads the configuration on all nodes and waits until the local node has done so.
+///
+/// Returns `CS_ERR_LIBRARY` if the local file is invalid; the daemon logs the errors and keeps its
+/// configuration.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| {

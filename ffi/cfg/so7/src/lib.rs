@@ -32,7 +32,8 @@ const WAYS: Ways = Ways {
 
 include!("../../shared/src/entries.rs");
 
-/// The state of a node and its links. `node_status` leads to the structure that `version` names.
+/// Gets the status of a node and its links. `node_status` points to the structure that `version`
+/// selects.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_node_status_get(
     cfg_handle: corosync_cfg_handle_t,
@@ -52,27 +53,29 @@ pub unsafe extern "C" fn corosync_cfg_node_status_get(
     })
 }
 
-/// This program is asked, from now on, before the node stops. `track_flags` has no meaning yet.
+/// Subscribes to shutdown requests for the local node. `track_flags` is ignored.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_trackstart(cfg_handle: corosync_cfg_handle_t, track_flags: u8) -> cs_error_t {
     let _ = track_flags;
     status(|| tell(cfg_handle, Request::TrackStart))
 }
 
-/// This program is not asked any more.
+/// Unsubscribes from shutdown requests.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_trackstop(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| tell(cfg_handle, Request::TrackStop))
 }
 
-/// Lets all nodes read their configuration again, and returns when this one has.
-/// `CS_ERR_INVALID_PARAM`: its file has errors, which are in its log, and nothing has changed.
+/// Reloads the configuration on all nodes and waits until the local node has done so.
+///
+/// Returns `CS_ERR_INVALID_PARAM` if the local file is invalid; the daemon logs the errors and
+/// keeps its configuration.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| tell(handle, Request::Reload))
 }
 
-/// Lets this node open the files of its log again.
+/// Makes the local daemon reopen its log files.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reopen_log_files(handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| tell(handle, Request::ReopenLogs))

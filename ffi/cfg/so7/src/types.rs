@@ -4,12 +4,12 @@ use std::ffi::{c_char, c_uint};
 
 use evensong_types::CEnum;
 
-/// Most bytes of an address as text, its final NUL included.
+/// Maximum size of an address string, including the terminating NUL.
 pub const CFG_MAX_HOST_LEN: usize = 256;
-/// Most links to a node.
+/// Maximum number of links to a node.
 pub const CFG_MAX_LINKS: usize = 8;
 
-/// Which structure tells the state of a node.
+/// Version of the node status structure.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum corosync_cfg_node_status_version_t {
@@ -17,45 +17,45 @@ pub enum corosync_cfg_node_status_version_t {
     CFG_NODE_STATUS_V1 = 1,
 }
 
-/// A link to a node.
+/// Status of a link to a node.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct corosync_knet_link_status_v1 {
-    /// It can be used.
+    /// Nonzero if the link is enabled.
     pub enabled: u8,
-    /// The other end answers.
+    /// Nonzero if the peer responds.
     pub connected: u8,
-    /// The other end told its address itself.
+    /// Nonzero if the peer's address was learned dynamically.
     pub dynconnected: u8,
-    /// Most bytes in one packet.
+    /// Maximum packet size, in bytes.
     pub mtu: c_uint,
-    /// Where packets start; with udp and udpu the address of the node.
+    /// Source address; with udp and udpu, the node's address.
     pub src_ipaddr: [c_char; CFG_MAX_HOST_LEN],
-    /// Where they go; with udp and udpu empty.
+    /// Destination address; empty with udp and udpu.
     pub dst_ipaddr: [c_char; CFG_MAX_HOST_LEN],
 }
 
-/// The state of a node.
+/// Status of a node.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct corosync_cfg_node_status_v1 {
-    /// Which structure this is.
+    /// Version of this structure.
     pub version: corosync_cfg_node_status_version_t,
-    /// The node.
+    /// Node id.
     pub nodeid: c_uint,
-    /// It is a member of the ring.
+    /// Nonzero if the node is a member of the ring.
     pub reachable: u8,
-    /// It is reached through another node.
+    /// Nonzero if the node is reached through another node.
     pub remote: u8,
-    /// It is outside of the cluster.
+    /// Nonzero if the node is outside the cluster.
     pub external: u8,
-    /// Lowest version of knet's packets that it knows.
+    /// Lowest knet protocol version that the node supports.
     pub onwire_min: u8,
-    /// Highest version of knet's packets that it knows.
+    /// Highest knet protocol version that the node supports.
     pub onwire_max: u8,
-    /// Version of knet's packets in use.
+    /// The knet protocol version in use.
     pub onwire_ver: u8,
-    /// Its links by number.
+    /// Link status, indexed by link number.
     pub link_status: [corosync_knet_link_status_v1; CFG_MAX_LINKS],
 }
 

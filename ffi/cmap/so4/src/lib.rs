@@ -31,36 +31,37 @@ use arguments::{key, status};
 use notice::{Cmap, Tracker};
 use types::*;
 
-/// Connects to the daemon, for the configuration.
+/// Connects to the daemon's configuration map and stores the new handle.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_initialize(handle: *mut cmap_handle_t) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(handle, || calls::initialize(0)) })
 }
 
-/// Connects to the daemon, for one of the maps.
+/// Connects to the given map of the daemon and stores the new handle.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_initialize_map(handle: *mut cmap_handle_t, map: MaybeUninit<cmap_map_t>) -> cs_error_t {
     // SAFETY: NULL is refused, else writable; arguments of a C call are initialized.
     status(|| unsafe { answer(handle, || calls::initialize(number(map))) })
 }
 
-/// Closes the connection; the handle, its iterations and trackers are bad from now on.
+/// Closes the connection and invalidates the handle, its iterators and its trackers.
 #[no_mangle]
 pub extern "C" fn cmap_finalize(handle: cmap_handle_t) -> cs_error_t {
     status(|| done(Instance::<Cmap>::finalize(handle)))
 }
 
-/// A descriptor to poll: readable while `cmap_dispatch` has something to do. Not to be read from,
-/// not to be closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for `cmap_dispatch` or
+/// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_fd_get(handle: cmap_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(fd, || Ok(Instance::<Cmap>::get(handle)?.connection.fd())) })
 }
 
-/// Calls the functions of trackers for what is due, and waits if `dispatch_types` says so. A
-/// function may call anything of this library, `cmap_finalize` too.
+/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+/// events are delivered and whether the call blocks. A callback may call any function of this
+/// library, including `cmap_finalize`.
 #[no_mangle]
 pub extern "C-unwind" fn cmap_dispatch(
     handle: cmap_handle_t,
@@ -72,7 +73,7 @@ pub extern "C-unwind" fn cmap_dispatch(
     cs_error_t::from_status(dispatch::<Cmap>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
-/// The pointer that the program keeps with the handle.
+/// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_context_get(handle: cmap_handle_t, context: *mut *const c_void) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
@@ -81,7 +82,7 @@ pub unsafe extern "C" fn cmap_context_get(handle: cmap_handle_t, context: *mut *
     })
 }
 
-/// Sets the pointer that the program keeps with the handle.
+/// Sets the handle's context pointer. The library never dereferences it.
 #[no_mangle]
 pub extern "C" fn cmap_context_set(handle: cmap_handle_t, context: *const c_void) -> cs_error_t {
     status(|| {
@@ -90,8 +91,10 @@ pub extern "C" fn cmap_context_set(handle: cmap_handle_t, context: *const c_void
     })
 }
 
-/// Sets a key, which may be new. The length must be that of the type; a text's may leave the
-/// final NUL out, or cut the text.
+/// Creates or updates a key. The length must match the type. A string's length may exclude the
+/// terminating NUL; a shorter length truncates the string.
+///
+/// Returns `CS_ERR_ACCESS` if the key is read-only.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set(
     handle: cmap_handle_t,
@@ -122,77 +125,77 @@ unsafe fn set(handle: cmap_handle_t, key_name: *const c_char, value: Value) -> c
     status(|| unsafe { done(calls::tell(handle, Request::Set { key: key(key_name)?, value })) })
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_int8(handle: cmap_handle_t, key_name: *const c_char, value: i8) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::I8(value)) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_uint8(handle: cmap_handle_t, key_name: *const c_char, value: u8) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::U8(value)) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_int16(handle: cmap_handle_t, key_name: *const c_char, value: i16) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::I16(value)) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_uint16(handle: cmap_handle_t, key_name: *const c_char, value: u16) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::U16(value)) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_int32(handle: cmap_handle_t, key_name: *const c_char, value: i32) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::I32(value)) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_uint32(handle: cmap_handle_t, key_name: *const c_char, value: u32) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::U32(value)) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_int64(handle: cmap_handle_t, key_name: *const c_char, value: i64) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::I64(value)) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_uint64(handle: cmap_handle_t, key_name: *const c_char, value: u64) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::U64(value)) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_float(handle: cmap_handle_t, key_name: *const c_char, value: f32) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::Float(value.to_bits())) }
 }
 
-/// As `cmap_set`.
+/// Creates or updates a key with a value of this type; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_double(handle: cmap_handle_t, key_name: *const c_char, value: f64) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { set(handle, key_name, Value::Double(value.to_bits())) }
 }
 
-/// Sets a key to a text.
+/// Creates or updates a key with a string value; see `cmap_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_string(
     handle: cmap_handle_t,
@@ -211,14 +214,18 @@ pub unsafe extern "C" fn cmap_set_string(
 }
 
 /// Deletes a key.
+///
+/// Returns `CS_ERR_NOT_EXIST` if there is no such key, and `CS_ERR_ACCESS` if it is read-only.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_delete(handle: cmap_handle_t, key_name: *const c_char) -> cs_error_t {
     // SAFETY: NULL is refused inside.
     status(|| unsafe { done(calls::tell(handle, Request::Delete { key: key(key_name)? })) })
 }
 
-/// Length, type and value of a key; what is not wanted may be NULL. For a value `value_len` says
-/// how much room there is, and then how much was used.
+/// Gets the value, length and type of a key. Outputs that are not needed may be NULL. If `value` is
+/// given, `value_len` holds the buffer size on entry and the value's length on return.
+///
+/// Returns `CS_ERR_NOT_EXIST` if there is no such key.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get(
     handle: cmap_handle_t,
@@ -267,77 +274,80 @@ unsafe fn get<T>(handle: cmap_handle_t, name: *const c_char, place: *mut T, kind
     })
 }
 
-/// The value of a key that has this type; `CS_ERR_INVALID_PARAM` where it has another.
+/// Gets the value of a key of this type.
+///
+/// Returns `CS_ERR_NOT_EXIST` if there is no such key, and `CS_ERR_INVALID_PARAM` if it has another
+/// type.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_int8(handle: cmap_handle_t, key_name: *const c_char, i8: *mut i8) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, i8, cmap_value_types_t::CMAP_VALUETYPE_INT8) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_uint8(handle: cmap_handle_t, key_name: *const c_char, u8: *mut u8) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, u8, cmap_value_types_t::CMAP_VALUETYPE_UINT8) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_int16(handle: cmap_handle_t, key_name: *const c_char, i16: *mut i16) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, i16, cmap_value_types_t::CMAP_VALUETYPE_INT16) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_uint16(handle: cmap_handle_t, key_name: *const c_char, u16: *mut u16) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, u16, cmap_value_types_t::CMAP_VALUETYPE_UINT16) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_int32(handle: cmap_handle_t, key_name: *const c_char, i32: *mut i32) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, i32, cmap_value_types_t::CMAP_VALUETYPE_INT32) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_uint32(handle: cmap_handle_t, key_name: *const c_char, u32: *mut u32) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, u32, cmap_value_types_t::CMAP_VALUETYPE_UINT32) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_int64(handle: cmap_handle_t, key_name: *const c_char, i64: *mut i64) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, i64, cmap_value_types_t::CMAP_VALUETYPE_INT64) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_uint64(handle: cmap_handle_t, key_name: *const c_char, u64: *mut u64) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, u64, cmap_value_types_t::CMAP_VALUETYPE_UINT64) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_float(handle: cmap_handle_t, key_name: *const c_char, flt: *mut f32) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, flt, cmap_value_types_t::CMAP_VALUETYPE_FLOAT) }
 }
 
-/// As `cmap_get_int8`.
+/// Gets the value of a key of this type; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_double(handle: cmap_handle_t, key_name: *const c_char, dbl: *mut f64) -> cs_error_t {
     // SAFETY: the caller's promise.
     unsafe { get(handle, key_name, dbl, cmap_value_types_t::CMAP_VALUETYPE_DOUBLE) }
 }
 
-/// The text of a key, in memory that the program gives back with `free`.
+/// Gets a copy of a string value, which the caller must `free`; see `cmap_get_int8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_string(
     handle: cmap_handle_t,
@@ -361,21 +371,22 @@ pub unsafe extern "C" fn cmap_get_string(
     })
 }
 
-/// Adds one to a key that is a whole number; it wraps at its width.
+/// Increments an integer key, wrapping on overflow.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_inc(handle: cmap_handle_t, key_name: *const c_char) -> cs_error_t {
     // SAFETY: NULL is refused inside.
     status(|| unsafe { done(calls::tell(handle, Request::Adjust { key: key(key_name)?, step: 1 })) })
 }
 
-/// Takes one from a key that is a whole number; it wraps at its width.
+/// Decrements an integer key, wrapping on underflow.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_dec(handle: cmap_handle_t, key_name: *const c_char) -> cs_error_t {
     // SAFETY: NULL is refused inside.
     status(|| unsafe { done(calls::tell(handle, Request::Adjust { key: key(key_name)?, step: -1 })) })
 }
 
-/// Begins to go through all keys that begin with `prefix`, in order; NULL: through all.
+/// Starts an ordered iteration over the keys that begin with `prefix`, or over all keys if it is
+/// NULL.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_iter_init(
     handle: cmap_handle_t,
@@ -394,8 +405,10 @@ pub unsafe extern "C" fn cmap_iter_init(
     })
 }
 
-/// The next key, with length and type of its value if wanted; `CS_ERR_NO_SECTIONS` at the end.
-/// `key_name` has room for `CMAP_KEYNAME_MAXLEN` characters and a NUL.
+/// Gets the next key and, optionally, the length and type of its value. `key_name` must hold
+/// `CMAP_KEYNAME_MAXLEN` + 1 bytes.
+///
+/// Returns `CS_ERR_NO_SECTIONS` after the last key.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_iter_next(
     handle: cmap_handle_t,
@@ -419,14 +432,14 @@ pub unsafe extern "C" fn cmap_iter_next(
     })
 }
 
-/// Ends an iteration.
+/// Ends an iteration and invalidates its handle.
 #[no_mangle]
 pub extern "C" fn cmap_iter_finalize(handle: cmap_handle_t, iter_handle: cmap_iter_handle_t) -> cs_error_t {
     status(|| done(calls::tell(handle, Request::IterationEnd { iteration: iter_handle })))
 }
 
-/// Has `notify_fn` called by `cmap_dispatch` whenever a key changes as `track_type` says, the sum of
-/// `CMAP_TRACK_*`; NULL for `key_name` stands for a name without characters.
+/// Tracks a key: `cmap_dispatch` calls `notify_fn` for each change that matches `track_type`, a
+/// bitwise OR of `CMAP_TRACK_*`. A NULL `key_name` is treated as an empty string.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_track_add(
     handle: cmap_handle_t,
@@ -452,7 +465,7 @@ pub unsafe extern "C" fn cmap_track_add(
     })
 }
 
-/// Ends a tracker. Changes that it has not been told of yet are dropped.
+/// Removes a tracker and discards its pending notifications.
 #[no_mangle]
 pub extern "C" fn cmap_track_delete(handle: cmap_handle_t, track_handle: cmap_track_handle_t) -> cs_error_t {
     status(|| done(notice::untrack(handle, track_handle)))

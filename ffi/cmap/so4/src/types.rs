@@ -5,18 +5,18 @@ use std::mem::MaybeUninit;
 
 use evensong_types::CEnum;
 
-/// Handle of a connection, from `cmap_initialize`. 0 is never valid.
+/// Connection handle from `cmap_initialize`. 0 is never valid.
 pub type cmap_handle_t = u64;
 
-/// Handle of an iteration, from `cmap_iter_init`.
+/// Iterator handle from `cmap_iter_init`.
 pub type cmap_iter_handle_t = u64;
 
-/// Handle of a tracker, from `cmap_track_add`.
+/// Tracker handle from `cmap_track_add`.
 pub type cmap_track_handle_t = u64;
 
-/// Longest name of a key.
+/// Maximum length of a key name.
 pub const CMAP_KEYNAME_MAXLEN: i32 = 255;
-/// Shortest name of a key.
+/// Minimum length of a key name.
 pub const CMAP_KEYNAME_MINLEN: i32 = 3;
 
 /// Track keys that are added.
@@ -25,7 +25,7 @@ pub const CMAP_TRACK_ADD: i32 = 4;
 pub const CMAP_TRACK_DELETE: i32 = 1;
 /// Track keys whose value changes.
 pub const CMAP_TRACK_MODIFY: i32 = 2;
-/// Track all keys that begin with the name. Callbacks never get this.
+/// Treat the key name as a prefix. Never passed to a callback.
 pub const CMAP_TRACK_PREFIX: i32 = 8;
 
 /// Types of values.
@@ -52,9 +52,9 @@ pub enum cmap_value_types_t {
     CMAP_VALUETYPE_FLOAT = 9,
     /// `double`
     CMAP_VALUETYPE_DOUBLE = 10,
-    /// Text with its final NUL.
+    /// NUL-terminated string.
     CMAP_VALUETYPE_STRING = 11,
-    /// Any bytes.
+    /// Binary data.
     CMAP_VALUETYPE_BINARY = 12,
 }
 
@@ -68,19 +68,19 @@ pub enum cmap_map_t {
     CMAP_MAP_STATS = 1,
 }
 
-/// A value in a callback. Where there is none, `type` and `len` are 0.
+/// A value passed to a callback. `type` and `len` are 0 if there is no value.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cmap_notify_value {
-    /// Its type.
+    /// Type of the value.
     pub r#type: MaybeUninit<cmap_value_types_t>,
-    /// Its length in bytes; a text's includes its final NUL.
+    /// Length in bytes, including a string's terminating NUL.
     pub len: usize,
-    /// Its bytes, valid until the function returns.
+    /// The value, valid until the callback returns.
     pub data: *const c_void,
 }
 
-/// Gets a change of a tracked key. `event` is one of `CMAP_TRACK_ADD`, `CMAP_TRACK_MODIFY` and
+/// Called when a tracked key changes. `event` is `CMAP_TRACK_ADD`, `CMAP_TRACK_MODIFY` or
 /// `CMAP_TRACK_DELETE`.
 pub type cmap_notify_fn_t = Option<
     unsafe extern "C-unwind" fn(

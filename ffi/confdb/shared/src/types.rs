@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use evensong_types::CEnum;
 
-/// Handle of a connection, from `confdb_initialize`. 0 is never valid.
+/// Connection handle from `confdb_initialize`. 0 is never valid.
 pub type confdb_handle_t = u64;
 
 /// Handle of an object. It is good on all connections of the process.
@@ -31,48 +31,48 @@ pub enum confdb_value_types_t {
     CONFDB_VALUETYPE_FLOAT,
     /// `double`
     CONFDB_VALUETYPE_DOUBLE,
-    /// Text with its final NUL.
+    /// NUL-terminated string.
     CONFDB_VALUETYPE_STRING,
-    /// Any bytes.
+    /// Binary data.
     CONFDB_VALUETYPE_ANY,
 }
 
-/// What is tracked besides an object itself.
+/// Tracking depth below an object.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum confdb_track_depth_t {
-    /// Objects in it.
+    /// Direct children.
     CONFDB_TRACK_DEPTH_ONE,
-    /// Objects in it, and all in them.
+    /// All descendants.
     CONFDB_TRACK_DEPTH_RECURSIVE,
 }
 
-/// What has happened to a key.
+/// Kind of key change.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum confdb_change_type_t {
-    /// It is new.
+    /// The key was created.
     OBJECT_KEY_CREATED,
-    /// It has another value.
+    /// The key's value was replaced.
     OBJECT_KEY_REPLACED,
-    /// It is gone.
+    /// The key was deleted.
     OBJECT_KEY_DELETED,
 }
 
-/// Where reading the configuration file again is.
+/// Phase of a configuration reload.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum confdb_reload_type_t {
-    /// It begins.
+    /// The reload has started.
     CONFDB_RELOAD_NOTIFY_START,
-    /// It is done.
+    /// The reload has completed.
     CONFDB_RELOAD_NOTIFY_END,
-    /// It did not work.
+    /// The reload has failed.
     CONFDB_RELOAD_NOTIFY_FAILED,
 }
 
-/// Gets a change of a key of a tracked object. Whatever the names of the first two objects say, they are the object
-/// of the key, and the one that the tracked object is in: so corosync 1 had it.
+/// Called when a key of a tracked object changes. Despite their names, the first object handle is
+/// the key's object and the second the tracked object's parent, as in corosync 1.
 pub type confdb_key_change_notify_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: confdb_handle_t,
@@ -88,8 +88,8 @@ pub type confdb_key_change_notify_fn_t = Option<
     ),
 >;
 
-/// Gets a new object. Whatever the names of the first two objects say, they are the new one, and the one that it is
-/// in: so corosync 1 had it.
+/// Called when an object is created. Despite their names, the first object handle is the new object
+/// and the second its parent, as in corosync 1.
 pub type confdb_object_create_notify_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: confdb_handle_t,
@@ -100,7 +100,7 @@ pub type confdb_object_create_notify_fn_t = Option<
     ),
 >;
 
-/// Gets the end of an object.
+/// Called when an object is deleted.
 pub type confdb_object_delete_notify_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: confdb_handle_t,
@@ -110,7 +110,7 @@ pub type confdb_object_delete_notify_fn_t = Option<
     ),
 >;
 
-/// Gets how reading the configuration file again goes, where the root is tracked.
+/// Called for each phase of a configuration reload, if the root object is tracked.
 pub type confdb_reload_notify_fn_t =
     Option<unsafe extern "C-unwind" fn(handle: confdb_handle_t, r#type: MaybeUninit<confdb_reload_type_t>)>;
 
@@ -118,13 +118,13 @@ pub type confdb_reload_notify_fn_t =
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 pub struct confdb_callbacks_t {
-    /// For new objects.
+    /// Object creation callback.
     pub confdb_object_create_change_notify_fn: confdb_object_create_notify_fn_t,
-    /// For objects that are gone.
+    /// Object deletion callback.
     pub confdb_object_delete_change_notify_fn: confdb_object_delete_notify_fn_t,
-    /// For keys.
+    /// Key change callback.
     pub confdb_key_change_notify_fn: confdb_key_change_notify_fn_t,
-    /// For the configuration file. Programs built before corosync 1.2.2 have no place for it.
+    /// Reload callback. Absent in clients built against corosync before 1.2.2.
     pub confdb_reload_notify_fn: confdb_reload_notify_fn_t,
 }
 

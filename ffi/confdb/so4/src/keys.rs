@@ -1,7 +1,7 @@
 // Entry points for the keys of objects, included by `lib.rs`: the versions of symbols are given where functions are
 // defined.
 
-/// Sets a key of an object, which may be new, to bytes without a type.
+/// Creates or updates a key with an untyped value.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_create(
     handle: confdb_handle_t,
@@ -19,7 +19,7 @@ pub unsafe extern "C" fn confdb_key_create(
     })
 }
 
-/// Sets a key of an object, which may be new, to a value of a type.
+/// Creates or updates a key with a typed value.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_create_typed(
     handle: confdb_handle_t,
@@ -37,7 +37,7 @@ pub unsafe extern "C" fn confdb_key_create_typed(
     })
 }
 
-/// Deletes a key of an object, whatever its value is.
+/// Deletes a key, regardless of its value.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_delete(
     handle: confdb_handle_t,
@@ -56,7 +56,9 @@ pub unsafe extern "C" fn confdb_key_delete(
     })
 }
 
-/// The value of a key. There has to be room for 256 bytes; `CS_ERR_TOO_BIG`: it has more.
+/// Gets the value of a key. The buffer must hold 256 bytes.
+///
+/// Returns `CS_ERR_TOO_BIG` if the value is longer.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_get(
     handle: confdb_handle_t,
@@ -76,7 +78,9 @@ pub unsafe extern "C" fn confdb_key_get(
     })
 }
 
-/// The value of a key and its type. There has to be room for 256 bytes; `CS_ERR_TOO_BIG`: it has more.
+/// Gets the value and type of a key. The buffer must hold 256 bytes.
+///
+/// Returns `CS_ERR_TOO_BIG` if the value is longer.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_get_typed(
     handle: confdb_handle_t,
@@ -96,8 +100,8 @@ pub unsafe extern "C" fn confdb_key_get_typed(
     })
 }
 
-/// The value of a key and its type. Where `value` leads to NULL, it gets memory that the program gives back with
-/// `free`; else there has to be room.
+/// Gets the value and type of a key. If `*value` is NULL, it receives a buffer that the caller must
+/// `free`; otherwise it must point to a buffer large enough for the value.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_get_typed2(
     handle: confdb_handle_t,
@@ -122,7 +126,7 @@ fn value_of(handle: confdb_handle_t, object: hdb_handle_t, key: &[u8]) -> Result
     evensong_confdb::key_get(handle, number_of(object)?, key)
 }
 
-/// Sets a key that is there; its type stays. The old value never had a meaning.
+/// Replaces the value of an existing key, keeping its type. The old value argument is ignored.
 #[no_mangle]
 #[allow(clippy::too_many_arguments, reason = "it is the C side's function")]
 pub unsafe extern "C" fn confdb_key_replace(
@@ -144,7 +148,7 @@ pub unsafe extern "C" fn confdb_key_replace(
     })
 }
 
-/// Adds one to a key that is a whole number; `value` gets what it is then.
+/// Increments an integer key and stores the result in `value`.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_increment(
     handle: confdb_handle_t,
@@ -157,7 +161,7 @@ pub unsafe extern "C" fn confdb_key_increment(
     unsafe { adjust(handle, parent_object_handle, key_name, key_name_len, value, 1) }
 }
 
-/// Takes one from a key that is a whole number; `value` gets what it is then.
+/// Decrements an integer key and stores the result in `value`.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_decrement(
     handle: confdb_handle_t,
@@ -188,7 +192,7 @@ unsafe fn adjust(
     })
 }
 
-/// Begins to go through the keys of an object.
+/// Starts an iteration over an object's keys.
 #[no_mangle]
 pub extern "C" fn confdb_key_iter_start(handle: confdb_handle_t, object_handle: hdb_handle_t) -> cs_error_t {
     status(|| {
@@ -202,8 +206,10 @@ fn next_key(handle: confdb_handle_t, object: hdb_handle_t) -> Result<(String, Se
     evensong_confdb::next_key(handle, number_of(object)?)
 }
 
-/// The next key and its value; there has to be room for 257 and 256 bytes. `CS_ERR_CONTEXT_NOT_FOUND`:
-/// `confdb_key_iter_start` was not called; `CS_ERR_TOO_BIG`: the value has more, the next call goes on behind it.
+/// Gets the next key and its value. The buffers must hold 257 and 256 bytes.
+///
+/// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_key_iter_start` was not called, and
+/// `CS_ERR_TOO_BIG` if the value is longer; the next call then continues with the following key.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_iter(
     handle: confdb_handle_t,
@@ -226,7 +232,7 @@ pub unsafe extern "C" fn confdb_key_iter(
     })
 }
 
-/// As `confdb_key_iter`, with the value's type.
+/// Gets the next key with its value and type; see `confdb_key_iter`.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_iter_typed(
     handle: confdb_handle_t,
@@ -248,7 +254,7 @@ pub unsafe extern "C" fn confdb_key_iter_typed(
     })
 }
 
-/// As `confdb_key_iter_typed`, for values of any length: see `confdb_key_get_typed2`.
+/// Like `confdb_key_iter_typed`, for values of any length; see `confdb_key_get_typed2`.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_iter_typed2(
     handle: confdb_handle_t,

@@ -27,7 +27,9 @@ fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
     cs_error_t::from_status(evensong_runtime::arguments::status(body))
 }
 
-/// Connects to the daemon. `callbacks` may be NULL, and so may what is in it. `CS_ERR_TRY_AGAIN`: there is no daemon yet.
+/// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+///
+/// Returns `CS_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_initialize(
     handle: *mut confdb_handle_t,
@@ -43,14 +45,13 @@ pub unsafe extern "C" fn confdb_initialize(
     status(|| unsafe { answer(handle, connect) })
 }
 
-/// Closes the connection; the handle is bad from now on.
+/// Closes the connection and invalidates the handle.
 #[no_mangle]
 pub extern "C" fn confdb_finalize(handle: confdb_handle_t) -> cs_error_t {
     cs_error_t::from_status(evensong_runtime::guard(|| Instance::<Confdb>::finalize(handle)))
 }
 
-/// Wrote the configuration to where it came from, if that could be written to. A file never could: `CS_OK`, and
-/// nothing is written.
+/// Returns `CS_OK` without effect: the configuration file is never written.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_write(
     handle: confdb_handle_t,
@@ -61,8 +62,9 @@ pub unsafe extern "C" fn confdb_write(
     status(|| Instance::<Confdb>::get(handle).map(|_| ()))
 }
 
-/// Has all nodes read their configuration file again. `CS_ERR_ACCESS`: it has errors, and `error_text` says where
-/// to look. `flush` never had a meaning.
+/// Reloads the configuration on all nodes. `flush` is ignored.
+///
+/// Returns `CS_ERR_ACCESS`, with a message in `error_text`, if the file is invalid.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_reload(
     handle: confdb_handle_t,
@@ -86,15 +88,17 @@ pub unsafe extern "C" fn confdb_reload(
     })
 }
 
-/// A descriptor to poll: readable while `confdb_dispatch` has something to do. Not to be read from, not to be closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for `confdb_dispatch`
+/// or the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_fd_get(handle: confdb_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(fd, || Ok(Instance::<Confdb>::get(handle)?.connection.fd())) })
 }
 
-/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A function may call
-/// anything of this library, `confdb_finalize` too.
+/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+/// events are delivered and whether the call blocks. A callback may call any function of this
+/// library, including `confdb_finalize`.
 #[no_mangle]
 pub extern "C-unwind" fn confdb_dispatch(
     handle: confdb_handle_t,
@@ -106,9 +110,8 @@ pub extern "C-unwind" fn confdb_dispatch(
     cs_error_t::from_status(dispatch::<Confdb>(handle, flags, FINALIZED_1, |notices| unsafe { notices.run(handle) }))
 }
 
-/// The program's functions are called, from now on, for changes of an object: its keys, and objects in it;
-/// `flags` is one of `CONFDB_TRACK_DEPTH_*`. With `OBJECT_PARENT_HANDLE` they are called when the
-/// configuration file is read again, and for nothing else.
+/// Tracks changes to an object's keys and children. `flags` is one of `CONFDB_TRACK_DEPTH_*`.
+/// Tracking `OBJECT_PARENT_HANDLE` reports only configuration reloads.
 #[no_mangle]
 pub extern "C" fn confdb_track_changes(
     handle: confdb_handle_t,
@@ -122,13 +125,13 @@ pub extern "C" fn confdb_track_changes(
     })
 }
 
-/// They are called for nothing any more.
+/// Stops all tracking on this handle.
 #[no_mangle]
 pub extern "C" fn confdb_stop_track_changes(handle: confdb_handle_t) -> cs_error_t {
     status(|| evensong_confdb::untrack(handle))
 }
 
-/// Makes an object, also where others have the same name. Names are made of letters, digits and `_-/:`.
+/// Creates an object. Names consist of letters, digits and `_-/:`, and need not be unique.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_create(
     handle: confdb_handle_t,
@@ -148,7 +151,7 @@ pub unsafe extern "C" fn confdb_object_create(
     })
 }
 
-/// Destroys an object with its keys, and all objects in it.
+/// Destroys an object, its keys and its descendants.
 #[no_mangle]
 pub extern "C" fn confdb_object_destroy(handle: confdb_handle_t, object_handle: hdb_handle_t) -> cs_error_t {
     status(|| {
@@ -157,7 +160,7 @@ pub extern "C" fn confdb_object_destroy(handle: confdb_handle_t, object_handle: 
     })
 }
 
-/// The object that an object is in; 0 for `OBJECT_PARENT_HANDLE`.
+/// Gets the parent of an object; 0 for `OBJECT_PARENT_HANDLE`.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_parent_get(
     handle: confdb_handle_t,
@@ -172,7 +175,7 @@ pub unsafe extern "C" fn confdb_object_parent_get(
     status(|| unsafe { answer(parent_object_handle, parent) })
 }
 
-/// What an object is called; there is no NUL behind it. There has to be room for 256 bytes.
+/// Gets the name of an object, not NUL-terminated. The buffer must hold 256 bytes.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_name_get(
     handle: confdb_handle_t,
@@ -188,13 +191,15 @@ pub unsafe extern "C" fn confdb_object_name_get(
     })
 }
 
-/// Begins to look for objects by name in an object.
+/// Starts a search by name among an object's children.
 #[no_mangle]
 pub extern "C" fn confdb_object_find_start(handle: confdb_handle_t, parent_object_handle: hdb_handle_t) -> cs_error_t {
     status(|| start_walk(handle, parent_object_handle, Which::Find))
 }
 
-/// The next object with this name. `CS_ERR_CONTEXT_NOT_FOUND`: `confdb_object_find_start` was not called.
+/// Gets the next child with the given name.
+///
+/// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_find_start` was not called.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_find(
     handle: confdb_handle_t,
@@ -213,7 +218,9 @@ pub unsafe extern "C" fn confdb_object_find(
     })
 }
 
-/// Ends looking for objects. `CS_ERR_LIBRARY`: it was not begun; `CS_ERR_ACCESS`: it had come to its end.
+/// Ends a search.
+///
+/// Returns `CS_ERR_LIBRARY` if none was started, and `CS_ERR_ACCESS` if it was already exhausted.
 #[no_mangle]
 pub extern "C" fn confdb_object_find_destroy(
     handle: confdb_handle_t,
@@ -222,14 +229,15 @@ pub extern "C" fn confdb_object_find_destroy(
     status(|| end_walk(handle, parent_object_handle, Which::Find))
 }
 
-/// Begins to go through the objects in an object.
+/// Starts an iteration over an object's children.
 #[no_mangle]
 pub extern "C" fn confdb_object_iter_start(handle: confdb_handle_t, parent_object_handle: hdb_handle_t) -> cs_error_t {
     status(|| start_walk(handle, parent_object_handle, Which::Iterate))
 }
 
-/// The next object, and what it is called; there is no NUL behind its name, and has to be room for 256 bytes.
-/// `CS_ERR_CONTEXT_NOT_FOUND`: `confdb_object_iter_start` was not called.
+/// Gets the next child and its name, not NUL-terminated. The buffer must hold 256 bytes.
+///
+/// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_iter_start` was not called.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_iter(
     handle: confdb_handle_t,
@@ -250,7 +258,9 @@ pub unsafe extern "C" fn confdb_object_iter(
     })
 }
 
-/// Ends going through objects. `CS_ERR_LIBRARY`: it was not begun; `CS_ERR_ACCESS`: it had come to its end.
+/// Ends an iteration over objects.
+///
+/// Returns `CS_ERR_LIBRARY` if none was started, and `CS_ERR_ACCESS` if it was already exhausted.
 #[no_mangle]
 pub extern "C" fn confdb_object_iter_destroy(
     handle: confdb_handle_t,
@@ -270,7 +280,7 @@ fn end_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Resu
     number_of(object).map_or(Err(Status::Library), |object| evensong_confdb::end_walk(handle, object, which))
 }
 
-/// The pointer that the program keeps with the handle.
+/// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_context_get(handle: confdb_handle_t, context: *mut *const c_void) -> cs_error_t {
     let kept = || Ok(Instance::<Confdb>::get(handle)?.context.load(Ordering::Relaxed).cast_const());
@@ -278,7 +288,7 @@ pub unsafe extern "C" fn confdb_context_get(handle: confdb_handle_t, context: *m
     status(|| unsafe { answer(context, kept) })
 }
 
-/// Sets the pointer that the program keeps with the handle.
+/// Sets the handle's context pointer. The library never dereferences it.
 #[no_mangle]
 pub extern "C" fn confdb_context_set(handle: confdb_handle_t, context: *const c_void) -> cs_error_t {
     status(|| {

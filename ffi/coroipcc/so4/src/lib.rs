@@ -26,8 +26,10 @@ pub type hdb_handle_t = u64;
 /// Where the services of corosync 1 were.
 const SOCKET: &CStr = c"corosync.ipc";
 
-/// Connected to a service of the daemon. `CS_ERR_NOT_EXIST`: there are none any more. `CS_ERR_TRY_AGAIN`: there is no
-/// daemon yet, or the socket is none of corosync's.
+/// Always fails: no service accepts raw connections.
+///
+/// Returns `CS_ERR_TRY_AGAIN` if the daemon is not running or the socket name is not corosync's,
+/// and otherwise `CS_ERR_NOT_EXIST`.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_service_connect(
     socket_name: *const c_char,
@@ -52,21 +54,21 @@ pub unsafe extern "C" fn coroipcc_service_connect(
     }))
 }
 
-/// Closed a connection. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub extern "C" fn coroipcc_service_disconnect(handle: hdb_handle_t) -> cs_error_t {
     let _ = handle;
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Told a descriptor to poll. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_fd_get(handle: hdb_handle_t, fd: *mut c_int) -> cs_error_t {
     let _ = (handle, fd);
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Waited for a message of the service. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_dispatch_get(
     handle: hdb_handle_t,
@@ -77,14 +79,14 @@ pub unsafe extern "C" fn coroipcc_dispatch_get(
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Gave back the message of `coroipcc_dispatch_get`. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub extern "C" fn coroipcc_dispatch_put(handle: hdb_handle_t) -> cs_error_t {
     let _ = handle;
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Told whether messages were held back. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_dispatch_flow_control_get(
     handle: hdb_handle_t,
@@ -94,7 +96,7 @@ pub unsafe extern "C" fn coroipcc_dispatch_flow_control_get(
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Sent a request and waited for its answer. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_msg_send_reply_receive(
     handle: hdb_handle_t,
@@ -107,7 +109,7 @@ pub unsafe extern "C" fn coroipcc_msg_send_reply_receive(
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Sent a request, and lent its answer. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_msg_send_reply_receive_in_buf_get(
     handle: hdb_handle_t,
@@ -119,14 +121,14 @@ pub unsafe extern "C" fn coroipcc_msg_send_reply_receive_in_buf_get(
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Gave back the answer of `coroipcc_msg_send_reply_receive_in_buf_get`. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub extern "C" fn coroipcc_msg_send_reply_receive_in_buf_put(handle: hdb_handle_t) -> cs_error_t {
     let _ = handle;
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Made memory that the daemon shared. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_zcb_alloc(
     handle: hdb_handle_t,
@@ -138,14 +140,14 @@ pub unsafe extern "C" fn coroipcc_zcb_alloc(
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Gave back memory of `coroipcc_zcb_alloc`. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_zcb_free(handle: hdb_handle_t, buffer: *mut c_void) -> cs_error_t {
     let _ = (handle, buffer);
     cs_error_t::CS_ERR_BAD_HANDLE
 }
 
-/// Sent a request out of memory of `coroipcc_zcb_alloc`. `CS_ERR_BAD_HANDLE`: see `coroipcc_service_connect`.
+/// Always returns `CS_ERR_BAD_HANDLE`, because `coroipcc_service_connect` never succeeds.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_zcb_msg_send_reply_receive(
     handle: hdb_handle_t,

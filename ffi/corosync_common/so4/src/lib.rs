@@ -10,14 +10,13 @@ use std::mem::MaybeUninit;
 use evensong_types::text::text;
 use evensong_types::{cs_error_t, number};
 
-/// Turns a result of the libqb kind (0 or more: fine, negative: minus an errno) into an
-/// error code.
+/// Returns the error code for a libqb result (0 or more for success, otherwise a negative errno).
 #[no_mangle]
 pub extern "C" fn qb_to_cs_error(result: c_int) -> cs_error_t {
     errno::from_qb(result)
 }
 
-/// Text of an error code; never NULL, not to be freed.
+/// Returns a static string that names an error code; never NULL.
 #[no_mangle]
 pub extern "C" fn cs_strerror(err: MaybeUninit<cs_error_t>) -> *const c_char {
     // SAFETY: arguments of a C call are initialized.
@@ -25,8 +24,7 @@ pub extern "C" fn cs_strerror(err: MaybeUninit<cs_error_t>) -> *const c_char {
     text(number).as_ptr()
 }
 
-/// Turns a result of the handle database of `corosync/hdb.h` (0 or minus an errno) into an
-/// error code.
+/// Returns the error code for a result of `corosync/hdb.h` (0 or a negative errno).
 #[no_mangle]
 pub extern "C" fn hdb_error_to_cs(res: c_int) -> cs_error_t {
     errno::from_hdb(res)

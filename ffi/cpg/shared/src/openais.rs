@@ -10,15 +10,15 @@ use evensong_types::{openais, CEnum};
 use crate::types::{cpg_address, cpg_handle_t, cpg_name};
 use crate::{Change, Extent, Generation, Instance, List, Message, Turn};
 
-/// How much `cpg_dispatch` does, and whether it waits.
+/// Dispatch mode: how many events `cpg_dispatch` delivers, and whether it blocks.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cpg_dispatch_t {
-    /// Wait for one event and hand it out.
+    /// Wait for one event and deliver it.
     CPG_DISPATCH_ONE,
-    /// Hand out what is there, without waiting.
+    /// Deliver all pending events without blocking.
     CPG_DISPATCH_ALL,
-    /// Hand out events until the handle is finalized.
+    /// Deliver events until the handle is finalized.
     CPG_DISPATCH_BLOCKING,
 }
 
@@ -28,25 +28,25 @@ pub enum cpg_dispatch_t {
 pub enum cpg_error_t {
     /// The call succeeded.
     CPG_OK = 1,
-    /// The daemon went away, or something failed inside the library.
+    /// The connection was lost, or an internal error occurred.
     CPG_ERR_LIBRARY = 2,
-    /// Time ran out.
+    /// The operation timed out.
     CPG_ERR_TIMEOUT = 5,
-    /// Not possible just now; the same call may succeed later.
+    /// Temporary failure; the same call may succeed later.
     CPG_ERR_TRY_AGAIN = 6,
-    /// An argument is wrong.
+    /// An argument is invalid.
     CPG_ERR_INVALID_PARAM = 7,
     /// Out of memory.
     CPG_ERR_NO_MEMORY = 8,
     /// The handle is unknown or finalized.
     CPG_ERR_BAD_HANDLE = 9,
-    /// In use by someone else.
+    /// The resource is busy.
     CPG_ERR_BUSY = 10,
-    /// Not permitted.
+    /// Permission denied.
     CPG_ERR_ACCESS = 11,
-    /// What was named does not exist.
+    /// The object does not exist.
     CPG_ERR_NOT_EXIST = 12,
-    /// It exists already.
+    /// The object already exists.
     CPG_ERR_EXIST = 14,
     /// Not supported.
     CPG_ERR_NOT_SUPPORTED = 20,
@@ -78,7 +78,7 @@ impl cpg_error_t {
     }
 }
 
-/// Gets a message. `msg` may be written to; it is valid until the function returns.
+/// Called for each delivered message. `msg` is writable, and valid until the callback returns.
 pub type cpg_deliver_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: cpg_handle_t,
@@ -90,7 +90,8 @@ pub type cpg_deliver_fn_t = Option<
     ),
 >;
 
-/// Gets a change of a group: all members after it, who left, who joined.
+/// Called when the group's membership changes, with the new membership and the processes that left
+/// and joined.
 pub type cpg_confchg_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: cpg_handle_t,
@@ -108,9 +109,9 @@ pub type cpg_confchg_fn_t = Option<
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 pub struct cpg_callbacks_t {
-    /// For messages.
+    /// Message delivery callback.
     pub cpg_deliver_fn: cpg_deliver_fn_t,
-    /// For changes of the group.
+    /// Group membership callback.
     pub cpg_confchg_fn: cpg_confchg_fn_t,
 }
 

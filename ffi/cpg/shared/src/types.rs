@@ -4,77 +4,77 @@ use std::ffi::c_char;
 
 use evensong_types::CEnum;
 
-/// Handle of a connection, from `cpg_initialize`. 0 is never valid.
+/// Connection handle from `cpg_initialize`. 0 is never valid.
 pub type cpg_handle_t = u64;
 
-/// What is promised about the delivery of a message.
+/// Delivery guarantee of a message.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cpg_guarantee_t {
-    /// Served as agreed.
+    /// Treated as agreed order.
     CPG_TYPE_UNORDERED,
-    /// Served as agreed.
+    /// Treated as agreed order.
     CPG_TYPE_FIFO,
-    /// One order for all members.
+    /// Agreed order: all members deliver messages in the same order.
     CPG_TYPE_AGREED,
-    /// As agreed, and delivered only when every member has it.
+    /// Safe order: agreed order, and delivered only after every member has received the message.
     CPG_TYPE_SAFE,
 }
 
-/// Whether a program should hold back messages.
+/// Flow control state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cpg_flow_control_state_t {
     /// Messages may be sent.
     CPG_FLOW_CONTROL_DISABLED,
-    /// Messages should be held back.
+    /// The client should stop sending.
     CPG_FLOW_CONTROL_ENABLED,
 }
 
-/// Why a process is in a list of a configuration change.
+/// Reason for an entry in a configuration change.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cpg_reason_t {
     /// No reason given (lists of all members).
     CPG_REASON_UNDEFINED = 0,
-    /// It joined.
+    /// The process joined the group.
     CPG_REASON_JOIN = 1,
-    /// It left.
+    /// The process left the group.
     CPG_REASON_LEAVE = 2,
-    /// Its node went down.
+    /// The process's node left the ring.
     CPG_REASON_NODEDOWN = 3,
-    /// Its node came up.
+    /// The process's node joined the ring.
     CPG_REASON_NODEUP = 4,
-    /// It ended without leaving.
+    /// The process exited without leaving the group.
     CPG_REASON_PROCDOWN = 5,
 }
 
-/// A process of a group.
+/// A group member.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct cpg_address {
-    /// Its node.
+    /// Node id.
     pub nodeid: u32,
-    /// Its process id, as it sees it itself.
+    /// Process id, in the member's own PID namespace.
     pub pid: u32,
     /// A `cpg_reason_t`.
     pub reason: u32,
 }
 
-/// Longest name of a group, in bytes.
+/// Maximum length of a group name, in bytes.
 pub const CPG_MAX_NAME_LENGTH: usize = 128;
 
-/// Name of a group: a length and that many bytes, which may be any.
+/// A length-prefixed group name, which may contain any bytes.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cpg_name {
-    /// Bytes of `value` in use.
+    /// Length of `value`, in bytes.
     pub length: u32,
-    /// The bytes.
+    /// The name.
     pub value: [c_char; CPG_MAX_NAME_LENGTH],
 }
 
-/// Most members of a group.
+/// Maximum number of members in a group.
 pub const CPG_MEMBERS_MAX: usize = 128;
 
 // SAFETY: a `repr(C)` enum of four bytes, checked below.

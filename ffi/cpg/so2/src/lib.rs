@@ -19,43 +19,45 @@ type Callbacks = cpg_callbacks_t;
 /// What a handle outside of a group is told: `CPG_ERR_NOT_EXIST`.
 const OUTSIDE: Option<Status> = Some(Status::NotExist);
 
-/// Connects to the daemon. `callbacks` may be NULL, and so may its functions. `CPG_ERR_TRY_AGAIN`:
-/// there is no daemon yet.
+/// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+///
+/// Returns `CPG_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *mut cpg_callbacks_t) -> cpg_error_t {
     // SAFETY: the program's pointers.
     unsafe { openais::initialize(handle, callbacks) }
 }
 
-/// Closes the connection; the handle is bad from now on.
+/// Closes the connection and invalidates the handle.
 #[no_mangle]
 pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cpg_error_t {
     cpg_error_t::from_status(evensong_cpg::finalize::<Callbacks>(handle))
 }
 
-/// A descriptor to poll: readable while `cpg_dispatch` has something to do. Not to be read from,
-/// not to be closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for `cpg_dispatch` or
+/// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cpg_error_t {
     // SAFETY: the program's pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
 }
 
-/// The pointer that the program keeps with the handle.
+/// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_context_get(handle: cpg_handle_t, context: *mut *mut c_void) -> cpg_error_t {
     // SAFETY: the program's pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::context_get::<Callbacks>(handle, context) })
 }
 
-/// Sets the pointer that the program keeps with the handle.
+/// Sets the handle's context pointer. The library never dereferences it.
 #[no_mangle]
 pub extern "C" fn cpg_context_set(handle: cpg_handle_t, context: *mut c_void) -> cpg_error_t {
     cpg_error_t::from_status(evensong_cpg::context_set::<Callbacks>(handle, context))
 }
 
-/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
-/// function may call anything of this library, `cpg_finalize` too.
+/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+/// events are delivered and whether the call blocks. A callback may call any function of this
+/// library, including `cpg_finalize`.
 #[no_mangle]
 pub extern "C-unwind" fn cpg_dispatch(
     handle: cpg_handle_t,
@@ -66,7 +68,7 @@ pub extern "C-unwind" fn cpg_dispatch(
     cpg_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, extent))
 }
 
-/// Joins a group. A handle is in one group at a time.
+/// Joins a group. A handle can be a member of one group at a time.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_join(handle: cpg_handle_t, group: *mut cpg_name) -> cpg_error_t {
     // SAFETY: the program's pointer.
@@ -80,8 +82,9 @@ pub unsafe extern "C" fn cpg_leave(handle: cpg_handle_t, group: *mut cpg_name) -
     cpg_error_t::from_status(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
 }
 
-/// Sends a message to the group that the handle is in, the sender included. `CPG_ERR_TRY_AGAIN`:
-/// nothing was sent, there is no room just now.
+/// Multicasts a message to all members of the joined group, including the sender.
+///
+/// Returns `CPG_ERR_TRY_AGAIN` under backpressure; the message was not sent.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_mcast_joined(
     handle: cpg_handle_t,
@@ -95,7 +98,7 @@ pub unsafe extern "C" fn cpg_mcast_joined(
     })
 }
 
-/// Members of a group. `member_list` has room for `CPG_MEMBERS_MAX` entries.
+/// Gets the members of a group and their number. `member_list` must hold `CPG_MEMBERS_MAX` entries.
 #[no_mangle]
 #[allow(non_snake_case)]
 pub unsafe extern "C" fn cpg_membership_get(
@@ -110,14 +113,14 @@ pub unsafe extern "C" fn cpg_membership_get(
     })
 }
 
-/// Node id of the local node.
+/// Gets the id of the local node.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_local_get(handle: cpg_handle_t, local_nodeid: *mut c_uint) -> cpg_error_t {
     // SAFETY: the program's pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::local_get::<Callbacks>(handle, local_nodeid) })
 }
 
-/// Whether messages should be held back for a member that lags behind.
+/// Gets the flow control state, which is enabled while a slow member blocks the group's senders.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_flow_control_state_get(
     handle: cpg_handle_t,

@@ -26,7 +26,7 @@ fn status(body: impl FnOnce() -> Status) -> cs_error_t {
     cs_error_t::from_status(guard(body))
 }
 
-/// Connects to the daemon. `callbacks` may be NULL, and so may its functions.
+/// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *mut cpg_callbacks_t) -> cs_error_t {
     // SAFETY: NULL or the callbacks.
@@ -39,7 +39,8 @@ pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *m
     cs_error_t::from_status(unsafe { evensong_cpg::initialize(handle, callbacks, 0, 0, std::ptr::null_mut()) })
 }
 
-/// Connects to the daemon, with the struct of `model`, which may be NULL, and a context.
+/// Connects to the daemon, stores the new handle and sets its context pointer. `model_data` is NULL
+/// or points to the structure that `model` selects.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_model_initialize(
     handle: *mut cpg_handle_t,
@@ -65,21 +66,21 @@ pub unsafe extern "C" fn cpg_model_initialize(
     })
 }
 
-/// Closes the connection; the handle and its iterations are bad from now on.
+/// Closes the connection and invalidates the handle and its iterators.
 #[no_mangle]
 pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
     cs_error_t::from_status(evensong_cpg::finalize::<Callbacks>(handle))
 }
 
-/// A descriptor to poll: readable while `cpg_dispatch` has something to do. Not to be read from,
-/// not to be closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for `cpg_dispatch` or
+/// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: the program's pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
 }
 
-/// Largest message that is sent in one piece, in bytes. Larger ones are cut up on the way.
+/// Gets the size of the largest message that the library sends without fragmenting it, in bytes.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_max_atomic_msgsize_get(handle: cpg_handle_t, size: *mut u32) -> cs_error_t {
     // SAFETY: the program's pointer.
@@ -88,21 +89,22 @@ pub unsafe extern "C" fn cpg_max_atomic_msgsize_get(handle: cpg_handle_t, size: 
     })
 }
 
-/// The pointer that the program keeps with the handle.
+/// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_context_get(handle: cpg_handle_t, context: *mut *mut c_void) -> cs_error_t {
     // SAFETY: the program's pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::context_get::<Callbacks>(handle, context) })
 }
 
-/// Sets the pointer that the program keeps with the handle.
+/// Sets the handle's context pointer. The library never dereferences it.
 #[no_mangle]
 pub extern "C" fn cpg_context_set(handle: cpg_handle_t, context: *mut c_void) -> cs_error_t {
     cs_error_t::from_status(evensong_cpg::context_set::<Callbacks>(handle, context))
 }
 
-/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
-/// function may call anything of this library, `cpg_finalize` too.
+/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+/// events are delivered and whether the call blocks. A callback may call any function of this
+/// library, including `cpg_finalize`.
 #[no_mangle]
 pub extern "C-unwind" fn cpg_dispatch(
     handle: cpg_handle_t,
@@ -119,7 +121,7 @@ pub extern "C-unwind" fn cpg_dispatch(
     cs_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, extent))
 }
 
-/// Joins a group. A handle is in one group at a time.
+/// Joins a group. A handle can be a member of one group at a time.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_join(handle: cpg_handle_t, group: *const cpg_name) -> cs_error_t {
     // SAFETY: the program's pointer.
@@ -133,8 +135,9 @@ pub unsafe extern "C" fn cpg_leave(handle: cpg_handle_t, group: *const cpg_name)
     cs_error_t::from_status(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
 }
 
-/// Sends a message to the group that the handle is in, the sender included. `CS_ERR_TRY_AGAIN`:
-/// nothing was sent, there is no room just now.
+/// Multicasts a message to all members of the joined group, including the sender.
+///
+/// Returns `CS_ERR_TRY_AGAIN` under backpressure; the message was not sent.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_mcast_joined(
     handle: cpg_handle_t,
@@ -148,7 +151,7 @@ pub unsafe extern "C" fn cpg_mcast_joined(
     })
 }
 
-/// Members of a group. `member_list` has room for `CPG_MEMBERS_MAX` entries.
+/// Gets the members of a group and their number. `member_list` must hold `CPG_MEMBERS_MAX` entries.
 #[no_mangle]
 #[allow(non_snake_case)]
 pub unsafe extern "C" fn cpg_membership_get(
@@ -163,14 +166,14 @@ pub unsafe extern "C" fn cpg_membership_get(
     })
 }
 
-/// Node id of the local node.
+/// Gets the id of the local node.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_local_get(handle: cpg_handle_t, local_nodeid: *mut c_uint) -> cs_error_t {
     // SAFETY: the program's pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::local_get::<Callbacks>(handle, local_nodeid) })
 }
 
-/// Whether messages should be held back for a member that lags behind.
+/// Gets the flow control state, which is enabled while a slow member blocks the group's senders.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_flow_control_state_get(
     handle: cpg_handle_t,
@@ -180,7 +183,7 @@ pub unsafe extern "C" fn cpg_flow_control_state_get(
     cs_error_t::from_status(unsafe { evensong_cpg::flow_control::<Callbacks>(handle, flow_control_enabled) })
 }
 
-/// Gets a buffer for `cpg_zcb_mcast_joined`, page aligned.
+/// Allocates a page-aligned buffer for `cpg_zcb_mcast_joined`.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_zcb_alloc(handle: cpg_handle_t, size: usize, buffer: *mut *mut c_void) -> cs_error_t {
     status(|| {
@@ -199,7 +202,7 @@ pub unsafe extern "C" fn cpg_zcb_alloc(handle: cpg_handle_t, size: usize, buffer
     })
 }
 
-/// Gives a buffer of `cpg_zcb_alloc` back.
+/// Frees a buffer from `cpg_zcb_alloc`.
 #[no_mangle]
 pub extern "C" fn cpg_zcb_free(handle: cpg_handle_t, buffer: *mut c_void) -> cs_error_t {
     status(|| {
@@ -209,8 +212,8 @@ pub extern "C" fn cpg_zcb_free(handle: cpg_handle_t, buffer: *mut c_void) -> cs_
     })
 }
 
-/// Sends the first bytes of a buffer of `cpg_zcb_alloc`. The buffer may be written again when
-/// the call returns.
+/// Multicasts the first `msg_len` bytes of a buffer from `cpg_zcb_alloc`, like `cpg_mcast_joined`.
+/// The buffer may be reused when the call returns.
 #[no_mangle]
 pub extern "C" fn cpg_zcb_mcast_joined(
     handle: cpg_handle_t,
@@ -227,7 +230,8 @@ pub extern "C" fn cpg_zcb_mcast_joined(
     }))
 }
 
-/// Begins to go through groups or members. `group` is for `CPG_ITERATION_ONE_GROUP`, else NULL.
+/// Starts an iteration over groups or members. `group` is required with `CPG_ITERATION_ONE_GROUP`
+/// and must be NULL otherwise.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_iteration_initialize(
     handle: cpg_handle_t,
@@ -257,7 +261,9 @@ pub unsafe extern "C" fn cpg_iteration_initialize(
     })
 }
 
-/// The next step of an iteration; `CS_ERR_NO_SECTIONS` at the end.
+/// Gets the next entry of an iteration.
+///
+/// Returns `CS_ERR_NO_SECTIONS` after the last entry.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_iteration_next(
     handle: cpg_iteration_handle_t,
@@ -270,7 +276,7 @@ pub unsafe extern "C" fn cpg_iteration_next(
     })
 }
 
-/// Ends an iteration.
+/// Ends an iteration and invalidates its handle.
 #[no_mangle]
 pub extern "C" fn cpg_iteration_finalize(handle: cpg_iteration_handle_t) -> cs_error_t {
     status(|| iteration::end(handle))

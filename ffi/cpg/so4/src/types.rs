@@ -6,10 +6,10 @@ use std::mem::MaybeUninit;
 pub use evensong_cpg::types::*;
 use evensong_types::CEnum;
 
-/// Handle of an iteration, from `cpg_iteration_initialize`.
+/// Iterator handle from `cpg_iteration_initialize`.
 pub type cpg_iteration_handle_t = u64;
 
-/// What an iteration goes through.
+/// Scope of an iteration.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cpg_iteration_type_t {
@@ -21,7 +21,7 @@ pub enum cpg_iteration_type_t {
     CPG_ITERATION_ALL = 3,
 }
 
-/// Which struct `cpg_model_initialize` is given.
+/// Version of the structure passed to `cpg_model_initialize`.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cpg_model_t {
@@ -29,29 +29,29 @@ pub enum cpg_model_t {
     CPG_MODEL_V1 = 1,
 }
 
-/// One step of an iteration.
+/// One entry of an iteration.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cpg_iteration_description_t {
     /// The group.
     pub group: cpg_name,
-    /// Node of the member; 0 when only names are gone through.
+    /// Node id of the member; 0 with `CPG_ITERATION_NAME_ONLY`.
     pub nodeid: u32,
-    /// Process id of the member; 0 when only names are gone through.
+    /// Process id of the member; 0 with `CPG_ITERATION_NAME_ONLY`.
     pub pid: u32,
 }
 
-/// Identity of a ring.
+/// Ring id.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cpg_ring_id {
-    /// Its representative.
+    /// Node id of the ring's representative.
     pub nodeid: u32,
-    /// Its number.
+    /// Ring sequence number.
     pub seq: u64,
 }
 
-/// Gets a message. `msg` may be written to; it is valid until the function returns.
+/// Called for each delivered message. `msg` is writable, and valid until the callback returns.
 pub type cpg_deliver_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: cpg_handle_t,
@@ -63,7 +63,8 @@ pub type cpg_deliver_fn_t = Option<
     ),
 >;
 
-/// Gets a change of a group: all members after it, who left, who joined.
+/// Called when the group's membership changes, with the new membership and the processes that left
+/// and joined.
 pub type cpg_confchg_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: cpg_handle_t,
@@ -77,7 +78,7 @@ pub type cpg_confchg_fn_t = Option<
     ),
 >;
 
-/// Gets a change of the ring.
+/// Called when the ring membership changes.
 pub type cpg_totem_confchg_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: cpg_handle_t,
@@ -91,13 +92,13 @@ pub type cpg_totem_confchg_fn_t = Option<
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cpg_callbacks_t {
-    /// For messages.
+    /// Message delivery callback.
     pub cpg_deliver_fn: cpg_deliver_fn_t,
-    /// For changes of the group.
+    /// Group membership callback.
     pub cpg_confchg_fn: cpg_confchg_fn_t,
 }
 
-/// What the structs of all models start with.
+/// Common prefix of all model structures.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cpg_model_data_t {
@@ -105,20 +106,20 @@ pub struct cpg_model_data_t {
     pub model: MaybeUninit<cpg_model_t>,
 }
 
-/// Flag of model 1: deliver the present ring when the handle first joins a group.
+/// Model 1 flag: deliver the current ring membership when the handle first joins a group.
 pub const CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF: c_uint = 1;
 
 /// Callbacks and flags of model 1.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cpg_model_v1_data_t {
-    /// The model; the argument of `cpg_model_initialize` counts, not this.
+    /// Ignored; the argument of `cpg_model_initialize` selects the model.
     pub model: MaybeUninit<cpg_model_t>,
-    /// For messages.
+    /// Message delivery callback.
     pub cpg_deliver_fn: cpg_deliver_fn_t,
-    /// For changes of the group.
+    /// Group membership callback.
     pub cpg_confchg_fn: cpg_confchg_fn_t,
-    /// For changes of the ring.
+    /// Ring membership callback.
     pub cpg_totem_confchg_fn: cpg_totem_confchg_fn_t,
     /// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF` or 0.
     pub flags: c_uint,

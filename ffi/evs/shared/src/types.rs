@@ -4,28 +4,28 @@ use std::ffi::c_char;
 
 use evensong_types::CEnum;
 
-/// Handle of a connection, from `evs_initialize`. 0 is never valid.
+/// Connection handle from `evs_initialize`. 0 is never valid.
 pub type evs_handle_t = u64;
 
-/// What is promised about the delivery of a message.
+/// Delivery guarantee of a message.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum evs_guarantee_t {
-    /// Served as agreed.
+    /// Treated as agreed order.
     EVS_TYPE_UNORDERED,
-    /// Served as agreed.
+    /// Treated as agreed order.
     EVS_TYPE_FIFO,
-    /// One order for all members.
+    /// Agreed order: all members deliver messages in the same order.
     EVS_TYPE_AGREED,
-    /// As agreed, and delivered only when every member has it.
+    /// Safe order: agreed order, and delivered only after every member has received the message.
     EVS_TYPE_SAFE,
 }
 
-/// A group: 32 bytes, compared as such.
+/// A group name. All 32 bytes are significant.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct evs_group {
-    /// The bytes.
+    /// The name.
     pub key: [c_char; 32],
 }
 

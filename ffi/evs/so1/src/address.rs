@@ -7,11 +7,11 @@ use evensong_evs::openais::evs_address;
 use evensong_evs::{Configuration, List, Message};
 use evensong_proto::ids::NODES_MAX;
 
-/// Gets a message; `msg` may be written to and is valid until the function returns.
+/// Called for each delivered message. `msg` is writable, and valid until the callback returns.
 pub type evs_deliver_fn_t =
     Option<unsafe extern "C-unwind" fn(source_addr: *mut evs_address, msg: *mut c_void, msg_len: c_int)>;
 
-/// Gets a configuration: its members, who left, who joined.
+/// Called for each configuration change, with the members and the nodes that left and joined.
 pub type evs_confchg_fn_t = Option<
     unsafe extern "C-unwind" fn(
         member_list: *mut evs_address,
@@ -27,9 +27,9 @@ pub type evs_confchg_fn_t = Option<
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 pub struct evs_callbacks_t {
-    /// For messages.
+    /// Message delivery callback.
     pub evs_deliver_fn: evs_deliver_fn_t,
-    /// For configurations.
+    /// Configuration change callback.
     pub evs_confchg_fn: evs_confchg_fn_t,
 }
 

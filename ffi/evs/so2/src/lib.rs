@@ -15,8 +15,9 @@ use libc::iovec;
 
 type Callbacks = evs_callbacks_t;
 
-/// Connects to the daemon. `callbacks` may be NULL, and so may its functions. `EVS_ERR_TRY_AGAIN`:
-/// there is no daemon yet.
+/// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+///
+/// Returns `EVS_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> evs_error_t {
     // SAFETY: NULL or the callbacks.
@@ -25,22 +26,23 @@ pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *m
     evs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
 
-/// Closes the connection; the handle is bad from now on.
+/// Closes the connection and invalidates the handle.
 #[no_mangle]
 pub extern "C" fn evs_finalize(handle: evs_handle_t) -> evs_error_t {
     evs_error_t::from_status(evensong_evs::finalize::<Callbacks>(handle))
 }
 
-/// A descriptor to poll: readable while `evs_dispatch` has something to do. Not to be read from,
-/// not to be closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for `evs_dispatch` or
+/// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> evs_error_t {
     // SAFETY: the program's pointer.
     evs_error_t::from_status(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
 }
 
-/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
-/// function may call anything of this library, `evs_finalize` too.
+/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+/// events are delivered and whether the call blocks. A callback may call any function of this
+/// library, including `evs_finalize`.
 #[no_mangle]
 pub extern "C-unwind" fn evs_dispatch(
     handle: evs_handle_t,
@@ -51,22 +53,24 @@ pub extern "C-unwind" fn evs_dispatch(
     evs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, extent))
 }
 
-/// Joins groups, at most 50 a call; a handle can be in any number.
+/// Joins groups, at most 50 per call. A handle can be a member of any number of groups.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
     // SAFETY: the program's pointer.
     evs_error_t::from_status(unsafe { evensong_evs::join::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
-/// Leaves groups. At the first that was not joined it stops.
+/// Leaves groups, stopping at the first one that the handle has not joined.
 #[no_mangle]
 pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
     // SAFETY: the program's pointer.
     evs_error_t::from_status(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
-/// Sends a message to all groups that the handle is in. `EVS_ERR_TRY_AGAIN`: nothing was sent,
-/// there is no room just now.
+/// Multicasts a message to all joined groups.
+///
+/// Returns `EVS_ERR_TRY_AGAIN` under backpressure; the message was not sent. Returns
+/// `EVS_ERR_INVALID_PARAM` if it is too large.
 #[no_mangle]
 pub unsafe extern "C" fn evs_mcast_joined(
     handle: evs_handle_t,
@@ -80,8 +84,10 @@ pub unsafe extern "C" fn evs_mcast_joined(
     })
 }
 
-/// Sends a message to the groups named here, joined or not. `EVS_ERR_TRY_AGAIN`: nothing was
-/// sent, there is no room just now.
+/// Multicasts a message to the given groups, which need not be joined.
+///
+/// Returns `EVS_ERR_TRY_AGAIN` under backpressure; the message was not sent. Returns
+/// `EVS_ERR_INVALID_PARAM` if it is too large.
 #[no_mangle]
 pub unsafe extern "C" fn evs_mcast_groups(
     handle: evs_handle_t,
@@ -98,8 +104,9 @@ pub unsafe extern "C" fn evs_mcast_groups(
     })
 }
 
-/// Local node and members of the configuration told last. `member_list_entries` says how many
-/// fit into `member_list` and gets how many are in it; the other two may be NULL.
+/// Gets the local node and the members of the last reported configuration. `member_list_entries`
+/// holds the capacity of `member_list` on entry and the number of entries stored on return. The
+/// other two outputs may be NULL.
 #[no_mangle]
 pub unsafe extern "C" fn evs_membership_get(
     handle: evs_handle_t,

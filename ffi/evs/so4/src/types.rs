@@ -7,21 +7,22 @@ pub use evensong_evs::types::*;
 /// `evs_handle_t` as `corosync/hdb.h` names it; callbacks use that name.
 pub type hdb_handle_t = u64;
 
-/// Identity of a ring.
+/// Ring id.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct evs_ring_id {
-    /// Its representative.
+    /// Node id of the ring's representative.
     pub nodeid: c_uint,
-    /// Its number.
+    /// Ring sequence number.
     pub seq: c_ulonglong,
 }
 
-/// Gets a message; `msg` is valid until the function returns.
+/// Called for each delivered message. `msg` is valid until the callback returns.
 pub type evs_deliver_fn_t =
     Option<unsafe extern "C-unwind" fn(handle: hdb_handle_t, nodeid: c_uint, msg: *const c_void, msg_len: usize)>;
 
-/// Gets a configuration: its members, who left, who joined, and the ring (never NULL).
+/// Called for each configuration change, with the members, the nodes that left and joined, and the
+/// ring id (never NULL).
 pub type evs_confchg_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: hdb_handle_t,
@@ -39,8 +40,8 @@ pub type evs_confchg_fn_t = Option<
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 pub struct evs_callbacks_t {
-    /// For messages.
+    /// Message delivery callback.
     pub evs_deliver_fn: evs_deliver_fn_t,
-    /// For configurations.
+    /// Configuration change callback.
     pub evs_confchg_fn: evs_confchg_fn_t,
 }

@@ -18,7 +18,7 @@ use evensong_runtime::control::{Instance, Library, Turn};
 use evensong_runtime::{guard, Handles, Turns};
 use evensong_types::openais;
 
-/// Handle of a connection, from `pload_initialize`. 0 is never valid.
+/// Connection handle from `pload_initialize`. 0 is never valid.
 pub type pload_handle_t = u64;
 
 /// Result of a call.
@@ -27,25 +27,25 @@ pub type pload_handle_t = u64;
 pub enum pload_error_t {
     /// The call succeeded.
     PLOAD_OK = 1,
-    /// The daemon went away, or something failed inside the library.
+    /// The connection was lost, or an internal error occurred.
     PLOAD_ERR_LIBRARY = 2,
-    /// Time ran out.
+    /// The operation timed out.
     PLOAD_ERR_TIMEOUT = 5,
-    /// Not possible just now; the same call may succeed later.
+    /// Temporary failure; the same call may succeed later.
     PLOAD_ERR_TRY_AGAIN = 6,
-    /// An argument is wrong.
+    /// An argument is invalid.
     PLOAD_ERR_INVALID_PARAM = 7,
     /// Out of memory.
     PLOAD_ERR_NO_MEMORY = 8,
     /// The handle is unknown or finalized.
     PLOAD_ERR_BAD_HANDLE = 9,
-    /// Not permitted.
+    /// Permission denied.
     PLOAD_ERR_ACCESS = 11,
-    /// What was named does not exist.
+    /// The object does not exist.
     PLOAD_ERR_NOT_EXIST = 12,
-    /// It exists already.
+    /// The object already exists.
     PLOAD_ERR_EXIST = 14,
-    /// Not with these nodes.
+    /// Not supported by every node.
     PLOAD_ERR_NOT_SUPPORTED = 20,
     /// Refused for security reasons.
     PLOAD_ERR_SECURITY = 29,
@@ -74,11 +74,11 @@ impl pload_error_t {
     }
 }
 
-/// Callbacks of `pload_initialize`: there never were any.
+/// Placeholder: libpload has no callbacks.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct pload_callbacks_t {
-    /// Nothing.
+    /// Unused.
     pub callback: c_int,
 }
 
@@ -109,7 +109,9 @@ impl Library for Pload {
     }
 }
 
-/// Connects to the daemon. `callbacks` may be NULL. `PLOAD_ERR_TRY_AGAIN`: there is no daemon yet.
+/// Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+///
+/// Returns `PLOAD_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn pload_initialize(
     handle: *mut pload_handle_t,
@@ -122,13 +124,13 @@ pub unsafe extern "C" fn pload_initialize(
     pload_error_t::from_status(status(|| unsafe { answer(handle, connect) }))
 }
 
-/// Closes the connection; the handle is bad from now on. A test that was started goes on.
+/// Closes the connection and invalidates the handle. A running test continues.
 #[no_mangle]
 pub extern "C" fn pload_finalize(handle: pload_handle_t) -> pload_error_t {
     pload_error_t::from_status(guard(|| Instance::<Pload>::finalize(handle)))
 }
 
-/// A descriptor to poll: readable when the daemon is gone.
+/// Gets a descriptor for `poll`, which becomes readable when the connection is lost.
 #[no_mangle]
 pub unsafe extern "C" fn pload_fd_get(handle: pload_handle_t, fd: *mut c_int) -> pload_error_t {
     let descriptor = || Ok(Instance::<Pload>::get(handle)?.connection.fd());
@@ -136,9 +138,11 @@ pub unsafe extern "C" fn pload_fd_get(handle: pload_handle_t, fd: *mut c_int) ->
     pload_error_t::from_status(status(|| unsafe { answer(fd, descriptor) }))
 }
 
-/// Has every node send `msg_count` messages of `msg_size` bytes, 1000000 at most, and returns when they begin. How long
-/// it took is in the log of each. `code` only ever numbered messages. `PLOAD_ERR_NOT_SUPPORTED`: there is a node
-/// in the cluster whose daemon would end with the test.
+/// Makes every node send `msg_count` messages of `msg_size` bytes (at most 1000000), and returns
+/// when the test starts. Each node logs the duration. `code` has no effect on the test.
+///
+/// Returns `PLOAD_ERR_NOT_SUPPORTED` if a node's daemon would exit after the test, as corosync
+/// does.
 #[no_mangle]
 pub extern "C" fn pload_start(handle: pload_handle_t, code: c_uint, msg_count: c_uint, msg_size: c_uint) -> c_uint {
     let _ = code;

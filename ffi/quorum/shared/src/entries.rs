@@ -1,22 +1,23 @@
 // Entry points that every libquorum has. A library includes this file in its `lib.rs`, with `FLAGS` (the last
 // dispatch flag that it knows) and `FINALIZED` in scope. What pointers may be is said in `ffi/quorum/shared/src/lib.rs`.
 
-/// Closes the connection; the handle is bad from now on.
+/// Closes the connection and invalidates the handle.
 #[no_mangle]
 pub extern "C" fn quorum_finalize(handle: quorum_handle_t) -> cs_error_t {
     status(|| done(Instance::<Quorum>::finalize(handle)))
 }
 
-/// A descriptor to poll: readable while `quorum_dispatch` has something to do. Not to be read from,
-/// not to be closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for `quorum_dispatch`
+/// or the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_fd_get(handle: quorum_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(fd, || Ok(Instance::<Quorum>::get(handle)?.connection.fd())) })
 }
 
-/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
-/// function may call anything of this library, `quorum_finalize` too.
+/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+/// events are delivered and whether the call blocks. A callback may call any function of this
+/// library, including `quorum_finalize`.
 #[no_mangle]
 pub extern "C-unwind" fn quorum_dispatch(
     handle: quorum_handle_t,
@@ -31,7 +32,7 @@ pub extern "C-unwind" fn quorum_dispatch(
     cs_error_t::from_status(dispatch::<Quorum>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
-/// Whether this partition has quorum.
+/// Sets `quorate` to 1 if the local partition has quorum, otherwise to 0.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_getquorate(handle: quorum_handle_t, quorate: *mut c_int) -> cs_error_t {
     let ask = || match ask(handle, Request::Quorate)? {
@@ -42,21 +43,20 @@ pub unsafe extern "C" fn quorum_getquorate(handle: quorum_handle_t, quorate: *mu
     status(|| unsafe { answer(quorate, ask) })
 }
 
-/// Has the program's functions called by `quorum_dispatch`: with how things are for
-/// `CS_TRACK_CURRENT` and `CS_TRACK_CHANGES`, with every change for the latter and
-/// `CS_TRACK_CHANGES_ONLY`.
+/// Requests notifications, which `quorum_dispatch` delivers. `CS_TRACK_CURRENT` reports the current
+/// state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
 #[no_mangle]
 pub extern "C" fn quorum_trackstart(handle: quorum_handle_t, flags: c_uint) -> cs_error_t {
     status(|| done(Instance::<Quorum>::get(handle)?.tell(Request::TrackStart { flags })))
 }
 
-/// Ends tracking.
+/// Stops change notifications.
 #[no_mangle]
 pub extern "C" fn quorum_trackstop(handle: quorum_handle_t) -> cs_error_t {
     status(|| done(Instance::<Quorum>::get(handle)?.tell(Request::TrackStop)))
 }
 
-/// Sets the pointer that the program keeps with the handle.
+/// Sets the handle's context pointer. The library never dereferences it.
 #[no_mangle]
 pub extern "C" fn quorum_context_set(handle: quorum_handle_t, context: *const c_void) -> cs_error_t {
     status(|| {
@@ -65,7 +65,7 @@ pub extern "C" fn quorum_context_set(handle: quorum_handle_t, context: *const c_
     })
 }
 
-/// The pointer that the program keeps with the handle.
+/// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_context_get(handle: quorum_handle_t, context: *mut *const c_void) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.

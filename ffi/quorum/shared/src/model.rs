@@ -7,32 +7,32 @@ use evensong_types::CEnum;
 
 use crate::types::{quorum_handle_t, quorum_notification_fn_t};
 
-/// There is no quorum provider: every partition may act.
+/// No quorum provider is configured: every partition is quorate.
 pub const QUORUM_FREE: c_int = 0;
-/// A provider decides about quorum.
+/// A quorum provider is configured.
 pub const QUORUM_SET: c_int = 1;
 
-/// Kinds of callbacks.
+/// Callback model.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum quorum_model_t {
-    /// One function for everything.
+    /// One callback for quorum and membership.
     QUORUM_MODEL_V0 = 0,
-    /// One function for quorum, another one for members.
+    /// Separate callbacks for quorum and membership.
     QUORUM_MODEL_V1 = 1,
 }
 
-/// Identity of a ring.
+/// Ring id.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct quorum_ring_id {
-    /// The node that formed it.
+    /// Node id of the ring's representative.
     pub nodeid: u32,
-    /// Its number.
+    /// Ring sequence number.
     pub seq: u64,
 }
 
-/// Gets quorum and members whenever the quorum provider has decided.
+/// Called with the quorum state and the members whenever the quorum provider reports them.
 pub type quorum_v1_quorum_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: quorum_handle_t,
@@ -43,8 +43,8 @@ pub type quorum_v1_quorum_notification_fn_t = Option<
     ),
 >;
 
-/// Gets every change of members, also without a provider. A node that was away in between is in
-/// both lists.
+/// Called for every membership change, even without a quorum provider. A node that left and
+/// rejoined is in both the joined and the left list.
 pub type quorum_v1_nodelist_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: quorum_handle_t,
@@ -58,7 +58,7 @@ pub type quorum_v1_nodelist_notification_fn_t = Option<
     ),
 >;
 
-/// What the structs of all models begin with.
+/// Common prefix of all model structures.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct quorum_model_data_t {
@@ -66,7 +66,7 @@ pub struct quorum_model_data_t {
     pub model: MaybeUninit<quorum_model_t>,
 }
 
-/// For `QUORUM_MODEL_V0`.
+/// Callbacks of `QUORUM_MODEL_V0`.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct quorum_model_v0_data_t {
@@ -76,7 +76,7 @@ pub struct quorum_model_v0_data_t {
     pub quorum_notify_fn: quorum_notification_fn_t,
 }
 
-/// For `QUORUM_MODEL_V1`.
+/// Callbacks of `QUORUM_MODEL_V1`.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct quorum_model_v1_data_t {

@@ -1,9 +1,9 @@
 //! Types that `corosync/quorum.h` has in every generation, as they lie in the memory of C programs.
 
-/// Handle of a connection, from `quorum_initialize`. 0 is never valid.
+/// Connection handle from `quorum_initialize`. 0 is never valid.
 pub type quorum_handle_t = u64;
 
-/// Gets quorum and members whenever the quorum provider has decided.
+/// Called with the quorum state and the members whenever the quorum provider reports them.
 pub type quorum_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: quorum_handle_t,
@@ -14,7 +14,7 @@ pub type quorum_notification_fn_t = Option<
     ),
 >;
 
-/// For `quorum_initialize`.
+/// Callbacks of `quorum_initialize`.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct quorum_callbacks_t {

@@ -20,7 +20,9 @@ use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;
 
-/// Connects to the daemon. `callbacks` may be NULL. `CS_ERR_TRY_AGAIN`: there is no daemon yet.
+/// Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+///
+/// Returns `CS_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_initialize(
     handle: *mut quorum_handle_t,

@@ -1,11 +1,11 @@
 //! A type that only `corosync/quorum.h` of corosync 1 has.
 
-/// A node and its state; no function ever used it.
+/// A node and its state; not used by any function.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct quorum_node_t {
-    /// The node.
+    /// Node id.
     pub nodeid: u32,
-    /// Its state.
+    /// Node state.
     pub state: u32,
 }

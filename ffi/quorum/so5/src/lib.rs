@@ -19,8 +19,8 @@ use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
-/// Connects to the daemon. `callbacks` and `quorum_type` may be NULL; the latter is set to
-/// `QUORUM_SET` or `QUORUM_FREE`.
+/// Connects to the daemon and stores the new handle. `quorum_type` receives `QUORUM_SET` or
+/// `QUORUM_FREE`. `callbacks` and `quorum_type` may be NULL.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_initialize(
     handle: *mut quorum_handle_t,
@@ -33,7 +33,8 @@ pub unsafe extern "C" fn quorum_initialize(
     unsafe { initialize(handle, Callbacks::V0(call), quorum_type, std::ptr::null_mut()) }
 }
 
-/// Connects to the daemon, with the struct of `model`, which may be NULL, and a context.
+/// Connects to the daemon, stores the new handle and sets its context pointer. `model_data` is NULL
+/// or points to the structure that `model` selects.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_model_initialize(
     handle: *mut quorum_handle_t,

@@ -31,8 +31,8 @@ fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
     cs_error_t::from_status(guard(|| body().map_or_else(|error| error, |()| Status::Ok)))
 }
 
-/// Says how the process is to be watched: it must give a sign every `time_interval` milliseconds (0: it
-/// need not), and what happens if it fails. Once in the life of a process.
+/// Sets the recovery policy and the health check interval: the process must send a heartbeat every
+/// `time_interval` milliseconds (0: no heartbeats). May be called once per process.
 #[no_mangle]
 pub extern "C" fn sam_initialize(
     time_interval: c_int,
@@ -42,14 +42,15 @@ pub extern "C" fn sam_initialize(
     status(|| state::initialize(time_interval, unsafe { number(recovery_policy) }))
 }
 
-/// Ends the watch. The process goes on as its own; it cannot be watched again.
+/// Ends supervision. The process keeps running and cannot be supervised again.
 #[no_mangle]
 pub extern "C" fn sam_finalize() -> cs_error_t {
     status(state::finalize)
 }
 
-/// Splits the process. It returns in the child, and again in each child after it; `instance_id` gets 1
-/// in the first, and may be NULL. The parent ends with the last child.
+/// Forks a supervised child. The call returns in that child, and again in each restarted child; the
+/// parent exits with the last child. `instance_id`, if not NULL, receives the instance number,
+/// starting at 1.
 #[no_mangle]
 pub unsafe extern "C" fn sam_register(instance_id: *mut c_uint) -> cs_error_t {
     status(|| {
@@ -62,37 +63,38 @@ pub unsafe extern "C" fn sam_register(instance_id: *mut c_uint) -> cs_error_t {
     })
 }
 
-/// From now on signs are due. With quorum in the policy it waits for that first.
+/// Starts health checking. With a quorum policy, waits for quorum first.
 #[no_mangle]
 pub extern "C" fn sam_start() -> cs_error_t {
     status(state::start)
 }
 
-/// No signs are due any more.
+/// Stops health checking.
 #[no_mangle]
 pub extern "C" fn sam_stop() -> cs_error_t {
     status(state::stop)
 }
 
-/// Gives a sign. May be called from a signal handler.
+/// Sends a heartbeat. May be called from a signal handler.
 #[no_mangle]
 pub extern "C" fn sam_hc_send() -> cs_error_t {
     cs_error_t::from_status(guard_quick(|| state::sign().map_or_else(|error| error, |()| Status::Ok)))
 }
 
-/// Lets a thread of this library give the signs, as long as `cb` returns 0.
+/// Makes a library thread send the heartbeats for as long as `cb` returns 0.
 #[no_mangle]
 pub extern "C" fn sam_hc_callback_register(cb: sam_hc_callback_t) -> cs_error_t {
     status(|| health::register(cb))
 }
 
-/// The signal that a process gets before it is killed; SIGTERM unless it is set.
+/// Sets the warning signal that a failed process receives before it is killed. The default is
+/// SIGTERM.
 #[no_mangle]
 pub extern "C" fn sam_warn_signal_set(warn_signal: c_int) -> cs_error_t {
     status(|| state::set_warn_signal(warn_signal))
 }
 
-/// Size of what was stored last.
+/// Gets the size of the stored data, in bytes.
 #[no_mangle]
 pub unsafe extern "C" fn sam_data_getsize(size: *mut usize) -> cs_error_t {
     status(|| {
@@ -104,7 +106,7 @@ pub unsafe extern "C" fn sam_data_getsize(size: *mut usize) -> cs_error_t {
     })
 }
 
-/// Copies what was stored last, in this instance or an earlier one, into `data`, which has room for `size`
+/// Copies the data last stored by this or an earlier instance into `data`, a buffer of `size`
 /// bytes.
 #[no_mangle]
 pub unsafe extern "C" fn sam_data_restore(data: *mut c_void, size: usize) -> cs_error_t {
@@ -123,7 +125,7 @@ pub unsafe extern "C" fn sam_data_restore(data: *mut c_void, size: usize) -> cs_
     })
 }
 
-/// Stores data for the next instance; NULL: none.
+/// Stores data for the next instance. NULL clears the stored data.
 #[no_mangle]
 pub unsafe extern "C" fn sam_data_store(data: *const c_void, size: usize) -> cs_error_t {
     status(|| {
@@ -139,8 +141,8 @@ pub unsafe extern "C" fn sam_data_store(data: *const c_void, size: usize) -> cs_
     })
 }
 
-/// Ends this process as failed, whatever the policy says. Only with the configuration map in the
-/// policy.
+/// Marks the process as failed and terminates it without a restart. Requires the cmap (corosync 1:
+/// confdb) policy flag.
 #[no_mangle]
 pub extern "C" fn sam_mark_failed() -> cs_error_t {
     status(state::mark_failed)

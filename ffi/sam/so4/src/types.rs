@@ -15,7 +15,7 @@ pub enum sam_recovery_policy_t {
     SAM_RECOVERY_POLICY_CMAP = 16,
 }
 
-/// Looks whether the process is well; 0: it is.
+/// Health check callback. Returns 0 if the process is healthy.
 pub type sam_hc_callback_t = Option<unsafe extern "C-unwind" fn() -> c_int>;
 
 // SAFETY: a `repr(C)` enum of four bytes, checked below.

@@ -3,8 +3,8 @@
 use crate::ring::votequorum_ring_id_t;
 use crate::types::{votequorum_expectedvotes_notification_fn_t, votequorum_handle_t, votequorum_node_t};
 
-/// Gets quorum, and all nodes that were ever seen, when the change of a ring is worked off and when
-/// quorum is won or lost.
+/// Called with the quorum state and all known nodes after service synchronization, and when quorum
+/// is gained or lost.
 pub type votequorum_quorum_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,
@@ -15,7 +15,7 @@ pub type votequorum_quorum_notification_fn_t = Option<
     ),
 >;
 
-/// Gets the members of a ring that is coming about, before quorum is known.
+/// Called with the members of a new ring, before quorum is calculated.
 pub type votequorum_nodelist_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,
@@ -26,14 +26,14 @@ pub type votequorum_nodelist_notification_fn_t = Option<
     ),
 >;
 
-/// For `votequorum_initialize`. Each may be NULL.
+/// Callbacks of `votequorum_initialize`. Each may be NULL.
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 pub struct votequorum_callbacks_t {
-    /// For quorum.
+    /// Quorum callback.
     pub votequorum_quorum_notify_fn: votequorum_quorum_notification_fn_t,
-    /// For expected votes.
+    /// Expected votes callback.
     pub votequorum_expectedvotes_notify_fn: votequorum_expectedvotes_notification_fn_t,
-    /// For members.
+    /// Membership callback.
     pub votequorum_nodelist_notify_fn: votequorum_nodelist_notification_fn_t,
 }

@@ -1,6 +1,6 @@
 // Entry points that a libvotequorum has since corosync 2.1. A library includes this file in its `lib.rs`.
 
-/// What is known of a node, 0 being the local one, and of votes.
+/// Gets vote and quorum information for a node (0: the local node).
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_getinfo(
     handle: votequorum_handle_t,
@@ -11,21 +11,21 @@ pub unsafe extern "C" fn votequorum_getinfo(
     status(|| unsafe { answer(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
 }
 
-/// Makes this program the node's quorum device. All nodes use one name.
+/// Registers the caller as the node's quorum device. All nodes must use the same name.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdevice_register(handle: votequorum_handle_t, name: *const c_char) -> cs_error_t {
     // SAFETY: the caller's promise.
     status(|| tell(handle, Request::Register { name: unsafe { device(name) }? }))
 }
 
-/// The node has no quorum device any more.
+/// Unregisters the node's quorum device.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdevice_unregister(handle: votequorum_handle_t, name: *const c_char) -> cs_error_t {
     // SAFETY: the caller's promise.
     status(|| tell(handle, Request::Unregister { name: unsafe { device(name) }? }))
 }
 
-/// Gives the device another name.
+/// Renames the quorum device.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdevice_update(
     handle: votequorum_handle_t,
@@ -36,7 +36,7 @@ pub unsafe extern "C" fn votequorum_qdevice_update(
     status(|| unsafe { tell(handle, Request::Rename { old: device(oldname)?, new: device(newname)? }) })
 }
 
-/// Whether the device's vote alone gives a partition quorum.
+/// Sets whether the device's vote alone gives a partition quorum.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdevice_master_wins(
     handle: votequorum_handle_t,

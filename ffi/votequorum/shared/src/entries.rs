@@ -1,15 +1,16 @@
 // Entry points that every libvotequorum has. A library includes this file in its `lib.rs`, with `FLAGS` (the
 // last dispatch flag that it knows) and `FINALIZED` in scope. What pointers may be is said in `ffi/votequorum/shared/src/lib.rs`.
 
-/// Closes the connection; the handle is bad from now on. A quorum device stays registered until it
-/// counts as lost.
+/// Closes the connection and invalidates the handle. A quorum device stays registered until it
+/// times out.
 #[no_mangle]
 pub extern "C" fn votequorum_finalize(handle: votequorum_handle_t) -> cs_error_t {
     status(|| done(Instance::<Votequorum>::finalize(handle)))
 }
 
-/// Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
-/// function may call anything of this library, `votequorum_finalize` too.
+/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+/// events are delivered and whether the call blocks. A callback may call any function of this
+/// library, including `votequorum_finalize`.
 #[no_mangle]
 pub extern "C-unwind" fn votequorum_dispatch(
     handle: votequorum_handle_t,
@@ -24,24 +25,25 @@ pub extern "C-unwind" fn votequorum_dispatch(
     cs_error_t::from_status(dispatch::<Votequorum>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
-/// A descriptor to poll: readable while `votequorum_dispatch` has something to do. Not to be read
-/// from, not to be closed.
+/// Gets a descriptor for `poll`, which is readable while events are pending for
+/// `votequorum_dispatch` or the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_fd_get(handle: votequorum_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(fd, || Ok(Instance::<Votequorum>::get(handle)?.connection.fd())) })
 }
 
-/// Sets the votes that are expected in the whole cluster. Refused with `CS_ERR_INVALID_PARAM`: fewer
-/// than are there, and so many that quorum would be lost.
+/// Sets the cluster's expected votes.
+///
+/// Returns `CS_ERR_INVALID_PARAM` if the value is below the votes present, or so high that quorum
+/// would be lost.
 #[no_mangle]
 pub extern "C" fn votequorum_setexpected(handle: votequorum_handle_t, expected_votes: c_uint) -> cs_error_t {
     status(|| tell(handle, Request::SetExpected { votes: expected_votes }))
 }
 
-/// Has the program's functions called by `votequorum_dispatch`, with `context`: with how things are
-/// for `CS_TRACK_CURRENT` and `CS_TRACK_CHANGES`, with every change for the latter and
-/// `CS_TRACK_CHANGES_ONLY`.
+/// Requests notifications, which `votequorum_dispatch` delivers with `context`. `CS_TRACK_CURRENT`
+/// reports the current state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
 #[no_mangle]
 pub extern "C" fn votequorum_trackstart(handle: votequorum_handle_t, context: u64, flags: c_uint) -> cs_error_t {
     status(|| {
@@ -50,20 +52,20 @@ pub extern "C" fn votequorum_trackstart(handle: votequorum_handle_t, context: u6
     })
 }
 
-/// Ends tracking.
+/// Stops change notifications.
 #[no_mangle]
 pub extern "C" fn votequorum_trackstop(handle: votequorum_handle_t) -> cs_error_t {
     status(|| tell(handle, Request::TrackStop))
 }
 
-/// The pointer that the program keeps with the handle.
+/// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_context_get(handle: votequorum_handle_t, context: *mut *mut c_void) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(context, || Ok(Instance::<Votequorum>::get(handle)?.context.load(Ordering::Relaxed))) })
 }
 
-/// Sets the pointer that the program keeps with the handle.
+/// Sets the handle's context pointer. The library never dereferences it.
 #[no_mangle]
 pub extern "C" fn votequorum_context_set(handle: votequorum_handle_t, context: *mut c_void) -> cs_error_t {
     status(|| {

@@ -4,62 +4,62 @@ use std::ffi::{c_char, c_int, c_uint};
 
 use evensong_proto::votequorum::Info;
 
-/// One of two nodes is enough.
+/// two_node: one of two nodes has quorum.
 pub const VOTEQUORUM_INFO_TWONODE: c_int = 1;
 /// This partition has quorum.
 pub const VOTEQUORUM_INFO_QUORATE: c_int = 2;
-/// There is no quorum before all nodes were there once.
+/// wait_for_all: no quorum until all nodes have joined once.
 pub const VOTEQUORUM_INFO_WAIT_FOR_ALL: c_int = 4;
-/// After a while nodes that are gone no longer count.
+/// last_man_standing: expected votes are lowered some time after nodes fail.
 pub const VOTEQUORUM_INFO_LAST_MAN_STANDING: c_int = 8;
-/// One node decides between two halves.
+/// auto_tie_breaker: a designated node decides an even split.
 pub const VOTEQUORUM_INFO_AUTO_TIE_BREAKER: c_int = 16;
-/// Nodes that leave in order no longer count.
+/// allow_downscale: expected votes are lowered when a node leaves cleanly.
 pub const VOTEQUORUM_INFO_ALLOW_DOWNSCALE: c_int = 32;
 /// The node has a quorum device.
 pub const VOTEQUORUM_INFO_QDEVICE_REGISTERED: c_int = 64;
-/// The device gives signs of life.
+/// The quorum device is sending heartbeats.
 pub const VOTEQUORUM_INFO_QDEVICE_ALIVE: c_int = 128;
 /// The device votes for the node's partition.
 pub const VOTEQUORUM_INFO_QDEVICE_CAST_VOTE: c_int = 256;
-/// The device's vote alone is enough.
+/// The device's vote alone gives quorum.
 pub const VOTEQUORUM_INFO_QDEVICE_MASTER_WINS: c_int = 512;
 
-/// Stands for the quorum device in lists of nodes.
+/// Node id of the quorum device in node lists.
 pub const VOTEQUORUM_QDEVICE_NODEID: c_int = 0;
-/// Room for the name of a quorum device, its final NUL included.
+/// Maximum size of a quorum device name, including the terminating NUL.
 pub const VOTEQUORUM_QDEVICE_MAX_NAME_LEN: usize = 255;
-/// Longest time between two signs of life of a device, in milliseconds, unless configured.
+/// Default heartbeat timeout of a quorum device, in milliseconds.
 pub const VOTEQUORUM_QDEVICE_DEFAULT_TIMEOUT: c_int = 10000;
-/// The same while the membership changes.
+/// Default heartbeat timeout of a quorum device during a membership change, in milliseconds.
 pub const VOTEQUORUM_QDEVICE_DEFAULT_SYNC_TIMEOUT: c_int = 30000;
 
-/// On the ring.
+/// The node is a member.
 pub const VOTEQUORUM_NODESTATE_MEMBER: c_int = 1;
-/// Gone.
+/// The node is no longer a member.
 pub const VOTEQUORUM_NODESTATE_DEAD: c_int = 2;
-/// Said that it leaves.
+/// The node has announced that it is leaving.
 pub const VOTEQUORUM_NODESTATE_LEAVING: c_int = 3;
 
-/// What is known of a node, and of votes.
+/// Vote and quorum information for a node.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct votequorum_info {
-    /// The node.
+    /// Node id.
     pub node_id: c_uint,
     /// One of `VOTEQUORUM_NODESTATE_*`.
     pub node_state: c_uint,
-    /// Its votes.
+    /// Number of votes.
     pub node_votes: c_uint,
-    /// Votes that it expects in the whole cluster.
+    /// The node's expected votes.
     pub node_expected_votes: c_uint,
-    /// Most votes that any member expects.
+    /// Highest expected votes of any member.
     pub highest_expected: c_uint,
     /// Votes in this partition.
     pub total_votes: c_uint,
-    /// Votes needed.
+    /// Votes needed for quorum.
     pub quorum: c_uint,
-    /// Sum of `VOTEQUORUM_INFO_*`.
+    /// Bitwise OR of `VOTEQUORUM_INFO_*`.
     pub flags: c_uint,
     /// Votes of the quorum device.
     pub qdevice_votes: c_uint,

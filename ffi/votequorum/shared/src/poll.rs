@@ -1,8 +1,9 @@
 // The entry point by which devices give signs of life since corosync 2.3.4. A library includes this file in
 // its `lib.rs`.
 
-/// A sign of life of the device, and whether it votes for this node's partition. `CS_ERR_MESSAGE_ERROR`:
-/// there is another ring by now.
+/// Sends a quorum device heartbeat, stating whether the device votes for the local partition.
+///
+/// Returns `CS_ERR_MESSAGE_ERROR` if the ring id is not the current one.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdevice_poll(
     handle: votequorum_handle_t,

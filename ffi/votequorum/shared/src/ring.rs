@@ -1,11 +1,11 @@
 //! The ring, which programs know since corosync 2.3.4.
 
-/// Identity of a ring.
+/// Ring id.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct votequorum_ring_id_t {
-    /// The node that formed it.
+    /// Node id of the ring's representative.
     pub nodeid: u32,
-    /// Its number.
+    /// Ring sequence number.
     pub seq: u64,
 }

@@ -1,18 +1,18 @@
 //! Types that `corosync/votequorum.h` has in every generation, as they lie in the memory of C programs.
 
-/// Handle of a connection, from `votequorum_initialize`. 0 is never valid.
+/// Connection handle from `votequorum_initialize`. 0 is never valid.
 pub type votequorum_handle_t = u64;
 
-/// A node in a list.
+/// An entry of a node list.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct votequorum_node_t {
-    /// The node.
+    /// Node id.
     pub nodeid: u32,
-    /// Its state, one of the constants for that.
+    /// One of the node state constants.
     pub state: u32,
 }
 
-/// Gets the votes expected in the whole cluster when they change.
+/// Called when the cluster's expected votes change.
 pub type votequorum_expectedvotes_notification_fn_t =
     Option<unsafe extern "C-unwind" fn(handle: votequorum_handle_t, context: u64, expected_votes: u32)>;

@@ -25,8 +25,10 @@ const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;
 /// In the states of lists: this is the device.
 const IS_DEVICE: u32 = 0x80;
 
-/// Connects to the daemon. `callbacks` may be NULL. `CS_ERR_TRY_AGAIN`: there is no daemon yet, or votequorum
-/// is not its quorum provider.
+/// Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+///
+/// Returns `CS_ERR_TRY_AGAIN` if the daemon is not running or votequorum is not the quorum
+/// provider.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,
@@ -54,7 +56,7 @@ pub unsafe extern "C" fn votequorum_initialize(
 
 include!("../../shared/src/entries.rs");
 
-/// What is known of a node, 0 being the local one, and of votes.
+/// Gets vote and quorum information for a node (0: the local node).
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_getinfo(
     handle: votequorum_handle_t,
@@ -79,8 +81,9 @@ fn of_device(handle: votequorum_handle_t) -> Result<Info, Status> {
     info_of(handle, 0).and_then(|info| if has_device(&info) { Ok(info) } else { Err(Status::NotExist) })
 }
 
-/// Makes this program the node's quorum device, with so many votes. `CS_ERR_ACCESS`: the configuration has no
-/// device (`quorum.device`), or options that exclude one.
+/// Registers the caller as the node's quorum device, with the given votes.
+///
+/// Returns `CS_ERR_ACCESS` if `quorum.device` is not configured, or other options exclude a device.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdisk_register(
     handle: votequorum_handle_t,
@@ -101,19 +104,19 @@ pub unsafe extern "C" fn votequorum_qdisk_register(
     })
 }
 
-/// The node has no quorum device any more.
+/// Unregisters the node's quorum device.
 #[no_mangle]
 pub extern "C" fn votequorum_qdisk_unregister(handle: votequorum_handle_t) -> cs_error_t {
     status(|| tell(handle, Request::Unregister { name: of_device(handle)?.device }))
 }
 
-/// A sign of life of the device, and whether it votes for this node's partition.
+/// Sends a quorum device heartbeat, stating whether the device votes for the local partition.
 #[no_mangle]
 pub extern "C" fn votequorum_qdisk_poll(handle: votequorum_handle_t, state: c_uint) -> cs_error_t {
     status(|| tell(handle, Request::Poll { name: of_device(handle)?.device, votes: state != 0, ring: None }))
 }
 
-/// What is known of the node's quorum device.
+/// Gets information about the node's quorum device.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdisk_getinfo(
     handle: votequorum_handle_t,
@@ -123,15 +126,14 @@ pub unsafe extern "C" fn votequorum_qdisk_getinfo(
     status(|| unsafe { answer(info, || of_device(handle).map(votequorum_qdisk_info::from)) })
 }
 
-/// Said that the node has something to lose when others join it that were apart. Nodes join by other rules now,
-/// so nothing follows from it.
+/// Returns `CS_OK` without effect: nodes are never disallowed when partitions merge.
 #[no_mangle]
 pub extern "C" fn votequorum_setstate(handle: votequorum_handle_t) -> cs_error_t {
     status(|| Instance::<Votequorum>::get(handle).map(|_| ()))
 }
 
-/// Said that the node is about to leave. It says so by itself when it does, if the configuration wants that
-/// (`quorum.allow_downscale`), so nothing follows from it.
+/// Returns `CS_OK` without effect: with `quorum.allow_downscale`, the daemon announces a clean
+/// shutdown itself.
 #[no_mangle]
 pub extern "C" fn votequorum_leaving(handle: votequorum_handle_t) -> cs_error_t {
     status(|| Instance::<Votequorum>::get(handle).map(|_| ()))

@@ -4,63 +4,63 @@ use std::ffi::{c_char, c_int, c_uint};
 
 use evensong_proto::votequorum::Info;
 
-/// Room for the name of a quorum device, its final NUL included.
+/// Maximum size of a quorum device name, including the terminating NUL.
 pub const VOTEQUORUM_MAX_QDISK_NAME_LEN: usize = 255;
 
-/// The node has something to lose when it is joined by others; never set any more.
+/// The node holds application state; never set.
 pub const VOTEQUORUM_INFO_FLAG_HASSTATE: c_int = 1;
-/// There are nodes that may not take part; never set any more.
+/// The cluster has disallowed nodes; never set.
 pub const VOTEQUORUM_INFO_FLAG_DISALLOWED: c_int = 2;
-/// One of two nodes is enough.
+/// two_node: one of two nodes has quorum.
 pub const VOTEQUORUM_INFO_FLAG_TWONODE: c_int = 4;
 /// This partition has quorum.
 pub const VOTEQUORUM_INFO_FLAG_QUORATE: c_int = 8;
 
-/// Stands for the local node.
+/// Node id that denotes the local node.
 pub const VOTEQUORUM_NODEID_US: c_int = 0;
-/// Stood for the quorum device.
+/// Node id of the quorum device in corosync 1.
 pub const VOTEQUORUM_NODEID_QDEVICE: c_int = -1;
 
-/// About to be a member; no longer seen.
+/// The node is joining; never reported.
 pub const NODESTATE_JOINING: c_int = 1;
-/// On the ring.
+/// The node is a member.
 pub const NODESTATE_MEMBER: c_int = 2;
-/// Gone.
+/// The node is no longer a member.
 pub const NODESTATE_DEAD: c_int = 3;
-/// Said that it leaves.
+/// The node has announced that it is leaving.
 pub const NODESTATE_LEAVING: c_int = 4;
-/// May not take part; no longer seen.
+/// The node is disallowed; never reported.
 pub const NODESTATE_DISALLOWED: c_int = 5;
 
-/// What is known of a node, and of votes.
+/// Vote and quorum information for a node.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct votequorum_info {
-    /// The node.
+    /// Node id.
     pub node_id: c_uint,
-    /// Its votes.
+    /// Number of votes.
     pub node_votes: c_uint,
-    /// Votes that it expects in the whole cluster.
+    /// The node's expected votes.
     pub node_expected_votes: c_uint,
-    /// Most votes that any member expects.
+    /// Highest expected votes of any member.
     pub highest_expected: c_uint,
     /// Votes in this partition.
     pub total_votes: c_uint,
-    /// Votes needed.
+    /// Votes needed for quorum.
     pub quorum: c_uint,
-    /// Sum of `VOTEQUORUM_INFO_FLAG_*`.
+    /// Bitwise OR of `VOTEQUORUM_INFO_FLAG_*`.
     pub flags: c_uint,
 }
 
-/// What is known of the quorum device.
+/// Quorum device information.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct votequorum_qdisk_info {
-    /// Its votes.
+    /// Number of votes.
     pub votes: c_uint,
-    /// 1: they count.
+    /// 1 if the device's votes count.
     pub state: c_uint,
-    /// Its name.
+    /// Device name.
     pub name: [c_char; VOTEQUORUM_MAX_QDISK_NAME_LEN],
 }
 

@@ -23,8 +23,9 @@ use types::votequorum_info;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
-/// Connects to the daemon. `callbacks` may be NULL. Fails with `CS_ERR_LIBRARY` where votequorum is
-/// not the quorum provider.
+/// Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+///
+/// Returns `CS_ERR_LIBRARY` if votequorum is not the quorum provider.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,
@@ -38,7 +39,7 @@ pub unsafe extern "C" fn votequorum_initialize(
 
 include!("../../shared/src/entries.rs");
 
-/// What is known of a node, 0 being the local one, and of votes.
+/// Gets vote and quorum information for a node (0: the local node).
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_getinfo(
     handle: votequorum_handle_t,

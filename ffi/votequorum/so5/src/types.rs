@@ -4,52 +4,52 @@ use std::ffi::{c_int, c_uint};
 
 use evensong_proto::votequorum::Info;
 
-/// One of two nodes is enough.
+/// two_node: one of two nodes has quorum.
 pub const VOTEQUORUM_INFO_FLAG_TWONODE: c_int = 1;
 /// This partition has quorum.
 pub const VOTEQUORUM_INFO_FLAG_QUORATE: c_int = 2;
-/// There is no quorum before all nodes were there once.
+/// wait_for_all: no quorum until all nodes have joined once.
 pub const VOTEQUORUM_INFO_WAIT_FOR_ALL: c_int = 4;
-/// After a while nodes that are gone no longer count.
+/// last_man_standing: expected votes are lowered some time after nodes fail.
 pub const VOTEQUORUM_INFO_LAST_MAN_STANDING: c_int = 8;
-/// One node decides between two halves.
+/// auto_tie_breaker: a designated node decides an even split.
 pub const VOTEQUORUM_INFO_AUTO_TIE_BREAKER: c_int = 16;
-/// Nodes that leave in order no longer count.
+/// allow_downscale: expected votes are lowered when a node leaves cleanly.
 pub const VOTEQUORUM_INFO_LEAVE_REMOVE: c_int = 32;
 /// The node has a quorum device.
 pub const VOTEQUORUM_INFO_QDEVICE: c_int = 64;
 
-/// Stands for the quorum device in lists of nodes.
+/// Node id of the quorum device in node lists.
 pub const VOTEQUORUM_NODEID_QDEVICE: c_int = 0;
-/// Room for the name of a quorum device, its final NUL included.
+/// Maximum size of a quorum device name, including the terminating NUL.
 pub const VOTEQUORUM_MAX_QDEVICE_NAME_LEN: c_int = 255;
 
-/// On the ring.
+/// The node is a member.
 pub const NODESTATE_MEMBER: c_int = 1;
-/// Gone.
+/// The node is no longer a member.
 pub const NODESTATE_DEAD: c_int = 2;
-/// Said that it leaves.
+/// The node has announced that it is leaving.
 pub const NODESTATE_LEAVING: c_int = 3;
 
-/// What is known of a node, and of votes.
+/// Vote and quorum information for a node.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct votequorum_info {
-    /// The node.
+    /// Node id.
     pub node_id: c_uint,
     /// One of `NODESTATE_*`.
     pub node_state: c_uint,
-    /// Its votes.
+    /// Number of votes.
     pub node_votes: c_uint,
-    /// Votes that it expects in the whole cluster.
+    /// The node's expected votes.
     pub node_expected_votes: c_uint,
-    /// Most votes that any member expects.
+    /// Highest expected votes of any member.
     pub highest_expected: c_uint,
     /// Votes in this partition.
     pub total_votes: c_uint,
-    /// Votes needed.
+    /// Votes needed for quorum.
     pub quorum: c_uint,
-    /// Sum of `VOTEQUORUM_INFO_*`.
+    /// Bitwise OR of `VOTEQUORUM_INFO_*`.
     pub flags: c_uint,
 }
 

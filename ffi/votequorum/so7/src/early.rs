@@ -4,8 +4,8 @@ use evensong_votequorum::ring::votequorum_ring_id_t;
 use evensong_votequorum::types::{votequorum_expectedvotes_notification_fn_t, votequorum_handle_t, votequorum_node_t};
 use evensong_votequorum::{Callbacks, OfQuorum};
 
-/// Gets quorum, and all nodes that were ever seen, when the change of a ring is worked off and when
-/// quorum is won or lost.
+/// Called with the quorum state and all known nodes after service synchronization, and when quorum
+/// is gained or lost.
 pub type votequorum_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,
@@ -17,13 +17,13 @@ pub type votequorum_notification_fn_t = Option<
     ),
 >;
 
-/// For `votequorum_initialize`. Each may be NULL.
+/// Callbacks of `votequorum_initialize`. Each may be NULL.
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 pub struct votequorum_callbacks_t {
-    /// For quorum.
+    /// Quorum callback.
     pub votequorum_notify_fn: votequorum_notification_fn_t,
-    /// For expected votes.
+    /// Expected votes callback.
     pub votequorum_expectedvotes_notify_fn: votequorum_expectedvotes_notification_fn_t,
 }
 

@@ -28,8 +28,10 @@ use release::Kind;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
-/// Connects to the daemon. `callbacks` may be NULL. Fails with `CS_ERR_LIBRARY` where votequorum is
-/// not the quorum provider. `CS_ERR_NOT_SUPPORTED`: `EVENSONG_VOTEQUORUM7_RELEASE` names no release.
+/// Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+///
+/// Returns `CS_ERR_LIBRARY` if votequorum is not the quorum provider, and `CS_ERR_NOT_SUPPORTED` if
+/// `EVENSONG_VOTEQUORUM7_RELEASE` is invalid.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,

@@ -22,8 +22,9 @@ use evensong_votequorum::{device, info_of, tell, Votequorum};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
-/// Connects to the daemon. `callbacks` may be NULL. Fails with `CS_ERR_LIBRARY` where votequorum is
-/// not the quorum provider.
+/// Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+///
+/// Returns `CS_ERR_LIBRARY` if votequorum is not the quorum provider.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,

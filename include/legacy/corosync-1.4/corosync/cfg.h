@@ -1,5 +1,10 @@
 /*
- * Nodes, links, and stopping them: libcfg.so.4.
+ * Ring status and node shutdown: libcfg.so.4.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -13,25 +18,25 @@
 #include <corosync/corotypes.h>
 
 /**
- * What an operator wants.
+ * Administrative state.
  */
 enum corosync_cfg_administrative_state_t {
   /**
-   * In use.
+   * Allowed to provide service.
    */
   COROSYNC_CFG_ADMINISTRATIVESTATE_UNLOCKED = 0,
   /**
-   * Not in use.
+   * Not allowed to provide service.
    */
   COROSYNC_CFG_ADMINISTRATIVESTATE_LOCKED = 1,
   /**
-   * On the way out of use.
+   * Being taken out of service.
    */
   COROSYNC_CFG_ADMINISTRATIVESTATE_STOPPING = 2,
 };
 
 /**
- * What a state is of.
+ * Kind of entity that an administrative state applies to.
  */
 enum corosync_cfg_administrative_target_t {
   /**
@@ -43,7 +48,7 @@ enum corosync_cfg_administrative_target_t {
    */
   COROSYNC_CFG_ADMINISTRATIVETARGET_SERVICEGROUP = 1,
   /**
-   * An instance of a component.
+   * A component service instance.
    */
   COROSYNC_CFG_ADMINISTRATIVETARGET_COMPONENTSERVICEINSTANCE = 2,
   /**
@@ -53,21 +58,21 @@ enum corosync_cfg_administrative_target_t {
 };
 
 /**
- * Whether it works.
+ * Operational state.
  */
 enum corosync_cfg_operational_state_t {
   /**
-   * It does.
+   * Enabled.
    */
   COROSYNC_CFG_OPERATIONALSTATE_ENABLED = 1,
   /**
-   * It does not.
+   * Disabled.
    */
   COROSYNC_CFG_OPERATIONALSTATE_DISABLED = 2,
 };
 
 /**
- * Where it is in its life.
+ * Presence state.
  */
 enum corosync_cfg_presence_state_t {
   /**
@@ -83,144 +88,145 @@ enum corosync_cfg_presence_state_t {
    */
   COROSYNC_CFG_PRESENCESTATE_INSTANTIATED = 3,
   /**
-   * Ending.
+   * Terminating.
    */
   COROSYNC_CFG_PRESENCESTATE_TERMINATING = 4,
   /**
-   * Starting again.
+   * Restarting.
    */
   COROSYNC_CFG_PRESENCESTATE_RESTARTING = 5,
   /**
-   * It did not start.
+   * Failed to start.
    */
   COROSYNC_CFG_PRESENCESTATE_INSTANTIATION_FAILED = 6,
   /**
-   * It did not end.
+   * Failed to terminate.
    */
   COROSYNC_CFG_PRESENCESTATE_TERMINATION_FAILED = 7,
 };
 
 /**
- * Whether it serves.
+ * Readiness state.
  */
 enum corosync_cfg_readiness_state_t {
   /**
-   * It does not.
+   * Out of service.
    */
   COROSYNC_CFG_READINESSSTATE_OUTOFSERVICE = 1,
   /**
-   * It does.
+   * In service.
    */
   COROSYNC_CFG_READINESSSTATE_INSERVICE = 2,
   /**
-   * It is about to end.
+   * Stopping.
    */
   COROSYNC_CFG_READINESSSTATE_STOPPING = 3,
 };
 
 /**
- * Whether others have a say in a shutdown.
+ * Whether other clients can veto a shutdown.
  */
 enum corosync_cfg_shutdown_flags_t {
   /**
-   * Programs that track are asked, and may refuse.
+   * Tracking clients are consulted and may veto.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST = 0,
   /**
-   * They are asked, but what they answer makes no difference.
+   * Tracking clients are consulted, but cannot veto.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_REGARDLESS = 1,
   /**
-   * They are not asked.
+   * No client is consulted.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_IMMEDIATE = 2,
 };
 
 /**
- * The answer of a program that was asked.
+ * A client's reply to a shutdown request.
  */
 enum corosync_cfg_shutdown_reply_flags_t {
   /**
-   * The node must go on.
+   * Veto the shutdown.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_NO = 0,
   /**
-   * It may stop.
+   * Allow the shutdown.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_YES = 1,
 };
 
 /**
- * Which state is told.
+ * Kind of state in a notification.
  */
 enum corosync_cfg_state_type_t {
   /**
-   * Whether it works.
+   * Operational state.
    */
   COROSYNC_CFG_STATETYPE_OPERATIONAL = 0,
   /**
-   * What an operator wants.
+   * Administrative state.
    */
   COROSYNC_CFG_STATETYPE_ADMINISTRATIVE = 1,
   /**
-   * Whether it serves.
+   * Readiness state.
    */
   COROSYNC_CFG_STATETYPE_READINESS = 2,
   /**
-   * Whether it is the active one.
+   * High-availability state.
    */
   COROSYNC_CFG_STATETYPE_HA = 3,
   /**
-   * Where it is in its life.
+   * Presence state.
    */
   COROSYNC_CFG_STATETYPE_PRESENCE = 4,
 };
 
 /**
- * Handle of a connection, from `corosync_cfg_initialize`. 0 is never valid.
+ * Connection handle from `corosync_cfg_initialize`. 0 is never valid.
  */
 typedef uint64_t corosync_cfg_handle_t;
 
 /**
- * A state that changed.
+ * A state change notification.
  */
 struct corosync_cfg_state_notification_t {
   /**
-   * Of what.
+   * Name of the entity.
    */
   cs_name_t name;
   /**
-   * Which state.
+   * Kind of state.
    */
   enum corosync_cfg_state_type_t state_type;
   /**
-   * What it is now.
+   * The new state.
    */
   enum corosync_cfg_administrative_state_t administrative_state;
 };
 
 /**
- * States that changed.
+ * A list of state change notifications.
  */
 struct corosync_cfg_state_notification_buffer_t {
   /**
-   * How many.
+   * Number of notifications.
    */
   uint32_t number_of_items;
   /**
-   * The states.
+   * The notifications.
    */
   struct corosync_cfg_state_notification_t *notification;
 };
 
 /**
- * Would be told of states; never called.
+ * State change callback; never called.
  */
 typedef void (*corosync_cfg_state_track_callback_t)(struct corosync_cfg_state_notification_buffer_t *notification_buffer,
                                                     cs_error_t error);
 
 /**
- * Asks whether the node may stop; the answer is given by `corosync_cfg_replyto_shutdown`.
+ * Called when a shutdown of the local node is requested. Reply with
+ * `corosync_cfg_replyto_shutdown`.
  */
 typedef void (*corosync_cfg_shutdown_callback_t)(corosync_cfg_handle_t cfg_handle,
                                                  enum corosync_cfg_shutdown_flags_t flags);
@@ -234,7 +240,7 @@ struct corosync_cfg_callbacks_t {
    */
   corosync_cfg_state_track_callback_t corosync_cfg_state_track_callback;
   /**
-   * For shutdowns.
+   * Shutdown request callback.
    */
   corosync_cfg_shutdown_callback_t corosync_cfg_shutdown_callback;
 };
@@ -244,7 +250,7 @@ struct corosync_cfg_callbacks_t {
  */
 struct corosync_cfg_node_address_t {
   /**
-   * Bytes of it in use.
+   * Length of `address`, in bytes.
    */
   int address_length;
   /**
@@ -258,37 +264,38 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `cfg_callbacks` may be NULL, and so may what is in it.
+ * Connects to the daemon and stores the new handle. `cfg_callbacks` and its members may be NULL.
  */
 cs_error_t corosync_cfg_initialize(corosync_cfg_handle_t *cfg_handle,
                                    const struct corosync_cfg_callbacks_t *cfg_callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 cs_error_t corosync_cfg_finalize(corosync_cfg_handle_t cfg_handle);
 
 /**
- * A descriptor to poll: readable while `corosync_cfg_dispatch` has something to do. Not to be
- * read from, not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for
+ * `corosync_cfg_dispatch` or the connection is lost. Do not read from it or close it.
  */
 cs_error_t corosync_cfg_fd_get(corosync_cfg_handle_t cfg_handle, int32_t *selection_fd);
 
 /**
- * Calls the program's function for what is due, and waits if `dispatch_flags` says so. The
- * function may call anything of this library, `corosync_cfg_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_flags` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `corosync_cfg_finalize`.
  */
 cs_error_t corosync_cfg_dispatch(corosync_cfg_handle_t cfg_handle,
                                  cs_dispatch_flags_t dispatch_flags);
 
 /**
- * The id of this node.
+ * Gets the id of the local node.
  */
 cs_error_t corosync_cfg_local_get(corosync_cfg_handle_t handle, unsigned int *local_nodeid);
 
 /**
- * This node's links: for each a name with its address, and a status. Both lists and all texts in them are
- * for the program to free.
+ * Gets the local node's links: for each, a name containing its address, and a status string. The
+ * caller must `free` both arrays and every string in them.
  */
 cs_error_t corosync_cfg_ring_status_get(corosync_cfg_handle_t cfg_handle,
                                         char ***interface_names,
@@ -296,8 +303,8 @@ cs_error_t corosync_cfg_ring_status_get(corosync_cfg_handle_t cfg_handle,
                                         unsigned int *interface_count);
 
 /**
- * The addresses of a node, 0 for this one: as many as there is room for; `num_addrs` gets how many
- * there are.
+ * Gets as many addresses of a node (0: the local node) as fit in the array. `num_addrs` receives
+ * the number of addresses that the node has.
  */
 cs_error_t corosync_cfg_get_node_addrs(corosync_cfg_handle_t cfg_handle,
                                        int nodeid,
@@ -306,61 +313,62 @@ cs_error_t corosync_cfg_get_node_addrs(corosync_cfg_handle_t cfg_handle,
                                        struct corosync_cfg_node_address_t *addrs);
 
 /**
- * Ends the daemon of a member; `reason` goes to its log. `CS_ERR_NOT_EXIST`, since corosync 3: it is no
- * member.
+ * Terminates the daemon on a member node, which logs `reason`.
+ *
+ * libcfg.so.7 returns `CS_ERR_NOT_EXIST` if the node is not a member.
  */
 cs_error_t corosync_cfg_kill_node(corosync_cfg_handle_t cfg_handle,
                                   unsigned int nodeid,
                                   const char *reason);
 
 /**
- * Stops this node, and returns when that is decided. `CS_ERR_BUSY`: somebody refuses, or does not
- * answer; `CS_ERR_EXIST`: somebody else is asking just now.
+ * Requests a shutdown of the local node and waits for the decision.
+ *
+ * Returns `CS_ERR_BUSY` if a client vetoes or does not reply, and `CS_ERR_EXIST` if another
+ * shutdown request is in progress.
  */
 cs_error_t corosync_cfg_try_shutdown(corosync_cfg_handle_t cfg_handle,
                                      enum corosync_cfg_shutdown_flags_t flags);
 
 /**
- * Answers the question of the shutdown callback. It is no error when nobody wants to know any more.
+ * Replies to a shutdown request. Succeeds even if the request is no longer pending.
  */
 cs_error_t corosync_cfg_replyto_shutdown(corosync_cfg_handle_t cfg_handle,
                                          enum corosync_cfg_shutdown_reply_flags_t flags);
 
 /**
- * Links that had a fault were used again from here on. They are by themselves now, so there is nothing to do.
+ * Succeeds without effect: faulty links are re-enabled automatically.
  */
 cs_error_t corosync_cfg_ring_reenable(corosync_cfg_handle_t cfg_handle);
 
 /**
- * Services were loaded into the daemon. All there are always run now; `CS_OK` never said more than that the
- * daemon was asked.
+ * Returns `CS_OK` without effect: all services are always loaded.
  */
 cs_error_t corosync_cfg_service_load(corosync_cfg_handle_t cfg_handle,
                                      const char *service_name,
                                      unsigned int service_ver);
 
 /**
- * Services were taken out of the daemon. They stay now; see `corosync_cfg_service_load`.
+ * Returns `CS_OK` without effect: services cannot be unloaded.
  */
 cs_error_t corosync_cfg_service_unload(corosync_cfg_handle_t cfg_handle,
                                        const char *service_name,
                                        unsigned int service_ver);
 
 /**
- * This program is asked, from now on, before the node stops. The other arguments never had a meaning.
+ * Subscribes to shutdown requests for the local node. All arguments except the handle are ignored.
  */
 cs_error_t corosync_cfg_state_track(corosync_cfg_handle_t cfg_handle,
                                     uint8_t track_flags,
                                     const struct corosync_cfg_state_notification_t *notification_buffer);
 
 /**
- * This program is not asked any more.
+ * Unsubscribes from shutdown requests.
  */
 cs_error_t corosync_cfg_state_track_stop(corosync_cfg_handle_t cfg_handle);
 
 /**
- * Changed how messages are encrypted, on rings that were set up for it. What there was is no longer
- * used on any ring, so it is `CS_ERR_INVALID_PARAM`, as on all others.
+ * Returns `CS_ERR_INVALID_PARAM`: this call cannot change the cipher.
  */
 cs_error_t corosync_cfg_crypto_set(corosync_cfg_handle_t handle, unsigned int type);
 

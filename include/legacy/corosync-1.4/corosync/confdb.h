@@ -1,5 +1,10 @@
 /*
  * The object database: libconfdb.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -12,55 +17,55 @@
 #include <corosync/corotypes.h>
 #include <corosync/hdb.h>
 
-/* The object that all others are in. */
+/* Handle of the root object. */
 #define OBJECT_PARENT_HANDLE 0xFFFFFFFF00000000ULL
 
 /**
- * What has happened to a key.
+ * Kind of key change.
  */
 enum confdb_change_type_t {
   /**
-   * It is new.
+   * The key was created.
    */
   OBJECT_KEY_CREATED,
   /**
-   * It has another value.
+   * The key's value was replaced.
    */
   OBJECT_KEY_REPLACED,
   /**
-   * It is gone.
+   * The key was deleted.
    */
   OBJECT_KEY_DELETED,
 };
 
 /**
- * Where reading the configuration file again is.
+ * Phase of a configuration reload.
  */
 enum confdb_reload_type_t {
   /**
-   * It begins.
+   * The reload has started.
    */
   CONFDB_RELOAD_NOTIFY_START,
   /**
-   * It is done.
+   * The reload has completed.
    */
   CONFDB_RELOAD_NOTIFY_END,
   /**
-   * It did not work.
+   * The reload has failed.
    */
   CONFDB_RELOAD_NOTIFY_FAILED,
 };
 
 /**
- * What is tracked besides an object itself.
+ * Tracking depth below an object.
  */
 enum confdb_track_depth_t {
   /**
-   * Objects in it.
+   * Direct children.
    */
   CONFDB_TRACK_DEPTH_ONE,
   /**
-   * Objects in it, and all in them.
+   * All descendants.
    */
   CONFDB_TRACK_DEPTH_RECURSIVE,
 };
@@ -102,23 +107,23 @@ enum confdb_value_types_t {
    */
   CONFDB_VALUETYPE_DOUBLE,
   /**
-   * Text with its final NUL.
+   * NUL-terminated string.
    */
   CONFDB_VALUETYPE_STRING,
   /**
-   * Any bytes.
+   * Binary data.
    */
   CONFDB_VALUETYPE_ANY,
 };
 
 /**
- * Handle of a connection, from `confdb_initialize`. 0 is never valid.
+ * Connection handle from `confdb_initialize`. 0 is never valid.
  */
 typedef uint64_t confdb_handle_t;
 
 /**
- * Gets a new object. Whatever the names of the first two objects say, they are the new one, and the one that it is
- * in: so corosync 1 had it.
+ * Called when an object is created. Despite their names, the first object handle is the new object
+ * and the second its parent, as in corosync 1.
  */
 typedef void (*confdb_object_create_notify_fn_t)(confdb_handle_t handle,
                                                  hdb_handle_t parent_object_handle,
@@ -127,7 +132,7 @@ typedef void (*confdb_object_create_notify_fn_t)(confdb_handle_t handle,
                                                  size_t name_len);
 
 /**
- * Gets the end of an object.
+ * Called when an object is deleted.
  */
 typedef void (*confdb_object_delete_notify_fn_t)(confdb_handle_t handle,
                                                  hdb_handle_t parent_object_handle,
@@ -135,8 +140,8 @@ typedef void (*confdb_object_delete_notify_fn_t)(confdb_handle_t handle,
                                                  size_t name_len);
 
 /**
- * Gets a change of a key of a tracked object. Whatever the names of the first two objects say, they are the object
- * of the key, and the one that the tracked object is in: so corosync 1 had it.
+ * Called when a key of a tracked object changes. Despite their names, the first object handle is
+ * the key's object and the second the tracked object's parent, as in corosync 1.
  */
 typedef void (*confdb_key_change_notify_fn_t)(confdb_handle_t handle,
                                               enum confdb_change_type_t change_type,
@@ -150,7 +155,7 @@ typedef void (*confdb_key_change_notify_fn_t)(confdb_handle_t handle,
                                               size_t key_value_len);
 
 /**
- * Gets how reading the configuration file again goes, where the root is tracked.
+ * Called for each phase of a configuration reload, if the root object is tracked.
  */
 typedef void (*confdb_reload_notify_fn_t)(confdb_handle_t handle, enum confdb_reload_type_t type);
 
@@ -159,19 +164,19 @@ typedef void (*confdb_reload_notify_fn_t)(confdb_handle_t handle, enum confdb_re
  */
 struct confdb_callbacks_t {
   /**
-   * For new objects.
+   * Object creation callback.
    */
   confdb_object_create_notify_fn_t confdb_object_create_change_notify_fn;
   /**
-   * For objects that are gone.
+   * Object deletion callback.
    */
   confdb_object_delete_notify_fn_t confdb_object_delete_change_notify_fn;
   /**
-   * For keys.
+   * Key change callback.
    */
   confdb_key_change_notify_fn_t confdb_key_change_notify_fn;
   /**
-   * For the configuration file. Programs built before corosync 1.2.2 have no place for it.
+   * Reload callback. Absent in clients built against corosync before 1.2.2.
    */
   confdb_reload_notify_fn_t confdb_reload_notify_fn;
 };
@@ -181,62 +186,57 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL, and so may what is in it. `CS_ERR_TRY_AGAIN`: there is no daemon yet.
+ * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` if the daemon is not running.
  */
-cs_error_t confdb_initialize(confdb_handle_t *handle,
-                             struct confdb_callbacks_t *callbacks);
+cs_error_t confdb_initialize(confdb_handle_t *handle, struct confdb_callbacks_t *callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 cs_error_t confdb_finalize(confdb_handle_t handle);
 
 /**
- * Wrote the configuration to where it came from, if that could be written to. A file never could: `CS_OK`, and
- * nothing is written.
+ * Returns `CS_OK` without effect: the configuration file is never written.
  */
-cs_error_t confdb_write(confdb_handle_t handle,
-                        char *error_text,
-                        size_t errbuf_len);
+cs_error_t confdb_write(confdb_handle_t handle, char *error_text, size_t errbuf_len);
 
 /**
- * Has all nodes read their configuration file again. `CS_ERR_ACCESS`: it has errors, and `error_text` says where
- * to look. `flush` never had a meaning.
+ * Reloads the configuration on all nodes. `flush` is ignored.
+ *
+ * Returns `CS_ERR_ACCESS`, with a message in `error_text`, if the file is invalid.
  */
-cs_error_t confdb_reload(confdb_handle_t handle,
-                         int flush,
-                         char *error_text,
-                         size_t errbuf_len);
+cs_error_t confdb_reload(confdb_handle_t handle, int flush, char *error_text, size_t errbuf_len);
 
 /**
- * A descriptor to poll: readable while `confdb_dispatch` has something to do. Not to be read from, not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for `confdb_dispatch`
+ * or the connection is lost. Do not read from it or close it.
  */
-cs_error_t confdb_fd_get(confdb_handle_t handle,
-                         int *fd);
+cs_error_t confdb_fd_get(confdb_handle_t handle, int *fd);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A function may call
- * anything of this library, `confdb_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `confdb_finalize`.
  */
-cs_error_t confdb_dispatch(confdb_handle_t handle,
-                           cs_dispatch_flags_t dispatch_types);
+cs_error_t confdb_dispatch(confdb_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * The program's functions are called, from now on, for changes of an object: its keys, and objects in it;
- * `flags` is one of `CONFDB_TRACK_DEPTH_*`. With `OBJECT_PARENT_HANDLE` they are called when the
- * configuration file is read again, and for nothing else.
+ * Tracks changes to an object's keys and children. `flags` is one of `CONFDB_TRACK_DEPTH_*`.
+ * Tracking `OBJECT_PARENT_HANDLE` reports only configuration reloads.
  */
 cs_error_t confdb_track_changes(confdb_handle_t handle,
                                 hdb_handle_t object_handle,
                                 unsigned int flags);
 
 /**
- * They are called for nothing any more.
+ * Stops all tracking on this handle.
  */
 cs_error_t confdb_stop_track_changes(confdb_handle_t handle);
 
 /**
- * Makes an object, also where others have the same name. Names are made of letters, digits and `_-/:`.
+ * Creates an object. Names consist of letters, digits and `_-/:`, and need not be unique.
  */
 cs_error_t confdb_object_create(confdb_handle_t handle,
                                 hdb_handle_t parent_object_handle,
@@ -245,19 +245,19 @@ cs_error_t confdb_object_create(confdb_handle_t handle,
                                 hdb_handle_t *object_handle);
 
 /**
- * Destroys an object with its keys, and all objects in it.
+ * Destroys an object, its keys and its descendants.
  */
 cs_error_t confdb_object_destroy(confdb_handle_t handle, hdb_handle_t object_handle);
 
 /**
- * The object that an object is in; 0 for `OBJECT_PARENT_HANDLE`.
+ * Gets the parent of an object; 0 for `OBJECT_PARENT_HANDLE`.
  */
 cs_error_t confdb_object_parent_get(confdb_handle_t handle,
                                     hdb_handle_t object_handle,
                                     hdb_handle_t *parent_object_handle);
 
 /**
- * What an object is called; there is no NUL behind it. There has to be room for 256 bytes.
+ * Gets the name of an object, not NUL-terminated. The buffer must hold 256 bytes.
  */
 cs_error_t confdb_object_name_get(confdb_handle_t handle,
                                   hdb_handle_t object_handle,
@@ -265,12 +265,14 @@ cs_error_t confdb_object_name_get(confdb_handle_t handle,
                                   size_t *object_name_len);
 
 /**
- * Begins to look for objects by name in an object.
+ * Starts a search by name among an object's children.
  */
 cs_error_t confdb_object_find_start(confdb_handle_t handle, hdb_handle_t parent_object_handle);
 
 /**
- * The next object with this name. `CS_ERR_CONTEXT_NOT_FOUND`: `confdb_object_find_start` was not called.
+ * Gets the next child with the given name.
+ *
+ * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_find_start` was not called.
  */
 cs_error_t confdb_object_find(confdb_handle_t handle,
                               hdb_handle_t parent_object_handle,
@@ -279,19 +281,21 @@ cs_error_t confdb_object_find(confdb_handle_t handle,
                               hdb_handle_t *object_handle);
 
 /**
- * Ends looking for objects. `CS_ERR_LIBRARY`: it was not begun; `CS_ERR_ACCESS`: it had come to its end.
+ * Ends a search.
+ *
+ * Returns `CS_ERR_LIBRARY` if none was started, and `CS_ERR_ACCESS` if it was already exhausted.
  */
-cs_error_t confdb_object_find_destroy(confdb_handle_t handle,
-                                      hdb_handle_t parent_object_handle);
+cs_error_t confdb_object_find_destroy(confdb_handle_t handle, hdb_handle_t parent_object_handle);
 
 /**
- * Begins to go through the objects in an object.
+ * Starts an iteration over an object's children.
  */
 cs_error_t confdb_object_iter_start(confdb_handle_t handle, hdb_handle_t parent_object_handle);
 
 /**
- * The next object, and what it is called; there is no NUL behind its name, and has to be room for 256 bytes.
- * `CS_ERR_CONTEXT_NOT_FOUND`: `confdb_object_iter_start` was not called.
+ * Gets the next child and its name, not NUL-terminated. The buffer must hold 256 bytes.
+ *
+ * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_iter_start` was not called.
  */
 cs_error_t confdb_object_iter(confdb_handle_t handle,
                               hdb_handle_t parent_object_handle,
@@ -300,23 +304,24 @@ cs_error_t confdb_object_iter(confdb_handle_t handle,
                               size_t *object_name_len);
 
 /**
- * Ends going through objects. `CS_ERR_LIBRARY`: it was not begun; `CS_ERR_ACCESS`: it had come to its end.
+ * Ends an iteration over objects.
+ *
+ * Returns `CS_ERR_LIBRARY` if none was started, and `CS_ERR_ACCESS` if it was already exhausted.
  */
-cs_error_t confdb_object_iter_destroy(confdb_handle_t handle,
-                                      hdb_handle_t parent_object_handle);
+cs_error_t confdb_object_iter_destroy(confdb_handle_t handle, hdb_handle_t parent_object_handle);
 
 /**
- * The pointer that the program keeps with the handle.
+ * Gets the handle's context pointer.
  */
 cs_error_t confdb_context_get(confdb_handle_t handle, const void **context);
 
 /**
- * Sets the pointer that the program keeps with the handle.
+ * Sets the handle's context pointer. The library never dereferences it.
  */
 cs_error_t confdb_context_set(confdb_handle_t handle, const void *context);
 
 /**
- * Sets a key of an object, which may be new, to bytes without a type.
+ * Creates or updates a key with an untyped value.
  */
 cs_error_t confdb_key_create(confdb_handle_t handle,
                              hdb_handle_t parent_object_handle,
@@ -326,7 +331,7 @@ cs_error_t confdb_key_create(confdb_handle_t handle,
                              size_t value_len);
 
 /**
- * Sets a key of an object, which may be new, to a value of a type.
+ * Creates or updates a key with a typed value.
  */
 cs_error_t confdb_key_create_typed(confdb_handle_t handle,
                                    hdb_handle_t parent_object_handle,
@@ -336,7 +341,7 @@ cs_error_t confdb_key_create_typed(confdb_handle_t handle,
                                    enum confdb_value_types_t type);
 
 /**
- * Deletes a key of an object, whatever its value is.
+ * Deletes a key, regardless of its value.
  */
 cs_error_t confdb_key_delete(confdb_handle_t handle,
                              hdb_handle_t parent_object_handle,
@@ -346,7 +351,9 @@ cs_error_t confdb_key_delete(confdb_handle_t handle,
                              size_t value_len);
 
 /**
- * The value of a key. There has to be room for 256 bytes; `CS_ERR_TOO_BIG`: it has more.
+ * Gets the value of a key. The buffer must hold 256 bytes.
+ *
+ * Returns `CS_ERR_TOO_BIG` if the value is longer.
  */
 cs_error_t confdb_key_get(confdb_handle_t handle,
                           hdb_handle_t parent_object_handle,
@@ -356,7 +363,9 @@ cs_error_t confdb_key_get(confdb_handle_t handle,
                           size_t *value_len);
 
 /**
- * The value of a key and its type. There has to be room for 256 bytes; `CS_ERR_TOO_BIG`: it has more.
+ * Gets the value and type of a key. The buffer must hold 256 bytes.
+ *
+ * Returns `CS_ERR_TOO_BIG` if the value is longer.
  */
 cs_error_t confdb_key_get_typed(confdb_handle_t handle,
                                 hdb_handle_t parent_object_handle,
@@ -366,8 +375,8 @@ cs_error_t confdb_key_get_typed(confdb_handle_t handle,
                                 enum confdb_value_types_t *type);
 
 /**
- * The value of a key and its type. Where `value` leads to NULL, it gets memory that the program gives back with
- * `free`; else there has to be room.
+ * Gets the value and type of a key. If `*value` is NULL, it receives a buffer that the caller must
+ * `free`; otherwise it must point to a buffer large enough for the value.
  */
 cs_error_t confdb_key_get_typed2(confdb_handle_t handle,
                                  hdb_handle_t parent_object_handle,
@@ -377,7 +386,7 @@ cs_error_t confdb_key_get_typed2(confdb_handle_t handle,
                                  enum confdb_value_types_t *type);
 
 /**
- * Sets a key that is there; its type stays. The old value never had a meaning.
+ * Replaces the value of an existing key, keeping its type. The old value argument is ignored.
  */
 cs_error_t confdb_key_replace(confdb_handle_t handle,
                               hdb_handle_t parent_object_handle,
@@ -389,7 +398,7 @@ cs_error_t confdb_key_replace(confdb_handle_t handle,
                               size_t new_value_len);
 
 /**
- * Adds one to a key that is a whole number; `value` gets what it is then.
+ * Increments an integer key and stores the result in `value`.
  */
 cs_error_t confdb_key_increment(confdb_handle_t handle,
                                 hdb_handle_t parent_object_handle,
@@ -398,7 +407,7 @@ cs_error_t confdb_key_increment(confdb_handle_t handle,
                                 unsigned int *value);
 
 /**
- * Takes one from a key that is a whole number; `value` gets what it is then.
+ * Decrements an integer key and stores the result in `value`.
  */
 cs_error_t confdb_key_decrement(confdb_handle_t handle,
                                 hdb_handle_t parent_object_handle,
@@ -407,13 +416,15 @@ cs_error_t confdb_key_decrement(confdb_handle_t handle,
                                 unsigned int *value);
 
 /**
- * Begins to go through the keys of an object.
+ * Starts an iteration over an object's keys.
  */
 cs_error_t confdb_key_iter_start(confdb_handle_t handle, hdb_handle_t object_handle);
 
 /**
- * The next key and its value; there has to be room for 257 and 256 bytes. `CS_ERR_CONTEXT_NOT_FOUND`:
- * `confdb_key_iter_start` was not called; `CS_ERR_TOO_BIG`: the value has more, the next call goes on behind it.
+ * Gets the next key and its value. The buffers must hold 257 and 256 bytes.
+ *
+ * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_key_iter_start` was not called, and
+ * `CS_ERR_TOO_BIG` if the value is longer; the next call then continues with the following key.
  */
 cs_error_t confdb_key_iter(confdb_handle_t handle,
                            hdb_handle_t parent_object_handle,
@@ -423,7 +434,7 @@ cs_error_t confdb_key_iter(confdb_handle_t handle,
                            size_t *value_len);
 
 /**
- * As `confdb_key_iter`, with the value's type.
+ * Gets the next key with its value and type; see `confdb_key_iter`.
  */
 cs_error_t confdb_key_iter_typed(confdb_handle_t handle,
                                  hdb_handle_t parent_object_handle,
@@ -433,7 +444,7 @@ cs_error_t confdb_key_iter_typed(confdb_handle_t handle,
                                  enum confdb_value_types_t *type);
 
 /**
- * As `confdb_key_iter_typed`, for values of any length: see `confdb_key_get_typed2`.
+ * Like `confdb_key_iter_typed`, for values of any length; see `confdb_key_get_typed2`.
  */
 cs_error_t confdb_key_iter_typed2(confdb_handle_t handle,
                                   hdb_handle_t parent_object_handle,

@@ -1,5 +1,6 @@
 /*
- * Numbers of the corosync services and limits of a cluster.
+ * Service ids and cluster limits.
+ *
  * Generated from the libraries' sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -9,23 +10,23 @@
 
 #include <netinet/in.h>
 
-/* Name of the local socket of the original. */
+/* Name of corosync 1's IPC socket. */
 #define COROSYNC_SOCKET_NAME "corosync.ipc"
 
-/* Most nodes of a cluster. */
+/* Maximum number of nodes in a cluster. */
 #ifdef HAVE_SMALL_MEMORY_FOOTPRINT
 #define PROCESSOR_COUNT_MAX 16
 #else
 #define PROCESSOR_COUNT_MAX 384
 #endif
 
-/* Bytes that hold an address of any family. */
+/* Size of an address of any family, in bytes. */
 #ifndef TOTEMIP_ADDRLEN
 #define TOTEMIP_ADDRLEN (sizeof(struct in6_addr))
 #endif
 
 /**
- * Numbers of the services.
+ * Service ids.
  */
 enum corosync_service_types {
   EVS_SERVICE = 0,

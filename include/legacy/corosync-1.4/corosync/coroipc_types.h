@@ -1,5 +1,6 @@
 /*
- * What requests and answers on raw connections of corosync 1 began with; see coroipcc.h.
+ * Request and response headers of corosync 1 IPC; see coroipcc.h.
+ *
  * SPDX-License-Identifier: BSD-3-Clause
  */
 #ifndef EVENSONG_COROIPC_TYPES_H

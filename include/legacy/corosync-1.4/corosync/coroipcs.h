@@ -1,8 +1,8 @@
 /*
- * The daemon's end of the connections of corosync 1: what a server gives to libcoroipcs and gets from it.
+ * Server side of corosync 1 IPC.
  *
- * Sources that include this compile. There is no such library here: the daemon was its only user, and connections
- * are of another kind now.
+ * These declarations only let sources that include this header compile. evensong does not provide
+ * libcoroipcs, which only corosync's daemon uses.
  *
  * SPDX-License-Identifier: BSD-3-Clause
  */
@@ -21,12 +21,12 @@ extern "C" {
 struct iovec;
 struct sched_param;
 
-/* What a service does for a new connection, for one that ends, and for a request. */
+/* Service handlers for connect, disconnect and requests. */
 typedef int (*coroipcs_init_fn_lvalue)(void *conn);
 typedef int (*coroipcs_exit_fn_lvalue)(void *conn);
 typedef void (*coroipcs_handler_fn_lvalue)(void *conn, const void *msg);
 
-/* What the server does for the library. */
+/* Callbacks that the server provides. */
 struct coroipcs_init_state {
 	const char *socket_name;
 	int sched_policy;
@@ -51,7 +51,7 @@ struct coroipcs_init_state {
 	coroipcs_handler_fn_lvalue (*handler_fn_get)(unsigned int service, unsigned int id);
 };
 
-/* The same since 1.2.0, with figures of each connection and another way to log. */
+/* The corosync 1.2.0 version, with connection statistics and another logging callback. */
 struct coroipcs_init_state_v2 {
 	const char *socket_name;
 	int sched_policy;
@@ -84,17 +84,17 @@ struct coroipcs_init_state_v2 {
 	void (*stats_decrement_value)(hdb_handle_t handle, const char *name);
 };
 
-/* Begins and ends serving. */
+/* Start and stop the server. */
 void coroipcs_ipc_init(struct coroipcs_init_state *init_state);
 void coroipcs_ipc_init_v2(struct coroipcs_init_state_v2 *init_state);
 void coroipcs_ipc_exit(void);
 int coroipcs_ipc_service_exit(unsigned int service);
 
-/* What the server's loop calls when descriptors are ready. */
+/* Event loop handlers for ready descriptors. */
 int coroipcs_handler_accept(int fd, int revent, void *context);
 int coroipcs_handler_dispatch(int fd, int revent, void *context);
 
-/* One connection: the service's own memory, answers, events, and keeping it while it is in use. */
+/* Per connection: private data, responses, events and reference counting. */
 void *coroipcs_private_data_get(void *conn);
 int coroipcs_response_send(void *conn, const void *msg, size_t len);
 int coroipcs_response_iov_send(void *conn, const struct iovec *iov, unsigned int iov_len);

@@ -1,5 +1,6 @@
 /*
- * Common types of the corosync interfaces, as evensong serves them.
+ * Common types of the corosync APIs.
+ *
  * Generated from the libraries' sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -18,10 +19,10 @@
 #define CS_MAX(x, y) (((x) > (y)) ? (x) : (y))
 #define CS_TIME_END ((cs_time_t)0x7FFFFFFFFFFFFFFFULL)
 
-/* The daemon is ending; the libraries of evensong say CS_ERR_LIBRARY. */
+/* The daemon is shutting down. evensong returns CS_ERR_LIBRARY instead. */
 #define CS_ERR_IN_SHUTDOWN 31
 
-/* Each service had its own names for the common codes and flags. */
+/* Per-service aliases of the common codes and flags. */
 #define EVS_DISPATCH_ONE CS_DISPATCH_ONE
 #define EVS_DISPATCH_ALL CS_DISPATCH_ALL
 #define EVS_DISPATCH_BLOCKING CS_DISPATCH_BLOCKING
@@ -91,43 +92,43 @@
 #define quorum_error_t cs_error_t
 
 /**
- * Longest name in a `cs_name_t`, in bytes.
+ * Maximum length of a `cs_name_t`, in bytes.
  */
 #define CS_MAX_NAME_LENGTH 256
 
 /**
- * Tracking: tell the present state.
+ * Tracking flag: report the current state.
  */
 #define CS_TRACK_CURRENT 1
 
 /**
- * Tracking: tell every change, with all members.
+ * Tracking flag: report every change, with all members.
  */
 #define CS_TRACK_CHANGES 2
 
 /**
- * Tracking: tell every change, with the changed members only.
+ * Tracking flag: report every change, with the changed members only.
  */
 #define CS_TRACK_CHANGES_ONLY 4
 
 /**
- * How much a dispatch call does, and whether it waits.
+ * Dispatch mode: how many events a call delivers, and whether it blocks.
  */
 enum cs_dispatch_flags_t {
   /**
-   * Wait for one event and hand it out.
+   * Wait for one event and deliver it.
    */
   CS_DISPATCH_ONE = 1,
   /**
-   * Hand out what is there, without waiting.
+   * Deliver all pending events without blocking.
    */
   CS_DISPATCH_ALL = 2,
   /**
-   * Hand out events until the handle is finalized.
+   * Deliver events until the handle is finalized.
    */
   CS_DISPATCH_BLOCKING = 3,
   /**
-   * Hand out one event if there is one, else return `CS_ERR_TRY_AGAIN`.
+   * Deliver one pending event, or return `CS_ERR_TRY_AGAIN` if there is none.
    */
   CS_DISPATCH_ONE_NONBLOCKING = 4,
 };
@@ -141,7 +142,7 @@ enum cs_error_t {
    */
   CS_OK = 1,
   /**
-   * The daemon is not there, went away, or something failed inside the library.
+   * The daemon is not running, the connection was lost, or an internal error occurred.
    */
   CS_ERR_LIBRARY = 2,
   /**
@@ -153,15 +154,15 @@ enum cs_error_t {
    */
   CS_ERR_INIT = 4,
   /**
-   * Time ran out.
+   * The operation timed out.
    */
   CS_ERR_TIMEOUT = 5,
   /**
-   * Not possible just now; the same call may succeed later.
+   * Temporary failure; the same call may succeed later.
    */
   CS_ERR_TRY_AGAIN = 6,
   /**
-   * An argument is wrong.
+   * An argument is invalid.
    */
   CS_ERR_INVALID_PARAM = 7,
   /**
@@ -173,15 +174,15 @@ enum cs_error_t {
    */
   CS_ERR_BAD_HANDLE = 9,
   /**
-   * In use by someone else.
+   * The resource is busy.
    */
   CS_ERR_BUSY = 10,
   /**
-   * Not permitted.
+   * Permission denied.
    */
   CS_ERR_ACCESS = 11,
   /**
-   * What was named does not exist.
+   * The object does not exist.
    */
   CS_ERR_NOT_EXIST = 12,
   /**
@@ -189,7 +190,7 @@ enum cs_error_t {
    */
   CS_ERR_NAME_TOO_LONG = 13,
   /**
-   * It exists already.
+   * The object already exists.
    */
   CS_ERR_EXIST = 14,
   /**
@@ -205,7 +206,7 @@ enum cs_error_t {
    */
   CS_ERR_NAME_NOT_FOUND = 17,
   /**
-   * Out of some resource.
+   * A resource limit was reached.
    */
   CS_ERR_NO_RESOURCES = 18,
   /**
@@ -221,7 +222,7 @@ enum cs_error_t {
    */
   CS_ERR_FAILED_OPERATION = 21,
   /**
-   * A message is damaged.
+   * A message is invalid.
    */
   CS_ERR_MESSAGE_ERROR = 22,
   /**
@@ -237,11 +238,11 @@ enum cs_error_t {
    */
   CS_ERR_BAD_FLAGS = 25,
   /**
-   * Larger than the limit.
+   * The size limit was exceeded.
    */
   CS_ERR_TOO_BIG = 26,
   /**
-   * Nothing left to go through.
+   * The iteration has ended.
    */
   CS_ERR_NO_SECTIONS = 27,
   /**
@@ -259,20 +260,20 @@ enum cs_error_t {
 };
 
 /**
- * A point in time or a span, in nanoseconds.
+ * A timestamp or duration, in nanoseconds.
  */
 typedef int64_t cs_time_t;
 
 /**
- * A name: a length and that many bytes.
+ * A length-prefixed name.
  */
 struct cs_name_t {
   /**
-   * Bytes of `value` in use.
+   * Length of `value`, in bytes.
    */
   uint16_t length;
   /**
-   * The bytes, not ended by a NUL.
+   * The name, not NUL-terminated.
    */
   uint8_t value[CS_MAX_NAME_LENGTH];
 };

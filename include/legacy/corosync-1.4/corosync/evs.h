@@ -1,5 +1,10 @@
 /*
  * Extended virtual synchrony: libevs.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -14,12 +19,12 @@
 #include <corosync/corotypes.h>
 #include <corosync/hdb.h>
 
-/* Bytes that hold an address of any family. */
+/* Size of an address of any family, in bytes. */
 #ifndef TOTEMIP_ADDRLEN
 #define TOTEMIP_ADDRLEN (sizeof(struct in6_addr))
 #endif
 
-/* Names of corosync 1 for the common codes and flags. */
+/* corosync 1 aliases of the common codes and flags. */
 #define EVS_DISPATCH_ONE CS_DISPATCH_ONE
 #define EVS_DISPATCH_ALL CS_DISPATCH_ALL
 #define EVS_DISPATCH_BLOCKING CS_DISPATCH_BLOCKING
@@ -39,34 +44,34 @@
 #define evs_error_t cs_error_t
 
 /**
- * What is promised about the delivery of a message.
+ * Delivery guarantee of a message.
  */
 enum evs_guarantee_t {
   /**
-   * Served as agreed.
+   * Treated as agreed order.
    */
   EVS_TYPE_UNORDERED,
   /**
-   * Served as agreed.
+   * Treated as agreed order.
    */
   EVS_TYPE_FIFO,
   /**
-   * One order for all members.
+   * Agreed order: all members deliver messages in the same order.
    */
   EVS_TYPE_AGREED,
   /**
-   * As agreed, and delivered only when every member has it.
+   * Safe order: agreed order, and delivered only after every member has received the message.
    */
   EVS_TYPE_SAFE,
 };
 
 /**
- * Handle of a connection, from `evs_initialize`. 0 is never valid.
+ * Connection handle from `evs_initialize`. 0 is never valid.
  */
 typedef uint64_t evs_handle_t;
 
 /**
- * Gets a message; `msg` is valid until the function returns.
+ * Called for each delivered message. `msg` is valid until the callback returns.
  */
 typedef void (*evs_deliver_fn_t)(hdb_handle_t handle,
                                  unsigned int nodeid,
@@ -74,21 +79,22 @@ typedef void (*evs_deliver_fn_t)(hdb_handle_t handle,
                                  size_t msg_len);
 
 /**
- * Identity of a ring.
+ * Ring id.
  */
 struct evs_ring_id {
   /**
-   * Its representative.
+   * Node id of the ring's representative.
    */
   unsigned int nodeid;
   /**
-   * Its number.
+   * Ring sequence number.
    */
   unsigned long long seq;
 };
 
 /**
- * Gets a configuration: its members, who left, who joined, and the ring (never NULL).
+ * Called for each configuration change, with the members, the nodes that left and joined, and the
+ * ring id (never NULL).
  */
 typedef void (*evs_confchg_fn_t)(hdb_handle_t handle,
                                  const unsigned int *member_list,
@@ -104,21 +110,21 @@ typedef void (*evs_confchg_fn_t)(hdb_handle_t handle,
  */
 struct evs_callbacks_t {
   /**
-   * For messages.
+   * Message delivery callback.
    */
   evs_deliver_fn_t evs_deliver_fn;
   /**
-   * For configurations.
+   * Configuration change callback.
    */
   evs_confchg_fn_t evs_confchg_fn;
 };
 
 /**
- * A group: 32 bytes, compared as such.
+ * A group name. All 32 bytes are significant.
  */
 struct evs_group {
   /**
-   * The bytes.
+   * The name.
    */
   char key[32];
 };
@@ -128,50 +134,53 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL, and so may its functions.
+ * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
  */
 cs_error_t evs_initialize(evs_handle_t *handle, struct evs_callbacks_t *callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 cs_error_t evs_finalize(evs_handle_t handle);
 
 /**
- * A descriptor to poll: readable while `evs_dispatch` has something to do. Not to be read from,
- * not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for `evs_dispatch` or
+ * the connection is lost. Do not read from it or close it.
  */
 cs_error_t evs_fd_get(evs_handle_t handle, int *fd);
 
 /**
- * The pointer that the program keeps with the handle.
+ * Gets the handle's context pointer.
  */
 cs_error_t evs_context_get(evs_handle_t handle, void **context);
 
 /**
- * Sets the pointer that the program keeps with the handle.
+ * Sets the handle's context pointer. The library never dereferences it.
  */
 cs_error_t evs_context_set(evs_handle_t handle, void *context);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `evs_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `evs_finalize`.
  */
 cs_error_t evs_dispatch(evs_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Joins groups, at most 50 a call; a handle can be in any number.
+ * Joins groups, at most 50 per call. A handle can be a member of any number of groups.
  */
 cs_error_t evs_join(evs_handle_t handle, const struct evs_group *groups, size_t group_cnt);
 
 /**
- * Leaves groups. At the first that was not joined it stops.
+ * Leaves groups, stopping at the first one that the handle has not joined.
  */
 cs_error_t evs_leave(evs_handle_t handle, const struct evs_group *groups, size_t group_cnt);
 
 /**
- * Sends a message to all groups that the handle is in. `CS_ERR_TRY_AGAIN`: nothing was sent,
- * there is no room just now.
+ * Multicasts a message to all joined groups.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` under backpressure; the message was not sent. Returns
+ * `CS_ERR_INVALID_PARAM` if it is too large.
  */
 cs_error_t evs_mcast_joined(evs_handle_t handle,
                             enum evs_guarantee_t guarantee,
@@ -179,8 +188,10 @@ cs_error_t evs_mcast_joined(evs_handle_t handle,
                             unsigned int iov_len);
 
 /**
- * Sends a message to the groups named here, joined or not. `CS_ERR_TRY_AGAIN`: nothing was
- * sent, there is no room just now.
+ * Multicasts a message to the given groups, which need not be joined.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` under backpressure; the message was not sent. Returns
+ * `CS_ERR_INVALID_PARAM` if it is too large.
  */
 cs_error_t evs_mcast_groups(evs_handle_t handle,
                             enum evs_guarantee_t guarantee,
@@ -190,8 +201,9 @@ cs_error_t evs_mcast_groups(evs_handle_t handle,
                             unsigned int iov_len);
 
 /**
- * Local node and members of the configuration told last. `member_list_entries` says how many
- * fit into `member_list` and gets how many are in it; the other two may be NULL.
+ * Gets the local node and the members of the last reported configuration. `member_list_entries`
+ * holds the capacity of `member_list` on entry and the number of entries stored on return. The
+ * other two outputs may be NULL.
  */
 cs_error_t evs_membership_get(evs_handle_t handle,
                               unsigned int *local_nodeid,

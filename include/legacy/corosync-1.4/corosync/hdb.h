@@ -1,18 +1,17 @@
 /*
- * Handle database of corosync 1: numbers that stand for reference-counted objects.
+ * Handle database of corosync 1: maps integer handles to reference-counted objects.
  *
- * For programs that keep such a database of their own; the libraries do not
- * use it. Everything is inline.
+ * For use by applications; the libraries do not use it. All functions are inline.
  *
- * A handle is an entry's index with a random check value above it. Functions
- * return 0, or -1 with errno set. A check value of all ones matches any entry.
+ * A handle holds an index in its low bits and a random check value in its high bits. A check value
+ * of all ones matches any entry. Functions return 0, or -1 with errno set.
  *
  * SPDX-License-Identifier: BSD-3-Clause
  */
 #ifndef EVENSONG_HDB_H
 #define EVENSONG_HDB_H
 
-/* The header always asked for the extensions of the C library. */
+/* Like corosync's header, this one enables the C library's extensions. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -45,7 +44,7 @@ struct hdb_handle_database {
 	unsigned int iterator;
 	void (*destructor)(void *);
 	pthread_mutex_t lock;
-	/* was for a lock that is set up at the first call; this one always is */
+	/* unused: the lock needs no lazy initialization */
 	unsigned int first_run;
 };
 
@@ -174,13 +173,13 @@ static inline int hdb_handle_get(struct hdb_handle_database *database, hdb_handl
 	return hdb_take(database, handle, instance, HDB_HANDLE_STATE_ACTIVE);
 }
 
-/* The same also for a handle that was destroyed but is still in use. */
+/* Like hdb_handle_get, but also accepts a destroyed handle that still has references. */
 static inline int hdb_handle_get_always(struct hdb_handle_database *database, hdb_handle_t handle, void **instance)
 {
 	return hdb_take(database, handle, instance, HDB_HANDLE_STATE_PENDINGREMOVAL);
 }
 
-/* Gives a reference back, and ends the handle first if asked to. */
+/* Releases a reference, optionally destroying the handle first. */
 static inline int hdb_give_back(struct hdb_handle_database *database, hdb_handle_t handle, int ending)
 {
 	struct hdb_handle *entry;
@@ -236,7 +235,7 @@ static inline void hdb_iterator_reset(struct hdb_handle_database *database)
 	database->iterator = 0;
 }
 
-/* The next object in use, with a reference that the caller gives back; -1 at the end. */
+/* Gets the next object, with a reference that the caller must release. Returns -1 at the end. */
 static inline int hdb_iterator_next(struct hdb_handle_database *database, void **instance, hdb_handle_t *handle)
 {
 	int result = -1;

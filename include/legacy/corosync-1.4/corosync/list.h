@@ -1,7 +1,7 @@
 /*
- * Doubly linked lists as corosync 1 had them, for programs that use them. Everything is inline.
+ * Circular doubly linked lists of corosync 1. All functions are inline.
  *
- * A list is a head whose neighbours are its first and last entry; it is empty when those are the head itself.
+ * A list head points to the first and last entries, or to itself if the list is empty.
  *
  * SPDX-License-Identifier: BSD-3-Clause
  */
@@ -15,10 +15,10 @@ struct list_head {
 	struct list_head *prev;
 };
 
-/* An empty list by this name. */
+/* Declares an empty list. */
 #define DECLARE_LIST_INIT(name) struct list_head name = {&(name), &(name)}
 
-/* What an entry is a member of. */
+/* The structure that contains an entry. */
 #define list_entry(ptr, type, member) ((type *)((char *)(ptr) - offsetof(type, member)))
 
 static inline void list_init(struct list_head *head)
@@ -26,7 +26,7 @@ static inline void list_init(struct list_head *head)
 	head->next = head->prev = head;
 }
 
-/* Puts an entry, or a chain of them, between two neighbours. */
+/* Inserts an entry, or a chain of entries, between two neighbours. */
 static inline void list_join_between(struct list_head *first, struct list_head *last, struct list_head *before,
 				     struct list_head *after)
 {
@@ -36,13 +36,13 @@ static inline void list_join_between(struct list_head *first, struct list_head *
 	after->prev = last;
 }
 
-/* At the start of a list. */
+/* Prepends an entry. */
 static inline void list_add(struct list_head *element, struct list_head *head)
 {
 	list_join_between(element, element, head, head->next);
 }
 
-/* At the end of a list. */
+/* Appends an entry. */
 static inline void list_add_tail(struct list_head *element, struct list_head *head)
 {
 	list_join_between(element, element, head->prev, head);
@@ -59,7 +59,7 @@ static inline int list_empty(const struct list_head *head)
 	return head->next == head;
 }
 
-/* All entries of a list to the start of another one. */
+/* Prepends all entries of one list to another. */
 static inline void list_splice(struct list_head *list, struct list_head *head)
 {
 	if (!list_empty(list))

@@ -1,7 +1,7 @@
 /*
- * Types for messages between machines of either byte order, as corosync 1 had them. Everything is inline.
+ * Marshalling types of corosync 1. All functions are inline.
  *
- * `swab_TYPE` turns the bytes of a value around, where the one who sent it has them the other way.
+ * `swab_TYPE` byte-swaps a value received from a host of the other byte order.
  *
  * SPDX-License-Identifier: BSD-3-Clause
  */
@@ -24,14 +24,14 @@ typedef uint16_t mar_uint16_t;
 typedef uint32_t mar_uint32_t;
 typedef uint64_t mar_uint64_t;
 
-/* Nanoseconds, since 1970 or for how long. */
+/* Nanoseconds since 1970, or a duration. */
 typedef mar_uint64_t mar_time_t;
 typedef mar_uint64_t mar_invocation_t;
 typedef mar_uint64_t mar_size_t;
 
 typedef enum { MAR_FALSE = 0, MAR_TRUE = 1 } mar_bool_t;
 
-/* A name; there need not be a NUL behind it. */
+/* A name, not necessarily NUL-terminated. */
 typedef struct {
 	mar_uint16_t length __attribute__((aligned(8)));
 	mar_uint8_t value[CS_MAX_NAME_LENGTH] __attribute__((aligned(8)));
@@ -52,7 +52,7 @@ typedef struct {
 #define MAR_TRACK_CHANGES 2
 #define MAR_TRACK_CHANGES_ONLY 4
 
-/* One byte is the same either way. */
+/* Single bytes need no swapping. */
 static inline void swab_mar_int8_t(mar_int8_t *value)
 {
 	(void)value;
@@ -124,7 +124,7 @@ static inline const char *get_mar_name_t(const mar_name_t *name)
 	return (const char *)name->value;
 }
 
-/* Whether two names are the same: 1 or 0. */
+/* Returns 1 if the names are equal, otherwise 0. */
 static inline int mar_name_match(const mar_name_t *one, const mar_name_t *other)
 {
 	return one->length == other->length &&

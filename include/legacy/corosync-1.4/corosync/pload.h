@@ -1,5 +1,10 @@
 /*
- * The load test: libpload.
+ * Load generator: libpload.
+ *
+ * Unless noted otherwise, functions return PLOAD_OK on success, PLOAD_ERR_BAD_HANDLE for an invalid
+ * handle, PLOAD_ERR_INVALID_PARAM for an invalid argument, and PLOAD_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -20,19 +25,19 @@ enum pload_error_t {
    */
   PLOAD_OK = 1,
   /**
-   * The daemon went away, or something failed inside the library.
+   * The connection was lost, or an internal error occurred.
    */
   PLOAD_ERR_LIBRARY = 2,
   /**
-   * Time ran out.
+   * The operation timed out.
    */
   PLOAD_ERR_TIMEOUT = 5,
   /**
-   * Not possible just now; the same call may succeed later.
+   * Temporary failure; the same call may succeed later.
    */
   PLOAD_ERR_TRY_AGAIN = 6,
   /**
-   * An argument is wrong.
+   * An argument is invalid.
    */
   PLOAD_ERR_INVALID_PARAM = 7,
   /**
@@ -44,19 +49,19 @@ enum pload_error_t {
    */
   PLOAD_ERR_BAD_HANDLE = 9,
   /**
-   * Not permitted.
+   * Permission denied.
    */
   PLOAD_ERR_ACCESS = 11,
   /**
-   * What was named does not exist.
+   * The object does not exist.
    */
   PLOAD_ERR_NOT_EXIST = 12,
   /**
-   * It exists already.
+   * The object already exists.
    */
   PLOAD_ERR_EXIST = 14,
   /**
-   * Not with these nodes.
+   * Not supported by every node.
    */
   PLOAD_ERR_NOT_SUPPORTED = 20,
   /**
@@ -70,16 +75,16 @@ enum pload_error_t {
 };
 
 /**
- * Handle of a connection, from `pload_initialize`. 0 is never valid.
+ * Connection handle from `pload_initialize`. 0 is never valid.
  */
 typedef uint64_t pload_handle_t;
 
 /**
- * Callbacks of `pload_initialize`: there never were any.
+ * Placeholder: libpload has no callbacks.
  */
 struct pload_callbacks_t {
   /**
-   * Nothing.
+   * Unused.
    */
   int callback;
 };
@@ -89,24 +94,28 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL. `PLOAD_ERR_TRY_AGAIN`: there is no daemon yet.
+ * Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+ *
+ * Returns `PLOAD_ERR_TRY_AGAIN` if the daemon is not running.
  */
 enum pload_error_t pload_initialize(pload_handle_t *handle, struct pload_callbacks_t *callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on. A test that was started goes on.
+ * Closes the connection and invalidates the handle. A running test continues.
  */
 enum pload_error_t pload_finalize(pload_handle_t handle);
 
 /**
- * A descriptor to poll: readable when the daemon is gone.
+ * Gets a descriptor for `poll`, which becomes readable when the connection is lost.
  */
 enum pload_error_t pload_fd_get(pload_handle_t handle, int *fd);
 
 /**
- * Has every node send `msg_count` messages of `msg_size` bytes, 1000000 at most, and returns when they begin. How long
- * it took is in the log of each. `code` only ever numbered messages. `PLOAD_ERR_NOT_SUPPORTED`: there is a node
- * in the cluster whose daemon would end with the test.
+ * Makes every node send `msg_count` messages of `msg_size` bytes (at most 1000000), and returns
+ * when the test starts. Each node logs the duration. `code` has no effect on the test.
+ *
+ * Returns `PLOAD_ERR_NOT_SUPPORTED` if a node's daemon would exit after the test, as corosync
+ * does.
  */
 unsigned int pload_start(pload_handle_t handle,
                          unsigned int code,

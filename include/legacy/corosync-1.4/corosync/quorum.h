@@ -1,5 +1,10 @@
 /*
- * Members and quorum: libquorum.so.4.
+ * Membership and quorum: libquorum.so.4.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -12,12 +17,12 @@
 #include <corosync/corotypes.h>
 
 /**
- * Handle of a connection, from `quorum_initialize`. 0 is never valid.
+ * Connection handle from `quorum_initialize`. 0 is never valid.
  */
 typedef uint64_t quorum_handle_t;
 
 /**
- * Gets quorum and members whenever the quorum provider has decided.
+ * Called with the quorum state and the members whenever the quorum provider reports them.
  */
 typedef void (*quorum_notification_fn_t)(quorum_handle_t handle,
                                          uint32_t quorate,
@@ -26,7 +31,7 @@ typedef void (*quorum_notification_fn_t)(quorum_handle_t handle,
                                          uint32_t *view_list);
 
 /**
- * For `quorum_initialize`.
+ * Callbacks of `quorum_initialize`.
  */
 struct quorum_callbacks_t {
   /**
@@ -36,15 +41,15 @@ struct quorum_callbacks_t {
 };
 
 /**
- * A node and its state; no function ever used it.
+ * A node and its state; not used by any function.
  */
 struct quorum_node_t {
   /**
-   * The node.
+   * Node id.
    */
   uint32_t nodeid;
   /**
-   * Its state.
+   * Node state.
    */
   uint32_t state;
 };
@@ -54,51 +59,53 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL. `CS_ERR_TRY_AGAIN`: there is no daemon yet.
+ * Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` if the daemon is not running.
  */
 cs_error_t quorum_initialize(quorum_handle_t *handle, struct quorum_callbacks_t *callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 cs_error_t quorum_finalize(quorum_handle_t handle);
 
 /**
- * A descriptor to poll: readable while `quorum_dispatch` has something to do. Not to be read from,
- * not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for `quorum_dispatch`
+ * or the connection is lost. Do not read from it or close it.
  */
 cs_error_t quorum_fd_get(quorum_handle_t handle, int *fd);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `quorum_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `quorum_finalize`.
  */
 cs_error_t quorum_dispatch(quorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Whether this partition has quorum.
+ * Sets `quorate` to 1 if the local partition has quorum, otherwise to 0.
  */
 cs_error_t quorum_getquorate(quorum_handle_t handle, int *quorate);
 
 /**
- * Has the program's functions called by `quorum_dispatch`: with how things are for
- * `CS_TRACK_CURRENT` and `CS_TRACK_CHANGES`, with every change for the latter and
- * `CS_TRACK_CHANGES_ONLY`.
+ * Requests notifications, which `quorum_dispatch` delivers. `CS_TRACK_CURRENT` reports the current
+ * state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
  */
 cs_error_t quorum_trackstart(quorum_handle_t handle, unsigned int flags);
 
 /**
- * Ends tracking.
+ * Stops change notifications.
  */
 cs_error_t quorum_trackstop(quorum_handle_t handle);
 
 /**
- * Sets the pointer that the program keeps with the handle.
+ * Sets the handle's context pointer. The library never dereferences it.
  */
 cs_error_t quorum_context_set(quorum_handle_t handle, const void *context);
 
 /**
- * The pointer that the program keeps with the handle.
+ * Gets the handle's context pointer.
  */
 cs_error_t quorum_context_get(quorum_handle_t handle, const void **context);
 

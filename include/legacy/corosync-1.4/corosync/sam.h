@@ -1,5 +1,8 @@
 /*
- * A process that is watched and started again: libsam.
+ * Process health checking and restart: libsam.
+ *
+ * Functions return CS_OK on success.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -11,22 +14,22 @@
 #include <corosync/corotypes.h>
 
 /**
- * What happens to a process that fails.
+ * Recovery policy for a failed process.
  */
 enum sam_recovery_policy_t {
   /**
-   * It ends.
+   * Terminate the process.
    */
   SAM_RECOVERY_POLICY_QUIT = 1,
   /**
-   * It is started again.
+   * Restart the process.
    */
   SAM_RECOVERY_POLICY_RESTART = 2,
 };
 typedef enum sam_recovery_policy_t sam_recovery_policy_t;
 
 /**
- * Looks whether the process is well; 0: it is.
+ * Health check callback. Returns 0 if the process is healthy.
  */
 typedef int (*sam_hc_callback_t)(void);
 
@@ -35,45 +38,46 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Says how the process is to be watched: it must give a sign every `time_interval` milliseconds (0: it
- * need not), and what happens if it fails. Once in the life of a process.
+ * Sets the recovery policy and the health check interval: the process must send a heartbeat every
+ * `time_interval` milliseconds (0: no heartbeats). May be called once per process.
  */
-cs_error_t sam_initialize(int time_interval,
-                          sam_recovery_policy_t recovery_policy);
+cs_error_t sam_initialize(int time_interval, sam_recovery_policy_t recovery_policy);
 
 /**
- * Ends the watch. The process goes on as its own; it cannot be watched again.
+ * Ends supervision. The process keeps running and cannot be supervised again.
  */
 cs_error_t sam_finalize(void);
 
 /**
- * Splits the process. It returns in the child, and again in each child after it; `instance_id` gets 1
- * in the first, and may be NULL. The parent ends with the last child.
+ * Forks a supervised child. The call returns in that child, and again in each restarted child; the
+ * parent exits with the last child. `instance_id`, if not NULL, receives the instance number,
+ * starting at 1.
  */
 cs_error_t sam_register(unsigned int *instance_id);
 
 /**
- * From now on signs are due. With quorum in the policy it waits for that first.
+ * Starts health checking. With a quorum policy, waits for quorum first.
  */
 cs_error_t sam_start(void);
 
 /**
- * No signs are due any more.
+ * Stops health checking.
  */
 cs_error_t sam_stop(void);
 
 /**
- * Gives a sign. May be called from a signal handler.
+ * Sends a heartbeat. May be called from a signal handler.
  */
 cs_error_t sam_hc_send(void);
 
 /**
- * Lets a thread of this library give the signs, as long as `cb` returns 0.
+ * Makes a library thread send the heartbeats for as long as `cb` returns 0.
  */
 cs_error_t sam_hc_callback_register(sam_hc_callback_t cb);
 
 /**
- * The signal that a process gets before it is killed; SIGTERM unless it is set.
+ * Sets the warning signal that a failed process receives before it is killed. The default is
+ * SIGTERM.
  */
 cs_error_t sam_warn_signal_set(int warn_signal);
 

@@ -1,5 +1,6 @@
 /*
- * Numbers with their bytes in the other order, as corosync 1 had it.
+ * Byte-swapping macros of corosync 1.
+ *
  * SPDX-License-Identifier: BSD-3-Clause
  */
 #ifndef EVENSONG_SWAB_H

@@ -1,5 +1,10 @@
 /*
- * Votes, and quorum devices: libvotequorum.so.4.
+ * Votes and quorum devices: libvotequorum.so.4.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -12,22 +17,22 @@
 #include <corosync/corotypes.h>
 
 /**
- * Room for the name of a quorum device, its final NUL included.
+ * Maximum size of a quorum device name, including the terminating NUL.
  */
 #define VOTEQUORUM_MAX_QDISK_NAME_LEN 255
 
 /**
- * The node has something to lose when it is joined by others; never set any more.
+ * The node holds application state; never set.
  */
 #define VOTEQUORUM_INFO_FLAG_HASSTATE 1
 
 /**
- * There are nodes that may not take part; never set any more.
+ * The cluster has disallowed nodes; never set.
  */
 #define VOTEQUORUM_INFO_FLAG_DISALLOWED 2
 
 /**
- * One of two nodes is enough.
+ * two_node: one of two nodes has quorum.
  */
 #define VOTEQUORUM_INFO_FLAG_TWONODE 4
 
@@ -37,62 +42,62 @@
 #define VOTEQUORUM_INFO_FLAG_QUORATE 8
 
 /**
- * Stands for the local node.
+ * Node id that denotes the local node.
  */
 #define VOTEQUORUM_NODEID_US 0
 
 /**
- * Stood for the quorum device.
+ * Node id of the quorum device in corosync 1.
  */
 #define VOTEQUORUM_NODEID_QDEVICE -1
 
 /**
- * About to be a member; no longer seen.
+ * The node is joining; never reported.
  */
 #define NODESTATE_JOINING 1
 
 /**
- * On the ring.
+ * The node is a member.
  */
 #define NODESTATE_MEMBER 2
 
 /**
- * Gone.
+ * The node is no longer a member.
  */
 #define NODESTATE_DEAD 3
 
 /**
- * Said that it leaves.
+ * The node has announced that it is leaving.
  */
 #define NODESTATE_LEAVING 4
 
 /**
- * May not take part; no longer seen.
+ * The node is disallowed; never reported.
  */
 #define NODESTATE_DISALLOWED 5
 
 /**
- * Handle of a connection, from `votequorum_initialize`. 0 is never valid.
+ * Connection handle from `votequorum_initialize`. 0 is never valid.
  */
 typedef uint64_t votequorum_handle_t;
 
 /**
- * A node in a list.
+ * An entry of a node list.
  */
 struct votequorum_node_t {
   /**
-   * The node.
+   * Node id.
    */
   uint32_t nodeid;
   /**
-   * Its state, one of the constants for that.
+   * One of the node state constants.
    */
   uint32_t state;
 };
 
 /**
- * Gets quorum, and all nodes that were ever seen, when the change of a ring is worked off and when
- * quorum is won or lost.
+ * Called with the quorum state and all known nodes after service synchronization, and when quorum
+ * is gained or lost.
  */
 typedef void (*votequorum_notification_fn_t)(votequorum_handle_t handle,
                                              uint64_t context,
@@ -101,44 +106,44 @@ typedef void (*votequorum_notification_fn_t)(votequorum_handle_t handle,
                                              struct votequorum_node_t *node_list);
 
 /**
- * Gets the votes expected in the whole cluster when they change.
+ * Called when the cluster's expected votes change.
  */
 typedef void (*votequorum_expectedvotes_notification_fn_t)(votequorum_handle_t handle,
                                                            uint64_t context,
                                                            uint32_t expected_votes);
 
 /**
- * For `votequorum_initialize`. Each may be NULL.
+ * Callbacks of `votequorum_initialize`. Each may be NULL.
  */
 struct votequorum_callbacks_t {
   /**
-   * For quorum.
+   * Quorum callback.
    */
   votequorum_notification_fn_t votequorum_notify_fn;
   /**
-   * For expected votes.
+   * Expected votes callback.
    */
   votequorum_expectedvotes_notification_fn_t votequorum_expectedvotes_notify_fn;
 };
 
 /**
- * What is known of a node, and of votes.
+ * Vote and quorum information for a node.
  */
 struct votequorum_info {
   /**
-   * The node.
+   * Node id.
    */
   unsigned int node_id;
   /**
-   * Its votes.
+   * Number of votes.
    */
   unsigned int node_votes;
   /**
-   * Votes that it expects in the whole cluster.
+   * The node's expected votes.
    */
   unsigned int node_expected_votes;
   /**
-   * Most votes that any member expects.
+   * Highest expected votes of any member.
    */
   unsigned int highest_expected;
   /**
@@ -146,29 +151,29 @@ struct votequorum_info {
    */
   unsigned int total_votes;
   /**
-   * Votes needed.
+   * Votes needed for quorum.
    */
   unsigned int quorum;
   /**
-   * Sum of `VOTEQUORUM_INFO_FLAG_*`.
+   * Bitwise OR of `VOTEQUORUM_INFO_FLAG_*`.
    */
   unsigned int flags;
 };
 
 /**
- * What is known of the quorum device.
+ * Quorum device information.
  */
 struct votequorum_qdisk_info {
   /**
-   * Its votes.
+   * Number of votes.
    */
   unsigned int votes;
   /**
-   * 1: they count.
+   * 1 if the device's votes count.
    */
   unsigned int state;
   /**
-   * Its name.
+   * Device name.
    */
   char name[VOTEQUORUM_MAX_QDISK_NAME_LEN];
 };
@@ -178,14 +183,16 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL. `CS_ERR_TRY_AGAIN`: there is no daemon yet, or votequorum
- * is not its quorum provider.
+ * Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` if the daemon is not running or votequorum is not the quorum
+ * provider.
  */
 cs_error_t votequorum_initialize(votequorum_handle_t *handle,
                                  struct votequorum_callbacks_t *callbacks);
 
 /**
- * What is known of a node, 0 being the local one, and of votes.
+ * Gets vote and quorum information for a node (0: the local node).
  */
 cs_error_t votequorum_getinfo(votequorum_handle_t handle,
                               unsigned int nodeid,
@@ -197,83 +204,85 @@ cs_error_t votequorum_getinfo(votequorum_handle_t handle,
 cs_error_t votequorum_setvotes(votequorum_handle_t handle, unsigned int nodeid, unsigned int votes);
 
 /**
- * Makes this program the node's quorum device, with so many votes. `CS_ERR_ACCESS`: the configuration has no
- * device (`quorum.device`), or options that exclude one.
+ * Registers the caller as the node's quorum device, with the given votes.
+ *
+ * Returns `CS_ERR_ACCESS` if `quorum.device` is not configured, or other options exclude a device.
  */
 cs_error_t votequorum_qdisk_register(votequorum_handle_t handle,
                                      const char *name,
                                      unsigned int votes);
 
 /**
- * The node has no quorum device any more.
+ * Unregisters the node's quorum device.
  */
 cs_error_t votequorum_qdisk_unregister(votequorum_handle_t handle);
 
 /**
- * A sign of life of the device, and whether it votes for this node's partition.
+ * Sends a quorum device heartbeat, stating whether the device votes for the local partition.
  */
 cs_error_t votequorum_qdisk_poll(votequorum_handle_t handle, unsigned int state);
 
 /**
- * What is known of the node's quorum device.
+ * Gets information about the node's quorum device.
  */
 cs_error_t votequorum_qdisk_getinfo(votequorum_handle_t handle, struct votequorum_qdisk_info *info);
 
 /**
- * Said that the node has something to lose when others join it that were apart. Nodes join by other rules now,
- * so nothing follows from it.
+ * Returns `CS_OK` without effect: nodes are never disallowed when partitions merge.
  */
 cs_error_t votequorum_setstate(votequorum_handle_t handle);
 
 /**
- * Said that the node is about to leave. It says so by itself when it does, if the configuration wants that
- * (`quorum.allow_downscale`), so nothing follows from it.
+ * Returns `CS_OK` without effect: with `quorum.allow_downscale`, the daemon announces a clean
+ * shutdown itself.
  */
 cs_error_t votequorum_leaving(votequorum_handle_t handle);
 
 /**
- * Closes the connection; the handle is bad from now on. A quorum device stays registered until it
- * counts as lost.
+ * Closes the connection and invalidates the handle. A quorum device stays registered until it
+ * times out.
  */
 cs_error_t votequorum_finalize(votequorum_handle_t handle);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `votequorum_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `votequorum_finalize`.
  */
 cs_error_t votequorum_dispatch(votequorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * A descriptor to poll: readable while `votequorum_dispatch` has something to do. Not to be read
- * from, not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for
+ * `votequorum_dispatch` or the connection is lost. Do not read from it or close it.
  */
 cs_error_t votequorum_fd_get(votequorum_handle_t handle, int *fd);
 
 /**
- * Sets the votes that are expected in the whole cluster. Refused with `CS_ERR_INVALID_PARAM`: fewer
- * than are there, and so many that quorum would be lost.
+ * Sets the cluster's expected votes.
+ *
+ * Returns `CS_ERR_INVALID_PARAM` if the value is below the votes present, or so high that quorum
+ * would be lost.
  */
 cs_error_t votequorum_setexpected(votequorum_handle_t handle, unsigned int expected_votes);
 
 /**
- * Has the program's functions called by `votequorum_dispatch`, with `context`: with how things are
- * for `CS_TRACK_CURRENT` and `CS_TRACK_CHANGES`, with every change for the latter and
- * `CS_TRACK_CHANGES_ONLY`.
+ * Requests notifications, which `votequorum_dispatch` delivers with `context`. `CS_TRACK_CURRENT`
+ * reports the current state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
  */
 cs_error_t votequorum_trackstart(votequorum_handle_t handle, uint64_t context, unsigned int flags);
 
 /**
- * Ends tracking.
+ * Stops change notifications.
  */
 cs_error_t votequorum_trackstop(votequorum_handle_t handle);
 
 /**
- * The pointer that the program keeps with the handle.
+ * Gets the handle's context pointer.
  */
 cs_error_t votequorum_context_get(votequorum_handle_t handle, void **context);
 
 /**
- * Sets the pointer that the program keeps with the handle.
+ * Sets the handle's context pointer. The library never dereferences it.
  */
 cs_error_t votequorum_context_set(votequorum_handle_t handle, void *context);
 

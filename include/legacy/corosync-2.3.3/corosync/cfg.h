@@ -1,5 +1,10 @@
 /*
- * Nodes, links, and stopping them: libcfg.so.6.
+ * Ring status, node shutdown and reload: libcfg.so.6.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -13,44 +18,45 @@
 #include <corosync/corotypes.h>
 
 /**
- * Whether others have a say in a shutdown.
+ * Whether other clients can veto a shutdown.
  */
 enum corosync_cfg_shutdown_flags_t {
   /**
-   * Programs that track are asked, and may refuse.
+   * Tracking clients are consulted and may veto.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST = 0,
   /**
-   * They are asked, but what they answer makes no difference.
+   * Tracking clients are consulted, but cannot veto.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_REGARDLESS = 1,
   /**
-   * They are not asked.
+   * No client is consulted.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_IMMEDIATE = 2,
 };
 
 /**
- * The answer of a program that was asked.
+ * A client's reply to a shutdown request.
  */
 enum corosync_cfg_shutdown_reply_flags_t {
   /**
-   * The node must go on.
+   * Veto the shutdown.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_NO = 0,
   /**
-   * It may stop.
+   * Allow the shutdown.
    */
   COROSYNC_CFG_SHUTDOWN_FLAG_YES = 1,
 };
 
 /**
- * Handle of a connection, from `corosync_cfg_initialize`. 0 is never valid.
+ * Connection handle from `corosync_cfg_initialize`. 0 is never valid.
  */
 typedef uint64_t corosync_cfg_handle_t;
 
 /**
- * Asks whether the node may stop; the answer is given by `corosync_cfg_replyto_shutdown`.
+ * Called when a shutdown of the local node is requested. Reply with
+ * `corosync_cfg_replyto_shutdown`.
  */
 typedef void (*corosync_cfg_shutdown_callback_t)(corosync_cfg_handle_t cfg_handle,
                                                  enum corosync_cfg_shutdown_flags_t flags);
@@ -60,7 +66,7 @@ typedef void (*corosync_cfg_shutdown_callback_t)(corosync_cfg_handle_t cfg_handl
  */
 struct corosync_cfg_callbacks_t {
   /**
-   * For shutdowns.
+   * Shutdown request callback.
    */
   corosync_cfg_shutdown_callback_t corosync_cfg_shutdown_callback;
 };
@@ -70,7 +76,7 @@ struct corosync_cfg_callbacks_t {
  */
 struct corosync_cfg_node_address_t {
   /**
-   * Bytes of it in use.
+   * Length of `address`, in bytes.
    */
   int address_length;
   /**
@@ -84,37 +90,38 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `cfg_callbacks` may be NULL, and so may what is in it.
+ * Connects to the daemon and stores the new handle. `cfg_callbacks` and its members may be NULL.
  */
 cs_error_t corosync_cfg_initialize(corosync_cfg_handle_t *cfg_handle,
                                    const struct corosync_cfg_callbacks_t *cfg_callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 cs_error_t corosync_cfg_finalize(corosync_cfg_handle_t cfg_handle);
 
 /**
- * A descriptor to poll: readable while `corosync_cfg_dispatch` has something to do. Not to be
- * read from, not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for
+ * `corosync_cfg_dispatch` or the connection is lost. Do not read from it or close it.
  */
 cs_error_t corosync_cfg_fd_get(corosync_cfg_handle_t cfg_handle, int32_t *selection_fd);
 
 /**
- * Calls the program's function for what is due, and waits if `dispatch_flags` says so. The
- * function may call anything of this library, `corosync_cfg_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_flags` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `corosync_cfg_finalize`.
  */
 cs_error_t corosync_cfg_dispatch(corosync_cfg_handle_t cfg_handle,
                                  cs_dispatch_flags_t dispatch_flags);
 
 /**
- * The id of this node.
+ * Gets the id of the local node.
  */
 cs_error_t corosync_cfg_local_get(corosync_cfg_handle_t handle, unsigned int *local_nodeid);
 
 /**
- * This node's links: for each a name with its address, and a status. Both lists and all texts in them are
- * for the program to free.
+ * Gets the local node's links: for each, a name containing its address, and a status string. The
+ * caller must `free` both arrays and every string in them.
  */
 cs_error_t corosync_cfg_ring_status_get(corosync_cfg_handle_t cfg_handle,
                                         char ***interface_names,
@@ -122,8 +129,8 @@ cs_error_t corosync_cfg_ring_status_get(corosync_cfg_handle_t cfg_handle,
                                         unsigned int *interface_count);
 
 /**
- * The addresses of a node, 0 for this one: as many as there is room for; `num_addrs` gets how many
- * there are.
+ * Gets as many addresses of a node (0: the local node) as fit in the array. `num_addrs` receives
+ * the number of addresses that the node has.
  */
 cs_error_t corosync_cfg_get_node_addrs(corosync_cfg_handle_t cfg_handle,
                                        unsigned int nodeid,
@@ -132,34 +139,39 @@ cs_error_t corosync_cfg_get_node_addrs(corosync_cfg_handle_t cfg_handle,
                                        struct corosync_cfg_node_address_t *addrs);
 
 /**
- * Ends the daemon of a member; `reason` goes to its log. `CS_ERR_NOT_EXIST`, since corosync 3: it is no
- * member.
+ * Terminates the daemon on a member node, which logs `reason`.
+ *
+ * libcfg.so.7 returns `CS_ERR_NOT_EXIST` if the node is not a member.
  */
 cs_error_t corosync_cfg_kill_node(corosync_cfg_handle_t cfg_handle,
                                   unsigned int nodeid,
                                   const char *reason);
 
 /**
- * Stops this node, and returns when that is decided. `CS_ERR_BUSY`: somebody refuses, or does not
- * answer; `CS_ERR_EXIST`: somebody else is asking just now.
+ * Requests a shutdown of the local node and waits for the decision.
+ *
+ * Returns `CS_ERR_BUSY` if a client vetoes or does not reply, and `CS_ERR_EXIST` if another
+ * shutdown request is in progress.
  */
 cs_error_t corosync_cfg_try_shutdown(corosync_cfg_handle_t cfg_handle,
                                      enum corosync_cfg_shutdown_flags_t flags);
 
 /**
- * Answers the question of the shutdown callback. It is no error when nobody wants to know any more.
+ * Replies to a shutdown request. Succeeds even if the request is no longer pending.
  */
 cs_error_t corosync_cfg_replyto_shutdown(corosync_cfg_handle_t cfg_handle,
                                          enum corosync_cfg_shutdown_reply_flags_t flags);
 
 /**
- * Links that had a fault were used again from here on. They are by themselves now, so there is nothing to do.
+ * Succeeds without effect: faulty links are re-enabled automatically.
  */
 cs_error_t corosync_cfg_ring_reenable(corosync_cfg_handle_t cfg_handle);
 
 /**
- * Lets all nodes read their configuration again, and returns when this one has. `CS_ERR_LIBRARY`: its
- * file has errors, which are in its log, and nothing has changed.
+ * Reloads the configuration on all nodes and waits until the local node has done so.
+ *
+ * Returns `CS_ERR_LIBRARY` if the local file is invalid; the daemon logs the errors and keeps its
+ * configuration.
  */
 cs_error_t corosync_cfg_reload_config(corosync_cfg_handle_t handle);
 

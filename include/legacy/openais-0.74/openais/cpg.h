@@ -1,5 +1,10 @@
 /*
  * Closed process groups: libcpg.so.1.
+ *
+ * Unless noted otherwise, functions return CPG_OK on success, CPG_ERR_BAD_HANDLE for an invalid
+ * handle, CPG_ERR_INVALID_PARAM for an invalid argument, and CPG_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -13,29 +18,29 @@
 #include <sys/uio.h>
 
 /**
- * Longest name of a group, in bytes.
+ * Maximum length of a group name, in bytes.
  */
 #define CPG_MAX_NAME_LENGTH 128
 
 /**
- * Most members of a group.
+ * Maximum number of members in a group.
  */
 #define CPG_MEMBERS_MAX 128
 
 /**
- * How much `cpg_dispatch` does, and whether it waits.
+ * Dispatch mode: how many events `cpg_dispatch` delivers, and whether it blocks.
  */
 enum cpg_dispatch_t {
   /**
-   * Wait for one event and hand it out.
+   * Wait for one event and deliver it.
    */
   CPG_DISPATCH_ONE,
   /**
-   * Hand out what is there, without waiting.
+   * Deliver all pending events without blocking.
    */
   CPG_DISPATCH_ALL,
   /**
-   * Hand out events until the handle is finalized.
+   * Deliver events until the handle is finalized.
    */
   CPG_DISPATCH_BLOCKING,
 };
@@ -49,19 +54,19 @@ enum cpg_error_t {
    */
   CPG_OK = 1,
   /**
-   * The daemon went away, or something failed inside the library.
+   * The connection was lost, or an internal error occurred.
    */
   CPG_ERR_LIBRARY = 2,
   /**
-   * Time ran out.
+   * The operation timed out.
    */
   CPG_ERR_TIMEOUT = 5,
   /**
-   * Not possible just now; the same call may succeed later.
+   * Temporary failure; the same call may succeed later.
    */
   CPG_ERR_TRY_AGAIN = 6,
   /**
-   * An argument is wrong.
+   * An argument is invalid.
    */
   CPG_ERR_INVALID_PARAM = 7,
   /**
@@ -73,19 +78,19 @@ enum cpg_error_t {
    */
   CPG_ERR_BAD_HANDLE = 9,
   /**
-   * In use by someone else.
+   * The resource is busy.
    */
   CPG_ERR_BUSY = 10,
   /**
-   * Not permitted.
+   * Permission denied.
    */
   CPG_ERR_ACCESS = 11,
   /**
-   * What was named does not exist.
+   * The object does not exist.
    */
   CPG_ERR_NOT_EXIST = 12,
   /**
-   * It exists already.
+   * The object already exists.
    */
   CPG_ERR_EXIST = 14,
   /**
@@ -103,29 +108,29 @@ enum cpg_error_t {
 };
 
 /**
- * What is promised about the delivery of a message.
+ * Delivery guarantee of a message.
  */
 enum cpg_guarantee_t {
   /**
-   * Served as agreed.
+   * Treated as agreed order.
    */
   CPG_TYPE_UNORDERED,
   /**
-   * Served as agreed.
+   * Treated as agreed order.
    */
   CPG_TYPE_FIFO,
   /**
-   * One order for all members.
+   * Agreed order: all members deliver messages in the same order.
    */
   CPG_TYPE_AGREED,
   /**
-   * As agreed, and delivered only when every member has it.
+   * Safe order: agreed order, and delivered only after every member has received the message.
    */
   CPG_TYPE_SAFE,
 };
 
 /**
- * Why a process is in a list of a configuration change.
+ * Reason for an entry in a configuration change.
  */
 enum cpg_reason_t {
   /**
@@ -133,48 +138,48 @@ enum cpg_reason_t {
    */
   CPG_REASON_UNDEFINED = 0,
   /**
-   * It joined.
+   * The process joined the group.
    */
   CPG_REASON_JOIN = 1,
   /**
-   * It left.
+   * The process left the group.
    */
   CPG_REASON_LEAVE = 2,
   /**
-   * Its node went down.
+   * The process's node left the ring.
    */
   CPG_REASON_NODEDOWN = 3,
   /**
-   * Its node came up.
+   * The process's node joined the ring.
    */
   CPG_REASON_NODEUP = 4,
   /**
-   * It ended without leaving.
+   * The process exited without leaving the group.
    */
   CPG_REASON_PROCDOWN = 5,
 };
 
 /**
- * Handle of a connection, from `cpg_initialize`. 0 is never valid.
+ * Connection handle from `cpg_initialize`. 0 is never valid.
  */
 typedef uint64_t cpg_handle_t;
 
 /**
- * Name of a group: a length and that many bytes, which may be any.
+ * A length-prefixed group name, which may contain any bytes.
  */
 struct cpg_name {
   /**
-   * Bytes of `value` in use.
+   * Length of `value`, in bytes.
    */
   uint32_t length;
   /**
-   * The bytes.
+   * The name.
    */
   char value[CPG_MAX_NAME_LENGTH];
 };
 
 /**
- * Gets a message. `msg` may be written to; it is valid until the function returns.
+ * Called for each delivered message. `msg` is writable, and valid until the callback returns.
  */
 typedef void (*cpg_deliver_fn_t)(cpg_handle_t handle,
                                  struct cpg_name *group_name,
@@ -184,15 +189,15 @@ typedef void (*cpg_deliver_fn_t)(cpg_handle_t handle,
                                  int msg_len);
 
 /**
- * A process of a group.
+ * A group member.
  */
 struct cpg_address {
   /**
-   * Its node.
+   * Node id.
    */
   uint32_t nodeid;
   /**
-   * Its process id, as it sees it itself.
+   * Process id, in the member's own PID namespace.
    */
   uint32_t pid;
   /**
@@ -202,7 +207,8 @@ struct cpg_address {
 };
 
 /**
- * Gets a change of a group: all members after it, who left, who joined.
+ * Called when the group's membership changes, with the new membership and the processes that left
+ * and joined.
  */
 typedef void (*cpg_confchg_fn_t)(cpg_handle_t handle,
                                  struct cpg_name *group_name,
@@ -218,11 +224,11 @@ typedef void (*cpg_confchg_fn_t)(cpg_handle_t handle,
  */
 struct cpg_callbacks_t {
   /**
-   * For messages.
+   * Message delivery callback.
    */
   cpg_deliver_fn_t cpg_deliver_fn;
   /**
-   * For changes of the group.
+   * Group membership callback.
    */
   cpg_confchg_fn_t cpg_confchg_fn;
 };
@@ -232,30 +238,32 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL, and so may its functions. `CPG_ERR_TRY_AGAIN`:
- * there is no daemon yet.
+ * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+ *
+ * Returns `CPG_ERR_TRY_AGAIN` if the daemon is not running.
  */
 enum cpg_error_t cpg_initialize(cpg_handle_t *handle, struct cpg_callbacks_t *callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 enum cpg_error_t cpg_finalize(cpg_handle_t handle);
 
 /**
- * A descriptor to poll: readable while `cpg_dispatch` has something to do. Not to be read from,
- * not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for `cpg_dispatch` or
+ * the connection is lost. Do not read from it or close it.
  */
 enum cpg_error_t cpg_fd_get(cpg_handle_t handle, int *fd);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `cpg_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `cpg_finalize`.
  */
 enum cpg_error_t cpg_dispatch(cpg_handle_t handle, enum cpg_dispatch_t dispatch_types);
 
 /**
- * Joins a group. A handle is in one group at a time.
+ * Joins a group. A handle can be a member of one group at a time.
  */
 enum cpg_error_t cpg_join(cpg_handle_t handle, struct cpg_name *group);
 
@@ -265,8 +273,9 @@ enum cpg_error_t cpg_join(cpg_handle_t handle, struct cpg_name *group);
 enum cpg_error_t cpg_leave(cpg_handle_t handle, struct cpg_name *group);
 
 /**
- * Sends a message to the group that the handle is in, the sender included. `CPG_ERR_TRY_AGAIN`:
- * nothing was sent, there is no room just now.
+ * Multicasts a message to all members of the joined group, including the sender.
+ *
+ * Returns `CPG_ERR_TRY_AGAIN` under backpressure; the message was not sent.
  */
 enum cpg_error_t cpg_mcast_joined(cpg_handle_t handle,
                                   enum cpg_guarantee_t guarantee,
@@ -274,7 +283,7 @@ enum cpg_error_t cpg_mcast_joined(cpg_handle_t handle,
                                   int iov_len);
 
 /**
- * Members of a group. `member_list` has room for `CPG_MEMBERS_MAX` entries.
+ * Gets the members of a group and their number. `member_list` must hold `CPG_MEMBERS_MAX` entries.
  */
 enum cpg_error_t cpg_membership_get(cpg_handle_t handle,
                                     struct cpg_name *groupName,

@@ -1,6 +1,11 @@
 /*
- * Extended virtual synchrony: libevs.so.1, nodes as ids.
- * Programs built with it run with EVENSONG_EVS1_RELEASE=0.78.
+ * Extended virtual synchrony: libevs.so.1, with nodes identified by ids. Run clients built against
+ * this header with EVENSONG_EVS1_RELEASE=0.78 in the environment.
+ *
+ * Unless noted otherwise, functions return EVS_OK on success, EVS_ERR_BAD_HANDLE for an invalid
+ * handle, EVS_ERR_INVALID_PARAM for an invalid argument, and EVS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -13,25 +18,25 @@
 #include <netinet/in.h>
 #include <sys/uio.h>
 
-/* Bytes that hold an address of any family. */
+/* Size of an address of any family, in bytes. */
 #ifndef TOTEMIP_ADDRLEN
 #define TOTEMIP_ADDRLEN (sizeof(struct in6_addr))
 #endif
 
 /**
- * How much `evs_dispatch` does, and whether it waits.
+ * Dispatch mode: how many events `evs_dispatch` delivers, and whether it blocks.
  */
 enum evs_dispatch_t {
   /**
-   * Wait for one event and hand it out.
+   * Wait for one event and deliver it.
    */
   EVS_DISPATCH_ONE,
   /**
-   * Hand out what is there, without waiting.
+   * Deliver all pending events without blocking.
    */
   EVS_DISPATCH_ALL,
   /**
-   * Hand out events until the handle is finalized.
+   * Deliver events until the handle is finalized.
    */
   EVS_DISPATCH_BLOCKING,
 };
@@ -45,19 +50,19 @@ enum evs_error_t {
    */
   EVS_OK = 1,
   /**
-   * The daemon went away, or something failed inside the library.
+   * The connection was lost, or an internal error occurred.
    */
   EVS_ERR_LIBRARY = 2,
   /**
-   * Time ran out.
+   * The operation timed out.
    */
   EVS_ERR_TIMEOUT = 5,
   /**
-   * Not possible just now; the same call may succeed later.
+   * Temporary failure; the same call may succeed later.
    */
   EVS_ERR_TRY_AGAIN = 6,
   /**
-   * An argument is wrong.
+   * An argument is invalid.
    */
   EVS_ERR_INVALID_PARAM = 7,
   /**
@@ -69,15 +74,15 @@ enum evs_error_t {
    */
   EVS_ERR_BAD_HANDLE = 9,
   /**
-   * Not permitted.
+   * Permission denied.
    */
   EVS_ERR_ACCESS = 11,
   /**
-   * What was named does not exist.
+   * The object does not exist.
    */
   EVS_ERR_NOT_EXIST = 12,
   /**
-   * It exists already.
+   * The object already exists.
    */
   EVS_ERR_EXIST = 14,
   /**
@@ -95,39 +100,39 @@ enum evs_error_t {
 };
 
 /**
- * What is promised about the delivery of a message.
+ * Delivery guarantee of a message.
  */
 enum evs_guarantee_t {
   /**
-   * Served as agreed.
+   * Treated as agreed order.
    */
   EVS_TYPE_UNORDERED,
   /**
-   * Served as agreed.
+   * Treated as agreed order.
    */
   EVS_TYPE_FIFO,
   /**
-   * One order for all members.
+   * Agreed order: all members deliver messages in the same order.
    */
   EVS_TYPE_AGREED,
   /**
-   * As agreed, and delivered only when every member has it.
+   * Safe order: agreed order, and delivered only after every member has received the message.
    */
   EVS_TYPE_SAFE,
 };
 
 /**
- * Handle of a connection, from `evs_initialize`. 0 is never valid.
+ * Connection handle from `evs_initialize`. 0 is never valid.
  */
 typedef uint64_t evs_handle_t;
 
 /**
- * Gets a message; `msg` may be written to and is valid until the function returns.
+ * Called for each delivered message. `msg` is writable, and valid until the callback returns.
  */
 typedef void (*evs_deliver_fn_t)(unsigned int nodeid, void *msg, int msg_len);
 
 /**
- * Gets a configuration: its members, who left, who joined.
+ * Called for each configuration change, with the members and the nodes that left and joined.
  */
 typedef void (*evs_confchg_fn_t)(unsigned int *member_list,
                                  int member_list_entries,
@@ -141,21 +146,21 @@ typedef void (*evs_confchg_fn_t)(unsigned int *member_list,
  */
 struct evs_callbacks_t {
   /**
-   * For messages.
+   * Message delivery callback.
    */
   evs_deliver_fn_t evs_deliver_fn;
   /**
-   * For configurations.
+   * Configuration change callback.
    */
   evs_confchg_fn_t evs_confchg_fn;
 };
 
 /**
- * A group: 32 bytes, compared as such.
+ * A group name. All 32 bytes are significant.
  */
 struct evs_group {
   /**
-   * The bytes.
+   * The name.
    */
   char key[32];
 };
@@ -165,7 +170,7 @@ struct evs_group {
  */
 struct evs_address {
   /**
-   * Its id.
+   * Node id.
    */
   unsigned int nodeid;
   /**
@@ -173,7 +178,7 @@ struct evs_address {
    */
   uint16_t family;
   /**
-   * The bytes of its address in network order, the rest 0.
+   * The address in network byte order, zero-padded.
    */
   uint8_t addr[16];
 };
@@ -183,41 +188,46 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL, and so may its functions. `EVS_ERR_TRY_AGAIN`:
- * there is no daemon yet. `EVS_ERR_NOT_SUPPORTED`: `EVENSONG_EVS1_RELEASE` names no release.
+ * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+ *
+ * Returns `EVS_ERR_TRY_AGAIN` if the daemon is not running, and `EVS_ERR_NOT_SUPPORTED` if
+ * `EVENSONG_EVS1_RELEASE` is invalid.
  */
 enum evs_error_t evs_initialize(evs_handle_t *handle, struct evs_callbacks_t *callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 enum evs_error_t evs_finalize(evs_handle_t handle);
 
 /**
- * A descriptor to poll: readable while `evs_dispatch` has something to do. Not to be read from,
- * not to be closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for `evs_dispatch` or
+ * the connection is lost. Do not read from it or close it.
  */
 enum evs_error_t evs_fd_get(evs_handle_t handle, int *fd);
 
 /**
- * Calls the program's functions for what is due, and waits if `dispatch_types` says so. A
- * function may call anything of this library, `evs_finalize` too.
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `evs_finalize`.
  */
 enum evs_error_t evs_dispatch(evs_handle_t handle, enum evs_dispatch_t dispatch_types);
 
 /**
- * Joins groups, at most 50 a call; a handle can be in any number.
+ * Joins groups, at most 50 per call. A handle can be a member of any number of groups.
  */
 enum evs_error_t evs_join(evs_handle_t handle, struct evs_group *groups, int group_cnt);
 
 /**
- * Leaves groups. At the first that was not joined it stops.
+ * Leaves groups, stopping at the first one that the handle has not joined.
  */
 enum evs_error_t evs_leave(evs_handle_t handle, struct evs_group *groups, int group_cnt);
 
 /**
- * Sends a message to all groups that the handle is in. `EVS_ERR_TRY_AGAIN`: nothing was sent,
- * there is no room just now.
+ * Multicasts a message to all joined groups.
+ *
+ * Returns `EVS_ERR_TRY_AGAIN` under backpressure; the message was not sent. Returns
+ * `EVS_ERR_INVALID_PARAM` if it is too large.
  */
 enum evs_error_t evs_mcast_joined(evs_handle_t handle,
                                   enum evs_guarantee_t guarantee,
@@ -225,8 +235,10 @@ enum evs_error_t evs_mcast_joined(evs_handle_t handle,
                                   int iov_len);
 
 /**
- * Sends a message to the groups named here, joined or not. `EVS_ERR_TRY_AGAIN`: nothing was
- * sent, there is no room just now.
+ * Multicasts a message to the given groups, which need not be joined.
+ *
+ * Returns `EVS_ERR_TRY_AGAIN` under backpressure; the message was not sent. Returns
+ * `EVS_ERR_INVALID_PARAM` if it is too large.
  */
 enum evs_error_t evs_mcast_groups(evs_handle_t handle,
                                   enum evs_guarantee_t guarantee,
@@ -236,8 +248,9 @@ enum evs_error_t evs_mcast_groups(evs_handle_t handle,
                                   int iov_len);
 
 /**
- * Local node and members of the configuration told last. `member_list_entries` says how many
- * fit into `member_list` and gets how many are in it; the other two may be NULL.
+ * Gets the local node and the members of the last reported configuration. `member_list_entries`
+ * holds the capacity of `member_list` on entry and the number of entries stored on return. The
+ * other two outputs may be NULL.
  */
 enum evs_error_t evs_membership_get(evs_handle_t handle,
                                     unsigned int *local_addr,

@@ -1,5 +1,10 @@
 /*
- * Links of a node: libcfg.so.2.
+ * Ring status: libcfg.so.2.
+ *
+ * Unless noted otherwise, functions return SA_AIS_OK on success, SA_AIS_ERR_BAD_HANDLE for an
+ * invalid handle, SA_AIS_ERR_INVALID_PARAM for an invalid argument, and SA_AIS_ERR_LIBRARY if the
+ * daemon is unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -13,25 +18,25 @@
 #include "saAis.h"
 
 /**
- * What an operator wants.
+ * Administrative state.
  */
 enum OpenaisCfgAdministrativeStateT {
   /**
-   * In use.
+   * Allowed to provide service.
    */
   OPENAIS_CFG_ADMINISTRATIVESTATE_UNLOCKED = 0,
   /**
-   * Not in use.
+   * Not allowed to provide service.
    */
   OPENAIS_CFG_ADMINISTRATIVESTATE_LOCKED = 1,
   /**
-   * On the way out of use.
+   * Being taken out of service.
    */
   OPENAIS_CFG_ADMINISTRATIVESTATE_STOPPING = 2,
 };
 
 /**
- * What a state is of.
+ * Kind of entity that an administrative state applies to.
  */
 enum OpenaisCfgAdministrativeTargetT {
   /**
@@ -43,7 +48,7 @@ enum OpenaisCfgAdministrativeTargetT {
    */
   OPENAIS_CFG_ADMINISTRATIVETARGET_SERVICEGROUP = 1,
   /**
-   * An instance of a component.
+   * A component service instance.
    */
   OPENAIS_CFG_ADMINISTRATIVETARGET_COMPONENTSERVICEINSTANCE = 2,
   /**
@@ -53,21 +58,21 @@ enum OpenaisCfgAdministrativeTargetT {
 };
 
 /**
- * Whether it works.
+ * Operational state.
  */
 enum OpenaisCfgOperationalStateT {
   /**
-   * It does.
+   * Enabled.
    */
   OPENAIS_CFG_OPERATIONALSTATE_ENABLED = 1,
   /**
-   * It does not.
+   * Disabled.
    */
   OPENAIS_CFG_OPERATIONALSTATE_DISABLED = 2,
 };
 
 /**
- * Where it is in its life.
+ * Presence state.
  */
 enum OpenaisCfgPresenceStateT {
   /**
@@ -83,106 +88,106 @@ enum OpenaisCfgPresenceStateT {
    */
   OPENAIS_CFG_PRESENCESTATE_INSTANTIATED = 3,
   /**
-   * Ending.
+   * Terminating.
    */
   OPENAIS_CFG_PRESENCESTATE_TERMINATING = 4,
   /**
-   * Starting again.
+   * Restarting.
    */
   OPENAIS_CFG_PRESENCESTATE_RESTARTING = 5,
   /**
-   * It did not start.
+   * Failed to start.
    */
   OPENAIS_CFG_PRESENCESTATE_INSTANTIATION_FAILED = 6,
   /**
-   * It did not end.
+   * Failed to terminate.
    */
   OPENAIS_CFG_PRESENCESTATE_TERMINATION_FAILED = 7,
 };
 
 /**
- * Whether it serves.
+ * Readiness state.
  */
 enum OpenaisCfgReadinessStateT {
   /**
-   * It does not.
+   * Out of service.
    */
   OPENAIS_CFG_READINESSSTATE_OUTOFSERVICE = 1,
   /**
-   * It does.
+   * In service.
    */
   OPENAIS_CFG_READINESSSTATE_INSERVICE = 2,
   /**
-   * It is about to end.
+   * Stopping.
    */
   OPENAIS_CFG_READINESSSTATE_STOPPING = 3,
 };
 
 /**
- * Which state is told.
+ * Kind of state in a notification.
  */
 enum OpenaisCfgStateTypeT {
   /**
-   * Whether it works.
+   * Operational state.
    */
   OPENAIS_CFG_STATETYPE_OPERATIONAL = 0,
   /**
-   * What an operator wants.
+   * Administrative state.
    */
   OPENAIS_CFG_STATETYPE_ADMINISTRATIVE = 1,
   /**
-   * Whether it serves.
+   * Readiness state.
    */
   OPENAIS_CFG_STATETYPE_READINESS = 2,
   /**
-   * Whether it is the active one.
+   * High-availability state.
    */
   OPENAIS_CFG_STATETYPE_HA = 3,
   /**
-   * Where it is in its life.
+   * Presence state.
    */
   OPENAIS_CFG_STATETYPE_PRESENCE = 4,
 };
 
 /**
- * Handle of a connection, from `openais_cfg_initialize`. 0 is never valid.
+ * Connection handle from `openais_cfg_initialize`. 0 is never valid.
  */
 typedef SaUint64T openais_cfg_handle_t;
 
 /**
- * A state that changed.
+ * A state change notification.
  */
 struct OpenaisCfgStateNotificationT {
   /**
-   * Of what.
+   * Name of the entity.
    */
   SaNameT name;
   /**
-   * Which state.
+   * Kind of state.
    */
   enum OpenaisCfgStateTypeT stateType;
   /**
-   * What it is now.
+   * The new state.
    */
   enum OpenaisCfgAdministrativeStateT administrativeState;
 };
 
 /**
- * States that changed.
+ * A list of state change notifications.
  */
 struct OpenaisCfgStateNotificationBufferT {
   /**
-   * How many.
+   * Number of notifications.
    */
   SaUint32T numberOfItems;
   /**
-   * The states.
+   * The notifications.
    */
   struct OpenaisCfgStateNotificationT *notification;
 };
 
 /**
- * Would be told of states; never called.
+ * State change callback; never called.
  */
 typedef void (*OpenaisCfgStateTrackCallbackT)(struct OpenaisCfgStateNotificationBufferT *notificationBuffer,
                                               SaAisErrorT error);
@@ -202,31 +207,33 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `cfgCallbacks` may be NULL. `SA_AIS_ERR_TRY_AGAIN`: there is no daemon yet.
+ * Connects to the daemon and stores the new handle. `cfgCallbacks` may be NULL.
+ *
+ * Returns `SA_AIS_ERR_TRY_AGAIN` if the daemon is not running.
  */
 SaAisErrorT openais_cfg_initialize(openais_cfg_handle_t *cfg_handle,
                                    const struct OpenaisCfgCallbacksT *cfgCallbacks);
 
 /**
- * A descriptor to poll: readable while `openais_cfg_dispatch` has something to do. Not to be read from, not to be
- * closed.
+ * Gets a descriptor for `poll`, which is readable while events are pending for
+ * `openais_cfg_dispatch` or the connection is lost. Do not read from it or close it.
  */
 SaAisErrorT openais_cfg_fd_get(openais_cfg_handle_t cfg_handle,
                                SaSelectionObjectT *selectionObject);
 
 /**
- * Waits if `dispatchFlags` says so. There is nothing to hand out.
+ * Blocks if `dispatchFlags` requires it. This library has no events to deliver.
  */
 SaAisErrorT openais_cfg_dispatch(openais_cfg_handle_t cfg_handle, SaDispatchFlagsT dispatchFlags);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 SaAisErrorT openais_cfg_finalize(openais_cfg_handle_t cfg_handle);
 
 /**
- * This node's links: for each its address, and a sentence that says how it is. Both lists and all texts in them
- * are for the program to free.
+ * Gets the address and a status string for each link of the local node. The caller must `free`
+ * both arrays and every string in them.
  */
 SaAisErrorT openais_cfg_ring_status_get(openais_cfg_handle_t cfg_handle,
                                         char ***interface_names,
@@ -234,33 +241,33 @@ SaAisErrorT openais_cfg_ring_status_get(openais_cfg_handle_t cfg_handle,
                                         unsigned int *interface_count);
 
 /**
- * Links that had a fault were used again from here on. They are by themselves now, so there is nothing to do.
+ * Succeeds without effect: faulty links are re-enabled automatically.
  */
 SaAisErrorT openais_cfg_ring_reenable(openais_cfg_handle_t cfg_handle);
 
 /**
- * Would tell an administrative state. There were never any: `SA_AIS_ERR_NOT_SUPPORTED`.
+ * Returns `SA_AIS_ERR_NOT_SUPPORTED`: there are no administrative states.
  */
 SaAisErrorT openais_cfg_administrative_state_get(openais_cfg_handle_t cfg_handle,
                                                  enum OpenaisCfgAdministrativeTargetT administrativeTarget,
                                                  enum OpenaisCfgAdministrativeStateT *administrativeState);
 
 /**
- * Would set an administrative state. There were never any: `SA_AIS_ERR_NOT_SUPPORTED`.
+ * Returns `SA_AIS_ERR_NOT_SUPPORTED`: there are no administrative states.
  */
 SaAisErrorT openais_cfg_administrative_state_set(openais_cfg_handle_t cfg_handle,
                                                  enum OpenaisCfgAdministrativeTargetT administrativeTarget,
                                                  enum OpenaisCfgAdministrativeStateT administrativeState);
 
 /**
- * Would tell of states. There were never any, so nothing follows.
+ * Succeeds without effect: there are no states to track.
  */
 SaAisErrorT openais_cfg_state_track(openais_cfg_handle_t cfg_handle,
                                     SaUint8T trackFlags,
                                     const struct OpenaisCfgStateNotificationT *notificationBuffer);
 
 /**
- * Would end telling of states; see `openais_cfg_state_track`.
+ * Succeeds without effect; see `openais_cfg_state_track`.
  */
 SaAisErrorT openais_cfg_state_track_stop(openais_cfg_handle_t cfg_handle);
 

@@ -1,5 +1,10 @@
 /*
- * The object database of openais 0.80.6: in libcfg.so.2, as that release had it.
+ * The object database of openais 0.80.6. Its functions are in libcfg.so.2.
+ *
+ * Unless noted otherwise, functions return CONFDB_OK on success, CONFDB_ERR_BAD_HANDLE for an
+ * invalid handle, CONFDB_ERR_INVALID_PARAM for an invalid argument, and CONFDB_ERR_LIBRARY if the
+ * daemon is unreachable.
+ *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -9,11 +14,11 @@
 
 #include <stdint.h>
 
-/* The object that all others are in. */
+/* Handle of the root object. */
 #define OBJECT_PARENT_HANDLE 0
 
 /**
- * How much a dispatch call would do; there is none.
+ * Dispatch mode; unused, because this API has no dispatch function.
  */
 enum confdb_dispatch_t {
   /**
@@ -21,11 +26,11 @@ enum confdb_dispatch_t {
    */
   CONFDB_DISPATCH_ONE,
   /**
-   * All that are there.
+   * All pending events.
    */
   CONFDB_DISPATCH_ALL,
   /**
-   * All that ever come.
+   * All events, blocking.
    */
   CONFDB_DISPATCH_BLOCKING,
 };
@@ -39,19 +44,19 @@ enum confdb_error_t {
    */
   CONFDB_OK = 1,
   /**
-   * The daemon went away, or something failed inside the library.
+   * The connection was lost, or an internal error occurred.
    */
   CONFDB_ERR_LIBRARY = 2,
   /**
-   * Time ran out.
+   * The operation timed out.
    */
   CONFDB_ERR_TIMEOUT = 5,
   /**
-   * Not possible just now; the same call may succeed later.
+   * Temporary failure; the same call may succeed later.
    */
   CONFDB_ERR_TRY_AGAIN = 6,
   /**
-   * An argument is wrong.
+   * An argument is invalid.
    */
   CONFDB_ERR_INVALID_PARAM = 7,
   /**
@@ -63,15 +68,15 @@ enum confdb_error_t {
    */
   CONFDB_ERR_BAD_HANDLE = 9,
   /**
-   * Whatever the database has against it.
+   * The database rejected the request.
    */
   CONFDB_ERR_ACCESS = 11,
   /**
-   * What was named does not exist.
+   * The object does not exist.
    */
   CONFDB_ERR_NOT_EXIST = 12,
   /**
-   * It exists already.
+   * The object already exists.
    */
   CONFDB_ERR_EXIST = 14,
   /**
@@ -89,12 +94,12 @@ enum confdb_error_t {
 };
 
 /**
- * Handle of a connection, from `confdb_initialize`. 0 is never valid.
+ * Connection handle from `confdb_initialize`. 0 is never valid.
  */
 typedef uint64_t confdb_handle_t;
 
 /**
- * Would be told of changes; never called.
+ * Change callback; never called.
  */
 typedef void (*confdb_change_notify_fn_t)(confdb_handle_t handle,
                                           unsigned int parent_object_handle,
@@ -121,19 +126,20 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon. `callbacks` may be NULL: nothing in it is ever called. `CONFDB_ERR_TRY_AGAIN`: there is no
- * daemon yet.
+ * Connects to the daemon and stores the new handle. `callbacks` is ignored and may be NULL.
+ *
+ * Returns `CONFDB_ERR_TRY_AGAIN` if the daemon is not running.
  */
 enum confdb_error_t confdb_initialize(confdb_handle_t *handle,
                                       struct confdb_callbacks_t *callbacks);
 
 /**
- * Closes the connection; the handle is bad from now on.
+ * Closes the connection and invalidates the handle.
  */
 enum confdb_error_t confdb_finalize(confdb_handle_t handle);
 
 /**
- * Makes an object, also where others have the same name. Names are made of letters, digits and `_-/:`.
+ * Creates an object. Names consist of letters, digits and `_-/:`, and need not be unique.
  */
 enum confdb_error_t confdb_object_create(confdb_handle_t handle,
                                          unsigned int parent_object_handle,
@@ -142,12 +148,12 @@ enum confdb_error_t confdb_object_create(confdb_handle_t handle,
                                          unsigned int *object_handle);
 
 /**
- * Destroys an object with its keys, and all objects in it.
+ * Destroys an object, its keys and its descendants.
  */
 enum confdb_error_t confdb_object_destroy(confdb_handle_t handle, unsigned int object_handle);
 
 /**
- * Sets a key of an object, which may be new.
+ * Creates or updates a key.
  */
 enum confdb_error_t confdb_key_create(confdb_handle_t handle,
                                       unsigned int parent_object_handle,
@@ -157,7 +163,7 @@ enum confdb_error_t confdb_key_create(confdb_handle_t handle,
                                       int value_len);
 
 /**
- * The value of a key. There has to be room for 256 bytes; one that has more is refused.
+ * Gets the value of a key. The buffer must hold 256 bytes; the call fails if the value is longer.
  */
 enum confdb_error_t confdb_key_get(confdb_handle_t handle,
                                    unsigned int parent_object_handle,
@@ -167,13 +173,13 @@ enum confdb_error_t confdb_key_get(confdb_handle_t handle,
                                    int *value_len);
 
 /**
- * Begins to look for objects in an object.
+ * Starts a search by name among an object's children.
  */
 enum confdb_error_t confdb_object_find_start(confdb_handle_t handle,
                                              unsigned int parent_object_handle);
 
 /**
- * The next object with this name, the latest first; after the last one it begins anew.
+ * Gets the next child with the given name, newest first. The search restarts after the last match.
  */
 enum confdb_error_t confdb_object_find(confdb_handle_t handle,
                                        unsigned int parent_object_handle,

@@ -1,5 +1,6 @@
 /*
- * Common types of the SA Forum's interfaces, as evensong serves them.
+ * Common types of the SA Forum APIs.
+ *
  * Generated from the libraries' sources; change those, then run
  * `cargo run -p evensong-headers`.
  * SPDX-License-Identifier: BSD-3-Clause
@@ -25,7 +26,7 @@
 #define SA_HANDLE_INVALID 0x0ULL
 
 /**
- * Longest name, in bytes.
+ * Maximum length of a name, in bytes.
  */
 #define SA_MAX_NAME_LENGTH 256
 
@@ -38,7 +39,7 @@ enum SaAisErrorT {
    */
   SA_AIS_OK = 1,
   /**
-   * The daemon went away, or something failed inside the library.
+   * The connection was lost, or an internal error occurred.
    */
   SA_AIS_ERR_LIBRARY = 2,
   /**
@@ -50,15 +51,15 @@ enum SaAisErrorT {
    */
   SA_AIS_ERR_INIT = 4,
   /**
-   * Time ran out.
+   * The operation timed out.
    */
   SA_AIS_ERR_TIMEOUT = 5,
   /**
-   * Not possible just now; the same call may succeed later.
+   * Temporary failure; the same call may succeed later.
    */
   SA_AIS_ERR_TRY_AGAIN = 6,
   /**
-   * An argument is wrong.
+   * An argument is invalid.
    */
   SA_AIS_ERR_INVALID_PARAM = 7,
   /**
@@ -70,15 +71,15 @@ enum SaAisErrorT {
    */
   SA_AIS_ERR_BAD_HANDLE = 9,
   /**
-   * In use by someone else.
+   * The resource is busy.
    */
   SA_AIS_ERR_BUSY = 10,
   /**
-   * Not permitted.
+   * Permission denied.
    */
   SA_AIS_ERR_ACCESS = 11,
   /**
-   * What was named does not exist.
+   * The object does not exist.
    */
   SA_AIS_ERR_NOT_EXIST = 12,
   /**
@@ -86,7 +87,7 @@ enum SaAisErrorT {
    */
   SA_AIS_ERR_NAME_TOO_LONG = 13,
   /**
-   * It exists already.
+   * The object already exists.
    */
   SA_AIS_ERR_EXIST = 14,
   /**
@@ -102,7 +103,7 @@ enum SaAisErrorT {
    */
   SA_AIS_ERR_NAME_NOT_FOUND = 17,
   /**
-   * Out of some resource.
+   * A resource limit was reached.
    */
   SA_AIS_ERR_NO_RESOURCES = 18,
   /**
@@ -118,7 +119,7 @@ enum SaAisErrorT {
    */
   SA_AIS_ERR_FAILED_OPERATION = 21,
   /**
-   * A message is damaged.
+   * A message is invalid.
    */
   SA_AIS_ERR_MESSAGE_ERROR = 22,
   /**
@@ -134,11 +135,11 @@ enum SaAisErrorT {
    */
   SA_AIS_ERR_BAD_FLAGS = 25,
   /**
-   * Larger than the limit.
+   * The size limit was exceeded.
    */
   SA_AIS_ERR_TOO_BIG = 26,
   /**
-   * Nothing left to go through.
+   * The iteration has ended.
    */
   SA_AIS_ERR_NO_SECTIONS = 27,
   /**
@@ -148,99 +149,99 @@ enum SaAisErrorT {
 };
 
 /**
- * Whether something holds.
+ * A Boolean value.
  */
 enum SaBoolT {
   /**
-   * It does not.
+   * False.
    */
   SA_FALSE = 0,
   /**
-   * It does.
+   * True.
    */
   SA_TRUE = 1,
 };
 
 /**
- * How much a dispatch call does, and whether it waits.
+ * Dispatch mode: how many events a call delivers, and whether it blocks.
  */
 enum SaDispatchFlagsT {
   /**
-   * Wait for one event and hand it out.
+   * Wait for one event and deliver it.
    */
   SA_DISPATCH_ONE = 1,
   /**
-   * Hand out what is there, without waiting.
+   * Deliver all pending events without blocking.
    */
   SA_DISPATCH_ALL = 2,
   /**
-   * Hand out events until the handle is finalized.
+   * Deliver events until the handle is finalized.
    */
   SA_DISPATCH_BLOCKING = 3,
 };
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef int8_t SaInt8T;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef int16_t SaInt16T;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef int32_t SaInt32T;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef int64_t SaInt64T;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef uint8_t SaUint8T;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef uint16_t SaUint16T;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef uint32_t SaUint32T;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef uint64_t SaUint64T;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef float SaFloatT;
 
 /**
- * A number.
+ * A fixed-width numeric type.
  */
 typedef double SaDoubleT;
 
 /**
- * A text that ends with a NUL.
+ * A NUL-terminated string.
  */
 typedef char *SaStringT;
 
 /**
- * A point in time or a span, in nanoseconds.
+ * A timestamp or duration, in nanoseconds.
  */
 typedef SaInt64T SaTimeT;
 
 /**
- * Number of a notification.
+ * Notification id.
  */
 typedef SaUint64T SaNtfIdentifierT;
 
@@ -250,7 +251,7 @@ typedef SaUint64T SaNtfIdentifierT;
 typedef SaUint64T SaSelectionObjectT;
 
 /**
- * Number of a callback that wants an answer.
+ * Id that matches a response to its callback.
  */
 typedef SaUint64T SaInvocationT;
 
@@ -260,15 +261,15 @@ typedef SaUint64T SaInvocationT;
 typedef SaUint64T SaSizeT;
 
 /**
- * A name: a length and that many bytes.
+ * A length-prefixed name.
  */
 struct SaNameT {
   /**
-   * Bytes of `value` in use.
+   * Length of `value`, in bytes.
    */
   SaUint16T length;
   /**
-   * The bytes, not ended by a NUL.
+   * The name, not NUL-terminated.
    */
   SaUint8T value[SA_MAX_NAME_LENGTH];
 };

@@ -6,11 +6,11 @@ use std::ffi::c_uint;
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct evs_address {
-    /// Its id.
+    /// Node id.
     pub nodeid: c_uint,
     /// `AF_INET` or `AF_INET6`.
     pub family: u16,
-    /// The bytes of its address in network order, the rest 0.
+    /// The address in network byte order, zero-padded.
     pub addr: [u8; 16],
 }
 

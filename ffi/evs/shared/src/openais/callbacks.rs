@@ -8,10 +8,10 @@ use evensong_runtime::{Handles, Turns};
 
 use crate::{Configuration, Generation, Instance, List, Message, Turn};
 
-/// Gets a message; `msg` may be written to and is valid until the function returns.
+/// Called for each delivered message. `msg` is writable, and valid until the callback returns.
 pub type evs_deliver_fn_t = Option<unsafe extern "C-unwind" fn(nodeid: c_uint, msg: *mut c_void, msg_len: c_int)>;
 
-/// Gets a configuration: its members, who left, who joined.
+/// Called for each configuration change, with the members and the nodes that left and joined.
 pub type evs_confchg_fn_t = Option<
     unsafe extern "C-unwind" fn(
         member_list: *mut c_uint,
@@ -27,9 +27,9 @@ pub type evs_confchg_fn_t = Option<
 #[repr(C)]
 #[derive(Clone, Copy, Default)]
 pub struct evs_callbacks_t {
-    /// For messages.
+    /// Message delivery callback.
     pub evs_deliver_fn: evs_deliver_fn_t,
-    /// For configurations.
+    /// Configuration change callback.
     pub evs_confchg_fn: evs_confchg_fn_t,
 }
 

@@ -3,15 +3,15 @@
 use evensong_proto::Status;
 use evensong_types::{openais, CEnum};
 
-/// How much `evs_dispatch` does, and whether it waits.
+/// Dispatch mode: how many events `evs_dispatch` delivers, and whether it blocks.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum evs_dispatch_t {
-    /// Wait for one event and hand it out.
+    /// Wait for one event and deliver it.
     EVS_DISPATCH_ONE,
-    /// Hand out what is there, without waiting.
+    /// Deliver all pending events without blocking.
     EVS_DISPATCH_ALL,
-    /// Hand out events until the handle is finalized.
+    /// Deliver events until the handle is finalized.
     EVS_DISPATCH_BLOCKING,
 }
 
@@ -21,23 +21,23 @@ pub enum evs_dispatch_t {
 pub enum evs_error_t {
     /// The call succeeded.
     EVS_OK = 1,
-    /// The daemon went away, or something failed inside the library.
+    /// The connection was lost, or an internal error occurred.
     EVS_ERR_LIBRARY = 2,
-    /// Time ran out.
+    /// The operation timed out.
     EVS_ERR_TIMEOUT = 5,
-    /// Not possible just now; the same call may succeed later.
+    /// Temporary failure; the same call may succeed later.
     EVS_ERR_TRY_AGAIN = 6,
-    /// An argument is wrong.
+    /// An argument is invalid.
     EVS_ERR_INVALID_PARAM = 7,
     /// Out of memory.
     EVS_ERR_NO_MEMORY = 8,
     /// The handle is unknown or finalized.
     EVS_ERR_BAD_HANDLE = 9,
-    /// Not permitted.
+    /// Permission denied.
     EVS_ERR_ACCESS = 11,
-    /// What was named does not exist.
+    /// The object does not exist.
     EVS_ERR_NOT_EXIST = 12,
-    /// It exists already.
+    /// The object already exists.
     EVS_ERR_EXIST = 14,
     /// Not supported.
     EVS_ERR_NOT_SUPPORTED = 20,
