@@ -162,7 +162,7 @@ fn a_prefix_that_depends_on_the_folder_is_refused() {
     command.current_dir(stage::root()).args(["install", "PREFIX=~/evensong"]).env("SUDO_UID", "0");
     let done = command.arg(format!("DESTDIR={}/", dir.path().display())).env_remove("MAKEFLAGS").output();
     let done = done.expect("make runs");
-    assert!(!done.status.success() && text(&done.stderr).contains("has to begin with /"), "{done:?}");
+    assert!(!done.status.success() && text(&done.stderr).contains("must be absolute"), "{done:?}");
     assert_eq!(files(dir.path()), Vec::<PathBuf>::new());
 }
 

@@ -7,19 +7,18 @@ use std::path::{Path, PathBuf};
 const HEAD: &str = "
 ## Headers
 
-Today's are in `corosync`, those of older generations each in a folder below `evensong/legacy`. What a generation of
-corosync lacks there it had as it is today.
+The current headers are installed in `corosync`, and those of each older generation in a directory under
+`evensong/legacy`. A corosync generation uses the current version of any header not listed here.
 
-| folder | headers |
+| directory | headers |
 |---|---|
 ";
 
 const ABSENT: &str = "
-Not here are headers of what ran inside the daemon: those in `engine`, `lcr`, `totem` and `service`, `aispoll.h`,
-`totem*.h` of 2005 and `cs_config.h`. Neither are those of the SA Forum's services (`ais_amf.h`, `saAmf.h`,
-`saCkpt.h`, `saClm.h`, `saEvt.h`, `saLck.h`, `saMsg.h`, `saTmr.h`), whose libraries are not served; `ais_types.h` has
-what programs of evs need of it. `corosync/coroipcs.h` declares functions that no library has: it is for sources
-that include it without need.
+Not provided: the daemon's internal headers (`engine`, `lcr`, `totem` and `service`, `aispoll.h`, the `totem*.h` of
+2005 and `cs_config.h`) and those of the SA Forum services (`ais_amf.h`, `saAmf.h`, `saCkpt.h`, `saClm.h`, `saEvt.h`,
+`saLck.h`, `saMsg.h`, `saTmr.h`). `ais_types.h` contains only the definitions that evs clients need.
+`corosync/coroipcs.h` lets sources that include it compile, but no library implements its functions.
 ";
 
 /// The section about them.

@@ -33,14 +33,16 @@ pub type Families = BTreeMap<String, BTreeMap<u32, Library>>;
 pub fn read(root: &Path) -> Result<Families, String> {
     let mut families = Families::new();
     for columns in rows(&root.join("ffi/abi/originals.tsv"))? {
-        let [soname, function, _, first, last] = &columns[..] else { return Err(format!("five columns: {columns:?}")) };
+        let [soname, function, _, first, last] = &columns[..] else {
+            return Err(format!("originals.tsv: five columns expected: {}", columns.join(" ")));
+        };
         let library = of(&mut families, soname)?;
         widen(&mut library.releases, first, last);
         library.functions.insert(function.clone(), State::Missing);
     }
     for columns in rows(&root.join("ffi/abi/libraries.tsv"))? {
         let [_, _, _, soname, _, _, directory, ..] = &columns[..] else {
-            return Err(format!("seven columns: {columns:?}"));
+            return Err(format!("libraries.tsv: seven columns expected: {}", columns.join(" ")));
         };
         let stem = soname.split(".so.").next().unwrap_or(soname);
         let path = root.join(directory).join(format!("{stem}.versions"));

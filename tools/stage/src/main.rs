@@ -16,10 +16,10 @@ use std::process::ExitCode;
 #[derive(Parser)]
 #[command(name = "evensong-stage", about = "Builds and installs evensong", version)]
 struct Cli {
-    /// the source tree
+    /// Root of the source tree
     #[arg(long, default_value = ".")]
     root: PathBuf,
-    /// libraries of all generations, or only those that programs are linked with today
+    /// Library generations to build or install
     #[arg(long, value_enum, default_value = "all", global = true)]
     generations: plan::Generations,
     #[command(subcommand)]
@@ -30,11 +30,11 @@ struct Cli {
 enum Command {
     /// Build, and install into target/stage/usr
     Stage,
-    /// Install what was staged
+    /// Install the staged files
     Install(Directories),
-    /// Remove what install put there
+    /// Remove the installed files
     Uninstall(Directories),
-    /// Say whether the original is installed; fails when it is not
+    /// Check that corosync is installed
     Original,
 }
 
@@ -66,7 +66,7 @@ fn maybe_empty() -> impl TypedValueParser<Value = PathBuf> {
 
 /// A path that is the same from everywhere: it stands in units and pkg-config files.
 fn absolute() -> impl TypedValueParser<Value = PathBuf> {
-    let whole = |path: PathBuf| if path.is_absolute() { Ok(path) } else { Err("it has to begin with /") };
+    let whole = |path: PathBuf| if path.is_absolute() { Ok(path) } else { Err("the path must be absolute") };
     PathBufValueParser::new().try_map(whole)
 }
 
@@ -138,7 +138,7 @@ fn run(cli: &Cli) -> Result<(), String> {
 fn original() -> Result<(), String> {
     for file in ["/usr/sbin/corosync", "/usr/include/corosync/cpg.h"] {
         if !std::path::Path::new(file).exists() {
-            return Err(format!("{file} is not there: `make deps ORIGINAL=1` installs the original to compare with"));
+            return Err(format!("{file} not found: run `make deps COROSYNC=1` to install corosync"));
         }
     }
     Ok(())

@@ -36,9 +36,9 @@ impl Library {
 /// Which libraries, and with them which headers, are built and installed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Generations {
-    /// every one that there ever was
+    /// All generations
     All,
-    /// those that programs are linked with today
+    /// Only the current sonames
     Current,
 }
 
@@ -136,7 +136,7 @@ pub fn from_build(
     programs: &[Program],
     built: &Built,
 ) -> Result<Vec<Item>, String> {
-    let find = |name: &str| built.get(name).cloned().ok_or_else(|| format!("cargo built no {name}"));
+    let find = |name: &str| built.get(name).cloned().ok_or_else(|| format!("cargo did not build {name}"));
     let mut items = Vec::new();
     for library in libraries {
         let shared = find(&format!("lib{}.so", library.stem))?;

@@ -36,7 +36,7 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<Report, Stri
         if put(item, &target, directories)? {
             changed += 1;
             if there && !before.files.contains(&path) {
-                println!("replaced {}, which an earlier install did not put there", target.display());
+                println!("replaced {}, which was not installed by evensong", target.display());
             }
         }
         now.insert(path);
@@ -63,7 +63,7 @@ pub fn uninstall(directories: &Directories) -> Result<usize, String> {
     let list = on_disk(directories, &list_path(directories));
     let installed = read_list(&list, directories);
     if installed.files.is_empty() {
-        return Err(format!("{} is not there: nothing of ours is installed under this prefix", list.display()));
+        return Err(format!("{} not found: evensong is not installed under this prefix", list.display()));
     }
     let mut removed = 0;
     for path in &installed.files {
@@ -217,7 +217,7 @@ fn filled(text: &str, directories: &Directories) -> Result<String, String> {
     }
     match text.split('@').nth(1) {
         Some(word) if text.matches('@').count() > 1 && word.chars().all(|c| c.is_ascii_uppercase()) => {
-            Err(format!("a template has an unknown mark @{word}@"))
+            Err(format!("a template has an unknown placeholder @{word}@"))
         }
         _ => Ok(text),
     }
