@@ -191,7 +191,6 @@ impl Connection {
             self.sent_one();
             return Ok(());
         }
-        self.say_who_reads();
         if self.holds_itself_up() {
             // Whether the daemon lives, `try_send` looks now and then; a look each time would
             // cost programs that dispatch one message and try again more than the message.
@@ -236,14 +235,6 @@ impl Connection {
         let mark = sys::thread_mark();
         if self.dispatcher.load(Ordering::Relaxed) != mark {
             self.dispatcher.store(mark, Ordering::Relaxed);
-        }
-    }
-
-    /// Tells the daemon whether events are read while this thread sends.
-    fn say_who_reads(&self) {
-        let (word, apart) = (self.control().reads_apart(), u32::from(self.is_dispatched_by_another()));
-        if word.load(Ordering::Relaxed) != apart {
-            word.store(apart, Ordering::Relaxed);
         }
     }
 

@@ -72,7 +72,8 @@ pub mod offset {
     pub const CLOSED: usize = 704;
     pub const EVENT_ROOM_WANTED: usize = 768;
     pub const CLIENT_CPU: usize = 832;
-    pub const READS_APART: usize = 836;
+    /// Clients of 0.1.0 write a scheduling hint here, so IPC version 1 cannot reuse the word.
+    pub const RESERVED: usize = 836;
     pub const REQUEST_SHARE: usize = 896;
     pub const EVENT_LOOKS: usize = 960;
     pub const EVENT_FOLLOWS: usize = 1024;

@@ -74,8 +74,6 @@ words! {
     flow_state = FLOW_STATE;
     /// Processor on which the client last rang, plus one; a hint.
     client_cpu = CLIENT_CPU;
-    /// 1 while another thread of the client dispatches than the one that had no room to send; a hint.
-    reads_apart = READS_APART;
     /// Request ring: how much of it the client should use, in bytes; 0: all of it.
     request_share = REQUEST_SHARE;
     /// Loans: 1 while the client gets its own messages back as they lie there.
