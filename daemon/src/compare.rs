@@ -6,9 +6,7 @@ use evensong_core::input::MapEdit;
 use evensong_core::map::Map;
 
 use crate::config::{self, Severity, Source};
-
-/// Key of the statistics map with the name of the daemon's configuration file; there is none for the usual one.
-pub const FILE_FIGURE: &str = "stats.config.file";
+pub use crate::stats::CONFIG_FILE as FILE_FIGURE;
 
 /// What reading the file again would come to.
 #[derive(Clone, Debug)]

@@ -253,10 +253,8 @@ impl<S: Surroundings> EventLoop<S> {
     /// done. Clients come first: what they want sent can go with the token that may be waiting.
     fn turn(&mut self) -> bool {
         let now = self.now();
-        let late = self.late(now);
-        if let Some(late) = late {
-            self.is_late(late);
-        }
+        self.detect_pause(now.system);
+        let due = self.tick_is_due(now);
         self.ipc.tick(now.system);
         let mut worked = self.serve_active(now);
         self.serve_leaving();
@@ -264,7 +262,7 @@ impl<S: Surroundings> EventLoop<S> {
         self.settle();
         worked |= self.hear();
         // Something that came meanwhile may be what was waited for.
-        if late.is_some() && self.late(now).is_some() {
+        if due && self.tick_is_due(now) {
             self.input(Input::Tick);
             self.ipc.clients.flush();
         }
@@ -372,6 +370,7 @@ impl<S: Surroundings> EventLoop<S> {
         let waits = [
             deadline.map(|deadline| Duration::from_nanos(deadline.since(now.core).0)),
             self.network.as_ref().and_then(|network| network.wait(now.system)),
+            self.longest_sleep(),
             self.ipc.shortest_stall(now.system).map(|lag| if lag < LAG_LATE { LAG_LOOK } else { LAG_LOOK_LATE }),
             any_held.then_some(LAG_LOOK_LATE),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),

@@ -15,7 +15,6 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::stat::{umask, Mode};
 
 use crate::args::{Args, FOLLOWS};
-use crate::compare::FILE_FIGURE;
 use crate::config::{self, DaemonConfig, Severity, Source};
 use crate::error::{exit, Error};
 use crate::event_loop::{EventLoop, Surroundings};
@@ -23,6 +22,7 @@ use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, tell, Level, Subsystem};
 use crate::net;
 use crate::process::{self, Background, Instance, State, Writer};
+use crate::stats::CONFIG_FILE;
 
 /// The part of the memory that events kept for clients may take.
 const KEPT_PART: u64 = 4;
@@ -116,7 +116,7 @@ fn serve(
 fn unusual_file(source: &Source) -> Option<MapEdit> {
     let Source::File(path) = source else { return None };
     let value = Value::text(path.to_string_lossy().into_owned());
-    (path != Path::new(config::DEFAULT_FILE)).then(|| MapEdit::SetFigure { key: FILE_FIGURE.to_owned(), value })
+    (path != Path::new(config::DEFAULT_FILE)).then(|| MapEdit::SetFigure { key: CONFIG_FILE.to_owned(), value })
 }
 
 fn system(what: &'static str) -> impl FnOnce(std::io::Error) -> Error {

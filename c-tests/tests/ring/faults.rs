@@ -15,6 +15,7 @@ fn a_paused_node_is_missed_and_comes_back() {
         let others: Vec<usize> = (0..3).filter(|member| member + 1 != number).collect();
         group.wait_for_members(&others);
         lab.node(number).resume();
+        lab.node(number).wait_for_log("Corosync main process was not scheduled (@");
         group.wait_for_members(&[0, 1, 2]);
     }
     group.settle(&[0, 1, 2]);

@@ -1,82 +1,91 @@
-//! Times that the loop was due and did not run: somebody stopped the process, or other programs
-//! had all processors. Other nodes take a node for dead that is away for longer than the token may
-//! be, so the log and the statistics map (`stats.schedmiss`) tell of it.
+//! Detects scheduling pauses: the process was stopped, or starved of CPU.
 //!
-//! The loop notices by what is due, so a node without a network, which waits for nothing, has none.
+//! Peers declare a node failed once it pauses for the token timeout. As in corosync, the loop runs at least
+//! every third of that timeout, and a gap of more than 80 % of it is a pause. Timer lateness would not do:
+//! a node that waits for the token may have no timer but the token timeout itself.
 
 use std::collections::VecDeque;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use evensong_core::input::{Input, MapEdit};
+use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
 use evensong_proto::Value;
 
 use super::{EventLoop, Surroundings};
 use crate::ipc::Now;
+use crate::stats::{self, Pause};
 
-/// Delays that are remembered, as in the original.
+/// Pauses that are kept, as in corosync.
 const KEPT: usize = 10;
-/// No token is this short.
-const NO_DELAY: Duration = Duration::from_millis(10);
-const PREFIX: &str = "stats.schedmiss.";
+/// Below the threshold of the shortest token timeout; saves a map lookup in each iteration.
+const NO_PAUSE: Duration = Duration::from_millis(10);
 
-/// The last delays, the newest first: when the loop ran again, in milliseconds since 1970, and how
-/// many it was late.
+/// The latest pauses, newest first.
 #[derive(Debug, Default)]
-pub struct Delays(VecDeque<(u64, f32)>);
+pub struct Delays {
+    pauses: VecDeque<Pause>,
+    /// Start of the previous iteration and the longest sleep planned since; `None` on a node without peers.
+    previous: Option<(Instant, Duration)>,
+}
 
 impl Delays {
-    fn add(&mut self, at: SystemTime, late: Duration) {
-        let at = at.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-        self.0.truncate(KEPT - 1);
-        self.0.push_front((at, late.as_secs_f32() * 1000.0));
+    /// Starts an iteration. Returns the gap since the previous one, unless a planned sleep explains it.
+    fn gap(&mut self, now: Instant) -> Option<Duration> {
+        let (previous, planned) = self.previous.replace((now, Duration::ZERO))?;
+        Some(now - previous).filter(|gap| *gap > planned + NO_PAUSE)
     }
 
-    fn figures(&self) -> Vec<MapEdit> {
-        let set = |key, value| MapEdit::SetFigure { key, value };
-        let keys = |(n, (at, late)): (usize, &(u64, f32))| {
-            [
-                set(format!("{PREFIX}{n}.timestamp"), Value::U64(*at)),
-                set(format!("{PREFIX}{n}.delay"), Value::Float(late.to_bits())),
-            ]
-        };
-        self.0.iter().enumerate().flat_map(keys).collect()
+    fn add(&mut self, pause: Pause) {
+        self.pauses.truncate(KEPT - 1);
+        self.pauses.push_front(pause);
     }
 
-    /// Forgets them; the node has taken them out of the map.
+    /// Forgets the pauses; the node has removed their keys.
     pub fn clear(&mut self) {
-        self.0.clear();
+        self.pauses.clear();
     }
 }
 
 impl<S: Surroundings> EventLoop<S> {
-    /// For how long the node has waited for its [`Input::Tick`], if that is due.
-    pub(super) fn late(&self, now: Now) -> Option<Duration> {
-        let due = self.node.next_deadline().filter(|due| *due <= now.core)?;
-        Some(Duration::from_nanos(now.core.since(due).0))
+    /// Whether the node's [`Input::Tick`] is due.
+    pub(super) fn tick_is_due(&self, now: Now) -> bool {
+        self.node.next_deadline().is_some_and(|due| due <= now.core)
     }
 
-    /// The loop runs this much later than it was due.
-    pub(super) fn is_late(&mut self, late: Duration) {
-        if late < NO_DELAY {
+    fn token_timeout(&self) -> Option<Duration> {
+        self.node.map().get("runtime.config.totem.token").and_then(Value::as_u64).map(Duration::from_millis)
+    }
+
+    /// Plans a sleep: returns the longest one that cannot be mistaken for a pause.
+    pub(super) fn longest_sleep(&mut self) -> Option<Duration> {
+        let (previous, _) = self.delays.previous?;
+        let longest = self.token_timeout()? / 3;
+        // A reload may shorten the token timeout before the next iteration.
+        self.delays.previous = Some((previous, longest));
+        Some(longest)
+    }
+
+    /// Logs and records a pause since the previous iteration.
+    pub(super) fn detect_pause(&mut self, now: Instant) {
+        if self.network.is_none() {
+            self.delays.previous = None;
             return;
         }
-        let token = self.node.map().get("runtime.config.totem.token").and_then(Value::as_u64);
-        let Some(limit) = token.map(|token| Duration::from_millis(token) * 4 / 5).filter(|limit| late > *limit) else {
+        let Some(length) = self.delays.gap(now) else { return };
+        let Some(limit) = self.token_timeout().map(|token| token * 4 / 5).filter(|limit| length > *limit) else {
             return;
         };
-        let now = SystemTime::now();
-        self.delays.add(now, late);
-        let at = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        let ended = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
+        self.delays.add(Pause { ended, length });
         // Log monitors match this line of corosync.
         let text = format!(
-            "Corosync main process was not scheduled (@{at}) for {:.4} ms (threshold is {:.4} ms). \
+            "Corosync main process was not scheduled (@{ended}) for {:.4} ms (threshold is {:.4} ms). \
              Consider token timeout increase.",
-            late.as_secs_f64() * 1000.0,
+            length.as_secs_f64() * 1000.0,
             limit.as_secs_f64() * 1000.0
         );
         self.around.log(LogLevel::Warning, "MAIN", &text);
-        self.input(Input::Map(self.delays.figures()));
+        self.input(Input::Map(stats::pauses(&self.delays.pauses)));
     }
 }
 
@@ -87,11 +96,15 @@ mod tests {
     #[test]
     fn the_newest_is_the_first_and_ten_are_kept() {
         let mut delays = Delays::default();
-        (0..12).for_each(|n| delays.add(UNIX_EPOCH + Duration::from_secs(n), Duration::from_millis(n)));
-        let figures = delays.figures();
-        let is = |edit: &MapEdit, name: &str, what: Value| matches!(edit, MapEdit::SetFigure { key, value } if key == name && *value == what);
-        assert_eq!(figures.len(), 20);
-        assert!(is(&figures[0], "stats.schedmiss.0.timestamp", Value::U64(11_000)));
-        assert!(is(&figures[19], "stats.schedmiss.9.delay", Value::Float(2.0f32.to_bits())));
+        (0..12).for_each(|ended| delays.add(Pause { ended, length: NO_PAUSE }));
+        assert!(delays.pauses.iter().map(|pause| pause.ended).eq((2..12).rev()));
+    }
+
+    #[test]
+    fn a_planned_sleep_is_no_pause() {
+        let (start, second) = (Instant::now(), Duration::from_secs(1));
+        let mut delays = Delays { previous: Some((start, second)), ..Delays::default() };
+        assert_eq!(delays.gap(start + second), None);
+        assert_eq!(delays.gap(start + 2 * second), Some(second));
     }
 }

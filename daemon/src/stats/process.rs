@@ -1,0 +1,42 @@
+//! Keys about the daemon's process: scheduling pauses and the configuration file.
+
+use std::time::Duration;
+
+use evensong_core::input::MapEdit;
+use evensong_proto::Value;
+
+/// The path of the configuration file; absent for the default path.
+pub const CONFIG_FILE: &str = "stats.config.file";
+
+/// A period in which the event loop did not run.
+#[derive(Clone, Copy, Debug)]
+pub struct Pause {
+    /// Its end, in milliseconds since the Unix epoch.
+    pub ended: u64,
+    /// Its length.
+    pub length: Duration,
+}
+
+/// The keys of `pauses`, which are given newest first.
+pub fn pauses<'a>(pauses: impl IntoIterator<Item = &'a Pause>) -> Vec<MapEdit> {
+    let keys = |(index, pause): (usize, &Pause)| {
+        let delay = pause.length.as_secs_f32() * 1000.0;
+        [("timestamp", Value::U64(pause.ended)), ("delay", Value::Float(delay.to_bits()))]
+            .map(|(name, value)| MapEdit::SetFigure { key: format!("stats.schedmiss.{index}.{name}"), value })
+    };
+    pauses.into_iter().enumerate().flat_map(keys).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_have_the_keys_and_units_of_corosync() {
+        let edits = pauses(&[Pause { ended: 11_000, length: Duration::from_millis(2) }; 2]);
+        let set = |key: &str, value| MapEdit::SetFigure { key: key.to_owned(), value };
+        assert_eq!(edits.len(), 4);
+        assert_eq!(edits[0], set("stats.schedmiss.0.timestamp", Value::U64(11_000)));
+        assert_eq!(edits[3], set("stats.schedmiss.1.delay", Value::Float(2.0f32.to_bits())));
+    }
+}
