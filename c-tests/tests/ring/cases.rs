@@ -56,7 +56,7 @@ fn case_b38_a_node_that_was_removed_disturbs_nobody() {
     assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring);
     lab.node(1).signal(Signal::SIGUSR1);
     let told = lab.node(1).wait_for_log("dropped ");
-    assert!(!told.contains("dropped 0 of unlisted"), "{told}");
+    assert!(!told.contains("dropped 0 from unlisted"), "{told}");
 }
 
 /// Whatever lies where the number of the last ring should be.

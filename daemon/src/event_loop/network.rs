@@ -3,11 +3,9 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use evensong_core::input::{Input, MapEdit};
-use evensong_core::output::LogLevel;
+use evensong_core::input::Input;
 use evensong_core::run::Run;
 use evensong_core::wire::frame::{FrameHeader, FrameType};
-use evensong_proto::Value;
 use evensong_shm::Body;
 
 use super::{ship, EventLoop, Surroundings};
@@ -15,12 +13,10 @@ use crate::effects::Effects;
 use crate::ipc::Now;
 use crate::log::flight::{Traffic, Way};
 use crate::net::{Event, Outbox, Transport};
+use crate::stats;
 
 /// Most reads from the sockets in one turn; clients wait meanwhile.
 const READS_PER_TURN: usize = 4;
-
-/// Why this node reaches nobody; there is no such key while it does.
-const TROUBLE: &str = "stats.network.trouble";
 
 /// Most turns of clients before the token is taken: others wait for it.
 const TURNS_PER_TOKEN: usize = 64;
@@ -167,42 +163,12 @@ impl<S: Surroundings> EventLoop<S> {
             match event {
                 Event::Log { level, subsystem, text } => self.around.log(level, subsystem, &text),
                 Event::Foreign { node, protocol } => {
-                    let key = format!("stats.peers.{}.speaks", node.0);
-                    self.input(Input::Map(vec![MapEdit::SetFigure { key, value: Value::text(protocol) }]));
+                    self.input(Input::Map(vec![stats::foreign_protocol(node, protocol)]))
                 }
-                Event::Fault(reason) => {
-                    let key = TROUBLE.to_owned();
-                    self.input(Input::Map(vec![match reason {
-                        Some(reason) => MapEdit::SetFigure { key, value: Value::text(reason) },
-                        None => MapEdit::DeleteFigure { key },
-                    }]));
-                }
+                Event::Fault(reason) => self.input(Input::Map(vec![stats::network_fault(reason)])),
                 Event::Links(links) => self.input(Input::Links(links)),
             }
         }
-    }
-
-    /// One line about the network for the log.
-    pub(super) fn tell_network_counters(&mut self) {
-        let Some(network) = &self.network else { return };
-        let counters = network.net.stats();
-        let text = format!(
-            "Network since start: {} frames received ({} reads brought several), {} sent ({} sends carried several, \
-             {} refused); dropped {} of unlisted addresses, {} of our own; lost {} for full queues, {} without a way, \
-             {} otherwise; {} reads failed",
-            counters.received,
-            counters.merged,
-            counters.sent,
-            counters.runs,
-            counters.refused,
-            counters.unlisted,
-            counters.own,
-            counters.lost_full,
-            counters.lost_unreachable,
-            counters.lost_other,
-            counters.read_errors
-        );
-        self.around.log(LogLevel::Notice, "TOTEM", &text);
     }
 }
 

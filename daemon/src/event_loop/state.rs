@@ -1,17 +1,41 @@
-//! How things are, for the log: asked for by a signal or a key of the map.
+//! The statistics dump to the log, requested by a signal or a cmap key.
 
 use evensong_core::output::LogLevel;
 
 use super::{EventLoop, Surroundings};
+use crate::net::Transport;
 
 impl<S: Surroundings> EventLoop<S> {
-    /// Writes a few lines.
+    /// Logs one line each for the ring, the transport and IPC.
     pub(super) fn tell_state(&mut self) {
         let members: Vec<String> = self.node.members().iter().map(|node| node.0.to_string()).collect();
         let ring = self.node.ring_counters();
-        let text = format!("Node {}, ring of [{}]; since start: {ring:?}", self.node.id().0, members.join(" "));
+        let text = format!(
+            "Node {}, members [{}]; since start: {} rings formed, {} gather, {} commit and {} recovery phases, \
+             {} consensus timeouts; tokens lost: {} operational, {} commit, {} recovery; {} token retransmits, \
+             {} frame retransmits, {} retransmit requests, {} invalid frames, {} frames of foreign rings; \
+             {} consecutive gather phases",
+            self.node.id().0,
+            members.join(" "),
+            ring.rings,
+            ring.gathered,
+            ring.committed,
+            ring.recovered,
+            ring.disagreed,
+            ring.token_lost,
+            ring.commit_lost,
+            ring.recovery_lost,
+            ring.token_resent,
+            ring.resent,
+            ring.asked,
+            ring.bad_frames,
+            ring.foreign,
+            ring.gathered_in_vain
+        );
         self.around.log(LogLevel::Notice, "TOTEM", &text);
-        self.tell_network_counters();
+        if let Some(network) = &self.network {
+            self.around.log(LogLevel::Notice, "TOTEM", &transport_summary(network.net.as_ref()));
+        }
         let counters = self.ipc.clients.stats();
         let text = format!(
             "{} clients; since start: {} connected, {} requests, {} events, {} times backpressure, \
@@ -26,4 +50,28 @@ impl<S: Surroundings> EventLoop<S> {
         );
         self.around.log(LogLevel::Notice, "MAIN", &text);
     }
+}
+
+fn transport_summary(transport: &dyn Transport) -> String {
+    let buffers = match transport.socket_buffers() {
+        Some(buffers) => format!("socket buffers: receive {} bytes, send {} bytes", buffers.receive, buffers.send),
+        None => "no socket is bound".to_owned(),
+    };
+    let stats = transport.stats();
+    format!(
+        "Network since start: {} frames received ({} GRO batches), {} sent ({} GSO batches, {} refused); \
+         dropped {} from unlisted addresses, {} looped back; send failures: {} queue full, {} unreachable, \
+         {} other; {} receive errors; {buffers}",
+        stats.received,
+        stats.merged,
+        stats.sent,
+        stats.runs,
+        stats.refused,
+        stats.unlisted,
+        stats.own,
+        stats.lost_full,
+        stats.lost_unreachable,
+        stats.lost_other,
+        stats.read_errors
+    )
 }

@@ -1,7 +1,9 @@
 //! Maps the daemon's statistics to keys of the statistics map.
 
 mod ipc;
+mod network;
 mod process;
 
 pub use ipc::IpcKeys;
+pub use network::{foreign_protocol, network_fault};
 pub use process::{pauses, Pause, CONFIG_FILE};
