@@ -186,7 +186,7 @@ mod tests {
         assert!(said[0].contains("totem.interface.0.mcastport: cannot be changed"), "{said:?}");
         assert_eq!(outcome.config.and_then(|config| config.net).map(|net| net.port), Some(5405));
         let (outcome, said) = change("cluster_name: lab\n", "");
-        assert!(said[0].contains("stays \"lab\""), "{said:?}");
+        assert!(said[0].contains("remains \"lab\""), "{said:?}");
         assert_eq!(outcome.config.expect("it is good").node.cluster_name, "lab");
     }
 
