@@ -50,7 +50,7 @@ pub fn run(
             },
             Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) if Instant::now() < deadline => {}
-            Err(RecvTimeoutError::Timeout) => return Err(format!("{name} did not end within {} s", limit.as_secs())),
+            Err(RecvTimeoutError::Timeout) => return Err(format!("{name} did not exit within {} s", limit.as_secs())),
         }
     }
     let status = owned.0.wait().map_err(|e| format!("{name}: {e}"))?;
@@ -88,6 +88,6 @@ mod tests {
         std::os::unix::process::CommandExt::process_group(&mut shell, 0);
         shell.args(["-c", "sleep 60"]);
         let error = run(&mut shell, Duration::from_millis(50), &interrupt, &mut |_| {}).expect_err("it took too long");
-        assert!(error.contains("did not end"), "{error}");
+        assert!(error.contains("did not exit"), "{error}");
     }
 }

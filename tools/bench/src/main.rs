@@ -39,48 +39,51 @@ const INCOMPLETE: u8 = 3;
 #[derive(Parser)]
 #[command(name = "evensong-bench", about = "Runs the classic benchmarks", version)]
 struct Cli {
-    /// What to compare with
+    /// Reference to compare with
     #[arg(long, value_enum, default_value = "auto")]
     vs: Versus,
     /// Fail when the comparison or a ratio is absent from the report
     #[arg(long)]
     require_vs: bool,
-    /// Only these sections
+    /// Run only these sections
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Section>,
-    /// One short run of each test: shows that it works, not how fast it is
+    /// One short run of each test: about two minutes, indicative results (the default)
+    #[arg(long = "quick", overrides_with = "full")]
+    _quick: bool,
+    /// Up to five longer runs of each test, with all write sizes: about 30 minutes
     #[arg(long)]
-    quick: bool,
+    full: bool,
     /// Alternating runs of each test
     #[arg(long)]
     runs: Option<usize>,
     /// Seconds per write size
     #[arg(long)]
     seconds: Option<f64>,
-    /// Before each run, wait up to so many seconds until other programs leave the machine alone
+    /// Before each run, wait up to this long for the host to become idle
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     wait_quiet: u64,
     /// Scheduling class of both daemons
     #[arg(long, value_enum, default_value = "rr")]
     sched: Class,
-    /// Folder for the JSON file and the plot
+    /// Directory for the JSON file and the plot
     #[arg(long, default_value = "target/bench")]
     output: PathBuf,
     /// The source tree
     #[arg(long, default_value = ".")]
     root: PathBuf,
-    /// Print a report as a Markdown table and do nothing else
+    /// Print a saved report as Markdown and exit
     #[arg(long, value_name = "JSON")]
     table: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Versus {
-    /// the original where it can run
+    /// corosync, if it can run
     Auto,
-    /// the original, or fail
+    /// corosync; fail if it cannot run
     Corosync,
-    /// nothing
+    /// no comparison
     None,
 }
 
@@ -173,8 +176,8 @@ fn sections(cli: &Cli) -> Vec<Section> {
 }
 
 fn extent(cli: &Cli) -> Extent {
-    let (runs, seconds) = if cli.quick { (1, 0.5) } else { (5, 3.0) };
-    Extent { runs: cli.runs.unwrap_or(runs).max(1), seconds: cli.seconds.unwrap_or(seconds), quick: cli.quick }
+    let (runs, seconds) = if cli.full { (5, 3.0) } else { (1, 0.5) };
+    Extent { runs: cli.runs.unwrap_or(runs).max(1), seconds: cli.seconds.unwrap_or(seconds), quick: !cli.full }
 }
 
 /// Sides, programs and the screen.
@@ -184,14 +187,14 @@ fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) ->
     let realtime = cli.sched == Class::Rr;
     let ours = Side::ours(&usr, work, realtime)?;
     let original = match cli.vs {
-        Versus::None => Err("not asked for".to_owned()),
+        Versus::None => Err("disabled by --vs none".to_owned()),
         _ => Side::original(work, realtime),
     };
     let original = match original {
         Ok(side) => Some(side),
         Err(error) if cli.vs == Versus::Corosync => return Err(error),
         Err(error) => {
-            println!("No comparison with the original: {error}");
+            println!("No comparison with corosync: {error}");
             report.notes.push(format!("no comparison: {error}"));
             None
         }
@@ -216,9 +219,10 @@ fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) ->
     if ring {
         total += ring::seconds(extent(cli));
     }
-    println!("About {:.1} minutes to go; --quick is short, --only chooses sections.", total * 1.1 / 60.0);
+    let hint = if cli.full { "" } else { ", --full for stable results" };
+    println!("Estimated time: {:.1} minutes. Use --only to select sections{hint}.", total * 1.1 / 60.0);
     if !has_original_headers() && sections(cli).contains(&Section::Plain) {
-        report.notes.push("no plain loop: the original's headers are not installed".to_owned());
+        report.notes.push("plainloop skipped: corosync's headers are not installed".to_owned());
     }
     let quiet = Duration::from_secs(cli.wait_quiet);
     Ok(Session { ours, original, programs, interrupt, quiet, screen: screen::Screen::new(total) })
@@ -311,5 +315,20 @@ impl Drop for WorkFolder {
     fn drop(&mut self) {
         // nothing more can be done about a folder that stays
         fs::remove_dir_all(&self.0).ok();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_full_selects_the_long_run() {
+        let parse = |line: &str| {
+            let Extent { runs, seconds, quick } = extent(&Cli::parse_from(line.split(' ')));
+            (runs, seconds, quick)
+        };
+        assert_eq!(["x", "x --quick", "x --full --quick"].map(parse), [(1, 0.5, true); 3]);
+        assert_eq!(["x --full", "x --quick --full"].map(parse), [(5, 3.0, false); 2]);
     }
 }

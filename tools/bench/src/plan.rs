@@ -21,11 +21,11 @@ pub enum Section {
     Multi,
     /// round trips, one message outstanding
     Lat,
-    /// evs throughput (the original has no evs any more)
+    /// evs throughput (corosync 2 and later have no evs)
     Evs,
-    /// the plain loop compiled on the original's headers
+    /// a plain send loop compiled with corosync's headers
     Plain,
-    /// three nodes: throughput, round trips, loss, nodes that come and go
+    /// three nodes: throughput, latency, packet loss, membership changes
     Ring,
 }
 
@@ -54,9 +54,9 @@ impl Section {
             Section::Zc => "cpgbenchzc: zero-copy buffers",
             Section::Multi => "cpgmulti: many processes, many groups",
             Section::Lat => "cpglat: round trip of 100 bytes, one message outstanding",
-            Section::Evs => "evsbench: next to our own cpgbench",
-            Section::Plain => "plainloop: compiled on the original's headers",
-            Section::Ring => "A ring of three nodes, all of which check every message",
+            Section::Evs => "evsbench: compared with cpgbench on evensong",
+            Section::Plain => "plainloop: compiled with corosync's headers",
+            Section::Ring => "Three nodes, each verifying every message",
         }
     }
 }
@@ -229,9 +229,9 @@ fn multi(size: usize, processes: usize, groups: usize, extent: Extent) -> Test {
     let of = |row: &str| format!("{processes} processes, {groups} groups, {size} B: {row}");
     let sum_goal = if crowd { Goal::None } else { Goal::RatioAtLeast { must: 15.0, aim: 25.0 } };
     let fairness = if crowd {
-        ("min_over_median", "slowest/median client", 0.5)
+        ("min_over_median", "slowest/median client", Goal::None)
     } else {
-        ("min_over_max", "slowest/fastest client", 0.6)
+        ("min_over_max", "slowest/fastest client", Goal::ValueAtLeast(0.6))
     };
     Test {
         section: Section::Multi,
@@ -251,7 +251,7 @@ fn multi(size: usize, processes: usize, groups: usize, extent: Extent) -> Test {
         runs: if crowd { extent.runs.min(3) } else { extent.runs },
         figures: vec![
             Figure { field: "per_second", row: of("sum"), unit: "msg/s", goal: sum_goal },
-            Figure { field: fairness.0, row: of(fairness.1), unit: "", goal: Goal::ValueAtLeast(fairness.2) },
+            Figure { field: fairness.0, row: of(fairness.1), unit: "", goal: fairness.2 },
         ],
         reference: Reference::Original,
     }

@@ -37,7 +37,7 @@ pub fn svg(report: &Report) -> Option<String> {
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{HEIGHT}\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" \
          font-family=\"sans-serif\" font-size=\"13\">\n<rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n\
-         <text x=\"{LEFT}\" y=\"28\" font-size=\"17\">cpgbench, one node: messages a second over write size</text>\n"
+         <text x=\"{LEFT}\" y=\"28\" font-size=\"17\">cpgbench, one node: messages per second by write size</text>\n"
     );
     draw_axes(&mut svg, &axes);
     for (number, line) in lines.iter().filter(|line| !line.points.is_empty()).enumerate() {

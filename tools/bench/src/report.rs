@@ -125,14 +125,14 @@ impl Report {
             }
         }
         if !self.compared {
-            missing.push("the comparison with the original".to_owned());
+            missing.push("the comparison with corosync".to_owned());
         }
         if self.rows.is_empty() {
             missing.push("every row".to_owned());
         }
         for row in &self.rows {
             if row.ours.median.is_none() {
-                missing.push(format!("{} {}: our figure", row.section, row.name));
+                missing.push(format!("{} {}: the result for evensong", row.section, row.name));
             }
             // a reference of nothing (no wake-up, no byte grown) has a figure but no ratio
             if row.ratio.is_none() && row.reference.median != Some(0.0) {

@@ -97,7 +97,7 @@ fn one_side(session: &Session, side: &Side, extent: Extent) -> Result<Figures, S
     }
     let daemon = daemon.ok_or("no run")?;
     let pid = daemon.process.pid();
-    let gone = || format!("{}: the daemon has ended{}", side.name, side.log_tail());
+    let gone = || format!("{}: the daemon exited{}", side.name, side.log_tail());
     pause(session, 0.5)?;
     figures.rss_start = process::resident_kib(pid).ok_or_else(gone)?;
 
@@ -155,7 +155,7 @@ fn idle(session: &Session, side: &Side, leaves: bool) -> Result<Idle, String> {
     let mut client = Idle { process, lines: BufReader::new(stdout) };
     match next_line(&mut client)?.as_str() {
         "ready" => Ok(client),
-        other => Err(format!("cpgidle said {other:?}")),
+        other => Err(format!("unexpected output from cpgidle: {other}")),
     }
 }
 

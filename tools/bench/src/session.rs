@@ -149,7 +149,7 @@ impl Session {
         for (side, daemon) in [Some((&self.ours, &mut up.ours)), original].into_iter().flatten() {
             if let Some(status) = daemon.process.ended() {
                 report.notes.push(format!(
-                    "the {} daemon ended during the tests ({status}){}",
+                    "the {} daemon exited during the tests ({status}){}",
                     side.name,
                     side.log_tail()
                 ));

@@ -33,7 +33,7 @@ impl Side {
     pub fn ours(usr: &Path, work: &Path, realtime: bool) -> Result<Side, String> {
         let program = usr.join("sbin/evensongd");
         if !program.exists() {
-            return Err(format!("{} is not there: run `make stage` first", program.display()));
+            return Err(format!("{} does not exist: run `make stage` first", program.display()));
         }
         let run_dir = work.join("run");
         fs::create_dir_all(&run_dir).map_err(|e| format!("{}: {e}", run_dir.display()))?;
@@ -51,10 +51,10 @@ impl Side {
     pub fn original(work: &Path, realtime: bool) -> Result<Side, String> {
         let program = PathBuf::from(ORIGINAL);
         if !program.exists() {
-            return Err(format!("{ORIGINAL} is not installed (`make deps ORIGINAL=1` installs it)"));
+            return Err(format!("{ORIGINAL} is not installed (`make deps COROSYNC=1` installs it)"));
         }
         if !nix::unistd::geteuid().is_root() {
-            return Err("the original runs only as root".to_owned());
+            return Err("corosync requires root".to_owned());
         }
         if let Some(pid) = process::running(ORIGINAL).first() {
             return Err(format!(
@@ -126,7 +126,7 @@ impl Side {
                 return Err(format!("{}: no client could join{}", self.name, self.log_tail()));
             }
             if let Some(status) = daemon.process.ended() {
-                return Err(format!("{}: the daemon ended at once ({status}){}", self.name, self.log_tail()));
+                return Err(format!("{}: the daemon exited at startup ({status}){}", self.name, self.log_tail()));
             }
             if Instant::now() > deadline {
                 return Err(format!("{}: no client could join within 15 s{}", self.name, self.log_tail()));

@@ -5,11 +5,27 @@ use crate::plan::{Section, BESIDE, EVS_ORIENTATION};
 use crate::report::{Report, Row, Samples};
 use clap::ValueEnum;
 
+/// The display form of a row or reference name. The names identify rows in saved reports, so they cannot change.
+fn label(name: &str) -> String {
+    const TERMS: [(&str, &str); 9] = [
+        ("processor time of all daemons per message of 1400 B", "CPU time of all daemons per 1400 B message"),
+        ("processor time of a daemon at rest in a ring", "CPU time of an idle daemon"),
+        ("of datagrams lost", "packet loss"),
+        ("share of the rate without", "fraction of the lossless rate"),
+        ("orderly stop", "clean shutdown"),
+        ("changes of membership", "membership changes"),
+        ("itself early on", "baseline"),
+        ("our cpgbench", "cpgbench"),
+        ("our evsbench", "evsbench"),
+    ];
+    TERMS.iter().fold(name.to_owned(), |name, (stored, shown)| name.replace(stored, shown))
+}
+
 /// One line about one row.
 pub fn summary(row: &Row) -> String {
-    let mut text = format!("{}: {}", row.name, figure(&row.ours, &row.unit));
+    let mut text = format!("{}: {}", label(&row.name), figure(&row.ours, &row.unit));
     if row.reference.median.is_some() {
-        text += &format!(", {} {}", row.reference_name, figure(&row.reference, &row.unit));
+        text += &format!(", {} {}", label(&row.reference_name), figure(&row.reference, &row.unit));
     }
     if let Some(ratio) = row.ratio {
         text += &format!(", ratio {}", short(ratio));
@@ -32,7 +48,10 @@ pub fn markdown(report: &Report) -> String {
         let rows: Vec<&Row> = report.rows.iter().filter(|row| row.section == section.key()).collect();
         let Some(first) = rows.first() else { continue };
         text += &format!("\n### {}\n\n", section.title());
-        text += &format!("| | evensong | {} | ratio | goal | met |\n|---|---|---|---|---|---|\n", first.reference_name);
+        text += &format!(
+            "| | evensong | {} | ratio | goal | met |\n|---|---|---|---|---|---|\n",
+            label(&first.reference_name)
+        );
         for row in rows {
             let met = match row.met {
                 Some(true) => "yes",
@@ -41,7 +60,7 @@ pub fn markdown(report: &Report) -> String {
             };
             text += &format!(
                 "| {}{} | {} | {} | {} | {} | {met} |\n",
-                row.name,
+                label(&row.name),
                 if row.disturbed > 0 { "\\*" } else { "" },
                 figure(&row.ours, &row.unit),
                 figure(&row.reference, &row.unit),
@@ -53,7 +72,7 @@ pub fn markdown(report: &Report) -> String {
             let rates: Vec<String> =
                 EVS_ORIENTATION.iter().map(|(size, rate)| format!("{} at {size} B", scaled(*rate))).collect();
             text += &format!(
-                "\nFor orientation: corosync 1.4.10, the last release with evs, wrote {} messages a second on a machine of the same kind.\n",
+                "\nFor reference: corosync 1.4.10, the last release with evs, wrote {} messages per second on the same kind of host.\n",
                 rates.join(", ")
             );
         }
@@ -75,7 +94,7 @@ fn plain_deviation(report: &Report) -> String {
         {
             if let (Some(plain), Some(bench)) = (plain.median, bench.median) {
                 text += &format!(
-                    "\nAt {} the plain loop is {:+.1} % from cpgbench on {side}.\n",
+                    "\nAt {} plainloop differs by {:+.1} % from cpgbench on {side}.\n",
                     row.name,
                     100.0 * (plain / bench - 1.0)
                 );
@@ -88,25 +107,25 @@ fn plain_deviation(report: &Report) -> String {
 fn head(report: &Report) -> String {
     let fact = |name: &str| report.machine.get(name).map_or("?", String::as_str);
     let mut text = format!(
-        "Machine: {}, {} processors, Linux {}. Commit {}. Median of {} alternating runs of {} s{}.\n",
+        "Machine: {}, {} CPUs, Linux {}. Commit {}. Median of {} alternating runs of {} s{}.\n",
         fact("cpu"),
         fact("processors"),
         fact("kernel"),
         report.commit,
         report.runs,
         report.seconds_per_size,
-        if report.quick { " (quick mode: orientation only)" } else { "" }
+        if report.quick { " (indicative only; use --full for stable results)" } else { "" }
     );
     for (name, facts) in &report.daemons {
         text += &format!("{name}: {}, {}.\n", facts.version, facts.scheduling);
     }
     if !report.compared {
-        text += "The original was not compared.\n";
+        text += "Not compared with corosync.\n";
     }
     let disturbed = report.rows.iter().filter(|row| row.disturbed > 0).count();
     if disturbed > 0 {
         text += &format!(
-            "In {disturbed} of {} rows (marked *) other programs used more than {:.0} % of the processors in some run.\n",
+            "In {disturbed} of {} rows (marked *) other processes used more than {:.0} % of the CPUs in at least one run.\n",
             report.rows.len(),
             DISTURBED * 100.0
         );

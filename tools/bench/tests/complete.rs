@@ -37,6 +37,6 @@ fn an_absent_comparison_is_a_failure_only_where_it_is_required() {
     std::fs::remove_dir_all(&folder).expect("the folder was made");
     assert_eq!(done.status.code(), Some(3));
     let complaints = String::from_utf8_lossy(&done.stderr);
-    assert!(complaints.contains("the comparison with the original"), "{complaints}");
+    assert!(complaints.contains("the comparison with corosync"), "{complaints}");
     assert!(complaints.contains("cpg 1000 B: the ratio to corosync"), "{complaints}");
 }

@@ -31,7 +31,7 @@ impl Bench<'_> {
         for run in 1..=self.extent.runs {
             for (n, side) in self.sides.iter().enumerate() {
                 self.session.interrupt.check()?;
-                self.session.screen.now(&format!("{} nodes come and go, run {run}", side.name));
+                self.session.screen.now(&format!("{} membership changes, run {run}", side.name));
                 let last = side.lab.node(NODES);
                 killed[n].push(until(side, &[1, 2], || last.kill())?);
                 started[n].push(until(side, &[1, 2, 3], || last.launch(side.engine))?);
@@ -50,7 +50,7 @@ impl Bench<'_> {
 
     fn rest(&mut self) -> Result<(), String> {
         let seconds = if self.extent.quick { 2.0 } else { REST };
-        self.session.screen.now("a ring at rest");
+        self.session.screen.now("idle ring");
         self.pause(1.0)?;
         let before: Vec<f64> = self.sides.iter().map(|side| processor_time(&side.lab)).collect();
         self.pause(seconds)?;
@@ -76,7 +76,7 @@ impl Bench<'_> {
         let mut early = 0;
         for change in 1..=changes {
             self.session.interrupt.check()?;
-            self.session.screen.now(&format!("memory after {} changes of membership", change * 2));
+            self.session.screen.now(&format!("memory after {} membership changes", change * 2));
             last.stop();
             lab.ring_within(&[1, 2], PATIENCE)?;
             last.restart();

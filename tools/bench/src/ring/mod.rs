@@ -66,7 +66,7 @@ pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mu
         bench.sides = match rings(transport, compare) {
             Ok(sides) => sides,
             Err(why) => {
-                bench.report.notes.push(format!("no ring was measured: {why}"));
+                bench.report.notes.push(format!("ring section skipped: {why}"));
                 return Ok(());
             }
         };
