@@ -22,7 +22,7 @@ fn the_record_has_what_the_log_does_not_show() {
     lab.node(1).kill();
     let done = lab.node(1).program(&program).run();
     assert_eq!((done.stdout.as_str(), done.code()), ("", Some(1)));
-    assert!(done.stderr.contains("is the daemon running?"), "{}", done.stderr);
+    assert!(done.stderr.contains("is evensongd running?"), "{}", done.stderr);
 }
 
 #[test]

@@ -37,7 +37,7 @@ fn says_how_the_cluster_is() {
     let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
     group.talk(&[0], 200, 100);
     let shown = status(&lab, 0, "").stdout;
-    assert!(shown.starts_with("Cluster lab: all is well; 3 of 3 nodes are there\n"), "{shown}");
+    assert!(shown.starts_with("Cluster lab: healthy; 3 of 3 nodes online\n"), "{shown}");
     assert!(shown.contains("\ntalk         3  node1 node2 node3\n"), "{shown}");
     let shown = evensong(&lab, "status --json").run();
     let shown: Value = serde_json::from_str(&shown.expect_success().stdout).expect("JSON");
@@ -48,11 +48,11 @@ fn says_how_the_cluster_is() {
     assert!(shown["clients"][0]["events_per_second"].as_f64().is_some_and(|rate| rate > 20.0), "{shown}");
     drop(group);
     lab.node(3).kill();
-    status(&lab, 3, "! node3 is gone\n   Does its daemon run? Does `ping 10.88.0.3`");
+    status(&lab, 3, "! node3 is offline\n   Check its daemon, `ping 10.88.0.3`");
     lab.node(2).kill();
     status(&lab, 2, "\n!! No quorum: 1 of 3 votes, 2 needed");
     lab.node(1).kill();
-    status(&lab, 1, "Nobody answers at /run/evensong/ipc.sock");
+    status(&lab, 1, "Cannot connect to /run/evensong/ipc.sock");
 }
 
 /// `top` with what comes after it on a terminal of its own; `keys` are typed there.
@@ -89,7 +89,7 @@ fn top_gives_the_terminal_back() {
         let shown = terminal(&lab, &line, keys).stdout;
         let [there, back] =
             SCREEN.map(|code| shown.find(code).unwrap_or_else(|| panic!("{line}: no {code:?}: {shown:?}")));
-        assert!(there < back && shown[there..back].contains("all is well"), "{shown:?}");
+        assert!(there < back && shown[there..back].contains("healthy"), "{shown:?}");
         let after = &shown[back..];
         assert!(after.contains(&format!("status {status}")), "{line}: {after:?}");
         assert!(after.contains(" icanon") && after.contains(" echo "), "{line}: {after:?}");
@@ -152,8 +152,8 @@ fn case_f07_one_report_tells_what_is_in_force_and_where_the_file_differs() {
     lab.wait_for_ring(&[1]);
     let shown = evensong(&lab, "report").run();
     let shown = &shown.expect_success().stdout;
-    assert!(shown.starts_with("Cluster lab: all is well"), "{shown}");
-    assert!(shown.contains("\n/etc/corosync/corosync.conf is in force\n"), "{shown}");
+    assert!(shown.starts_with("Cluster lab: healthy"), "{shown}");
+    assert!(shown.contains("\n/etc/corosync/corosync.conf matches the active configuration\n"), "{shown}");
     assert!(
         shown.contains("\nruntime.config.totem.token: 1000\n") && shown.contains("\nstats.srp.mcast_tx: "),
         "{shown}"
@@ -185,15 +185,15 @@ fn says_what_keeps_an_instance_from_reaching_others() {
         std::thread::sleep(Duration::from_millis(10));
     }
     let shown = second(evensong(&lab, "status")).run();
-    let words = "! This node reaches nobody. Cannot bind to 10.88.0.1, port 5405: Address already in use";
+    let words = "! This node is isolated. Cannot bind to 10.88.0.1, port 5405: Address already in use";
     assert!(shown.code() == Some(3) && shown.stdout.contains(words), "{shown:?}");
     assert!(shown.stdout.contains("ss -ulnp sport = :5405"), "{shown:?}");
     let shown = second(evensong(&lab, "report")).run();
-    assert!(shown.stdout.contains("\n/run/second.conf is in force\n"), "{shown:?}");
+    assert!(shown.stdout.contains("\n/run/second.conf matches the active configuration\n"), "{shown:?}");
     lab.node(1).kill();
     // It is tried again once a second.
     let deadline = Instant::now() + Duration::from_secs(10);
-    while second(evensong(&lab, "status")).run().stdout.contains("reaches nobody") {
+    while second(evensong(&lab, "status")).run().stdout.contains("is isolated") {
         assert!(Instant::now() < deadline, "the port is free: {}", daemon.complaints());
     }
 }
@@ -211,7 +211,7 @@ fn case_f19_packets_that_are_too_long_for_the_way_to_a_node_are_named() {
         status(&lab, 0, "");
         lab.node(1).shell(route);
         let shown = status(&lab, 3, "").stdout;
-        assert!(shown.contains("! Packets have up to 1500 bytes, the way to node2 takes 1400\n"), "{shown}");
+        assert!(shown.contains("! Path MTU to node2 is 1400 bytes, below the packet size of 1500\n"), "{shown}");
         assert!(shown.contains(&format!("set totem {{ netmtu: {fits} }} on all nodes\n")), "{shown}");
         (1..=2).for_each(|number| lab.node(number).kill());
         lab.configure(config.totem(&format!("netmtu: {fits}")));
@@ -234,6 +234,21 @@ fn case_f13_a_node_that_speaks_something_else_is_told_from_one_that_is_off() {
     lab.node(2).start(Engine::Corosync);
     lab.node(1).wait_for_log("Node 2 (10.88.0.2) speaks knet");
     let shown = status(&lab, 2, "").stdout;
-    assert!(shown.contains("! node2 runs, but speaks knet; this node speaks udpu"), "{shown}");
+    assert!(shown.contains("! node2 is running but uses knet; this node uses udpu"), "{shown}");
     assert_eq!(lab.node(1).log().matches("speaks knet").count(), 1);
+}
+
+#[test]
+fn commands_report_that_corosync_is_running_instead() {
+    if !Engine::Corosync.is_here() {
+        return;
+    }
+    let Some(lab) = Lab::new(1) else { return };
+    status(&lab, 1, "is evensongd running?");
+    lab.start(&[1], Engine::Corosync);
+    let hint = "Cannot connect to /run/evensong/ipc.sock: corosync is running, not evensongd";
+    let shown = status(&lab, 1, hint);
+    assert!(!shown.stderr.contains("systemctl start"), "{shown:?}");
+    let shown = lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-s").run();
+    assert!(shown.code() == Some(1) && shown.stderr.contains(hint), "{shown:?}");
 }

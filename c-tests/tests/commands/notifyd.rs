@@ -182,7 +182,7 @@ fn says_what_it_cannot_do() {
         ("-m 192.0.2.1", "Not compiled with SNMP support"),
         ("-f", "no event type enabled"),
         ("-o", "run in the background"),
-        ("-f -l", "Nobody answers at"),
+        ("-f -l", "Cannot connect to"),
         ("-h", "-f"),
         ("-x", "-x"),
     ] {

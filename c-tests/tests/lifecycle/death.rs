@@ -228,7 +228,10 @@ fn commands_say_that_a_daemon_hangs() {
     let running: Vec<Running> = commands.iter().map(start).collect();
     for (command, running) in commands.iter().zip(running) {
         let done = running.finish();
-        assert!(done.code() == Some(1) && done.stderr.contains("does not answer: it hangs"), "{command}: {done:?}");
+        assert!(
+            done.code() == Some(1) && done.stderr.contains("is not responding: it is stopped or hung"),
+            "{command}: {done:?}"
+        );
     }
     daemon.signal(Signal::SIGCONT);
 }

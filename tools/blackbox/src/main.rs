@@ -19,11 +19,11 @@ use serde::Serialize;
 /// Words for priorities, from 0 on.
 const PRIORITIES: [&str; 9] = ["emerg", "alert", "crit", "error", "warning", "notice", "info", "debug", "trace"];
 
-/// Shows what the daemon's flight recorder has kept: log records of every level, and what went between nodes
+/// Dump and print the daemon's flight recorder: recent log records, membership and token frames
 #[derive(Parser)]
 #[command(name = "corosync-blackbox", args_override_self = true)]
 struct Arguments {
-    /// Show this file instead of asking the daemon
+    /// Print this dump instead of requesting a new one
     file: Option<PathBuf>,
     /// Print JSON
     #[arg(long)]
@@ -77,7 +77,7 @@ fn dump() -> Result<PathBuf, Failure> {
         Some(ControlAnswer::Cmap(Answer::Value { value })) => value.as_text().filter(|path| !path.is_empty()),
         _ => None,
     };
-    path.map(PathBuf::from).ok_or_else(|| Failure::new("The daemon could not write the file: its log says why"))
+    path.map(PathBuf::from).ok_or_else(|| Failure::new("The daemon could not write the blackbox file; see its log"))
 }
 
 fn read(path: &Path) -> Result<Vec<Entry>, Failure> {

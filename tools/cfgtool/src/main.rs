@@ -25,44 +25,44 @@ const TRIES: u32 = 30;
 /// The switches that say what to do: the last one counts, as with the original.
 const ACTIONS: [&str; 7] = ["status", "nodes", "reload", "reopen", "kill", "address", "shutdown"];
 
-/// Shows links and nodes, lets the daemons read their configuration again, stops them
+/// Show link status, reload the configuration, or stop a node
 #[derive(Parser)]
 #[command(name = "corosync-cfgtool", args_override_self = true)]
 struct Arguments {
-    /// With -s: only the link with this number, or on which a node has this address
+    /// With -s: show only the link with this number or node address
     #[arg(short = 'i', long = "if", value_name = "LINK")]
     interface: Option<String>,
-    /// Show the links, and how they are between this node and the others
+    /// Show each link and its connectivity to the other nodes
     #[arg(short, long, overrides_with_all = ACTIONS)]
     status: bool,
-    /// Show the other nodes that can be reached, with their links
+    /// Show the reachable nodes and their links
     #[arg(short, long, overrides_with_all = ACTIONS)]
     nodes: bool,
     /// With -s: one character for each node
     #[arg(short, long)]
     brief: bool,
-    /// Let all nodes of the cluster read corosync.conf again
+    /// Reload corosync.conf on all nodes
     #[arg(short = 'R', long, overrides_with_all = ACTIONS)]
     reload: bool,
-    /// Let this node open the files of its log again
+    /// Reopen the log files on this node
     #[arg(short = 'L', long, overrides_with_all = ACTIONS)]
     reopen: bool,
-    /// End the daemon of a node
+    /// Terminate the daemon on a node
     #[arg(short, long, value_name = "NODE", overrides_with_all = ACTIONS, value_parser = node_id)]
     kill: Option<u32>,
     /// Show the addresses of a node
     #[arg(short, long, value_name = "NODE", overrides_with_all = ACTIONS, value_parser = node_id)]
     address: Option<u32>,
-    /// Stop this node, unless a program that uses it minds
+    /// Shut down the local daemon unless a client vetoes it
     #[arg(short = 'H', long, overrides_with_all = ACTIONS)]
     shutdown: bool,
-    /// With -H: whoever minds
+    /// With -H: ignore vetoes
     #[arg(long)]
     force: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
-    /// No effect, as in the original
+    /// Ignored; accepted for compatibility
     #[arg(short = 'r', hide = true)]
     _reenable: bool,
 }
@@ -133,7 +133,7 @@ fn reload(json: bool) -> Result<u8, Failure> {
     Ok(result.map_or_else(
         |error| {
             complain(&format!("Could not reload configuration. Error {}", code_name(error)));
-            complain("The log of the daemon says why; nothing has changed");
+            complain("The active configuration is unchanged; see the daemon's log for the cause");
             error as u8
         },
         |()| 0,

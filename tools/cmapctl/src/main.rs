@@ -20,28 +20,28 @@ const ACTIONS: [&str; 8] = ["get", "set", "delete", "delete_prefix", "load", "cl
 
 const EXAMPLES: &str = "\
 Examples:
-  corosync-cmapctl totem.                     keys that begin so
+  corosync-cmapctl totem.                     keys with this prefix
   corosync-cmapctl -g totem.token             one key
-  corosync-cmapctl -qg totem.token            its value alone
-  corosync-cmapctl -s totem.token u32 5000    sets it: i8 to i64, u8 to u64, flt, dbl, str, bin (a file)
-  corosync-cmapctl -T runtime.members.        tells changes until q is typed
+  corosync-cmapctl -qg totem.token            only its value
+  corosync-cmapctl -s totem.token u32 5000    set a key: i8 to i64, u8 to u64, flt, dbl, str, bin (a file)
+  corosync-cmapctl -T runtime.members.        track changes until q is entered
   corosync-cmapctl -m stats stats.srp.        statistics
-A file for -p has lines of \"KEY TYPE VALUE\", \"^KEY\" (delete) and \"^^BEGINNING\" (delete all that begin so).";
+A file for -p has lines of \"KEY TYPE VALUE\", \"^KEY\" (delete) and \"^^PREFIX\" (delete by prefix).";
 
-/// Shows all keys of the daemon's configuration map, or those that begin with the names given
+/// Show, set or track keys of the configuration map (cmap)
 #[derive(Parser)]
 #[command(name = "corosync-cmapctl", args_override_self = true, after_help = EXAMPLES)]
 struct Arguments {
-    /// Names, or what they begin with; with -s: name, type and value
+    /// Keys or key prefixes; with -s: key, type and value
     #[arg(value_name = "KEY", allow_negative_numbers = true)]
     keys: Vec<String>,
     /// Show the bytes of binary values
     #[arg(short)]
     binary: bool,
-    /// Show values alone
+    /// Print values only
     #[arg(short, long)]
     quiet: bool,
-    /// The map: the configuration, or statistics
+    /// Map to use: configuration (icmap) or statistics (stats)
     #[arg(short, long, value_enum, default_value = "icmap")]
     map: Which,
     /// Show these keys
@@ -53,19 +53,19 @@ struct Arguments {
     /// Delete these keys
     #[arg(short, long, overrides_with_all = ACTIONS)]
     delete: bool,
-    /// Delete all keys that begin so
+    /// Delete all keys with these prefixes
     #[arg(short = 'D', long, overrides_with_all = ACTIONS)]
     delete_prefix: bool,
-    /// Set and delete what a file says
+    /// Set and delete the keys listed in a file
     #[arg(short = 'p', long, value_name = "FILE", overrides_with_all = ACTIONS)]
     load: Option<String>,
     /// Clear statistics
     #[arg(short = 'C', long, value_enum, overrides_with_all = ACTIONS)]
     clear: Option<Part>,
-    /// Tell changes of these keys
+    /// Track changes to these keys
     #[arg(short, long, overrides_with_all = ACTIONS)]
     track: bool,
-    /// Tell changes of all keys that begin so
+    /// Track changes to all keys with these prefixes
     #[arg(short = 'T', long, overrides_with_all = ACTIONS)]
     track_prefix: bool,
     /// Print JSON

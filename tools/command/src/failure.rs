@@ -43,16 +43,31 @@ pub fn instance() -> Option<PathBuf> {
     std::env::var_os(RUN_DIR_ENV).filter(|folder| !folder.is_empty()).map(PathBuf::from)
 }
 
+/// Whether corosync's abstract cmap socket exists in this network namespace. Needs no privileges.
+pub fn corosync_is_running() -> bool {
+    std::fs::read("/proc/net/unix").is_ok_and(|table| lists_cmap_socket(&String::from_utf8_lossy(&table)))
+}
+
+fn lists_cmap_socket(table: &str) -> bool {
+    // The kernel prints NUL as `@`, and libqb pads the name with NULs.
+    table.lines().filter_map(|line| line.split_whitespace().nth(7)).any(|name| name.trim_end_matches('@') == "@cmap")
+}
+
 /// What a failed connection means.
 fn hint(error: Status) -> String {
     let socket = instance().unwrap_or_else(|| PathBuf::from(DEFAULT_RUN_DIR)).join(SOCKET_NAME);
     let socket = socket.display();
     match error {
-        Status::Library => format!("Nobody answers at {socket}: is the daemon running?"),
-        Status::Timeout => format!("The daemon has {socket} open and does not answer: it hangs, or is stopped"),
+        Status::Library if instance().is_none() && corosync_is_running() => {
+            format!("Cannot connect to {socket}: corosync is running, not evensongd")
+        }
+        Status::Library => format!("Cannot connect to {socket}: is evensongd running?"),
+        Status::Timeout => format!("The daemon at {socket} is not responding: it is stopped or hung"),
         Status::TryAgain => "The daemon is not ready yet: try again in a moment".to_owned(),
-        Status::Access => "This user may not connect: root may, and users and groups named in uidgid { }".to_owned(),
-        Status::NoResources => "The daemon has as many connections as it takes".to_owned(),
+        Status::Access => {
+            "Permission denied: only root and the users and groups listed in uidgid { } may connect".to_owned()
+        }
+        Status::NoResources => "The daemon has reached its connection limit".to_owned(),
         _ => format!("{} from {socket}", code_name(error)),
     }
 }
@@ -62,9 +77,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn corosync_is_recognized_by_its_socket() {
+        let listed = |name| lists_cmap_socket(&format!("0: 00000002 00000000 00010000 0001 01 4711 {name}\n"));
+        assert_eq!(["@cmap", "@cmap@@@", "@cmap2", "/run/cmap", ""].map(listed), [true, true, false, false, false]);
+    }
+
+    #[test]
     fn a_missing_daemon_is_named() {
         let failure = Failure::connect("Could not start", Status::Library);
-        assert!(failure.text.starts_with("Could not start\nNobody answers at /"), "{}", failure.text);
+        assert!(failure.text.starts_with("Could not start\nCannot connect to /"), "{}", failure.text);
         assert_eq!((failure.status, failure.status(2).status), (1, 2));
     }
 }

@@ -18,7 +18,7 @@ use clap::Parser;
 pub use evensong_client::{Service, Session};
 use serde::Serialize;
 
-pub use failure::{code_name, instance, Failure};
+pub use failure::{code_name, corosync_is_running, instance, Failure};
 pub use maps::Maps;
 
 /// Runs a command: reads its arguments, and turns what it returns into an exit status. Wrong arguments

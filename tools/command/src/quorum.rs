@@ -94,7 +94,7 @@ impl Cluster {
         self.track(CURRENT)?;
         match self.next(PATIENCE)? {
             Some(partition) => Ok(partition),
-            None => Err(Failure::new("Unable to dispatch quorum status: nothing comes")),
+            None => Err(Failure::new("Unable to dispatch quorum status: CS_ERR_TIMEOUT")),
         }
     }
 

@@ -70,7 +70,7 @@ pub fn parse(kind: &str, word: &str) -> Result<Value, Failure> {
         "dbl" => text.parse().ok().map(|number: f64| Value::Double(number.to_bits())),
         "str" => Some(Value::text(word)),
         "bin" => Some(Value::Binary(contents(word)?)),
-        _ => return Err(Failure::new(format!("Unknown type {kind}\nThere are {}", TYPES.join(", ")))),
+        _ => return Err(Failure::new(format!("Unknown type {kind}\nValid types: {}", TYPES.join(", ")))),
     };
     // The original tells a number that does not fit from what is none.
     let what = if text.parse::<i128>().is_ok() { "integer" } else { "type value" };

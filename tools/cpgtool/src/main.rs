@@ -14,17 +14,17 @@ use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::IterationKind;
 use serde::Serialize;
 
-/// Shows process groups and their members
+/// List process groups and their members
 #[derive(Parser)]
 #[command(name = "corosync-cpgtool", args_override_self = true)]
 struct Arguments {
-    /// Put this character between fields, for programs
+    /// Separate fields with this character
     #[arg(short, value_name = "DELIMITER")]
     delimiter: Option<String>,
-    /// Print names of groups as they are, whatever is in them
+    /// Do not escape unprintable bytes in group names
     #[arg(short)]
     exact: bool,
-    /// Show the names of groups only
+    /// Print group names only
     #[arg(short)]
     names: bool,
     /// Print JSON

@@ -52,8 +52,8 @@ pub fn problems(picture: &Picture) -> Vec<Problem> {
     problems.extend(slow(picture).or_else(|| stuck(picture)));
     problems.extend(picture.held_up.filter(|late| late.ago_seconds < RECENT_SECONDS).map(|late| {
         warning(
-            format!("The daemon did not run for {} ms, {} ago", late.milliseconds, ago(late.ago_seconds)),
-            "This machine is overloaded, swaps, or was paused: other nodes may take it for dead",
+            format!("The daemon was not scheduled for {} ms, {} ago", late.milliseconds, ago(late.ago_seconds)),
+            "This host is overloaded, swapping or was paused; other nodes may declare it failed",
         )
     }));
     problems.sort_by_key(|problem| std::cmp::Reverse(problem.severity));
@@ -75,20 +75,19 @@ fn quorum(picture: &Picture) -> Option<Problem> {
     }
     let has = |flag: &str| quorum.flags.contains(&flag);
     let (what, advice) = if quorum.total_votes >= quorum.needed_votes && has("WaitForAll") {
-        let what = "No quorum: after a start the cluster waits until all nodes have been there (wait_for_all)";
-        (what.to_owned(), "Start the others. If one is dead for good and switched off, take it out of the nodelist")
+        let what = format!(
+            "No quorum: waiting for all nodes (wait_for_all): {} of {} votes",
+            quorum.total_votes, quorum.expected_votes
+        );
+        (what, "Start the other nodes. If one is permanently powered off, remove it from the nodelist")
     } else {
         let what = format!(
             "No quorum: {} of {} votes, {} needed",
             quorum.total_votes, quorum.expected_votes, quorum.needed_votes
         );
-        (what, "Bring nodes back. Only if they are switched off for certain: corosync-quorumtool -e VOTES")
+        (what, "Bring nodes back online. Only if they are confirmed powered off: corosync-quorumtool -e VOTES")
     };
-    Some(Problem {
-        severity: Severity::Critical,
-        what: format!("{what}. Nothing may run here"),
-        advice: advice.to_owned(),
-    })
+    Some(Problem { severity: Severity::Critical, what: format!("{what}. Activity blocked"), advice: advice.to_owned() })
 }
 
 /// This node has nothing to reach others with.
@@ -96,20 +95,19 @@ fn cut_off(picture: &Picture) -> Option<Problem> {
     let why = picture.cut_off.as_ref()?;
     let port = picture.ring.port;
     let advice = if why.contains("in use") {
-        format!("Another program has the port, corosync perhaps: ss -ulnp sport = :{port} names it. Stop it there")
+        format!("Stop the process that holds the port (possibly corosync); find it with ss -ulnp sport = :{port}")
     } else {
-        "Is the interface up? Does ip address show what corosync.conf says of this node?".to_owned()
+        "Check that the interface is up and has this node's address from corosync.conf: ip address".to_owned()
     };
-    Some(warning(format!("This node reaches nobody. {why}"), advice))
+    Some(warning(format!("This node is isolated. {why}"), advice))
 }
 
 /// This node is on no ring, so nothing is known of the others.
 fn forming(picture: &Picture) -> Option<Problem> {
     let alone = picture.nodes.iter().any(|node| node.local && !node.member);
     alone.then(|| {
-        let advice =
-            "That takes a moment after a start. If it stays so, packets get lost: firewall, MTU, wrong addresses";
-        warning("There is no ring yet: the nodes look for each other", advice)
+        let advice = "This is normal just after startup. If it persists, check the firewall, MTU and node addresses";
+        warning("No ring yet: membership is forming", advice)
     })
 }
 
@@ -120,15 +118,16 @@ fn away(picture: &Picture) -> Option<Problem> {
     let names: Vec<String> = away.iter().take(NAMED).map(|node| node.title()).collect();
     let more = away.len() - names.len();
     let names = names.join(", ") + &if more > 0 { format!(" and {more} more") } else { String::new() };
-    let (verb, daemon) =
-        if away.len() == 1 { ("is", "Does its daemon run?") } else { ("are", "Do their daemons run?") };
-    let since = if away.iter().any(|node| node.seen) { "gone" } else { "not there yet" };
+    let (verb, daemon) = if away.len() == 1 { ("is", "its daemon") } else { ("are", "their daemons") };
+    let since = if away.iter().any(|node| node.seen) { "offline" } else { "offline (never seen)" };
     let port = picture.ring.port;
     let advice = if picture.deaf {
-        format!("Nothing reaches this node: look at its network card, switch port and firewall (UDP port {port})")
+        format!(
+            "This node receives no packets: check its network interface, switch port and firewall (UDP port {port})"
+        )
     } else {
-        let address = first.addresses.first().map_or("it", String::as_str);
-        format!("{daemon} Does `ping {address}` answer? Is UDP port {port} open both ways?")
+        let address = first.addresses.first().map_or("ADDRESS", String::as_str);
+        format!("Check {daemon}, `ping {address}`, and that UDP port {port} is open in both directions")
     };
     Some(warning(format!("{names} {verb} {since}"), advice))
 }
@@ -137,8 +136,9 @@ fn away(picture: &Picture) -> Option<Problem> {
 fn strangers(picture: &Picture) -> Vec<Problem> {
     let problem = |node: &Node| {
         let (speaks, transport) = (node.speaks.as_ref()?, &picture.ring.transport);
-        let what = format!("{} runs, but speaks {speaks}; this node speaks {transport}", node.title());
-        let advice = "Set the same totem { transport } on all nodes, with corosync 3 or evensong, and restart it there";
+        let what = format!("{} is running but uses {speaks}; this node uses {transport}", node.title());
+        let advice =
+            "Run corosync 3 or evensong with the same totem { transport } on all nodes; a change needs a restart";
         Some(warning(what, advice))
     };
     picture.nodes.iter().filter_map(problem).collect()
@@ -151,12 +151,9 @@ fn too_long(picture: &Picture) -> Option<Problem> {
     let (node, path) = ways.filter(|(_, path)| u64::from(*path) < size).min_by_key(|(_, path)| *path)?;
     // Knet finds the size out by itself.
     (picture.ring.transport != "knet").then(|| {
-        let what = format!("Packets have up to {size} bytes, the way to {} takes {path}", node.title());
+        let what = format!("Path MTU to {} is {path} bytes, below the packet size of {size}", node.title());
         let fits = u64::from(path) - if node.is_v6() { V6_MORE } else { 0 };
-        warning(
-            what,
-            format!("Each is cut in pieces, and firewalls drop those: set totem {{ netmtu: {fits} }} on all nodes"),
-        )
+        warning(what, format!("Firewalls may drop the IP fragments: set totem {{ netmtu: {fits} }} on all nodes"))
     })
 }
 
@@ -166,8 +163,8 @@ fn links(picture: &Picture) -> Vec<Problem> {
         let links = node.links.iter().filter(|link| node.member && !link.connected);
         let problem = |link: u8| {
             let address = node.addresses.get(usize::from(link)).map_or("its address", String::as_str);
-            let advice = format!("Look at cable, switch and firewall on the way to {address}");
-            warning(format!("Link {link} to {} is down, others carry on", node.title()), advice)
+            let advice = format!("Check cables, switches and firewalls on the route to {address}");
+            warning(format!("Link {link} to {} is down; traffic uses the remaining links", node.title()), advice)
         };
         links.map(|link| problem(link.link)).collect::<Vec<_>>()
     };
@@ -181,7 +178,7 @@ fn versions(picture: &Picture) -> Option<Problem> {
     (old.config_version != new.config_version).then(|| {
         let (old, new, version) = (old.title(), new.title(), new.config_version);
         let what = format!("Configurations differ: {new} has version {version}, {old} an older one");
-        warning(what, format!("Copy corosync.conf from {new} to all nodes, then corosync-cfgtool -R"))
+        warning(what, format!("Copy corosync.conf from {new} to all nodes, then run corosync-cfgtool -R"))
     })
 }
 
@@ -190,11 +187,11 @@ fn device(picture: &Picture) -> Option<Problem> {
     let name = &device.name;
     if !device.alive {
         return Some(warning(
-            format!("The quorum device {name} does not answer"),
-            "Does its daemon run on this node (corosync-qdevice)? Does it reach its server?",
+            format!("The quorum device {name} is not responding"),
+            "Check that corosync-qdevice is running on this node and can reach its server",
         ));
     }
-    let what = format!("The quorum device {name} gives this partition no vote");
+    let what = format!("The quorum device {name} is not voting for this partition");
     (!device.casts_vote)
         .then(|| warning(what, "It votes for another partition, or has lost its server: corosync-qdevice-tool -s"))
 }
@@ -203,8 +200,8 @@ fn loss(picture: &Picture) -> Option<Problem> {
     let rates = picture.rates.as_ref()?;
     let part = rates.packets_resent / rates.packets_sent.max(1.0);
     (part > LOSS && rates.packets_resent > LOSS_LEAST).then(|| {
-        let what = format!("{:.0} % of packets are sent again: the network loses them", part * 100.0);
-        warning(what, "Look for a full switch port, a wrong MTU, a damaged cable: ip -s link")
+        let what = format!("{:.0} % of packets are retransmits: the network is dropping packets", part * 100.0);
+        warning(what, "Check for a congested switch port, an MTU mismatch or a faulty cable: ip -s link")
     })
 }
 
@@ -212,8 +209,8 @@ fn loss(picture: &Picture) -> Option<Problem> {
 fn slow(picture: &Picture) -> Option<Problem> {
     let slowest = picture.clients.iter().filter(|client| client.waiting > 0).max_by_key(|client| client.waiting)?;
     let (program, pid, waiting) = (&slowest.program, slowest.pid, slowest.waiting);
-    let what = format!("{program} (process {pid}) does not read: {waiting} events wait for it");
-    Some(warning(what, "It slows its groups down. Is it stopped or hung? If it stays so, restart it"))
+    let what = format!("{program} (process {pid}) is not reading: {waiting} events queued");
+    Some(warning(what, "This slows down its groups. Restart the client if it is stopped or hung"))
 }
 
 /// Programs that cannot send because others do not read.
@@ -232,8 +229,11 @@ fn stuck(picture: &Picture) -> Option<Problem> {
         || "a member of its group".to_owned(),
         |client| format!("{} (process {})", client.program, client.pid),
     );
-    let what = format!("{} (process {}) cannot send: {silent} does not read", stuck.program, stuck.pid);
-    Some(warning(what, "Is that one stopped or hung? The daemon closes its connection after reader_timeout_ms"))
+    let what = format!("{} (process {}) is blocked by flow control: {silent} is not reading", stuck.program, stuck.pid);
+    Some(warning(
+        what,
+        "Check whether the reader is stopped or hung. The daemon disconnects it after reader_timeout_ms",
+    ))
 }
 
 #[cfg(test)]
@@ -318,9 +318,9 @@ pub mod tests {
     fn the_worst_comes_first_and_says_what_to_do() {
         let told = alone().problems;
         assert_eq!(told.len(), 2, "{told:?}");
-        assert_eq!(told[0].what, "No quorum: 1 of 3 votes, 2 needed. Nothing may run here");
+        assert_eq!(told[0].what, "No quorum: 1 of 3 votes, 2 needed. Activity blocked");
         assert_eq!(told[0].severity, Severity::Critical);
-        assert_eq!(told[1].what, "node2, node3 are gone");
+        assert_eq!(told[1].what, "node2, node3 are offline");
         assert!(told[1].advice.contains("ping 192.0.2.2"), "{told:?}");
     }
 
@@ -332,25 +332,25 @@ pub mod tests {
             let told = problems(&picture);
             assert!(told.len() == 1 && told[0].what.contains(words), "{words}: {told:?}");
         };
-        find("wait_for_all", &|picture| {
+        find("waiting for all nodes (wait_for_all): 3 of 3 votes", &|picture| {
             picture.quorum.quorate = false;
             picture.quorum.flags = vec!["WaitForAll"];
         });
-        find("There is no ring yet", &|picture| picture.nodes.iter_mut().for_each(|node| node.member = false));
+        find("No ring yet", &|picture| picture.nodes.iter_mut().for_each(|node| node.member = false));
         find("Link 0 to node3 is down", &|picture| picture.nodes[2].links[0].connected = false);
-        find("the way to node2 takes 1400", &|picture| picture.nodes[1].path_bytes = Some(1400));
-        find("reaches nobody. Cannot use the address", &|picture| {
+        find("Path MTU to node2 is 1400 bytes", &|picture| picture.nodes[1].path_bytes = Some(1400));
+        find("is isolated. Cannot use the address", &|picture| {
             picture.cut_off = Some("Cannot use the address 192.0.2.1, port 5405: Address already in use".to_owned());
             picture.nodes[1..].iter_mut().for_each(|node| node.member = false);
         });
-        find("node3 runs, but speaks knet; this node speaks udpu", &|picture| {
+        find("node3 is running but uses knet; this node uses udpu", &|picture| {
             picture.nodes[2].member = false;
             picture.nodes[2].speaks = Some("knet".to_owned());
         });
         find("node2 has version 5, node1 an older one", &|picture| picture.nodes[1].config_version = 5);
         let device = crate::picture::Device { name: "Qdevice".to_owned(), votes: 1, alive: true, casts_vote: false };
-        find("gives this partition no vote", &|picture| picture.quorum.device = Some(device.clone()));
-        find("does not answer", &|picture| {
+        find("is not voting for this partition", &|picture| picture.quorum.device = Some(device.clone()));
+        find("is not responding", &|picture| {
             picture.quorum.device = Some(crate::picture::Device { alive: false, ..device.clone() });
         });
         find("10 % of packets", &|picture| {
@@ -358,12 +358,15 @@ pub mod tests {
                 rates.packets_resent = 40.0;
             }
         });
-        find("pacemaker-attrd (process 81) does not read: 7 events", &|picture| picture.clients[0].waiting = 7);
-        find("pacemaker-attrd (process 81) cannot send: pacemaker-based (process 82) does not read", &|picture| {
-            (picture.clients[0].held_back, picture.clients[0].requests_per_second) = (true, 0.0);
-            picture.clients[1].events_per_second = 0.0;
-            picture.groups[0].members.push(Process { node: 1, pid: 82 });
-        });
+        find("pacemaker-attrd (process 81) is not reading: 7 events", &|picture| picture.clients[0].waiting = 7);
+        find(
+            "pacemaker-attrd (process 81) is blocked by flow control: pacemaker-based (process 82) is not reading",
+            &|picture| {
+                (picture.clients[0].held_back, picture.clients[0].requests_per_second) = (true, 0.0);
+                picture.clients[1].events_per_second = 0.0;
+                picture.groups[0].members.push(Process { node: 1, pid: 82 });
+            },
+        );
         let late = |ago_seconds| Some(HeldUp { ago_seconds, milliseconds: 900 });
         find("for 900 ms, 2 min ago", &|picture| picture.held_up = late(150));
         let mut long_ago = healthy();

@@ -34,7 +34,7 @@ const NOT_QUORATE: u8 = 2;
 /// Exit status when something else is wrong.
 const TROUBLED: u8 = 3;
 
-/// Shows the state of the cluster as this node sees it
+/// Show the cluster status as seen from this node
 #[derive(Parser)]
 #[command(name = "evensong", version, arg_required_else_help = true)]
 struct Arguments {
@@ -44,28 +44,26 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum What {
-    /// Everything on one screen; the exit status is 0 when all is well, 2 without quorum, 3 when
-    /// something else is wrong
+    /// Print the cluster status; exits with 0 if healthy, 2 if not quorate, 3 if degraded
     Status {
         /// Print JSON, with all groups and clients
         #[arg(long)]
         json: bool,
     },
-    /// Everything for whoever has to find out more: status, configuration in force and where the file
-    /// differs, what is counted
+    /// Print a diagnostic report: status, active configuration, differences from the file, statistics
     Report {
-        /// The configuration file, if another than the daemon's is meant
+        /// Compare with this configuration file instead of the daemon's
         #[arg(short, value_name = "FILE")]
         config: Option<PathBuf>,
         /// Print JSON
         #[arg(long)]
         json: bool,
     },
-    /// What --json means, of this and of the corosync-* commands, as a JSON schema
+    /// Print the JSON Schema for the --json output of evensong and the corosync-* commands
     Schema,
-    /// The same as status, live
+    /// Show the cluster status live
     Top {
-        /// Seconds between two looks
+        /// Refresh interval
         #[arg(short, long, value_name = "SECONDS", default_value = "1", value_parser = seconds)]
         interval: Duration,
     },
@@ -73,7 +71,7 @@ enum What {
 
 fn seconds(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok().filter(|seconds| (0.1..=3600.0).contains(seconds));
-    seconds.map(Duration::from_secs_f64).ok_or_else(|| "seconds, from 0.1 to 3600".to_owned())
+    seconds.map(Duration::from_secs_f64).ok_or_else(|| "expected 0.1 to 3600 seconds".to_owned())
 }
 
 fn main() -> ExitCode {

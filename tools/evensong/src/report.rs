@@ -50,7 +50,7 @@ pub fn text(picture: &Picture, colours: Colours) -> String {
     }
     put(&mut text, &table::nodes(picture), 0, "", colours);
     let clients = &picture.clients;
-    put(&mut text, &table::clients(clients.iter().take(ROWS)), clients.len(), "programs", colours);
+    put(&mut text, &table::clients(clients.iter().take(ROWS)), clients.len(), "clients", colours);
     let groups = &picture.groups;
     put(&mut text, &table::groups(picture, groups.iter().take(ROWS)), groups.len(), "groups", colours);
     text
@@ -59,14 +59,14 @@ pub fn text(picture: &Picture, colours: Colours) -> String {
 fn headline(picture: &Picture, colours: Colours) -> String {
     let worst = picture.problems.iter().map(|problem| problem.severity).max();
     let (word, colour) = match worst {
-        Some(Severity::Critical) => ("DOES NOT WORK", Color::Red),
-        Some(Severity::Warning) => ("works, but look below", Color::Yellow),
-        None => ("all is well", Color::Green),
+        Some(Severity::Critical) => ("not quorate", Color::Red),
+        Some(Severity::Warning) => ("degraded", Color::Yellow),
+        None => ("healthy", Color::Green),
     };
     let (members, all) = (picture.members(), picture.nodes.len());
     let word = colours.paint(word, ContentStyle::new().with(colour).bold());
-    let name = if picture.cluster.is_empty() { "without a name" } else { &picture.cluster };
-    format!("Cluster {name}: {word}; {members} of {all} nodes are there\n")
+    let name = if picture.cluster.is_empty() { "(unnamed)" } else { &picture.cluster };
+    format!("Cluster {name}: {word}; {members} of {all} nodes online\n")
 }
 
 fn trouble(problem: &Problem, colours: Colours) -> String {
@@ -103,23 +103,23 @@ mod tests {
     fn a_screen_says_it_all() {
         let shown = text(&healthy(), Colours::No);
         let expected = "\
-Cluster lab: all is well; 3 of 3 nodes are there
+Cluster lab: healthy; 3 of 3 nodes online
 
 Quorum    yes: 3 of 3 votes, 2 needed
-Ring      1.1c, udpu, a node counts as lost after 1650 ms
+Ring      1.1c, udpu, token timeout 1650 ms
 Messages  1200/s sent, 3600/s delivered
-Packets   400/s sent, 800/s received, 0/s sent again
+Packets   400/s sent, 800/s received, 0/s retransmits
 
 ID  NODE   STATE      VOTES  LINKS
  1  node1  this node      1  192.0.2.1
- 2  node2  member         1  192.0.2.2
- 3  node3  member         1  192.0.2.3
+ 2  node2  online         1  192.0.2.2
+ 3  node3  online         1  192.0.2.3
 
-PROGRAM          PID  REQUESTS/S  EVENTS/S  SERVICES  STATE
+CLIENT           PID  REQUESTS/S  EVENTS/S  SERVICES  STATE
 pacemaker-attrd   81        1200      3600  cpg
 pacemaker-based   82         0.5       1.5  cpg
 
-GROUP  MEMBERS  ON
+GROUP  MEMBERS  NODES
 attrd        3  node1 node2 node3
 ";
         assert_eq!(shown, expected);
@@ -133,18 +133,18 @@ attrd        3  node1 node2 node3
         picture.nodes.truncate(1);
         picture.ring.transport = "none".to_owned();
         let shown = text(&picture, Colours::No);
-        assert!(shown.starts_with("Cluster without a name: all is well; 1 of 1 nodes are there\n"), "{shown}");
-        assert!(shown.contains("\nRing      1.1c, this node by itself\n"), "{shown}");
+        assert!(shown.starts_with("Cluster (unnamed): healthy; 1 of 1 nodes online\n"), "{shown}");
+        assert!(shown.contains("\nRing      1.1c, single node\n"), "{shown}");
     }
 
     #[test]
     fn trouble_stands_at_the_top() {
         let shown = text(&alone(), Colours::No);
         let lines: Vec<&str> = shown.lines().collect();
-        assert_eq!(lines[0], "Cluster lab: DOES NOT WORK; 1 of 3 nodes are there");
-        assert_eq!(lines[1], "!! No quorum: 1 of 3 votes, 2 needed. Nothing may run here");
+        assert_eq!(lines[0], "Cluster lab: not quorate; 1 of 3 nodes online");
+        assert_eq!(lines[1], "!! No quorum: 1 of 3 votes, 2 needed. Activity blocked");
         assert!(lines[2].starts_with("   Bring nodes back"), "{shown}");
-        assert!(shown.contains(" 2  node2  GONE "), "{shown}");
+        assert!(shown.contains(" 2  node2  offline "), "{shown}");
         assert!(text(&alone(), Colours::Yes).contains("\u{1b}["));
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use evensong_command::groups::{self, escaped};
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
-use evensong_command::{code_name, instance, Failure, Maps, Service, Session};
+use evensong_command::{code_name, corosync_is_running, instance, Failure, Maps, Service, Session};
 use evensong_daemon::net::way::longest_packet;
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
@@ -49,21 +49,20 @@ pub struct Source {
 }
 
 fn lost(error: Status) -> Failure {
-    Failure::connect(&format!("The daemon does not answer any more: {}", code_name(error)), error)
+    Failure::connect(&format!("Lost the connection to the daemon: {}", code_name(error)), error)
 }
 
 impl Source {
     /// Connects.
     pub fn open() -> Result<Source, Failure> {
         let failed = |error| {
-            let mut failure = Failure::connect("The state of the cluster is not known", error);
+            let mut failure = Failure::connect("Cannot get the cluster status", error);
             if error == Status::Library {
                 failure.text += &match instance() {
-                    None => {
-                        "\nTo start it: systemctl start evensongd. Why it ended: journalctl -u evensongd".to_owned()
-                    }
+                    None if corosync_is_running() => "\nTo query corosync, use its own corosync-quorumtool".to_owned(),
+                    None => "\nTo start it: systemctl start evensongd. Its log: journalctl -u evensongd".to_owned(),
                     Some(folder) => format!(
-                        "\nEVENSONG_RUN_DIR names that instance. To start it: EVENSONG_RUN_DIR={} evensongd -f",
+                        "\nEVENSONG_RUN_DIR selects this instance. To start it: EVENSONG_RUN_DIR={} evensongd -f",
                         folder.display()
                     ),
                 };
@@ -150,7 +149,7 @@ impl Source {
                     return Ok(Partition { quorate, ring, members });
                 }
                 Some(_) => {}
-                None => return Err(Failure::new("The daemon does not tell who is on its ring")),
+                None => return Err(Failure::new("Timed out waiting for the daemon to report the membership")),
             }
         }
     }

@@ -69,11 +69,11 @@ fn text(picture: &Picture, compared: Option<&Comparison>, map: &Map, figures: &[
     text += "\nCONFIGURATION FILE\n";
     match compared {
         Some(compared) => file(compared, map, &mut text),
-        None => text += "there is none: built-in defaults\n",
+        None => text += "none: using built-in defaults\n",
     }
-    text += "\nCONFIGURATION IN FORCE\n";
+    text += "\nACTIVE CONFIGURATION\n";
     put(map.iter(""), &mut text);
-    text += "\nFIGURES\n";
+    text += "\nSTATISTICS\n";
     put(figures.iter().map(|(key, value)| (key.as_str(), value)), &mut text);
     text
 }
@@ -88,13 +88,13 @@ fn file(compared: &Comparison, map: &Map, text: &mut String) {
     let path = compared.file.display();
     let differences: Vec<_> = compared.changes.iter().filter_map(|change| difference(change, map)).collect();
     *text += &match (compared.good, differences.len()) {
-        (false, _) => format!("{path} has errors: the daemon would not take it\n"),
-        (true, 0) => format!("{path} is in force\n"),
-        (true, count) => format!("{path} differs in {count} keys: corosync-cfgtool -R puts it in force\n"),
+        (false, _) => format!("{path} has errors: the daemon would reject it\n"),
+        (true, 0) => format!("{path} matches the active configuration\n"),
+        (true, count) => format!("{path} differs in {count} keys: reload it with corosync-cfgtool -R\n"),
     };
     for (key, in_force, in_file) in differences {
-        let [in_force, in_file] = [in_force, in_file].map(|value| value.map_or_else(|| "nothing".to_owned(), shown));
-        let _infallible = writeln!(text, "{key}: {in_force} in force, {in_file} in the file");
+        let [in_force, in_file] = [in_force, in_file].map(|value| value.map_or_else(|| "unset".to_owned(), shown));
+        let _infallible = writeln!(text, "{key}: {in_force} active, {in_file} in the file");
     }
     for problem in &compared.problems {
         let _infallible = writeln!(text, "{problem}");
@@ -118,11 +118,11 @@ mod tests {
         let compared =
             Comparison { file: "c.conf".into(), problems: vec!["c.conf:3: warning".to_owned()], good: true, changes };
         let shown = text(&healthy(), Some(&compared), &map, &[("stats.a".to_owned(), Value::U64(7))]);
-        let expected = "\nc.conf differs in 2 keys: corosync-cfgtool -R puts it in force\n\
-                        totem.token: 1000 in force, 3000 in the file\nquorum.two_node: 1 in force, nothing in the file\n\
+        let expected = "\nc.conf differs in 2 keys: reload it with corosync-cfgtool -R\n\
+                        totem.token: 1000 active, 3000 in the file\nquorum.two_node: 1 active, unset in the file\n\
                         c.conf:3: warning\n";
         assert!(shown.contains(expected), "{shown}");
-        assert!(shown.contains("\nCONFIGURATION IN FORCE\nquorum.two_node: 1\n") && shown.ends_with("stats.a: 7\n"));
+        assert!(shown.contains("\nACTIVE CONFIGURATION\nquorum.two_node: 1\n") && shown.ends_with("stats.a: 7\n"));
         let json = as_object(&compared, &map);
         assert_eq!(json["differences"][1], json!({ "key": "quorum.two_node", "in_force": "1", "in_file": null }));
     }

@@ -44,10 +44,10 @@ pub fn nodes(picture: &Picture) -> Table {
     let row = |node: &Node| {
         let state = match node {
             Node { local: true, .. } => "this node",
-            Node { member: true, .. } => "member",
-            Node { speaks: Some(_), .. } => "OTHER PROTOCOL",
-            Node { seen: true, .. } => "GONE",
-            Node { .. } => "NOT THERE",
+            Node { member: true, .. } => "online",
+            Node { speaks: Some(_), .. } => "incompatible",
+            Node { seen: true, .. } => "offline",
+            Node { .. } => "offline (never seen)",
         };
         let broken = |link: usize| node.links.iter().any(|other| usize::from(other.link) == link && !other.connected);
         let address = |(link, address): (usize, &String)| {
@@ -67,8 +67,8 @@ pub fn nodes(picture: &Picture) -> Table {
 pub fn clients<'a>(clients: impl IntoIterator<Item = &'a Client>) -> Table {
     let row = |client: &Client| {
         let state = match client {
-            Client { waiting: 1.., .. } => "DOES NOT READ",
-            Client { held_back: true, .. } => "held back",
+            Client { waiting: 1.., .. } => "not reading",
+            Client { held_back: true, .. } => "blocked",
             _ => "",
         };
         let rates = [client.requests_per_second, client.events_per_second].map(rate);
@@ -77,7 +77,7 @@ pub fn clients<'a>(clients: impl IntoIterator<Item = &'a Client>) -> Table {
         let cells = vec![program, pid, requests, events, client.services.join(" "), state.to_owned()];
         (if client.waiting > 0 { Look::Bad } else { Look::Plain }, cells)
     };
-    let head = &["PROGRAM", " PID", " REQUESTS/S", " EVENTS/S", "SERVICES", "STATE"];
+    let head = &["CLIENT", " PID", " REQUESTS/S", " EVENTS/S", "SERVICES", "STATE"];
     Table { head, rows: clients.into_iter().map(row).collect() }
 }
 
@@ -90,9 +90,16 @@ pub fn groups<'a>(picture: &Picture, groups: impl IntoIterator<Item = &'a Group>
         };
         let by_node = group.members.chunk_by(|one, other| one.node == other.node);
         let members: Vec<String> = by_node.map(|run| member(run[0].node, run.len())).collect();
-        (Look::Plain, vec![group.name.clone(), group.members.len().to_string(), members.join(" ")])
+        (Look::Plain, vec![without_nul(&group.name).to_owned(), group.members.len().to_string(), members.join(" ")])
     };
-    Table { head: &["GROUP", " MEMBERS", "ON"], rows: groups.into_iter().map(row).collect() }
+    Table { head: &["GROUP", " MEMBERS", "NODES"], rows: groups.into_iter().map(row).collect() }
+}
+
+/// An escaped group name without the terminating NUL that clients such as Pacemaker include.
+fn without_nul(name: &str) -> &str {
+    // After an odd number of backslashes, the suffix is literal text.
+    let is_complete = |rest: &&str| rest.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 0;
+    name.strip_suffix(r"\x00").filter(|rest| !rest.is_empty()).filter(is_complete).unwrap_or(name)
 }
 
 /// A number of things in a second, short.
@@ -119,14 +126,14 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
             quorum.expected_votes,
             quorum.needed_votes
         ),
-        None => "not configured: every partition may act".to_owned(),
+        None => "no provider: every partition is quorate".to_owned(),
     };
     let mut lines = vec![("Quorum", votes)];
     lines.push((
         "Ring",
         match picture.nodes.len() {
-            0 | 1 => format!("{}, this node by itself", ring.id),
-            _ => format!("{}, {}, a node counts as lost after {} ms", ring.id, ring.transport, ring.token_timeout_ms),
+            0 | 1 => format!("{}, single node", ring.id),
+            _ => format!("{}, {}, token timeout {} ms", ring.id, ring.transport, ring.token_timeout_ms),
         },
     ));
     if let Some(rates) = &picture.rates {
@@ -139,7 +146,7 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
         ]
         .map(rate);
         lines.push(("Messages", format!("{sent}/s sent, {delivered}/s delivered")));
-        let packets = format!("{packets_sent}/s sent, {packets_received}/s received, {resent}/s sent again");
+        let packets = format!("{packets_sent}/s sent, {packets_received}/s received, {resent}/s retransmits");
         lines.push(("Packets", packets));
     }
     lines
@@ -148,6 +155,17 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_terminating_nul_is_hidden() {
+        let shown = |name: &str| {
+            let group = Group { name: name.to_owned(), members: Vec::new() };
+            groups(&Picture::default(), [&group]).rows[0].1[0].clone()
+        };
+        assert_eq!([r"crmd\x00", r"a\\\x00"].map(shown), ["crmd", r"a\\"]);
+        let unchanged = ["crmd", r"a\x00b", r"a\\x00", r"\x00"];
+        assert_eq!(unchanged.map(shown), unchanged);
+    }
 
     #[test]
     fn rates_are_short() {

@@ -15,20 +15,20 @@ use serde::Serialize;
 /// Shortest and longest key, in bytes.
 const SIZES: std::ops::RangeInclusive<usize> = 128..=4096;
 
-/// Makes a key that all nodes of a cluster share
+/// Generate the authentication key shared by all cluster nodes
 #[derive(Parser)]
 #[command(name = "corosync-keygen", args_override_self = true)]
 struct Arguments {
-    /// File for the key
+    /// Output file
     #[arg(short, long, value_name = "FILE", default_value = "/etc/corosync/authkey")]
     key_file: PathBuf,
-    /// Where randomness comes from
+    /// Source of random bytes
     #[arg(short, long, value_name = "FILE", default_value = "/dev/urandom")]
     random_file: PathBuf,
-    /// No effect, as in the original
+    /// Ignored; accepted for compatibility
     #[arg(short, long)]
     less_secure: bool,
-    /// Bytes in the key
+    /// Key length in bytes
     #[arg(short, long, default_value = "256", value_parser = size)]
     size: usize,
     /// Print JSON

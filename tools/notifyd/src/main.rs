@@ -13,32 +13,32 @@ use evensong_command::Failure;
 use tell::Tellers;
 use watch::Watch;
 
-/// Tells what happens in the cluster: members, quorum, links, programs that connect
+/// Report membership, quorum, link and client connection events
 #[derive(Parser)]
 #[command(name = "corosync-notifyd", args_override_self = true, disable_help_flag = true)]
 struct Arguments {
-    /// Stay in the foreground
+    /// Run in the foreground
     #[arg(short)]
     foreground: bool,
     /// Write events to the system log
     #[arg(short)]
     log: bool,
-    /// Print events too, on standard error; needs -f, turns on -l
+    /// Also print events on standard error; requires -f, implies -l
     #[arg(short = 'o')]
     print: bool,
     /// Send events as D-Bus signals of org.corosync
     #[arg(short)]
     dbus: bool,
-    /// Show addresses of nodes, do not look up their names
+    /// Do not resolve node addresses to names
     #[arg(short)]
     numeric: bool,
     /// Not supported: SNMP traps
     #[arg(short)]
     snmp: bool,
-    /// Not supported: where SNMP traps go
+    /// Not supported: SNMP manager address
     #[arg(short, value_name = "MANAGER")]
     manager: Option<String>,
-    /// Without effect: community of SNMP traps
+    /// Ignored: SNMP community
     #[arg(short, value_name = "COMMUNITY")]
     community: Option<String>,
     /// Show this help
@@ -52,7 +52,7 @@ impl Arguments {
         if self.snmp || self.manager.is_some() {
             return Some(
                 "Not compiled with SNMP support enabled, exiting.\n\
-                 Use -d: a program that listens to D-Bus can send traps",
+                 Use -d: a D-Bus listener can forward events as traps",
             );
         }
         if !(self.log || self.print || self.dbus) {

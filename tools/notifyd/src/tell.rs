@@ -113,7 +113,7 @@ impl Bus {
 
     fn first_failure(&mut self, done: zbus::Result<()>) -> Option<String> {
         let known = std::mem::replace(&mut self.failing, done.is_err());
-        done.err().filter(|_| !known).map(|error| format!("D-Bus gets no events: {error}"))
+        done.err().filter(|_| !known).map(|error| format!("Cannot send events to D-Bus: {error}"))
     }
 }
 

@@ -24,14 +24,14 @@ const FOREVER: Duration = Duration::from_secs(1 << 30);
 /// The switches that say what to do: the last one counts, as with the original.
 const ACTIONS: [&str; 6] = ["status", "monitor", "list", "votes", "expected", "unregister"];
 
-/// Shows quorum, votes and members of this node's partition
+/// Show quorum, votes and members of this node's partition
 #[derive(Parser)]
 #[command(name = "corosync-quorumtool", args_override_self = true)]
 struct Arguments {
-    /// Show quorum, votes and members (default); the status is 2 without quorum
+    /// Show quorum, votes and members (default); exits with 2 if not quorate
     #[arg(short, overrides_with_all = ACTIONS)]
     status: bool,
-    /// The same, again whenever it changes
+    /// Monitor: print the status on every change
     #[arg(short, overrides_with_all = ACTIONS)]
     monitor: bool,
     /// Show members
@@ -40,7 +40,7 @@ struct Arguments {
     /// Show all addresses of each node
     #[arg(short)]
     all: bool,
-    /// Show the column of quorum devices always
+    /// Always include the Qdevice column
     #[arg(short)]
     parsable: bool,
     /// Set the votes of this node, or of the one given by -n
@@ -49,7 +49,7 @@ struct Arguments {
     /// The node for -v
     #[arg(short, value_name = "NODE", value_parser = node_id, allow_negative_numbers = true)]
     node: Option<u32>,
-    /// Set the votes that are expected in the whole cluster
+    /// Set the cluster's expected votes
     #[arg(short, value_name = "VOTES", overrides_with_all = ACTIONS, value_parser = expected, allow_negative_numbers = true)]
     expected: Option<u32>,
     /// Show node ids in hexadecimal
@@ -58,10 +58,10 @@ struct Arguments {
     /// Show addresses, not names
     #[arg(short)]
     ip: bool,
-    /// Order of the nodes: by address, name or id
+    /// Sort nodes by address, name or id
     #[arg(short, value_name = "ORDER", value_enum, default_value = "a")]
     order: Order,
-    /// Take this node's quorum device away. Dangerous: its votes are gone
+    /// Forcibly unregister the local quorum device. Dangerous: its votes are lost
     #[arg(short = 'f', overrides_with_all = ACTIONS)]
     unregister: bool,
     /// Show the version
@@ -75,7 +75,7 @@ struct Arguments {
 /// Order of the nodes.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Order {
-    /// As on the ring
+    /// In ring order
     A,
     /// By name
     N,

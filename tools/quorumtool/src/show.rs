@@ -81,7 +81,7 @@ pub fn all(cluster: &Cluster, partition: &Partition, style: Style) -> Result<(),
         // The original asks votequorum although it is not there.
         None => {
             let text = "Unable to start votequorum status tracking: CS_ERR_BAD_HANDLE\n\
-                        No quorum provider is configured: every partition may act";
+                        No quorum provider is configured: every partition is quorate";
             return Err(Failure::new(text));
         }
     };

@@ -33,12 +33,12 @@ type News = Result<Picture, String>;
 /// Shows it until the user has seen enough.
 pub fn run(interval: Duration) -> Result<(), Failure> {
     if !(std::io::stdin().is_terminal() && std::io::stdout().is_terminal()) {
-        return Err(Failure::new("evensong top needs a terminal; evensong status prints the same once"));
+        return Err(Failure::new("evensong top needs a terminal; use evensong status instead"));
     }
     // Before the screen changes, so that a missing daemon is told as everywhere.
     let mut source = Source::open()?;
     let first = source.look()?;
-    let broken = |error: std::io::Error| Failure::new(format!("The terminal does not work: {error}"));
+    let broken = |error: std::io::Error| Failure::new(format!("Terminal error: {error}"));
     let ended = Arc::new(AtomicBool::new(false));
     for signal in ENDINGS {
         signal_hook::flag::register(signal, ended.clone()).map_err(broken)?;
@@ -103,7 +103,7 @@ fn wait_for_keys() -> std::io::Result<bool> {
     };
     let seen = terminal[0].revents().unwrap_or(PollFlags::empty());
     if seen.intersects(PollFlags::POLLHUP | PollFlags::POLLERR | PollFlags::POLLNVAL) {
-        return Err(std::io::Error::other("it was closed"));
+        return Err(std::io::Error::other("hangup"));
     }
     Ok(seen.contains(PollFlags::POLLIN))
 }

@@ -24,18 +24,18 @@ const PROBLEM_LINES: usize = 6;
 const LIST_LEAST: u16 = 5;
 
 const HELP: &str = "
- Tab, g, p   programs of this node, process groups of the cluster
- s           another order
+ Tab, p, g   switch between local clients (p) and process groups (g)
+ s           change the sort order
  up, down    scroll (also page up, page down, home, end)
- space       hold the picture, let it go on
- +, -        look more often, less often
- Ctrl-Z      stop, until the shell's fg
- q, Esc      end
+ space       pause or resume updates
+ +, -        shorten or lengthen the refresh interval
+ Ctrl-Z      suspend
+ q, Esc      quit
 
- In red is what is wrong. What to do about it stands below it.
- REQUESTS/S  what a program asks of the daemon, messages that it sends included
- EVENTS/S    what it gets: messages, changes of members
- held back   it may not send, because somebody in its group reads too slowly";
+ Problems are listed at the top, each followed by a suggested remedy.
+ REQUESTS/S  requests from the client, including messages sent
+ EVENTS/S    messages and membership changes delivered to the client
+ blocked     flow control: a member of the client's group reads too slowly";
 
 /// What a key asks of the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,7 +180,7 @@ impl Screen {
         frame.render_widget(Paragraph::new(summary), areas[3]);
         frame.render_widget(Paragraph::new(nodes), areas[5]);
         self.draw_list(frame, areas[7]);
-        let keys = " q end   Tab programs/groups   s order   space hold   +/- pace   ? help";
+        let keys = " q quit   Tab clients/groups   s sort   space pause   +/- interval   ? help";
         frame.render_widget(Line::from(keys).reversed(), areas[8]);
         if self.help {
             let area = area.intersection(Rect { x: 0, y: 1, width: 80, height: HELP.lines().count() as u16 + 1 });
@@ -193,12 +193,12 @@ impl Screen {
         let picture = &self.picture;
         let worst = picture.problems.iter().map(|problem| problem.severity).max();
         let (word, colour) = match worst {
-            _ if self.silence().is_some() => ("NOT KNOWN", Color::Red),
-            Some(Severity::Critical) => ("DOES NOT WORK", Color::Red),
-            Some(Severity::Warning) => ("works, with trouble", Color::Yellow),
-            None => ("all is well", Color::Green),
+            _ if self.silence().is_some() => ("unknown", Color::Red),
+            Some(Severity::Critical) => ("not quorate", Color::Red),
+            Some(Severity::Warning) => ("degraded", Color::Yellow),
+            None => ("healthy", Color::Green),
         };
-        let pace = if self.held { "HELD".to_owned() } else { format!("every {} s", self.interval.as_secs_f64()) };
+        let pace = if self.held { "paused".to_owned() } else { format!("every {} s", self.interval.as_secs_f64()) };
         let (members, all) = (picture.members(), picture.nodes.len());
         let rest = format!("  {members} of {all} nodes  seen from {}  {pace}", picture.title(picture.node));
         let word = Span::from(format!(" {word} ")).style(Style::new().fg(Color::Black).bg(colour).bold());
@@ -212,7 +212,7 @@ impl Screen {
             // The first line says what failed, the second why.
             Some(why) => why.lines().take(2).last().map(str::to_owned),
             None if silent > self.interval + PATIENCE => {
-                Some(format!("The daemon has not answered for {} s: it is stopped, or hangs", silent.as_secs()))
+                Some(format!("The daemon has not responded for {} s: it is stopped or hung", silent.as_secs()))
             }
             None => None,
         }
@@ -221,7 +221,7 @@ impl Screen {
     fn problems(&self, width: usize) -> Vec<Line<'static>> {
         let style = |severity| Style::new().fg(if severity == Severity::Critical { Color::Red } else { Color::Yellow });
         let silence = self.silence().map(|why| {
-            let advice = "What stands below was so before. Looking for the daemon again and again";
+            let advice = "Showing the last known state while reconnecting";
             (Severity::Critical, why, advice.to_owned())
         });
         let known = self.picture.problems.iter();
@@ -267,7 +267,7 @@ impl Screen {
             }
         };
         let (programs, groups) = (self.picture.clients.len(), self.picture.groups.len());
-        let mut title = vec![tab(List::Programs, "Programs", programs), tab(List::Groups, "Groups", groups)];
+        let mut title = vec![tab(List::Programs, "Clients", programs), tab(List::Groups, "Groups", groups)];
         let last = (self.above + self.visible).min(rows.len());
         let part = if rows.len() > self.visible { format!("  {} to {last}", self.above + 1) } else { String::new() };
         title.push(Span::from(format!("  {order}{part}")));
@@ -346,20 +346,20 @@ mod tests {
     #[test]
     fn a_healthy_cluster_on_a_small_terminal() {
         let lines = shown(&mut Screen::new(healthy(), SECOND), 80, 24);
-        assert_eq!(lines[0], "lab   all is well   3 of 3 nodes  seen from node1  every 1 s");
+        assert_eq!(lines[0], "lab   healthy   3 of 3 nodes  seen from node1  every 1 s");
         assert_eq!(lines[2], "Quorum    yes: 3 of 3 votes, 2 needed");
         assert_eq!(lines[7], "ID  NODE   STATE      VOTES  LINKS");
-        assert_eq!(lines[12], " Programs 2  Groups 1   busiest first");
+        assert_eq!(lines[12], " Clients 2  Groups 1   busiest first");
         assert!(lines[14].starts_with("pacemaker-attrd   81        1200      3600  cpg"), "{lines:#?}");
-        assert!(lines[23].starts_with(" q end"), "{lines:#?}");
+        assert!(lines[23].starts_with(" q quit"), "{lines:#?}");
     }
 
     #[test]
     fn trouble_stands_at_the_top_and_leaves_room_for_the_rest() {
         let lines = shown(&mut Screen::new(alone(), SECOND), 80, 24);
-        assert!(lines[0].starts_with("lab   DOES NOT WORK   1 of 3 nodes"), "{lines:#?}");
-        assert_eq!(lines[1], "! No quorum: 1 of 3 votes, 2 needed. Nothing may run here");
-        assert!(lines.iter().any(|line| line.contains("node3  GONE")), "{lines:#?}");
+        assert!(lines[0].starts_with("lab   not quorate   1 of 3 nodes"), "{lines:#?}");
+        assert_eq!(lines[1], "! No quorum: 1 of 3 votes, 2 needed. Activity blocked");
+        assert!(lines.iter().any(|line| line.contains("node3  offline")), "{lines:#?}");
         assert!(lines.iter().any(|line| line.starts_with("pacemaker-based")), "{lines:#?}");
     }
 
@@ -385,11 +385,11 @@ mod tests {
     #[test]
     fn a_daemon_that_is_gone_is_told_and_comes_back() {
         let mut screen = Screen::new(healthy(), SECOND);
-        screen.hear(Err("Could not\nNobody answers at ipc.sock: is the daemon running?".to_owned()));
+        screen.hear(Err("Could not\nCannot connect to ipc.sock: is evensongd running?".to_owned()));
         let lines = shown(&mut screen, 80, 24);
-        assert!(lines[0].contains("NOT KNOWN") && lines[1].starts_with("! Nobody answers"), "{lines:#?}");
+        assert!(lines[0].contains("unknown") && lines[1].starts_with("! Cannot connect"), "{lines:#?}");
         screen.hear(Ok(healthy()));
-        assert!(shown(&mut screen, 80, 24)[0].contains("all is well"));
+        assert!(shown(&mut screen, 80, 24)[0].contains("healthy"));
     }
 
     #[test]
