@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{stage, Program};
-use serde_json::Value;
+use serde_json::{json, Value};
 
 /// The schema that comes with the commands.
 pub struct Schema(Value);
@@ -48,58 +48,36 @@ impl Schema {
     /// Panics with all that does not fit.
     pub fn check(&self, name: &str, printed: &str) {
         let value: Value = serde_json::from_str(printed).unwrap_or_else(|error| panic!("{name}: {error}: {printed}"));
-        let faults = self.faults(&self.0["$defs"][name], &value, name);
+        let faults = self.faults(name, &value);
         assert!(faults.is_empty(), "{faults:#?}\n{printed}");
     }
 
-    /// What is wrong with a value. A word of the schema that is not known here is one that nobody checks.
-    fn faults(&self, rule: &Value, value: &Value, at: &str) -> Vec<String> {
-        let fault = |what: &str| vec![format!("{at}: {what}: {value}")];
-        let judge = |(word, wanted): (&String, &Value)| {
-            let listed = || wanted.as_array().expect("a list");
-            let named = |name: &Value| value.get(name.as_str().expect("a name")).is_some();
-            let inner = |(name, rule): (&String, &Value)| {
-                value.get(name).map_or(Vec::new(), |value| self.faults(rule, value, &format!("{at}.{name}")))
-            };
-            match word.as_str() {
-                "description" => Vec::new(),
-                "$ref" => {
-                    let name = wanted.as_str().and_then(|name| name.strip_prefix("#/$defs/")).expect("a definition");
-                    self.faults(&self.0["$defs"][name], value, at)
-                }
-                "type" if is(value, wanted) => Vec::new(),
-                "enum" if listed().contains(value) => Vec::new(),
-                "anyOf" if listed().iter().any(|rule| self.faults(rule, value, at).is_empty()) => Vec::new(),
-                "required" if listed().iter().all(named) => Vec::new(),
-                "properties" => wanted.as_object().expect("rules by name").iter().flat_map(inner).collect(),
-                "additionalProperties" => {
-                    let keys = value.as_object().into_iter().flat_map(|object| object.keys());
-                    keys.filter(|key| rule["properties"].get(key).is_none()).flat_map(|key| fault(key)).collect()
-                }
-                "items" => {
-                    let items = value.as_array().into_iter().flatten();
-                    items.flat_map(|item| self.faults(wanted, item, at)).collect()
-                }
-                "type" | "enum" | "anyOf" | "required" => fault(&format!("{word} is {wanted}")),
-                other => panic!("{at}: {other} is not checked"),
-            }
-        };
-        rule.as_object().unwrap_or_else(|| panic!("{at} is not defined")).iter().flat_map(judge).collect()
+    /// The errors from validating a value against one definition.
+    fn faults(&self, name: &str, value: &Value) -> Vec<String> {
+        let mut schema = self.0.clone();
+        schema["$ref"] = format!("#/$defs/{name}").into();
+        let validator = jsonschema::validator_for(&schema).unwrap_or_else(|error| panic!("{name}: {error}"));
+        validator.iter_errors(value).map(|error| format!("{name}{}: {error}", error.instance_path())).collect()
     }
 }
 
-fn is(value: &Value, wanted: &Value) -> bool {
-    let one = |name: &Value| match name.as_str() {
-        Some("null") => value.is_null(),
-        Some("boolean") => value.is_boolean(),
-        Some("string") => value.is_string(),
-        Some("number") => value.is_number(),
-        Some("integer") => value.is_i64() || value.is_u64(),
-        Some("array") => value.is_array(),
-        Some("object") => value.is_object(),
-        _ => panic!("{name} is no type"),
-    };
-    wanted.as_array().map_or_else(|| one(wanted), |any| any.iter().any(one))
+#[test]
+fn the_schema_rejects_unknown_missing_and_mistyped_fields() {
+    let printed = Program::new(stage::usr().join("bin/evensong")).arg("schema").run();
+    let schema = Schema(serde_json::from_str(&printed.expect_success().stdout).expect("JSON"));
+    for (name, value, errors) in [
+        ("outcome", json!({ "done": true, "error": null }), 0),
+        ("outcome", json!({ "done": true }), 1),
+        ("groups", json!([{ "group": "a" }]), 0),
+        ("groups", json!([{ "group": "a", "members": [{ "node": 1, "pid": 2, "extra": 3 }] }]), 1),
+        ("members", json!([{ "node": 1, "name": "a", "local": true }]), 0),
+        ("members", json!([{ "node": 1, "name": "a", "local": true, "votes": null }]), 1),
+        ("change", json!({ "event": "create", "key": "a", "type": "u8", "value": 1 }), 0),
+        ("change", json!({ "event": "rename", "key": "a", "type": "u24", "value": [] }), 3),
+    ] {
+        let faults = schema.faults(name, &value);
+        assert_eq!(faults.len(), errors, "{value}: {faults:?}");
+    }
 }
 
 /// Case F07.

@@ -9,12 +9,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use chrono::{DateTime, Local};
 use clap::Parser;
+use evensong_command::output::Record;
 use evensong_command::{code_name, print, print_json, Failure, Maps};
 use evensong_core::flight::{self, Entry};
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::Value;
-use serde::Serialize;
 
 /// Words for priorities, from 0 on.
 const PRIORITIES: [&str; 9] = ["emerg", "alert", "crit", "error", "warning", "notice", "info", "debug", "trace"];
@@ -30,14 +30,6 @@ struct Arguments {
     json: bool,
 }
 
-#[derive(Serialize)]
-struct Shown<'a> {
-    time: String,
-    priority: &'a str,
-    place: &'a str,
-    text: &'a str,
-}
-
 fn main() -> ExitCode {
     evensong_command::main(run)
 }
@@ -46,7 +38,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     let path = arguments.file.map_or_else(dump, Ok)?;
     let entries = read(&path)?;
     if arguments.json {
-        let shown = entries.iter().map(|entry| Shown {
+        let shown = entries.iter().map(|entry| Record {
             time: time(entry).map(|time| time.to_rfc3339()).unwrap_or_default(),
             priority: priority(entry),
             place: &entry.place,

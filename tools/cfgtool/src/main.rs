@@ -7,12 +7,12 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
+use evensong_command::output::cfg::Outcome;
 use evensong_command::{code_name, complain, print, print_json, Failure, Service, Session};
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::NodeId;
 use evensong_proto::Status;
-use serde::Serialize;
 
 /// What a node that is killed writes into its log.
 const REASON: &str = "Killed by corosync-cfgtool";
@@ -106,14 +106,6 @@ fn ask(session: &Session, request: Request) -> Result<Answer, Status> {
         Some(ControlAnswer::Cfg(answer)) => Ok(answer),
         _ => Err(Status::Library),
     }
-}
-
-/// What an action came to, for `--json`.
-#[derive(Serialize)]
-struct Outcome {
-    done: bool,
-    /// Name of the error.
-    error: Option<String>,
 }
 
 fn tell(json: bool, text: &str, result: Result<(), Status>) -> Result<(), Failure> {

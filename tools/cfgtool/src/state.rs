@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use evensong_command::output::cfg::{Endpoint, Link, Links, Nodes, Peer, PeerLink};
 use evensong_command::{complain, print, print_json, Failure, Maps};
 use evensong_proto::cfg::{Answer, LinkStatus, Request};
 use evensong_proto::ids::NodeId;
 use evensong_proto::Status;
-use serde::Serialize;
 
 use crate::{ask, connect};
 
@@ -29,55 +29,6 @@ struct Node {
     reachable: bool,
     versions: Vec<u8>,
     links: Vec<LinkStatus>,
-}
-
-/// For `--json`.
-#[derive(Serialize)]
-struct Shown<'a, T> {
-    node: u32,
-    transport: &'a str,
-    #[serde(flatten)]
-    what: T,
-}
-
-#[derive(Serialize)]
-struct Links<'a> {
-    links: Vec<ShownLink<'a>>,
-}
-
-#[derive(Serialize)]
-struct ShownLink<'a> {
-    link: u8,
-    address: &'a str,
-    nodes: Vec<ShownEnd>,
-}
-
-#[derive(Serialize)]
-struct ShownEnd {
-    node: u32,
-    own: bool,
-    enabled: bool,
-    connected: bool,
-}
-
-#[derive(Serialize)]
-struct Nodes<'a> {
-    nodes: Vec<ShownNode<'a>>,
-}
-
-#[derive(Serialize)]
-struct ShownNode<'a> {
-    node: u32,
-    links: Vec<ShownWay<'a>>,
-}
-
-#[derive(Serialize)]
-struct ShownWay<'a> {
-    link: u8,
-    source: &'a str,
-    destination: &'a str,
-    connected: bool,
-    mtu: u32,
 }
 
 impl State {
@@ -135,10 +86,6 @@ impl State {
         format!("Local node ID {}, transport {}\n", self.own, self.transport)
     }
 
-    fn json<T: Serialize>(&self, what: T) -> Result<(), Failure> {
-        print_json(&Shown { node: self.own, transport: &self.transport, what })
-    }
-
     /// Link by link, with all nodes; only the one with this number or address, if any is named.
     pub fn show_links(&self, only: Option<&str>, brief: bool, json: bool) -> Result<(), Failure> {
         // A node has one link to itself, so another one tells which there are.
@@ -147,7 +94,7 @@ impl State {
         let links = other.into_iter().flat_map(|node| &node.links).filter(wanted);
         if json {
             let links = links.map(|link| self.shown_link(link)).collect();
-            return self.json(Links { links });
+            return print_json(&Links { node: self.own, transport: &self.transport, links });
         }
         let mut text = self.head();
         for link in links {
@@ -155,7 +102,7 @@ impl State {
             let _infallible = write!(text, "LINK ID {number} {}\n\taddr\t= {}\n", self.below(number), link.source);
             text += if brief { "\tstatus\t= " } else { "\tstatus:\n" };
             for end in self.shown_link(link).nodes {
-                text += &if brief { end.digit().to_string() } else { end.line() };
+                text += &if brief { digit(&end).to_string() } else { line(&end) };
             }
             text += if brief { "\n" } else { "" };
         }
@@ -169,24 +116,28 @@ impl State {
         name.parse() == Ok(number) || ends.any(|link| link.source == name || link.destination == name)
     }
 
-    fn shown_link<'a>(&self, link: &'a LinkStatus) -> ShownLink<'a> {
+    fn shown_link<'a>(&self, link: &'a LinkStatus) -> Link<'a> {
         let end = |node: &Node| {
             let status = node.links.iter().find(|other| other.number == link.number);
-            ShownEnd {
+            Endpoint {
                 node: node.id,
                 own: node.id == self.own,
                 enabled: status.is_some_and(|status| status.enabled),
                 connected: status.is_some_and(|status| status.connected),
             }
         };
-        ShownLink { link: link.number.0, address: &link.source, nodes: self.nodes.iter().map(end).collect() }
+        Link { link: link.number.0, address: &link.source, nodes: self.nodes.iter().map(end).collect() }
     }
 
     /// Other nodes that can be reached, with their links.
     pub fn show_nodes(&self, json: bool) -> Result<(), Failure> {
         let nodes = self.nodes.iter().filter(|node| node.reachable && node.id != self.own);
         if json {
-            return self.json(Nodes { nodes: nodes.map(shown_node).collect() });
+            return print_json(&Nodes {
+                node: self.own,
+                transport: &self.transport,
+                nodes: nodes.map(shown_node).collect(),
+            });
         }
         let mut text = self.head();
         for node in nodes {
@@ -221,30 +172,28 @@ fn below(maps: &Maps) -> BTreeMap<u8, String> {
     keys.iter().filter_map(transport).collect()
 }
 
-fn shown_node(node: &Node) -> ShownNode<'_> {
+fn shown_node(node: &Node) -> Peer<'_> {
     let way = |link: &'_ LinkStatus| (link.number.0, link.connected, link.mtu);
     let links = node.links.iter().filter(|link| link.enabled).map(|status| {
         let (link, connected, mtu) = way(status);
-        ShownWay { link, source: &status.source, destination: &status.destination, connected, mtu }
+        PeerLink { link, source: &status.source, destination: &status.destination, connected, mtu }
     });
-    ShownNode { node: node.id, links: links.collect() }
+    Peer { node: node.id, links: links.collect() }
 }
 
-impl ShownEnd {
-    /// 1: enabled, 2: connected, 3: both; `n` for this node.
-    fn digit(&self) -> char {
-        match self.own {
-            true => 'n',
-            false => char::from(b'0' + u8::from(self.enabled) + 2 * u8::from(self.connected)),
-        }
+/// 1: enabled, 2: connected, 3: both; `n` for this node.
+fn digit(end: &Endpoint) -> char {
+    match end.own {
+        true => 'n',
+        false => char::from(b'0' + u8::from(end.enabled) + 2 * u8::from(end.connected)),
     }
+}
 
-    fn line(&self) -> String {
-        let state = match (self.own, self.connected) {
-            (true, _) => "localhost",
-            (false, true) => "connected",
-            (false, false) => "disconnected",
-        };
-        format!("\t\tnodeid: {:>10}:\t{state}\n", self.node)
-    }
+fn line(end: &Endpoint) -> String {
+    let state = match (end.own, end.connected) {
+        (true, _) => "localhost",
+        (false, true) => "connected",
+        (false, false) => "disconnected",
+    };
+    format!("\t\tnodeid: {:>10}:\t{state}\n", end.node)
 }

@@ -4,6 +4,7 @@ use std::io::BufRead;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
+use evensong_command::output::cmap::Change;
 use evensong_command::{code_name, value, Failure, Maps};
 use evensong_proto::cmap::{Answer, Event, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
@@ -76,8 +77,7 @@ fn tell_all(maps: &Maps, style: Style) -> Result<(), Failure> {
 fn tell(word: &str, key: &str, value: &Value, style: Style) {
     let mut text = Vec::new();
     if style.json {
-        let mut object = value::json(key, value);
-        object["event"] = word.into();
+        let object = serde_json::json!(Change { event: word, key: value::json(key, value) });
         text.extend(format!("{object}\n").into_bytes());
     } else {
         text.extend(format!("{word}> ").into_bytes());

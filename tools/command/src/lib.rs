@@ -6,6 +6,7 @@
 mod failure;
 pub mod groups;
 mod maps;
+pub mod output;
 pub mod quorum;
 pub mod value;
 

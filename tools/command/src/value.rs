@@ -5,10 +5,11 @@ use std::io::Read;
 use evensong_proto::Value;
 use serde_json::json;
 
+use crate::output::cmap::Key;
 use crate::Failure;
 
 /// What types are called, in the order of their numbers.
-const TYPES: [&str; 12] = ["i8", "u8", "i16", "u16", "i32", "u32", "i64", "u64", "flt", "dbl", "str", "bin"];
+pub(crate) const TYPES: [&str; 12] = ["i8", "u8", "i16", "u16", "i32", "u32", "i64", "u64", "flt", "dbl", "str", "bin"];
 
 /// The type of a value.
 pub fn type_name(value: &Value) -> &'static str {
@@ -42,7 +43,7 @@ fn escaped(byte: u8) -> Vec<u8> {
 }
 
 /// A key with its value for `--json`. Numbers are numbers, everything else is text.
-pub fn json(key: &str, value: &Value) -> serde_json::Value {
+pub fn json<'a>(key: &'a str, value: &Value) -> Key<'a> {
     let shown = match value {
         Value::I64(number) => json!(number),
         Value::U64(number) => json!(number),
@@ -51,7 +52,7 @@ pub fn json(key: &str, value: &Value) -> serde_json::Value {
         Value::Text(_) | Value::Binary(_) => json!(String::from_utf8_lossy(&shown(value))),
         other => json!(String::from_utf8_lossy(&shown(other)).parse::<i64>().unwrap_or_default()),
     };
-    json!({ "key": key, "type": type_name(value), "value": shown })
+    Key { key, kind: type_name(value), value: shown }
 }
 
 /// A value of a type, both given as words; for `bin` the word names a file, `-` standard input.

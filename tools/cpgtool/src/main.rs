@@ -7,12 +7,13 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use evensong_command::groups::{self, escaped, Member};
+use evensong_command::output::status::Process;
+use evensong_command::output::Group;
 use evensong_command::{print_json, Failure, Service, Session};
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::IterationKind;
-use serde::Serialize;
 
 /// List process groups and their members
 #[derive(Parser)]
@@ -30,20 +31,6 @@ struct Arguments {
     /// Print JSON
     #[arg(long)]
     json: bool,
-}
-
-/// For `--json`.
-#[derive(Serialize)]
-struct Group {
-    group: String,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    members: Vec<Process>,
-}
-
-#[derive(Serialize)]
-struct Process {
-    node: u32,
-    pid: u32,
 }
 
 fn main() -> ExitCode {

@@ -1,8 +1,6 @@
 //! What is wrong, and what to do about it: in a few words, the worst first.
 
-use serde::Serialize;
-
-use crate::picture::{Client, Group, Node, Picture};
+use evensong_command::output::status::{Client, Group, Node, Picture, Problem, Severity};
 
 /// Part of packets sent again from which on the network is to blame, and how many a second it takes.
 const LOSS: f64 = 0.01;
@@ -14,25 +12,6 @@ const NAMED: usize = 3;
 
 /// What `netmtu` does not count of a packet that travels by IPv6.
 pub const V6_MORE: u64 = 3;
-
-/// How bad it is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Severity {
-    /// The cluster works, with less in reserve or more slowly.
-    Warning,
-    /// It does not.
-    Critical,
-}
-
-/// Something that is wrong.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Problem {
-    pub severity: Severity,
-    pub what: String,
-    /// What to do.
-    pub advice: String,
-}
 
 fn warning(what: impl Into<String>, advice: impl Into<String>) -> Problem {
     Problem { severity: Severity::Warning, what: what.into(), advice: advice.into() }
@@ -239,7 +218,7 @@ fn stuck(picture: &Picture) -> Option<Problem> {
 #[cfg(test)]
 pub mod tests {
     use super::*;
-    use crate::picture::{Counters, HeldUp, Link, Process, Quorum, Rates, Ring};
+    use evensong_command::output::status::{Counters, Device, HeldUp, Link, Process, Quorum, Rates, Ring};
 
     /// Three nodes where all is well.
     pub fn healthy() -> Picture {
@@ -348,10 +327,10 @@ pub mod tests {
             picture.nodes[2].speaks = Some("knet".to_owned());
         });
         find("node2 has version 5, node1 an older one", &|picture| picture.nodes[1].config_version = 5);
-        let device = crate::picture::Device { name: "Qdevice".to_owned(), votes: 1, alive: true, casts_vote: false };
+        let device = Device { name: "Qdevice".to_owned(), votes: 1, alive: true, casts_vote: false };
         find("is not voting for this partition", &|picture| picture.quorum.device = Some(device.clone()));
         find("is not responding", &|picture| {
-            picture.quorum.device = Some(crate::picture::Device { alive: false, ..device.clone() });
+            picture.quorum.device = Some(Device { alive: false, ..device.clone() });
         });
         find("10 % of packets", &|picture| {
             if let Some(rates) = &mut picture.rates {

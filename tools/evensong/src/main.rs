@@ -7,7 +7,6 @@
 //! answers; `judge` says what is wrong in it; `table` lays it out; `report`, `support` and `top` show it.
 
 mod judge;
-mod picture;
 mod report;
 mod source;
 mod support;
@@ -19,16 +18,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
-use evensong_command::{print, print_json, Failure};
+use evensong_command::output::status::{Picture, Severity};
+use evensong_command::{output, print, print_json, Failure};
 
-use judge::Severity;
-use picture::Picture;
 use source::Source;
 
 /// How long `status` counts messages before it tells how many there are in a second.
 const SAMPLE: Duration = Duration::from_millis(500);
-/// Kept by a test that runs all commands.
-const SCHEMA: &str = include_str!("../schema.json");
 /// Exit status of a partition without quorum, as `corosync-quorumtool` has it.
 const NOT_QUORATE: u8 = 2;
 /// Exit status when something else is wrong.
@@ -82,10 +78,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     match arguments.what {
         What::Status { json } => status(json),
         What::Report { config, json } => support::run(config.as_deref(), json),
-        What::Schema => {
-            print(SCHEMA);
-            Ok(0)
-        }
+        What::Schema => print_json(&output::schema()).map(|()| 0),
         What::Top { interval } => top::run(interval).map(|()| 0),
     }
 }

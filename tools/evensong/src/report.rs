@@ -3,10 +3,9 @@
 use std::fmt::Write;
 use std::io::IsTerminal;
 
+use evensong_command::output::status::{Picture, Problem, Severity};
 use ratatui::crossterm::style::{Color, ContentStyle, Stylize};
 
-use crate::judge::{Problem, Severity};
-use crate::picture::Picture;
 use crate::table::{self, Look, Table};
 
 /// Rows of groups and of clients that one screen has room for.

@@ -5,6 +5,9 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use evensong_command::groups::{self, escaped};
+use evensong_command::output::status::{
+    Client, Counters, Device, Group, HeldUp, Link, Node, Picture, Process, Quorum, Ring,
+};
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, corosync_is_running, instance, Failure, Maps, Service, Session};
 use evensong_daemon::net::way::longest_packet;
@@ -15,7 +18,6 @@ use evensong_proto::votequorum::Info;
 use evensong_proto::{quorum, IterationKind, Status, Value};
 
 use crate::judge::{self, V6_MORE};
-use crate::picture::{Client, Counters, Device, Group, HeldUp, Link, Node, Picture, Process, Quorum, Ring};
 
 /// Transport when none is set.
 const DEFAULT_TRANSPORT: &str = "knet";

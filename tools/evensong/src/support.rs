@@ -4,14 +4,15 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use evensong_command::output::cmap::Key;
+use evensong_command::output::report::{Difference, File, Report};
+use evensong_command::output::status::Picture;
 use evensong_command::{print, print_json, value, Failure};
 use evensong_core::input::MapEdit;
 use evensong_core::map::Map;
 use evensong_daemon::compare::{compare, Comparison, FILE_FIGURE};
 use evensong_proto::Value;
-use serde_json::json;
 
-use crate::picture::Picture;
 use crate::source::Source;
 use crate::{exit_status, report, SAMPLE};
 
@@ -28,12 +29,12 @@ pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
     let in_force = figures.iter().find(|(key, _)| key == FILE_FIGURE).and_then(|(_, value)| value.as_text());
     let compared = compare(file.or(in_force.map(Path::new)), &map);
     if as_json {
-        let list =
-            |keys: &[(String, Value)]| keys.iter().map(|(key, value)| value::json(key, value)).collect::<Vec<_>>();
-        let compared = compared.map(|compared| as_object(&compared, &map));
-        print_json(&json!({
-            "status": picture, "file": compared, "configuration": list(&config), "figures": list(&figures)
-        }))?;
+        print_json(&Report {
+            status: &picture,
+            file: compared.as_ref().map(|compared| as_object(compared, &map)),
+            configuration: list(&config),
+            figures: list(&figures),
+        })?;
     } else {
         print(&text(&picture, compared.as_ref(), &map, &figures));
     }
@@ -53,15 +54,18 @@ fn shown(value: &Value) -> String {
     String::from_utf8_lossy(&value::shown(value)).into_owned()
 }
 
-fn as_object(compared: &Comparison, map: &Map) -> serde_json::Value {
+fn list(keys: &[(String, Value)]) -> Vec<Key<'_>> {
+    keys.iter().map(|(key, value)| value::json(key, value)).collect()
+}
+
+fn as_object<'a>(compared: &'a Comparison, map: &'a Map) -> File<'a> {
     let differences = compared.changes.iter().filter_map(|change| difference(change, map));
-    let differences = differences.map(|(key, in_force, in_file)| {
-        json!({ "key": key, "in_force": in_force.map(shown), "in_file": in_file.map(shown) })
+    let differences = differences.map(|(key, active, in_file)| Difference {
+        key,
+        in_force: active.map(shown),
+        in_file: in_file.map(shown),
     });
-    json!({
-        "path": compared.file, "good": compared.good, "problems": compared.problems,
-        "differences": differences.collect::<Vec<_>>()
-    })
+    File { path: &compared.file, good: compared.good, problems: &compared.problems, differences: differences.collect() }
 }
 
 fn text(picture: &Picture, compared: Option<&Comparison>, map: &Map, figures: &[(String, Value)]) -> String {
@@ -103,6 +107,8 @@ fn file(compared: &Comparison, map: &Map, text: &mut String) {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::judge::tests::healthy;
 
@@ -123,7 +129,7 @@ mod tests {
                         c.conf:3: warning\n";
         assert!(shown.contains(expected), "{shown}");
         assert!(shown.contains("\nACTIVE CONFIGURATION\nquorum.two_node: 1\n") && shown.ends_with("stats.a: 7\n"));
-        let json = as_object(&compared, &map);
+        let json = json!(as_object(&compared, &map));
         assert_eq!(json["differences"][1], json!({ "key": "quorum.two_node", "in_force": "1", "in_file": null }));
     }
 }

@@ -1,6 +1,6 @@
 //! The tables that both commands show: what stands in them, and how wide.
 
-use crate::picture::{Client, Group, Node, Picture};
+use evensong_command::output::status::{Client, Group, Node, Picture};
 
 /// How a row looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

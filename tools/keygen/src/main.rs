@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Parser;
+use evensong_command::output::KeyFile;
 use evensong_command::{print, print_json, Failure};
-use serde::Serialize;
 
 /// Shortest and longest key, in bytes.
 const SIZES: std::ops::RangeInclusive<usize> = 128..=4096;
@@ -41,12 +41,6 @@ fn size(text: &str) -> Result<usize, String> {
     size.ok_or_else(|| format!("Unsupported key size (supported <{},{}>)", SIZES.start(), SIZES.end()))
 }
 
-#[derive(Serialize)]
-struct Made<'a> {
-    file: &'a Path,
-    bytes: usize,
-}
-
 fn main() -> ExitCode {
     evensong_command::main(run)
 }
@@ -64,7 +58,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     tell(format!("Writing corosync key to {}.\n", key_file.display()));
     put(key_file, &key)?;
     if *json {
-        print_json(&Made { file: key_file, bytes: *size })?;
+        print_json(&KeyFile { file: key_file, bytes: *size })?;
     }
     Ok(0)
 }

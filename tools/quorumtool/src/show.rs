@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
+use evensong_command::output::quorum as json;
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, complain, print, print_json, Failure};
 use evensong_proto::votequorum::Info;
-use serde::Serialize;
 
 use crate::Order;
 
@@ -39,40 +39,6 @@ impl Member {
     }
 }
 
-#[derive(Serialize)]
-struct ShownMember<'a> {
-    node: u32,
-    name: &'a str,
-    local: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    votes: Option<u32>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    device: Option<ShownDevice>,
-}
-
-#[derive(Serialize)]
-struct ShownDevice {
-    name: String,
-    votes: u32,
-    alive: bool,
-    casts_vote: bool,
-    master_wins: bool,
-}
-
-#[derive(Serialize)]
-struct Shown<'a> {
-    provider: &'a str,
-    node: u32,
-    ring: String,
-    quorate: bool,
-    expected_votes: u32,
-    highest_expected: u32,
-    total_votes: u32,
-    quorum: u32,
-    flags: Vec<&'static str>,
-    members: Vec<ShownMember<'a>>,
-}
-
 /// Everything.
 pub fn all(cluster: &Cluster, partition: &Partition, style: Style) -> Result<(), Failure> {
     let info = match cluster.info(cluster.own) {
@@ -89,7 +55,7 @@ pub fn all(cluster: &Cluster, partition: &Partition, style: Style) -> Result<(),
     let flags: Vec<&str> = FLAGS.iter().filter(|(flag, _)| info.flags & flag != 0).map(|(_, word)| *word).collect();
     let listed = list(cluster, partition, style);
     if style.json {
-        return print_json(&Shown {
+        return print_json(&json::Votes {
             provider: &cluster.provider,
             node: cluster.own,
             ring,
@@ -133,8 +99,8 @@ pub fn members(cluster: &Cluster, partition: &Partition, style: Style) -> Result
     Ok(())
 }
 
-fn shown<'a>(cluster: &Cluster, member: &'a Member) -> ShownMember<'a> {
-    let device = |info: &Info| ShownDevice {
+fn shown<'a>(cluster: &Cluster, member: &'a Member) -> json::Member<'a> {
+    let device = |info: &Info| json::Device {
         name: String::from_utf8_lossy(&info.device).into_owned(),
         votes: info.device_votes,
         alive: info.flags & flag::DEVICE_ALIVE != 0,
@@ -142,7 +108,7 @@ fn shown<'a>(cluster: &Cluster, member: &'a Member) -> ShownMember<'a> {
         master_wins: info.flags & flag::DEVICE_WINS != 0,
     };
     let Member { node, name, info } = member;
-    ShownMember {
+    json::Member {
         node: *node,
         name,
         local: *node == cluster.own,

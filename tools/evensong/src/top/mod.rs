@@ -10,6 +10,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::Arc;
 use std::time::Duration;
 
+use evensong_command::output::status::Picture;
 use evensong_command::Failure;
 use nix::errno::Errno;
 use nix::poll::{poll, PollFd, PollFlags};
@@ -18,7 +19,6 @@ use ratatui::crossterm::event::{self, Event, KeyEventKind};
 use ratatui::DefaultTerminal;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 
-use crate::picture::Picture;
 use crate::source::Source;
 use screen::{Action, Screen};
 

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
+use evensong_command::output::status::{Client, Group, Picture, Severity};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Style, Stylize};
@@ -10,8 +11,6 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Clear, Paragraph, Wrap};
 use ratatui::Frame;
 
-use crate::judge::Severity;
-use crate::picture::{Client, Group, Picture};
 use crate::table::{self, Look, Table};
 
 /// Times between two looks that `+` and `-` go through.

@@ -1,153 +1,210 @@
-//! The cluster at one moment, as this node sees it. What `--json` prints is this, field by field.
+//! Output of `evensong status`: a snapshot of the cluster as seen from one node.
 
 use std::time::Instant;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::judge::Problem;
-
-/// Everything that is shown.
-#[derive(Clone, Debug, Default, Serialize)]
+/// A snapshot of the cluster.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Picture {
-    /// Name of the cluster.
+    /// Cluster name; empty if not configured.
     pub cluster: String,
-    /// This node's id.
+    /// Local node ID.
     pub node: u32,
-    /// What is wrong, the worst first.
+    /// Problems, most severe first; empty if the cluster is healthy.
     pub problems: Vec<Problem>,
+    /// The current ring.
     pub ring: Ring,
+    /// Quorum state of the local partition.
     pub quorum: Quorum,
-    /// Configured nodes and members, by id.
+    /// Configured nodes and ring members, by ID.
     pub nodes: Vec<Node>,
-    /// Process groups of the whole cluster, by name.
+    /// Process groups in the cluster, by name.
     pub groups: Vec<Group>,
-    /// Programs of this node that use the daemon, the busiest first.
+    /// Local clients, busiest first.
     pub clients: Vec<Client>,
-    /// In a second, since the look before; absent in the first.
+    /// Rates per second since the previous sample; null in the first sample.
     pub rates: Option<Rates>,
+    /// The counters that rates are computed from.
     #[serde(skip)]
     pub counters: Counters,
-    /// When the daemon was held up last, and for how long.
+    /// The daemon's latest scheduling pause.
     #[serde(skip)]
     pub held_up: Option<HeldUp>,
-    /// The daemon says that nothing reaches it.
+    /// Whether the daemon reports that it receives no packets.
     #[serde(skip)]
     pub deaf: bool,
-    /// Why the daemon can reach nobody.
+    /// The network error that isolates this node.
     #[serde(skip)]
     pub cut_off: Option<String>,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+/// A Totem ring.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Ring {
-    /// Representative and number.
+    /// Representative and ring sequence number.
     pub id: String,
-    /// `none` where there is no other node.
+    /// Transport; `none` on a single node.
+    #[schemars(extend("enum" = ["none", "udp", "udpu", "knet"]))]
     pub transport: String,
-    /// After this time without a token a node counts as lost.
+    /// Effective token timeout.
     pub token_timeout_ms: u64,
     /// UDP port of link 0.
     pub port: u64,
-    /// Largest packet that nodes send, with all its headers.
+    /// Maximum packet size, including all headers.
     pub packet_bytes: u64,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+/// Quorum state.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Quorum {
-    /// None: every partition may act.
+    /// Quorum provider; if null, every partition is quorate.
     pub provider: Option<String>,
+    /// Whether this partition has quorum.
     pub quorate: bool,
-    /// Votes of the whole cluster, of this partition, and needed.
+    /// Votes of the whole cluster.
     pub expected_votes: u32,
+    /// Votes of this partition.
     pub total_votes: u32,
+    /// Votes required for quorum.
     pub needed_votes: u32,
-    /// As `corosync-quorumtool` names them.
+    /// Flags as named by `corosync-quorumtool`.
     pub flags: Vec<&'static str>,
+    /// The quorum device, if one is registered.
     pub device: Option<Device>,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+/// A quorum device.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Device {
+    /// Registered name.
     pub name: String,
+    /// Configured votes.
     pub votes: u32,
-    /// Whether its program answers.
+    /// Whether it is responding.
     pub alive: bool,
     /// Whether it votes for this node.
     pub casts_vote: bool,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+/// A configured node or ring member.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Node {
+    /// Node ID.
     pub node: u32,
-    /// As configured; empty without a name.
+    /// Configured name, or empty.
     pub name: String,
+    /// Whether this is the local node.
     pub local: bool,
-    /// Whether it is on this node's ring.
+    /// Whether it is a member of the local ring.
     pub member: bool,
-    /// Whether it has been there since this daemon started.
+    /// Whether it has been a member since the local daemon started.
     pub seen: bool,
+    /// Its votes, if known.
     pub votes: Option<u32>,
     /// Configured address of each link.
     pub addresses: Vec<String>,
+    /// Links to it from the local node.
     pub links: Vec<Link>,
-    /// `totem.config_version`; 0 without one.
+    /// Its `totem.config_version`, or 0.
     pub config_version: u64,
-    /// What it speaks, if that is not understood here.
+    /// Its transport or protocol, if incompatible with the local node.
     pub speaks: Option<String>,
-    /// Largest packet that the kernel knows to arrive there in one piece.
+    /// Path MTU as known to the kernel.
     pub path_bytes: Option<u32>,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+/// A link to another node.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Link {
+    /// Link number.
     pub link: u8,
+    /// Whether the link is up.
     pub connected: bool,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+/// A process group.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Group {
-    /// Other characters than printable ones are escaped.
+    /// Name, with unprintable bytes escaped.
     pub name: String,
+    /// Members, by node ID and process ID.
     pub members: Vec<Process>,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+/// A member of a process group.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Process {
+    /// Node ID.
     pub node: u32,
+    /// Process ID on that node.
     pub pid: u32,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+/// A local process, summed over its connections.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Client {
+    /// Process ID.
     pub pid: u32,
+    /// Process name.
     pub program: String,
-    /// What it is connected to; several times if it has several connections.
+    /// The service of each connection.
     pub services: Vec<&'static str>,
-    /// Since it connected.
+    /// Requests since it connected.
     pub requests: u64,
+    /// Events delivered since it connected.
     pub events: u64,
-    /// Events that it has not read and that have no room in its memory.
+    /// Events queued in the daemon because its ring buffer is full.
     pub waiting: u64,
-    /// Whether it may not send now, because somebody in its groups reads too slowly.
+    /// Whether flow control blocks it from sending.
     pub held_back: bool,
+    /// Request rate since the previous sample.
     pub requests_per_second: f64,
+    /// Event rate since the previous sample.
     pub events_per_second: f64,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+/// Traffic of the local node per second.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Rates {
-    /// Messages of process groups that this node sent, and that were delivered to it.
+    /// CPG messages sent.
     pub messages_sent: f64,
+    /// CPG messages delivered.
     pub messages_delivered: f64,
-    /// Packets between nodes: all, and those that were sent again.
+    /// Totem packets sent.
     pub packets_sent: f64,
+    /// Totem packets received.
     pub packets_received: f64,
+    /// Totem packets retransmitted.
     pub packets_resent: f64,
-    /// Visits of the token.
+    /// Tokens received.
     pub tokens: f64,
 }
 
-/// What is counted since the daemon started.
+/// A diagnosed problem.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Problem {
+    /// Its impact.
+    pub severity: Severity,
+    /// Description for operators; the wording may change.
+    pub what: String,
+    /// Suggested remedy.
+    pub advice: String,
+}
+
+/// The impact of a problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// Redundancy or performance is reduced.
+    Warning,
+    /// The partition is not quorate.
+    Critical,
+}
+
+/// Totals from daemon startup until `at`.
+#[allow(missing_docs, reason = "the fields are those of `Rates`")]
 #[derive(Clone, Copy, Debug)]
 pub struct Counters {
     pub at: Instant,
@@ -173,9 +230,12 @@ impl Default for Counters {
     }
 }
 
+/// A scheduling pause.
 #[derive(Clone, Copy, Debug)]
 pub struct HeldUp {
+    /// Time since the pause.
     pub ago_seconds: u64,
+    /// Its duration.
     pub milliseconds: u64,
 }
 
@@ -185,9 +245,7 @@ impl Node {
         let called = [self.name.as_str()].into_iter().chain(self.addresses.iter().map(String::as_str));
         called.into_iter().find(|name| !name.is_empty()).map_or_else(|| format!("node {}", self.node), str::to_owned)
     }
-}
 
-impl Node {
     /// Whether it is reached by IPv6.
     pub fn is_v6(&self) -> bool {
         self.addresses.first().is_some_and(|address| address.contains(':'))

@@ -1,0 +1,49 @@
+//! Generates the JSON Schema of all `--json` output.
+
+use schemars::generate::SchemaSettings;
+use schemars::transform::{RecursiveTransform, Transform};
+use schemars::{JsonSchema, Schema};
+use serde_json::{json, Value};
+
+use super::{cfg, cmap, quorum, report, status, Group, KeyFile, Record};
+
+/// The schema document, with one definition per kind of output. The definition names are a stable interface.
+pub fn schema() -> Value {
+    json!({
+        "$schema": "https://json-schema.org/draft/2020-12/schema",
+        "title": "JSON output of the evensong and corosync-* commands",
+        "$defs": {
+            "status": define::<status::Picture>("evensong status"),
+            "report": define::<report::Report>("evensong report"),
+            "process": define::<status::Process>("A member of a process group"),
+            "keys": define::<Vec<cmap::Key>>("corosync-cmapctl"),
+            "change": define::<cmap::Change>("corosync-cmapctl -t and -T: one per line"),
+            "links": define::<cfg::Links>("corosync-cfgtool -s"),
+            "nodes": define::<cfg::Nodes>("corosync-cfgtool -n"),
+            "addresses": define::<Vec<std::net::IpAddr>>("corosync-cfgtool -a"),
+            "outcome": define::<cfg::Outcome>("corosync-cfgtool -R, -L, -k, -H"),
+            "groups": define::<Vec<Group>>("corosync-cpgtool"),
+            "votes": define::<quorum::Votes>("corosync-quorumtool, -s, -m"),
+            "members": define::<Vec<quorum::Member>>("corosync-quorumtool -l"),
+            "records": define::<Vec<Record>>("corosync-blackbox"),
+            "key_file": define::<KeyFile>("corosync-keygen"),
+        }
+    })
+}
+
+fn define<T: JsonSchema>(description: &str) -> Schema {
+    // Inlining keeps Rust type names out of the document.
+    let settings = SchemaSettings::draft2020_12().for_serialize().with(|settings| settings.inline_subschemas = true);
+    let mut schema = settings.into_generator().subschema_for::<T>();
+    RecursiveTransform(make_strict).transform(&mut schema);
+    schema.insert("description".to_owned(), description.into());
+    schema
+}
+
+/// Forbids unknown fields, and drops formats such as `uint32`, which strict validators reject as non-standard.
+fn make_strict(schema: &mut Schema) {
+    schema.remove("format");
+    if schema.get("properties").is_some() {
+        schema.insert("additionalProperties".to_owned(), false.into());
+    }
+}
