@@ -1,7 +1,13 @@
 //! Checks on the tree itself: every source file says at its head what it is for, no file grows
 //! into a hub, and nothing is left in it that belongs to one machine or to an unfinished thought.
+//! `crates` and `modules` enforce the architecture's layers, and `wording` checks user-facing text.
 //!
 //! Runs as a test of its own package and as a command (`cargo run -p evensong-tidy`).
+
+mod crates;
+mod modules;
+mod references;
+mod wording;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,11 +40,13 @@ fn root() -> PathBuf {
 
 /// Every problem in the tree, as `file:line: what`.
 fn tree(root: &Path) -> Vec<String> {
-    let mut problems = Vec::new();
+    let mut problems = crates::check(root);
     for name in names(root) {
         // a file that was removed and not yet committed, or is not text
         let Ok(text) = fs::read_to_string(root.join(&name)) else { continue };
         problems.extend(file(&name, &text));
+        problems.extend(modules::check(&name, &text));
+        problems.extend(wording::check(&name, &text));
     }
     problems
 }
@@ -74,7 +82,7 @@ fn walk(root: &Path, below: &Path) -> Vec<String> {
 /// The problems of one file.
 fn file(name: &str, text: &str) -> Vec<String> {
     let mut problems = Vec::new();
-    if name == "Cargo.lock" || text.is_empty() {
+    if name == "Cargo.lock" || text.is_empty() || text.contains('\0') {
         return problems;
     }
     let source = [".rs", ".c"].iter().any(|suffix| name.ends_with(suffix));
@@ -132,6 +140,7 @@ mod tests {
         assert_eq!(file("a.rs", "fn a() {}\n").len(), 1);
         assert_eq!(file("a.c", "#include <stdio.h>\n").len(), 1);
         assert_eq!(file("a.md", "text").len(), 1);
+        assert!(file("ringid_1", "\x04\0").is_empty(), "binary files are not text");
         assert_eq!(file("a.md", "text \n").len(), 1);
         assert_eq!(file("a.md", concat!("see /wo", "rk/main\n")).len(), 1);
         assert_eq!(file("a.md", concat!("TO", "DO: later\n")).len(), 1);

@@ -1,0 +1,104 @@
+//! Rules for crates: which may depend on which, and that none is published.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+/// Whether the crate in directory `from` may depend on the one in `to`. `None` if `from` belongs to no layer.
+fn may_depend(from: &str, to: &str) -> Option<bool> {
+    Some(match from {
+        "ipc/proto" => false,
+        "ipc/shm" | "core" => to == "ipc/proto",
+        "ipc/client" => matches!(to, "ipc/proto" | "ipc/shm"),
+        "daemon" => matches!(to, "core" | "ipc/proto" | "ipc/shm"),
+        "c-tests" => true,
+        _ if from.starts_with("ffi/") => to.starts_with("ffi/") || matches!(to, "ipc/client" | "ipc/proto"),
+        _ if from.starts_with("tools/") => match to {
+            "ipc/client" | "ipc/proto" | "ffi/types" | "tools/command" => true,
+            "core" => matches!(from, "tools/sim" | "tools/blackbox" | "tools/evensong"),
+            "daemon" => from == "tools/evensong",
+            // The multi-node benchmark runs in the test lab's network namespaces.
+            "c-tests" => from == "tools/bench",
+            _ => false,
+        },
+        _ => return None,
+    })
+}
+
+/// The violations in the workspace at `root`.
+pub fn check(root: &Path) -> Vec<String> {
+    metadata(root).map_or_else(|error| vec![format!("cargo metadata: {error}")], |metadata| violations(&metadata))
+}
+
+fn metadata(root: &Path) -> Result<Value, Box<dyn std::error::Error>> {
+    let arguments = ["metadata", "--format-version=1", "--no-deps", "--offline"];
+    let output = Command::new(env!("CARGO")).args(arguments).current_dir(root).output()?;
+    if !output.status.success() {
+        return Err(String::from_utf8_lossy(&output.stderr).into());
+    }
+    Ok(serde_json::from_slice(&output.stdout)?)
+}
+
+fn violations(metadata: &Value) -> Vec<String> {
+    let root = format!("{}/", metadata["workspace_root"].as_str().unwrap_or_default());
+    let relative = |path: &Value| path.as_str().map(|path| path.strip_prefix(&root).unwrap_or(path).to_owned());
+    let mut problems = Vec::new();
+    for package in metadata["packages"].as_array().into_iter().flatten() {
+        let manifest = relative(&package["manifest_path"]).unwrap_or_default();
+        let from = manifest.trim_end_matches("/Cargo.toml");
+        if !package["publish"].as_array().is_some_and(Vec::is_empty) {
+            problems.push(format!("{manifest}: crates are internal; set publish = false"));
+        }
+        if may_depend(from, "").is_none() {
+            problems.push(format!("{manifest}: belongs to no layer; add it to {}", file!()));
+        }
+        let dependencies = package["dependencies"].as_array().into_iter().flatten();
+        for to in dependencies.filter_map(|dependency| relative(&dependency["path"])) {
+            if to != from && may_depend(from, &to) == Some(false) {
+                problems.push(format!("{manifest}: must not depend on {to}"));
+            }
+        }
+    }
+    problems
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn check_one(from: &str, to: &str, publish: &Value) -> String {
+        let dependencies = json!([{ "path": format!("/w/{to}") }, { "name": "libc" }]);
+        let manifest = format!("/w/{from}/Cargo.toml");
+        let package = json!({ "manifest_path": manifest, "publish": publish, "dependencies": dependencies });
+        violations(&json!({ "workspace_root": "/w", "packages": [package] })).join("\n")
+    }
+
+    #[test]
+    fn dependencies_across_layers_are_rejected() {
+        for (from, to) in [
+            ("ipc/proto", "ipc/shm"),
+            ("ipc/shm", "ipc/client"),
+            ("ipc/client", "core"),
+            ("core", "ipc/shm"),
+            ("daemon", "ipc/client"),
+            ("daemon", "ffi/types"),
+            ("ffi/cpg/so4", "core"),
+            ("tools/command", "core"),
+            ("tools/sim", "daemon"),
+            ("tools/keygen", "c-tests"),
+            ("tools/cfgtool", "ffi/runtime"),
+        ] {
+            assert_eq!(check_one(from, to, &json!([])), format!("{from}/Cargo.toml: must not depend on {to}"));
+        }
+        assert_eq!(check_one("tools/evensong", "daemon", &json!([])), "");
+    }
+
+    #[test]
+    fn every_crate_is_unpublished_and_in_a_layer() {
+        assert!(check_one("core", "ipc/proto", &Value::Null).contains("publish = false"));
+        assert!(check_one("ipc/new", "ipc/proto", &json!([])).contains("no layer"));
+    }
+}
