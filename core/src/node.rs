@@ -21,12 +21,13 @@ use evensong_proto::{Guarantee, Payload, Reply, ReplyBody, Request, Service, Sta
 use crate::config::NodeConfig;
 use crate::frames::Frames;
 use crate::input::{Input, Placement};
-use crate::links::{self, Link};
+use crate::links::Link;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::{Event, Ring};
-use crate::service::control::{Control, Exec, Maps};
+use crate::service::context::{ControlService, Maps, Outgoing};
 use crate::service::cpg::{self, Cpg};
 use crate::service::evs::Evs;
+use crate::service::registry::{self, Registry};
 use crate::service::Message;
 use crate::sync::{Step, Sync};
 use crate::time::Instant;
@@ -38,7 +39,7 @@ pub struct Node {
     ring: Ring<Message>,
     cpg: Cpg,
     evs: Evs,
-    control: Control,
+    control: Registry,
     maps: Maps,
     links: Vec<Link>,
     sync: Sync,
@@ -50,9 +51,8 @@ pub struct Node {
     stuck_at: Option<Instant>,
     /// What the nodes of this ring said about themselves.
     peers: changes::Peers,
-    /// What services said while a change was worked off and nobody has heard yet, but for what each change has said
-    /// anew.
-    unheard: Vec<Exec>,
+    /// Service messages sent during synchronization and not yet delivered, except those resent in each one.
+    unheard: Vec<Outgoing>,
     frames: Frames,
     outputs: VecDeque<Output>,
     /// When the input that is being handled came.
@@ -90,7 +90,7 @@ impl Node {
             ring: Ring::new(&config),
             cpg: Cpg::new(config.node),
             evs: Evs::new(config.node),
-            control: Control::new(&config),
+            control: Registry::new(&config),
             maps: Maps::default(),
             links: Vec::new(),
             sync: Sync::default(),
@@ -135,9 +135,9 @@ impl Node {
         match input {
             Input::Request { client, request } => self.on_request(client, request),
             Input::Start => {
-                traffic::Traffic::begin(&mut self.maps.config);
+                traffic::Traffic::begin(&self.config, &mut self.maps.config);
                 self.figures.begin(&self.ring_facts(), &mut self.maps.stats);
-                self.control(|control, context| control.start(context));
+                self.each_service(|service, context| service.start(context));
                 self.ring.start(now, &mut self.outputs);
             }
             Input::Tick => {
@@ -165,7 +165,7 @@ impl Node {
             }
             Input::Disconnect { client } => {
                 self.evs.disconnect(client);
-                self.control(|control, context| control.disconnect(client, context));
+                self.each_service(|service, context| service.disconnect(client, context));
                 if let Some(message) = self.cpg.disconnect(client) {
                     self.send(message, false);
                 }
@@ -174,16 +174,16 @@ impl Node {
             Input::Links(links) => {
                 self.links = links;
                 figures::show_links(&self.links, &mut self.maps.stats);
-                self.control(|control, context| control.on_links(context));
+                self.each_service(|service, context| service.on_links(context));
             }
             Input::Reloaded(reload) => self.on_reloaded(reload.map(|reload| *reload)),
             Input::Dumped { ticket, path } => {
-                self.control(|control, context| control.dumped(ticket, path, context));
+                self.control(|control, context| control.cmap_mut().dumped(ticket, path, context));
             }
             Input::LogsReopened { ticket, done } => {
-                self.control(|control, context| control.logs_reopened(ticket, done, context));
+                self.each_service(|service, context| service.logs_reopened(ticket, done, context));
             }
-            Input::Leave => self.control(|control, context| control.leave(context)),
+            Input::Leave => self.each_service(|service, context| service.leave(context)),
             Input::Stop => self.ring.stop(&mut self.outputs),
         }
         self.drain_ring();
@@ -290,12 +290,12 @@ impl Node {
 
     /// Whether all have heard what services said on [`Input::Leave`].
     pub fn has_taken_leave(&self) -> bool {
-        self.control.has_taken_leave()
+        self.control.iter().all(ControlService::has_taken_leave)
     }
 
     /// Whether there is such a service: votequorum only if it is the quorum provider.
     pub fn offers(&self, service: Service) -> bool {
-        service != Service::Votequorum || self.config.quorum.votequorum
+        registry::offers(service, &self.config)
     }
 
     fn ring_facts(&self) -> figures::Facts {
@@ -318,7 +318,7 @@ impl Node {
         let tracked_votes = self.config.quorum.tracked_votes;
         self.config = NodeConfig { last_ring_seq, seed, ..config };
         self.config.quorum.tracked_votes = tracked_votes;
-        self.control(|control, context| control.on_reconfigure(context));
+        self.each_service(|service, context| service.on_reconfigure(context));
         true
     }
 
@@ -348,76 +348,24 @@ impl Node {
         }
     }
 
-    /// Requests that are answered. Those that send a message need the ring.
+    /// A cpg or evs request that gets a reply. The reply precedes the message that the request sends.
     fn on_synchronous(&mut self, client: ClientId, request: Request) {
-        match request {
-            Request::CpgJoin { .. } | Request::CpgLeave { .. } | Request::CpgPartialMcast { .. } => {
-                let message =
-                    if self.ring.is_started() { self.cpg_message(client, request) } else { Err(Status::TryAgain) };
-                self.reply(client, message.as_ref().map(|_| ReplyBody::None).map_err(|status| *status));
-                if let Ok((message, safe)) = message {
-                    self.send(message, safe);
-                }
-            }
-            other => {
-                let answer = self.answer(client, other);
-                self.reply(client, answer);
-            }
+        if !cpg::requests::sends(&request) {
+            let answer = match request.service() {
+                Service::Evs => self.evs.answer(client, request, &self.links),
+                _ => cpg::requests::answer(&mut self.cpg, client, request),
+            };
+            return self.reply(client, answer);
         }
-    }
-
-    /// The message that a request of a cpg client sends, and whether it is safe.
-    fn cpg_message(&mut self, client: ClientId, request: Request) -> Result<(Message, bool), Status> {
-        match request {
-            Request::CpgJoin { pid, group, flags } => Ok((self.cpg.join(client, pid, &group, flags)?, false)),
-            Request::CpgLeave { group, .. } => Ok((self.cpg.leave(client, &group)?, false)),
+        let message = match request {
+            _ if !self.ring.is_started() => Err(Status::TryAgain),
             Request::CpgPartialMcast { payload, .. } if !self.can_take(payload) => Err(Status::InvalidParam),
-            Request::CpgPartialMcast { guarantee, part, total, payload } => {
-                let (group, pid) = self.cpg.partial_sender(client, part)?;
-                Ok((Message::CpgPartial { group, pid, part, total, payload }, is_safe(guarantee)))
-            }
-            _ => Err(Status::InvalidParam),
+            _ => cpg::requests::message(&mut self.cpg, client, request),
+        };
+        self.reply(client, message.as_ref().map(|_| ReplyBody::None).map_err(|status| *status));
+        if let Ok((message, safe)) = message {
+            self.send(message, safe);
         }
-    }
-
-    /// The answer to a request that sends nothing.
-    fn answer(&mut self, client: ClientId, request: Request) -> Result<ReplyBody, Status> {
-        Ok(match request {
-            Request::CpgMembership { group } => ReplyBody::CpgMembership(self.cpg.membership(client, &group)?),
-            Request::CpgLocalGet => ReplyBody::NodeId(self.cpg.local(client)?),
-            Request::CpgIterationStart { kind, group } => {
-                ReplyBody::Iteration(self.cpg.iteration_start(client, kind, &group)?)
-            }
-            Request::CpgIterationNext { iteration } => {
-                let item = self.cpg.iteration_next(client, iteration)?;
-                ReplyBody::IterationItem { group: item.group, node: item.node, pid: item.pid }
-            }
-            Request::CpgIterationEnd { iteration } => {
-                self.cpg.iteration_end(client, iteration)?;
-                ReplyBody::None
-            }
-            Request::CpgFinalize => {
-                self.cpg.finalize(client)?;
-                ReplyBody::None
-            }
-            Request::EvsJoin { groups } => {
-                self.evs.join(client, &groups)?;
-                ReplyBody::None
-            }
-            Request::EvsLeave { groups } => {
-                self.evs.leave(client, &groups)?;
-                ReplyBody::None
-            }
-            Request::EvsMembership => {
-                let (local, members) = self.evs.membership(client)?;
-                ReplyBody::EvsMembership { local, members }
-            }
-            Request::EvsAddresses => {
-                self.evs.groups(client)?;
-                ReplyBody::EvsAddresses(links::addresses(&self.links))
-            }
-            _ => return Err(Status::InvalidParam),
-        })
     }
 
     fn reply(&mut self, client: ClientId, answer: Result<ReplyBody, Status>) {
@@ -427,7 +375,7 @@ impl Node {
     /// Gives a message to the ring, in frames if anyone else may need it.
     #[inline]
     fn send(&mut self, message: Message, safe: bool) {
-        self.traffic.sent(traffic::number(&message));
+        self.traffic.sent(traffic::route_of(&message));
         if !self.ring.builds_frames() {
             let len = message.wire_len();
             self.ring.mcast_local(message, len, safe);
@@ -453,7 +401,7 @@ impl Node {
         while let Some(event) = self.next_event() {
             match event {
                 Event::Local { origin, message } => {
-                    self.traffic.received(traffic::number(&message));
+                    self.traffic.received(traffic::route_of(&message));
                     self.deliver(origin, message);
                 }
                 Event::Delivery(delivery) => {
@@ -478,7 +426,7 @@ impl Node {
             Message::CpgJoin(membership) => self.cpg.on_join(origin, &membership, outputs),
             Message::CpgLeave(membership) => self.cpg.on_leave(origin, &membership, outputs),
             Message::EvsMcast { groups, payload } => self.evs.on_mcast(origin, &groups, payload, outputs),
-            Message::Control(exec) => self.deliver_control(origin, &exec),
+            Message::Control(message) => self.deliver_own(&message),
         }
     }
 }

@@ -18,9 +18,7 @@ use crate::time::Span;
 use crate::wire::service::Incoming;
 use crate::wire::sync::SyncMessage;
 
-/// Services of this node that take part in the synchronization, besides those of [`Control`].
-///
-/// [`Control`]: crate::service::control::Control
+/// Services of this node that take part in the synchronization, besides those of the registry.
 const SERVICES: [u32; 2] = [cpg::wire::SERVICE, capability::SERVICE];
 
 /// How long a change may stand still, beyond the time that a quorum device may take.
@@ -47,7 +45,7 @@ impl Node {
             self.in_process = None;
             self.stuck_at = None;
         }
-        self.control(|control, context| control.on_config(change, context));
+        self.each_service(|service, context| service.on_config(change, context));
         if change.transitional {
             return;
         }

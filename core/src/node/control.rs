@@ -3,6 +3,7 @@
 
 use evensong_proto::cmap::Request;
 use evensong_proto::control::ControlRequest;
+use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::Value;
 
@@ -10,13 +11,15 @@ use super::figures::is_own;
 use super::Node;
 use crate::input::{MapEdit, Reload};
 use crate::output::{Cleared, Output};
-use crate::service::control::{Context, Control, Exec, Outcome};
+use crate::service::context::{Context, ControlService, Outcome, Outgoing};
+use crate::service::registry::Registry;
 use crate::service::Message;
+use crate::wire::service::Incoming;
 
 impl Node {
     /// Lets the services work, tells what they changed in the maps, and returns what they want
     /// said on the ring.
-    fn consult<T>(&mut self, work: impl FnOnce(&mut Control, &mut Context<'_>) -> T) -> (T, Vec<Exec>) {
+    fn consult<T>(&mut self, work: impl FnOnce(&mut Registry, &mut Context<'_>) -> T) -> (T, Vec<Outgoing>) {
         let (mut sends, mut verdicts, mut adjusted) = (Vec::new(), Vec::new(), None);
         let all_ours = self.all_ours();
         let mut context = Context {
@@ -36,7 +39,7 @@ impl Node {
         if let Some(config) = adjusted {
             self.reconfigure(*config);
         }
-        if self.control.take_form_anew() {
+        if self.control.cmap_mut().take_form_anew() {
             self.ring.form_anew(self.now, &mut self.outputs);
         }
         (result, sends)
@@ -44,33 +47,36 @@ impl Node {
 
     /// As [`Node::consult`]; messages go out in their turn. While a change of membership is
     /// worked off they belong to it.
-    pub(super) fn control<T>(&mut self, work: impl FnOnce(&mut Control, &mut Context<'_>) -> T) -> T {
+    pub(super) fn control<T>(&mut self, work: impl FnOnce(&mut Registry, &mut Context<'_>) -> T) -> T {
         let (result, sends) = self.consult(work);
-        for exec in sends {
+        for message in sends {
             if !self.ring.is_changing() {
-                let safe = exec.is_safe();
-                self.send(Message::Control(Box::new(exec)), safe);
+                let safe = message.safe;
+                self.send(Message::Control(Box::new(message)), safe);
             } else if self.ring.members().len() == 1 {
                 // The change to a ring of one sends nothing: there is nobody else to hear it.
-                self.deliver_control(self.config.node, &exec);
+                self.deliver_own(&message);
             } else {
-                let mut out = Vec::new();
-                exec.encode(&mut out);
-                self.send_change(&out);
-                if !exec.is_said_anew() {
-                    self.unheard.push(exec);
+                self.send_change(&message.bytes);
+                if !message.resent_each_sync {
+                    self.unheard.push(message);
                 }
             }
         }
         result
     }
 
+    /// Calls every registered service.
+    pub(super) fn each_service(&mut self, call: impl Fn(&mut dyn ControlService, &mut Context<'_>)) {
+        self.control(|registry, context| registry.iter_mut().for_each(|service| call(service, context)));
+    }
+
     /// A node that goes on alone drops what a change that was broken off had to say: what was said for programs
     /// is said again.
     pub(super) fn say_unheard(&mut self) {
-        for exec in std::mem::take(&mut self.unheard) {
-            let safe = exec.is_safe();
-            self.send(Message::Control(Box::new(exec)), safe);
+        for message in std::mem::take(&mut self.unheard) {
+            let safe = message.safe;
+            self.send(Message::Control(Box::new(message)), safe);
         }
     }
 
@@ -89,7 +95,7 @@ impl Node {
     /// Figures are worked out when somebody is about to read them.
     fn prepare(&mut self, client: ClientId, request: &Request) {
         let facts = self.ring_facts();
-        match (self.control.reads_figures(client), request) {
+        match (self.control.cmap().reads_figures(client), request) {
             (false, Request::Get { key }) => {
                 if let Some(value) = self.traffic.value(key) {
                     self.maps.config.refresh(key, value);
@@ -131,7 +137,7 @@ impl Node {
                 Request::Get { key: name }
                 | Request::IterationStart { prefix: name }
                 | Request::TrackAdd { key: name, .. },
-            ) if self.control.reads_figures(client) => Some(name),
+            ) if self.control.cmap().reads_figures(client) => Some(name),
             ControlRequest::Cmap(Request::TrackFigures { prefix, .. }) => Some(prefix),
             _ => None,
         }
@@ -139,13 +145,13 @@ impl Node {
 
     /// Whether anybody wants to hear of new keys of statistics: they are to be fed in when they come up.
     pub fn tracks_figures(&self) -> bool {
-        self.control.tracks_figures()
+        self.control.cmap().tracks_figures()
     }
 
     /// Reads the figures that programs track, or has the caller read them.
     pub(super) fn read_tracked(&mut self) {
         let facts = self.ring_facts();
-        for key in self.control.take_due() {
+        for key in self.control.cmap_mut().take_due() {
             let own = self.figures.all(&facts).into_iter().filter(|(name, _)| name.starts_with(&key));
             self.show(own);
             if !is_own(&key) {
@@ -156,13 +162,20 @@ impl Node {
     }
 
     /// A message out of the ring.
-    pub(super) fn deliver_control(&mut self, origin: NodeId, message: &Exec) {
+    pub(super) fn deliver_control(&mut self, origin: NodeId, message: &Incoming<'_>) -> Result<(), DecodeError> {
         if origin == self.config.node {
-            if let Some(at) = self.unheard.iter().position(|unheard| unheard == message) {
+            if let Some(at) = self.unheard.iter().position(|unheard| unheard.as_incoming().as_ref() == Some(message)) {
                 self.unheard.remove(at);
             }
         }
-        self.control(|control, context| control.deliver(origin, message, context));
+        self.control(|control, context| control.deliver(origin, message, context))
+    }
+
+    /// Delivers a service message that never left this node.
+    pub(super) fn deliver_own(&mut self, message: &Outgoing) {
+        if message.as_incoming().is_none_or(|message| self.deliver_control(self.config.node, &message).is_err()) {
+            self.counters.bad_messages += 1;
+        }
     }
 
     /// The caller changes the maps: the configuration was read, or there are new figures.
@@ -173,6 +186,6 @@ impl Node {
     /// The configuration was read again, or could not be.
     pub(super) fn on_reloaded(&mut self, reload: Option<Reload>) {
         let reload = reload.filter(|reload| self.reconfigure(reload.config.clone()));
-        self.control(|control, context| control.reloaded(reload.as_ref(), context));
+        self.each_service(|service, context| service.reloaded(reload.as_ref(), context));
     }
 }

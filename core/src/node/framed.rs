@@ -7,11 +7,12 @@ use evensong_proto::cursor::{DecodeError, Order};
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::Payload;
 
+use super::traffic::CPG_MCAST;
 use super::Node;
 use crate::ring::Delivery;
-use crate::service::control::Exec;
 use crate::service::cpg::wire::{Exec as CpgExec, Piece};
-use crate::service::{cpg, evs, pload, Message};
+use crate::service::registry::route;
+use crate::service::{cpg, evs, Message};
 use crate::wire::service::{self as wire, Incoming};
 use crate::wire::sync::SyncMessage;
 
@@ -45,7 +46,7 @@ impl Node {
             Message::CpgJoin(membership) => cpg::wire::encode_membership(membership, false, &mut head),
             Message::CpgLeave(membership) => cpg::wire::encode_membership(membership, true, &mut head),
             Message::EvsMcast { groups, payload } => evs::wire::encode(groups, payload.len(), &mut head),
-            Message::Control(exec) => exec.encode(&mut head),
+            Message::Control(message) => head.extend_from_slice(&message.bytes),
         }
         // `Node::data` would borrow all of the node.
         let data = match message.payload() {
@@ -71,7 +72,7 @@ impl Node {
         let mut head = std::mem::take(&mut self.head);
         head.clear();
         cpg::wire::encode_mcast(self.config.node, self.cpg.name(group), pid, len, &mut head);
-        self.traffic.sent((cpg::wire::SERVICE, cpg::wire::MCAST));
+        self.traffic.sent(CPG_MCAST);
         self.ring.mcast_filled(&head, len as usize, fill, safe, self.now, &mut self.outputs);
         self.head = head;
     }
@@ -88,7 +89,7 @@ impl Node {
             let mut space = [0; cpg::wire::MCAST_HEAD];
             let head = self.frames.head(all, &mut space);
             if let Some((group, pid, data)) = cpg::wire::decode_mcast_head(head, all.len() as usize, order) {
-                self.traffic.received((cpg::wire::SERVICE, cpg::wire::MCAST));
+                self.traffic.received(CPG_MCAST);
                 if let Some(group) = self.cpg.find(group) {
                     let payload = self.frames.narrow(all, data);
                     self.deliver(origin, Message::CpgMcast { group, pid, payload });
@@ -107,37 +108,26 @@ impl Node {
             }
             return Ok(());
         };
-        self.traffic.received((incoming.service, incoming.function));
+        self.traffic.received(route(incoming.service, incoming.function));
         if self.sync.is_running() && self.take_change(origin, &incoming, order)? {
             return Ok(());
         }
-        let Some((mut message, data)) = self.decode(&incoming, order)? else { return Ok(()) };
+        let Incoming { service, function, bytes, .. } = incoming;
+        let decoded = match (service, function) {
+            (cpg::wire::SERVICE, _) => {
+                cpg::wire::decode(function, bytes, order)?.and_then(|exec| self.cpg_message_of(exec))
+            }
+            (evs::wire::SERVICE, evs::wire::MCAST) => evs::wire::decode(function, bytes, order)?
+                .map(|(groups, data)| (Message::EvsMcast { groups: Arc::from(groups), payload: NOT_YET }, data)),
+            _ => return self.deliver_control(origin, &incoming),
+        };
+        let Some((mut message, data)) = decoded else { return Ok(()) };
         if message.payload().is_some() {
             let range = incoming.offset + data.start..incoming.offset + data.end;
             message = message.with_payload(self.frames.narrow(all, range));
         }
         self.deliver(origin, message);
         Ok(())
-    }
-
-    /// The message, and where in the incoming bytes its data are.
-    fn decode(&self, incoming: &Incoming<'_>, order: Order) -> Result<Option<(Message, Range<usize>)>, DecodeError> {
-        let Incoming { service, function, bytes, .. } = *incoming;
-        match service {
-            cpg::wire::SERVICE => {
-                let exec = cpg::wire::decode(function, bytes, order)?;
-                Ok(exec.and_then(|exec| self.cpg_message_of(exec)))
-            }
-            evs::wire::SERVICE if !pload::wire::is_load(function) => {
-                let decoded = evs::wire::decode(function, bytes, order)?;
-                Ok(decoded
-                    .map(|(groups, data)| (Message::EvsMcast { groups: Arc::from(groups), payload: NOT_YET }, data)))
-            }
-            _ => {
-                let exec = Exec::decode(service, function, bytes, order)?;
-                Ok(exec.map(|exec| (Message::Control(Box::new(exec)), 0..0)))
-            }
-        }
     }
 
     fn cpg_message_of(&self, exec: CpgExec) -> Option<(Message, Range<usize>)> {

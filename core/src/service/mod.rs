@@ -6,11 +6,14 @@ pub mod capability;
 pub mod cfg;
 mod clients;
 pub mod cmap;
-pub mod control;
+pub mod context;
+#[cfg(test)]
+mod counter;
 pub mod cpg;
 pub mod evs;
 pub mod pload;
 pub mod quorum;
+pub mod registry;
 mod resources;
 mod track;
 pub mod votequorum;
@@ -66,8 +69,8 @@ pub enum Message {
     CpgJoin(Box<Membership>),
     /// A process leaves.
     CpgLeave(Box<Membership>),
-    /// A message of cmap, cfg, quorum or votequorum.
-    Control(Box<control::Exec>),
+    /// A message of any other service.
+    Control(Box<context::Outgoing>),
     /// An evs message.
     EvsMcast {
         /// Who in any of these groups gets it.
@@ -107,11 +110,7 @@ impl Message {
             Message::CpgMcast { payload, .. } => cpg::wire::MCAST_SIZE as u64 + u64::from(payload.len()),
             Message::CpgPartial { payload, .. } => cpg::wire::PARTIAL_SIZE as u64 + u64::from(payload.len()),
             Message::CpgJoin(_) | Message::CpgLeave(_) => cpg::wire::MEMBERSHIP_SIZE as u64,
-            Message::Control(exec) => {
-                let mut out = Vec::new();
-                exec.encode(&mut out);
-                return out.len() as u64;
-            }
+            Message::Control(message) => return message.bytes.len() as u64,
             Message::EvsMcast { groups, payload } => evs::wire::size(groups.len()) as u64 + u64::from(payload.len()),
         };
         GROUP_HEADER.len() as u64 + own

@@ -43,6 +43,8 @@ pub struct Incoming<'a> {
     pub bytes: &'a [u8],
     /// Where `bytes` start in what was decoded.
     pub offset: usize,
+    /// Byte order of the sender.
+    pub order: Order,
 }
 
 /// Appends group header and service header of a message of `size` bytes.
@@ -71,7 +73,7 @@ pub fn decode(bytes: &[u8], order: Order) -> Result<Option<Incoming<'_>>, Decode
         }
         size = bytes.len() - offset;
     }
-    Ok(Some(Incoming { service, function: id & 0xffff, bytes: &bytes[offset..offset + size], offset }))
+    Ok(Some(Incoming { service, function: id & 0xffff, bytes: &bytes[offset..offset + size], offset, order }))
 }
 
 /// Reads the header of a totempg group; the reader stands at the message behind it. `None` when

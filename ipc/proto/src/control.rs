@@ -6,6 +6,8 @@
 //! one (see `coded.rs` for the layout).
 
 use super::coded::Coded;
+#[cfg(feature = "test-service")]
+use super::counter;
 use super::layout::{Service, KIND_JUMP};
 use super::{cfg, cmap, pload, quorum, votequorum};
 use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
@@ -15,15 +17,16 @@ pub const ARGUMENTS_MAX: u32 = 32 * 1024;
 
 /// Declares an enum with one variant for each service.
 macro_rules! by_service {
-    ($(#[$about:meta])* $name:ident of $part:ident: $($service:ident in $module:ident),+ $(,)?) => {
+    ($(#[$about:meta])* $name:ident of $part:ident: $($(#[$gate:meta])? $service:ident in $module:ident),+ $(,)?) => {
         $(#[$about])*
         #[derive(Clone, Debug, PartialEq, Eq)]
         #[allow(missing_docs, reason = "the names are the services'")]
         pub enum $name {
-            $( $service($module::$part) ),+
+            $( $(#[$gate])? $service($module::$part) ),+
         }
 
         $(
+            $(#[$gate])?
             impl From<$module::$part> for $name {
                 fn from(part: $module::$part) -> $name {
                     $name::$service(part)
@@ -35,21 +38,21 @@ macro_rules! by_service {
             /// The service that it belongs to.
             pub fn service(&self) -> Service {
                 match self {
-                    $( $name::$service(_) => Service::$service ),+
+                    $( $(#[$gate])? $name::$service(_) => Service::$service ),+
                 }
             }
 
             /// Its number, which is the kind of a record.
             pub fn kind(&self) -> u16 {
                 match self {
-                    $( $name::$service(part) => part.kind() ),+
+                    $( $(#[$gate])? $name::$service(part) => part.kind() ),+
                 }
             }
 
             /// Appends its fields.
             pub fn write_fields(&self, writer: &mut Writer<'_>) {
                 match self {
-                    $( $name::$service(part) => part.write_fields(writer) ),+
+                    $( $(#[$gate])? $name::$service(part) => part.write_fields(writer) ),+
                 }
             }
 
@@ -57,7 +60,10 @@ macro_rules! by_service {
             pub fn read_fields(service: Service, kind: u16, reader: &mut Reader<'_>) -> Result<$name, DecodeError> {
                 let bad = reader.error("kind", Fault::Value);
                 let part = match service {
-                    $( Service::$service => $module::$part::read_fields(kind, reader)?.map($name::$service), )+
+                    $(
+                        $(#[$gate])?
+                        Service::$service => $module::$part::read_fields(kind, reader)?.map($name::$service),
+                    )+
                     _ => None,
                 };
                 part.ok_or(bad)
@@ -68,11 +74,13 @@ macro_rules! by_service {
 
 by_service!(
     /// A request.
-    ControlRequest of Request: Cmap in cmap, Cfg in cfg, Quorum in quorum, Pload in pload, Votequorum in votequorum
+    ControlRequest of Request: Cmap in cmap, Cfg in cfg, Quorum in quorum, Pload in pload, Votequorum in votequorum,
+    #[cfg(feature = "test-service")] Counter in counter
 );
 by_service!(
     /// The answer to a request that was successful and asked for something.
-    ControlAnswer of Answer: Cmap in cmap, Cfg in cfg, Quorum in quorum, Votequorum in votequorum
+    ControlAnswer of Answer: Cmap in cmap, Cfg in cfg, Quorum in quorum, Votequorum in votequorum,
+    #[cfg(feature = "test-service")] Counter in counter
 );
 by_service!(
     /// An event.

@@ -350,6 +350,9 @@ pub enum Service {
     Votequorum = 5,
     /// Extended virtual synchrony.
     Evs = 20,
+    /// The test-only example service. It is not in [`Service::ALL`], so no socket reaches it.
+    #[cfg(feature = "test-service")]
+    Counter = 63,
 }
 
 impl Service {

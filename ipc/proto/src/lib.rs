@@ -9,6 +9,8 @@ pub mod cfg;
 pub mod cmap;
 pub mod coded;
 pub mod control;
+#[cfg(feature = "test-service")]
+pub mod counter;
 pub mod cursor;
 pub mod event;
 mod fields;

@@ -16,6 +16,7 @@ use crate::wire::frame::FrameType;
 
 mod lies;
 mod programs;
+mod registry;
 
 /// Nodes and what is under way between them; a frame takes a tenth of a millisecond.
 struct Cluster {

@@ -12,15 +12,18 @@ use vote::{Verdict, Vote};
 pub use wire::CfgExec;
 
 use evensong_proto::cfg::{Answer, Event, Request};
+use evensong_proto::control::{ControlAnswer, ControlRequest};
+use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{Reply, ReplyBody, Status, Value};
 
 use super::clients::Clients;
-use super::control::{Context, ControlService, Exec, Outcome};
+use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::input::Reload;
 use crate::map::{RELOADING, RELOAD_STATUS};
 use crate::output::{LogLevel, Output};
 use crate::time::{Instant, Span};
+use crate::wire::service::Incoming;
 
 const LOG: &str = "CFG";
 /// What a daemon ends with when another node's operator killed it, as the original does.
@@ -51,7 +54,7 @@ pub struct Cfg {
 
 impl Cfg {
     /// A request of a client.
-    pub fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
+    fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
         if self.clients.get(client).is_none() {
             return Outcome::Refused(Status::BadHandle);
         }
@@ -66,7 +69,7 @@ impl Cfg {
             }
             Request::Kill { node, .. } if !context.members.contains(&node) => Outcome::Refused(Status::NotExist),
             Request::Kill { node, reason } => {
-                context.sends.push(Exec::Cfg(CfgExec::Kill { node, reason }));
+                send(&CfgExec::Kill { node, reason }, context);
                 Outcome::Done(None)
             }
             Request::TryShutdown { flags } => self.try_shutdown(client, flags, context),
@@ -86,7 +89,7 @@ impl Cfg {
             }
             Request::Reload => {
                 let ticket = self.ticket(client);
-                context.sends.push(Exec::Cfg(CfgExec::Reload { node: own, ticket }));
+                send(&CfgExec::Reload { node: own, ticket }, context);
                 Outcome::Later
             }
             Request::ReopenLogs => {
@@ -121,7 +124,7 @@ impl Cfg {
         }
         let voters = || self.clients.iter().filter(|(id, state)| state.tracks && *id != client).map(|(id, _)| id);
         if flags == vote::IMMEDIATE || voters().next().is_none() {
-            context.sends.push(Exec::Cfg(CfgExec::Shutdown));
+            send(&CfgExec::Shutdown, context);
             return Outcome::Done(None);
         }
         let set = context.maps.config.get("cfg.shutdown_timeout").and_then(Value::as_u64);
@@ -161,7 +164,7 @@ impl Cfg {
         match verdict {
             Verdict::Stop => {
                 answer(asker, Status::Ok, context);
-                context.sends.push(Exec::Cfg(CfgExec::Shutdown));
+                send(&CfgExec::Shutdown, context);
             }
             Verdict::GoOn => answer(asker, Status::Busy, context),
         }
@@ -178,9 +181,37 @@ impl Cfg {
         set(context, RELOADING, Value::U8(1));
         context.outputs.push_back(Output::Reload);
     }
+}
 
-    /// The configuration was read; `edits` makes the changes that follow from it.
-    pub fn reloaded(&mut self, reload: Option<&Reload>, context: &mut Context<'_>) {
+fn send(message: &CfgExec, context: &mut Context<'_>) {
+    // A node that has shut down cannot retransmit.
+    let safe = matches!(message, CfgExec::Shutdown);
+    context.sends.push(Outgoing { safe, ..Outgoing::new(|out| message.encode(out)) });
+}
+
+/// Answers a request that was not answered at once.
+fn answer(client: ClientId, status: Status, context: &mut Context<'_>) {
+    let reply = Box::new(Reply { error: status as u32, body: ReplyBody::None });
+    context.outputs.push_back(Output::Reply { client, reply });
+}
+
+fn set(context: &mut Context<'_>, key: &str, value: Value) {
+    // Fails only when the map is full, and then the keys that matter are there already.
+    let _full = context.maps.config.set(key, value);
+}
+
+impl ControlService for Cfg {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        request: ControlRequest,
+        context: &mut Context<'_>,
+    ) -> Outcome<ControlAnswer> {
+        let ControlRequest::Cfg(request) = request else { return Outcome::Refused(Status::InvalidParam) };
+        self.request(client, request, context).widen()
+    }
+
+    fn reloaded(&mut self, reload: Option<&Reload>, context: &mut Context<'_>) {
         let status = if reload.is_some() { Status::Ok } else { Status::InvalidParam };
         if let Some(reload) = reload {
             set(context, CHANGING, Value::U8(1));
@@ -199,24 +230,10 @@ impl Cfg {
         }
     }
 
-    /// The log's files were opened again.
-    pub fn logs_reopened(&mut self, ticket: u64, done: bool, context: &mut Context<'_>) {
+    fn logs_reopened(&mut self, ticket: u64, done: bool, context: &mut Context<'_>) {
         self.redeem(ticket, if done { Status::Ok } else { Status::Library }, context);
     }
-}
 
-/// Answers a request that was not answered at once.
-fn answer(client: ClientId, status: Status, context: &mut Context<'_>) {
-    let reply = Box::new(Reply { error: status as u32, body: ReplyBody::None });
-    context.outputs.push_back(Output::Reply { client, reply });
-}
-
-fn set(context: &mut Context<'_>, key: &str, value: Value) {
-    // Fails only when the map is full, and then the keys that matter are there already.
-    let _full = context.maps.config.set(key, value);
-}
-
-impl ControlService for Cfg {
     fn connect(&mut self, client: ClientId, _: &mut Context<'_>) {
         self.clients.insert(client, Client::default());
     }
@@ -231,10 +248,15 @@ impl ControlService for Cfg {
         self.untrack(client, context);
     }
 
-    fn deliver(&mut self, origin: NodeId, message: &Exec, context: &mut Context<'_>) {
-        let Exec::Cfg(message) = message else { return };
+    fn deliver(
+        &mut self,
+        origin: NodeId,
+        message: &Incoming<'_>,
+        context: &mut Context<'_>,
+    ) -> Result<(), DecodeError> {
+        let Some(message) = CfgExec::decode(message.function, message.bytes, message.order)? else { return Ok(()) };
         let own = context.config.node;
-        match message {
+        match &message {
             CfgExec::Kill { node, reason } if *node == own => {
                 let reason = String::from_utf8_lossy(reason);
                 context.log(LogLevel::Notice, LOG, format!("Killed by node {} : {reason}", origin.0));
@@ -257,6 +279,7 @@ impl ControlService for Cfg {
                 context.log(LogLevel::Debug, LOG, format!("Node {} changes its keys, phase {phase}", origin.0));
             }
         }
+        Ok(())
     }
 
     fn deadline(&self) -> Option<Instant> {

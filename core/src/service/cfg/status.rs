@@ -7,7 +7,7 @@ use evensong_proto::Status;
 use crate::config::payload_limit;
 use crate::config::NodeConfig;
 use crate::links::{self, Link};
-use crate::service::control::Context;
+use crate::service::context::Context;
 
 /// Versions of the transport's packets; udp and udpu have none.
 const NO_VERSIONS: [u8; 3] = [0; 3];

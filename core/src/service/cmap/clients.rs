@@ -8,7 +8,7 @@ use evensong_proto::Status;
 use super::guarded::is_guarded;
 use crate::map::{Map, Refused};
 use crate::output::Cleared;
-use crate::service::control::Maps;
+use crate::service::context::Maps;
 
 /// Number of the configuration map.
 pub const CONFIG: u32 = 0;

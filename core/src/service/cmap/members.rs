@@ -4,7 +4,7 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 
 use crate::links;
-use crate::service::control::Context;
+use crate::service::context::Context;
 
 fn key(node: NodeId, what: &str) -> String {
     format!("runtime.members.{}.{what}", node.0)

@@ -14,7 +14,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use evensong_proto::cmap::{Answer, Event, Request};
-use evensong_proto::control::ControlAnswer;
+use evensong_proto::control::{ControlAnswer, ControlRequest};
+use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{Reply, ReplyBody, Status, TotemConfchg, Value};
 
@@ -22,10 +23,11 @@ use self::clients::{Client, Tracker};
 pub use self::clients::{CONFIG, STATS};
 use self::wire::{ConfigVersion, Reason};
 use super::clients::Clients;
-use super::control::{Context, ControlService, Exec, Outcome};
+use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::map::Change;
 use crate::output::{Follower, LogLevel, Output};
 use crate::time::{Instant, Span};
+use crate::wire::service::Incoming;
 
 /// The key of the version.
 const VERSION: &str = "totem.config_version";
@@ -66,9 +68,8 @@ pub struct Cmap {
     due: Vec<String>,
 }
 
-/// What is known of the network has changed.
-pub fn on_links(context: &mut Context<'_>) {
-    members::on_links(context);
+fn send(message: ConfigVersion, context: &mut Context<'_>) {
+    context.sends.push(Outgoing { resent_each_sync: true, ..Outgoing::new(|out| message.encode(out)) });
 }
 
 fn event_of(change: &Change) -> u32 {
@@ -81,7 +82,7 @@ fn event_of(change: &Change) -> u32 {
 
 impl Cmap {
     /// A request of a client.
-    pub fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
+    fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
         let Some(state) = self.clients.get_mut(client) else { return Outcome::Refused(Status::BadHandle) };
         let set = match &request {
             Request::Set { key, .. } if state.map == CONFIG => key.clone(),
@@ -188,6 +189,20 @@ impl Cmap {
 }
 
 impl ControlService for Cmap {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        request: ControlRequest,
+        context: &mut Context<'_>,
+    ) -> Outcome<ControlAnswer> {
+        let ControlRequest::Cmap(request) = request else { return Outcome::Refused(Status::InvalidParam) };
+        self.request(client, request, context).widen()
+    }
+
+    fn on_links(&mut self, context: &mut Context<'_>) {
+        members::on_links(context);
+    }
+
     fn in_sync(&self) -> Option<u32> {
         Some(wire::SERVICE)
     }
@@ -214,7 +229,7 @@ impl ControlService for Cmap {
         }
         if key == VERSION && self.on_ring {
             let version = change.new.as_ref().and_then(Value::as_u64);
-            context.sends.push(Exec::Version(ConfigVersion { reason: Reason::NewVersion, version }));
+            send(ConfigVersion { reason: Reason::NewVersion, version }, context);
         }
     }
 
@@ -251,7 +266,7 @@ impl ControlService for Cmap {
 
     fn process(&mut self, context: &mut Context<'_>) {
         let version = Cmap::own_version(context);
-        context.sends.push(Exec::Version(ConfigVersion { reason: Reason::Sync, version }));
+        send(ConfigVersion { reason: Reason::Sync, version }, context);
     }
 
     /// A node with another version than a cluster that it comes to must not stay: it has an
@@ -277,9 +292,15 @@ impl ControlService for Cmap {
         }
     }
 
-    fn deliver(&mut self, origin: NodeId, message: &Exec, context: &mut Context<'_>) {
-        let Exec::Version(told) = message else { return };
+    fn deliver(
+        &mut self,
+        origin: NodeId,
+        message: &Incoming<'_>,
+        context: &mut Context<'_>,
+    ) -> Result<(), DecodeError> {
+        let Some(told) = ConfigVersion::decode(message.function, message.bytes, message.order)? else { return Ok(()) };
         members::version(origin, told.version, context);
         self.highest_version = self.highest_version.max(told.version.unwrap_or(0));
+        Ok(())
     }
 }

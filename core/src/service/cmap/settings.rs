@@ -10,7 +10,7 @@ use crate::config::quorum::{DeviceOptions, QuorumOptions};
 use crate::config::{faults, NodeConfig, TotemConfig, TotemOptions};
 use crate::map::Map;
 use crate::output::LogLevel;
-use crate::service::control::Context;
+use crate::service::context::Context;
 use crate::time::Span;
 
 /// Most links between nodes.

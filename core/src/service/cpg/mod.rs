@@ -10,6 +10,7 @@ mod change;
 mod deliver;
 mod groups;
 mod iteration;
+pub mod requests;
 pub mod wire;
 
 use std::collections::BTreeMap;

@@ -13,10 +13,11 @@ use std::sync::Arc;
 
 use evensong_proto::ids::{ClientId, EvsGroup, NodeId, RingId};
 use evensong_proto::request::{EVS_JOIN_GROUPS_MAX, EVS_MCAST_GROUPS_MAX};
-use evensong_proto::{Payload, Status, TotemConfchg};
+use evensong_proto::{Payload, ReplyBody, Request, Status, TotemConfchg};
 
 use self::index::Index;
 use super::clients::Clients;
+use crate::links::{self, Link};
 use crate::output::Output;
 
 /// Most groups that one client may be in, counted as often as it joined them. The original
@@ -71,6 +72,29 @@ impl Evs {
             self.index.remove(group, client);
         }
         self.last_groups = None;
+    }
+
+    /// Answers a synchronous request.
+    pub fn answer(&mut self, client: ClientId, request: Request, links: &[Link]) -> Result<ReplyBody, Status> {
+        Ok(match request {
+            Request::EvsJoin { groups } => {
+                self.join(client, &groups)?;
+                ReplyBody::None
+            }
+            Request::EvsLeave { groups } => {
+                self.leave(client, &groups)?;
+                ReplyBody::None
+            }
+            Request::EvsMembership => {
+                let (local, members) = self.membership(client)?;
+                ReplyBody::EvsMembership { local, members }
+            }
+            Request::EvsAddresses => {
+                self.groups(client)?;
+                ReplyBody::EvsAddresses(links::addresses(links))
+            }
+            _ => return Err(Status::InvalidParam),
+        })
     }
 
     /// evs_join.

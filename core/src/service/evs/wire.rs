@@ -20,7 +20,8 @@ use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// Number of the service.
 pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
-const MCAST: u32 = 0;
+/// Function id of a multicast.
+pub const MCAST: u32 = 0;
 const VERSION: u32 = 1;
 const FIXED: usize = SERVICE_HEADER + 16;
 const GROUP: usize = 32;

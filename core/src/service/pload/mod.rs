@@ -8,15 +8,17 @@ pub mod wire;
 
 use std::sync::Arc;
 
-use evensong_proto::control::ControlAnswer;
+use evensong_proto::control::{ControlAnswer, ControlRequest};
+use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::pload::Request;
 use evensong_proto::{Status, TotemConfchg};
 
 use self::wire::LoadExec;
-use super::control::{Context, ControlService, Exec, Outcome};
+use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::output::LogLevel;
 use crate::time::Instant;
+use crate::wire::service::Incoming;
 
 /// Largest message, as in the original.
 const SIZE_MAX: u32 = 1_000_000;
@@ -50,7 +52,7 @@ struct Load {
 
 impl Pload {
     /// A request of a client. It is answered when the test begins, not when it ends.
-    pub fn request(&mut self, request: Request, context: &mut Context<'_>) -> Outcome<ControlAnswer> {
+    fn request(&mut self, request: Request, context: &mut Context<'_>) -> Outcome<ControlAnswer> {
         let Request::Start { count, size } = request;
         if count == 0 || size > SIZE_MAX {
             return Outcome::Refused(Status::InvalidParam);
@@ -58,7 +60,7 @@ impl Pload {
         if !context.all_ours {
             return Outcome::Refused(Status::NotSupported);
         }
-        context.sends.push(Exec::Load(LoadExec::Start { count, size }));
+        context.sends.push(Outgoing::new(|out| LoadExec::Start { count, size }.encode(out)));
         Outcome::Done(None)
     }
 }
@@ -84,10 +86,15 @@ impl Load {
 }
 
 impl ControlService for Pload {
-    fn connect(&mut self, _: ClientId, _: &mut Context<'_>) {}
-
-    /// The test goes on: who starts one need not wait for its end.
-    fn disconnect(&mut self, _: ClientId, _: &mut Context<'_>) {}
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        request: ControlRequest,
+        context: &mut Context<'_>,
+    ) -> Outcome<ControlAnswer> {
+        let ControlRequest::Pload(request) = request else { return Outcome::Refused(Status::InvalidParam) };
+        self.request(request, context)
+    }
 
     fn on_config(&mut self, change: &Arc<TotemConfchg>, context: &mut Context<'_>) {
         if let Some(load) = self.load.as_mut().filter(|_| !change.transitional) {
@@ -97,17 +104,22 @@ impl ControlService for Pload {
         }
     }
 
-    fn deliver(&mut self, origin: NodeId, message: &Exec, context: &mut Context<'_>) {
+    fn deliver(
+        &mut self,
+        origin: NodeId,
+        message: &Incoming<'_>,
+        context: &mut Context<'_>,
+    ) -> Result<(), DecodeError> {
         let now = context.now;
-        match (message, &mut self.load) {
-            (Exec::Load(LoadExec::Start { count, size }), _) => {
-                let (count, size) = (*count, (*size).min(SIZE_MAX));
+        match (LoadExec::decode(message.function, message.bytes, message.order)?, &mut self.load) {
+            (Some(LoadExec::Start { count, size }), _) => {
+                let size = size.min(SIZE_MAX);
                 let text = format!("Node {} starts a load test: {count} messages of {size} bytes", origin.0);
                 context.log(LogLevel::Notice, LOG, text);
                 let due = Some(now);
                 self.load = Some(Load { count, size, left: count, under_way: 0, came: 0, since: now, due });
             }
-            (Exec::Load(LoadExec::Load(_)), Some(load)) => {
+            (Some(LoadExec::Load(_)), Some(load)) => {
                 if load.came == 0 {
                     load.since = now;
                 }
@@ -125,6 +137,7 @@ impl ControlService for Pload {
             }
             _ => {}
         }
+        Ok(())
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -135,7 +148,7 @@ impl ControlService for Pload {
         let Some(load) = &mut self.load else { return };
         load.due = None;
         for _ in 0..load.room() {
-            context.sends.push(Exec::Load(LoadExec::Load(load.size)));
+            context.sends.push(Outgoing::new(|out| LoadExec::Load(load.size).encode(out)));
             load.left -= 1;
             load.under_way += 1;
         }

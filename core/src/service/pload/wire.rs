@@ -30,11 +30,6 @@ pub enum LoadExec {
     Load(u32),
 }
 
-/// Whether a function of the service belongs to the load test.
-pub fn is_load(function: u32) -> bool {
-    matches!(function, START | LOAD)
-}
-
 impl LoadExec {
     /// Appends group header and message.
     pub fn encode(&self, out: &mut Vec<u8>) {

@@ -6,12 +6,13 @@
 
 use std::sync::Arc;
 
+use evensong_proto::control::{ControlAnswer, ControlRequest};
 use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::quorum::{Answer, Event, Request};
 use evensong_proto::{Status, TotemConfchg};
 
 use super::clients::Clients;
-use super::control::{Context, ControlService, Outcome, Verdict};
+use super::context::{Context, ControlService, Outcome, Verdict};
 use super::track;
 use crate::config::NodeConfig;
 use crate::output::LogLevel;
@@ -59,7 +60,7 @@ impl Quorum {
     }
 
     /// A request of a client.
-    pub fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
+    fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
         let Some(state) = self.clients.get_mut(client) else { return Outcome::Refused(Status::BadHandle) };
         match request {
             Request::Quorate => Outcome::Done(Some(Answer::Quorate { quorate: self.verdict.quorate })),
@@ -89,7 +90,7 @@ impl Quorum {
     }
 
     /// The provider has decided.
-    pub fn announce(&mut self, verdict: Verdict, context: &mut Context<'_>) {
+    fn announce(&mut self, verdict: Verdict, context: &mut Context<'_>) {
         let line = match (self.verdict.quorate, verdict.quorate) {
             (false, true) => Some("This node is within the primary component and will provide service."),
             (true, false) => Some("This node is within the non-primary component and will NOT provide any services."),
@@ -153,6 +154,20 @@ impl Members {
 }
 
 impl ControlService for Quorum {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        request: ControlRequest,
+        context: &mut Context<'_>,
+    ) -> Outcome<ControlAnswer> {
+        let ControlRequest::Quorum(request) = request else { return Outcome::Refused(Status::InvalidParam) };
+        self.request(client, request, context).widen()
+    }
+
+    fn on_verdict(&mut self, verdict: &Verdict, context: &mut Context<'_>) {
+        self.announce(verdict.clone(), context);
+    }
+
     fn in_sync(&self) -> Option<u32> {
         Some(SERVICE)
     }

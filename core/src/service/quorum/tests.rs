@@ -7,7 +7,7 @@ use evensong_proto::control::ControlEvent;
 use super::*;
 use crate::config::quorum::QuorumOptions;
 use crate::output::Output;
-use crate::service::control::Maps;
+use crate::service::context::Maps;
 use crate::time::Instant;
 
 /// A client of each model, both of whom track.

@@ -10,10 +10,9 @@
 mod monitor;
 mod watch;
 
-use evensong_proto::ids::ClientId;
 use evensong_proto::Value;
 
-use super::control::{Context, ControlService};
+use super::context::{Context, ControlService};
 use crate::map::Change;
 use crate::output::{Follower, LogLevel, Output};
 use crate::time::{Instant, Span};
@@ -64,10 +63,6 @@ impl ControlService for Resources {
         self.monitor.start(context);
         self.watch.start(context);
     }
-
-    fn connect(&mut self, _client: ClientId, _context: &mut Context<'_>) {}
-
-    fn disconnect(&mut self, _client: ClientId, _context: &mut Context<'_>) {}
 
     fn on_change(&mut self, change: &Change, context: &mut Context<'_>) {
         if !change.key.starts_with(PREFIX) {

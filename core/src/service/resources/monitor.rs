@@ -5,7 +5,7 @@ use evensong_proto::Value;
 use super::{period, put};
 use crate::map::Change;
 use crate::output::{LogLevel, Output, Reading};
-use crate::service::control::Context;
+use crate::service::context::Context;
 use crate::time::{Instant, Span};
 
 /// How often it is looked when nothing is set.

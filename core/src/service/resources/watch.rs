@@ -8,7 +8,7 @@ use super::monitor::{FAILED, STOPPED};
 use super::{period, PREFIX};
 use crate::map::Change;
 use crate::output::{LogLevel, Output, Recovery};
-use crate::service::control::Context;
+use crate::service::context::Context;
 use crate::time::{Instant, Span};
 
 /// How often resources are looked at that do not say it.

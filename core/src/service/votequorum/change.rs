@@ -8,7 +8,7 @@ use evensong_proto::TotemConfchg;
 use super::nodes::{flag, State};
 use super::wire::Message;
 use super::{log_remarks, say, Votequorum};
-use crate::service::control::Context;
+use crate::service::context::Context;
 
 impl Votequorum {
     /// A new ring; the change to it takes effect when all members have introduced themselves.

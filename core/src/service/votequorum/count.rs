@@ -8,7 +8,7 @@ use super::decision::{needed, Bounds, Half};
 use super::nodes::flag;
 use super::{show, Votequorum};
 use crate::output::{LogLevel, Output};
-use crate::service::control::{Context, Verdict};
+use crate::service::context::{Context, Verdict};
 
 /// How the number of votes needed may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

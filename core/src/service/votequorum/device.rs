@@ -11,7 +11,7 @@ use super::nodes::flag;
 use super::wire::Message;
 use super::{say, Votequorum, DEVICE_NAME_MAX};
 use crate::output::LogLevel;
-use crate::service::control::Context;
+use crate::service::context::Context;
 use crate::time::Instant;
 
 /// What is known of it.

@@ -8,7 +8,7 @@ use super::nodes::{flag, Known, State};
 use super::wire::Message;
 use super::Votequorum;
 use crate::output::LogLevel;
-use crate::service::control::Context;
+use crate::service::context::Context;
 
 /// What a node says about itself.
 #[derive(Clone, Copy, Debug)]

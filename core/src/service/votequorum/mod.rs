@@ -19,6 +19,8 @@ pub mod wire;
 
 use std::sync::Arc;
 
+use evensong_proto::control::{ControlAnswer, ControlRequest};
+use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::votequorum::{Answer, Request};
 use evensong_proto::{Status, TotemConfchg, Value};
@@ -28,12 +30,13 @@ use self::nodes::Nodes;
 use self::settings::Settings;
 use self::wire::Message;
 use super::clients::Clients;
-use super::control::{Context, ControlService, Exec, Outcome};
+use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::config::quorum::QuorumOptions;
 use crate::config::NodeConfig;
 use crate::map::{Change, RELOADING, RELOAD_STATUS};
 use crate::output::{LogLevel, Output};
 use crate::time::Instant;
+use crate::wire::service::Incoming;
 
 /// Longest name of a quorum device, in bytes.
 pub const DEVICE_NAME_MAX: usize = 254;
@@ -113,7 +116,7 @@ impl Votequorum {
     }
 
     /// A request of a client.
-    pub fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
+    fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
         if !self.used || self.clients.get(client).is_none() {
             return Outcome::Refused(Status::BadHandle);
         }
@@ -157,7 +160,8 @@ fn show(context: &mut Context<'_>, key: &str, value: Value) {
 }
 
 fn say(context: &mut Context<'_>, message: Message) {
-    context.sends.push(Exec::Votequorum(message));
+    let resent_each_sync = matches!(message, Message::About { .. });
+    context.sends.push(Outgoing { resent_each_sync, ..Outgoing::new(|out| message.encode(out)) });
 }
 
 fn log_remarks(remarks: &[settings::Remark], context: &mut Context<'_>) {
@@ -167,6 +171,16 @@ fn log_remarks(remarks: &[settings::Remark], context: &mut Context<'_>) {
 }
 
 impl ControlService for Votequorum {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        request: ControlRequest,
+        context: &mut Context<'_>,
+    ) -> Outcome<ControlAnswer> {
+        let ControlRequest::Votequorum(request) = request else { return Outcome::Refused(Status::InvalidParam) };
+        self.request(client, request, context).widen()
+    }
+
     fn in_sync(&self) -> Option<u32> {
         self.used.then_some(wire::SERVICE)
     }
@@ -250,12 +264,18 @@ impl ControlService for Votequorum {
         self.conclude(context);
     }
 
-    fn deliver(&mut self, origin: NodeId, message: &Exec, context: &mut Context<'_>) {
-        if let Exec::Votequorum(message) = message {
+    fn deliver(
+        &mut self,
+        origin: NodeId,
+        message: &Incoming<'_>,
+        context: &mut Context<'_>,
+    ) -> Result<(), DecodeError> {
+        if let Some(message) = Message::decode(message.function, message.bytes, message.order)? {
             if self.used {
-                self.hear(origin, message, context);
+                self.hear(origin, &message, context);
             }
         }
+        Ok(())
     }
 
     fn on_change(&mut self, change: &Change, context: &mut Context<'_>) {

@@ -8,7 +8,7 @@ use super::decision::{needed, Bounds};
 use super::nodes::flag;
 use super::wire::Message;
 use super::{say, Votequorum};
-use crate::service::control::{Context, Outcome};
+use crate::service::context::{Context, Outcome};
 use crate::service::track;
 
 /// `VOTEQUORUM_INFO_*`.

@@ -12,7 +12,7 @@ use evensong_proto::{Reply, ReplyBody};
 
 use super::*;
 use crate::config::quorum::{DeviceOptions, NodeVotes};
-use crate::service::control::{Maps, Verdict};
+use crate::service::context::{Maps, Verdict};
 use crate::time::Span;
 
 /// The client that all nodes have; it tracks.
@@ -25,7 +25,7 @@ struct One {
     maps: Maps,
     outputs: VecDeque<Output>,
     verdicts: Vec<Verdict>,
-    sends: Vec<Exec>,
+    sends: Vec<Outgoing>,
 }
 
 impl One {
@@ -134,8 +134,10 @@ impl Cluster {
                 return;
             }
             for (origin, ring, exec) in said {
+                let message = exec.as_incoming().expect("valid headers");
                 for one in self.nodes.values_mut().filter(|one| one.service.ring == ring) {
-                    one.with(self.now, |service, context| service.deliver(NodeId(origin), &exec, context));
+                    one.with(self.now, |service, context| service.deliver(NodeId(origin), &message, context))
+                        .expect("a valid message");
                 }
             }
         }

@@ -195,6 +195,29 @@ impl Request {
         }
     }
 
+    /// The service that handles it.
+    pub fn service(&self) -> crate::Service {
+        match self {
+            Request::CpgJoin { .. }
+            | Request::CpgLeave { .. }
+            | Request::CpgFinalize
+            | Request::CpgMcast { .. }
+            | Request::CpgPartialMcast { .. }
+            | Request::CpgMembership { .. }
+            | Request::CpgLocalGet
+            | Request::CpgIterationStart { .. }
+            | Request::CpgIterationNext { .. }
+            | Request::CpgIterationEnd { .. } => crate::Service::Cpg,
+            Request::EvsJoin { .. }
+            | Request::EvsLeave { .. }
+            | Request::EvsMcastJoined { .. }
+            | Request::EvsMcastGroups { .. }
+            | Request::EvsMembership
+            | Request::EvsAddresses => crate::Service::Evs,
+            Request::Control(request) => request.service(),
+        }
+    }
+
     /// The same request with its message elsewhere.
     #[must_use]
     pub fn with_payload(mut self, held: Payload) -> Request {

@@ -1,0 +1,264 @@
+//! The list of services, and the routing of requests and ring messages to them.
+//!
+//! A new service needs a module that implements [`ControlService`], its declarations in `evensong-proto`,
+//! and an entry in [`ENTRIES`]. The test-only `counter` service is a complete example.
+
+use std::any::Any;
+use std::ops::Range;
+
+use evensong_proto::control::{ControlAnswer, ControlRequest};
+use evensong_proto::cursor::DecodeError;
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::{Service, Status};
+
+use super::cmap::Cmap;
+use super::context::{Context, ControlService, Outcome};
+use super::{cfg, pload, quorum, resources, votequorum};
+use crate::config::NodeConfig;
+use crate::output::LogLevel;
+use crate::time::Instant;
+use crate::wire::service::Incoming;
+
+/// Most rounds of cmap changes that trigger further changes, per call.
+const ROUNDS_MAX: u32 = 16;
+
+type Constructor = fn(&NodeConfig) -> Box<dyn ControlService>;
+
+/// The description of a service.
+#[derive(Debug)]
+pub struct Entry {
+    /// Its name under `runtime.services`; `None` if it is not listed there.
+    pub name: Option<&'static str>,
+    /// Its id in cmap and, if it has clients, in IPC.
+    pub id: u16,
+    /// The service id in its ring messages. Services may share one if their functions differ.
+    pub wire_id: u32,
+    /// The function ids of its ring messages.
+    pub functions: Range<u32>,
+    /// Whether clients may use it in this configuration.
+    pub enabled: fn(&NodeConfig) -> bool,
+    create: Option<Constructor>,
+}
+
+impl Entry {
+    const fn new(name: &'static str, service: Service, functions: Range<u32>, create: Constructor) -> Entry {
+        Entry { create: Some(create), ..Entry::without_instance(name, service as u16, functions) }
+    }
+
+    const fn without_instance(name: &'static str, id: u16, functions: Range<u32>) -> Entry {
+        Entry { name: Some(name), id, wire_id: id as u32, functions, enabled: |_| true, create: None }
+    }
+}
+
+/// All services, in the order in which they are called. The node owns cpg and evs and calls them directly,
+/// which keeps dynamic dispatch off the multicast path.
+pub const ENTRIES: &[Entry] = &[
+    Entry::new("cmap", Service::Cmap, 0..1, |_| Box::<Cmap>::default()),
+    Entry::new("cfg", Service::Cfg, 0..5, |_| Box::<cfg::Cfg>::default()),
+    Entry::without_instance("cpg", Service::Cpg as u16, 0..7),
+    Entry::new("quorum", Service::Quorum, 0..0, |config| Box::new(quorum::Quorum::new(config))),
+    Entry {
+        wire_id: pload::wire::SERVICE,
+        ..Entry::new("pload", Service::Pload, 2..4, |_| Box::<pload::Pload>::default())
+    },
+    Entry {
+        enabled: |config| config.quorum.votequorum,
+        ..Entry::new("votequorum", Service::Votequorum, 0..4, |config| Box::new(votequorum::Votequorum::new(config)))
+    },
+    // One instance does the work of corosync's mon and wd.
+    Entry { create: Some(|_| Box::<resources::Resources>::default()), ..Entry::without_instance("mon", 6, 0..0) },
+    Entry::without_instance("wd", 7, 0..0),
+    // Function 1 is the capability announcement.
+    Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
+    #[cfg(test)]
+    Entry::new("counter", Service::Counter, 0..2, |_| Box::<super::counter::Counter>::default()),
+];
+
+/// The destination of a ring message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Route {
+    /// Index into [`ENTRIES`].
+    pub entry: usize,
+    /// Index into that entry's functions.
+    pub function: usize,
+}
+
+/// Finds the service that owns a ring message.
+pub const fn route(service: u32, function: u32) -> Option<Route> {
+    let mut entry = 0;
+    while entry < ENTRIES.len() {
+        let Entry { wire_id, functions, .. } = &ENTRIES[entry];
+        if *wire_id == service && functions.start <= function && function < functions.end {
+            return Some(Route { entry, function: (function - functions.start) as usize });
+        }
+        entry += 1;
+    }
+    None
+}
+
+/// Whether clients may connect to `service`.
+pub fn offers(service: Service, config: &NodeConfig) -> bool {
+    position(service).is_some_and(|entry| (ENTRIES[entry].enabled)(config))
+}
+
+fn position(service: Service) -> Option<usize> {
+    ENTRIES.iter().position(|entry| entry.id == service as u16)
+}
+
+/// The service instances of one node.
+#[derive(Debug)]
+pub struct Registry {
+    /// Parallel to [`ENTRIES`].
+    instances: Vec<Option<Box<dyn ControlService>>>,
+    /// Cached by [`Registry::settle`], because the event loop asks in every iteration.
+    deadline: Option<Instant>,
+}
+
+impl Registry {
+    /// Creates the services.
+    pub fn new(config: &NodeConfig) -> Registry {
+        let instances = ENTRIES.iter().map(|entry| entry.create.map(|create| create(config))).collect();
+        Registry { instances, deadline: None }
+    }
+
+    /// All instances.
+    pub fn iter(&self) -> impl Iterator<Item = &dyn ControlService> {
+        self.instances.iter().filter_map(Option::as_deref)
+    }
+
+    /// All instances. Call [`Registry::settle`] afterwards.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut dyn ControlService> {
+        self.instances.iter_mut().filter_map(Option::as_deref_mut)
+    }
+
+    /// The cmap service, which serves the node's maps to clients.
+    pub fn cmap(&self) -> &Cmap {
+        self.iter().find_map(|service| (service as &dyn Any).downcast_ref()).expect("cmap is registered")
+    }
+
+    /// See [`Registry::cmap`].
+    pub fn cmap_mut(&mut self) -> &mut Cmap {
+        self.iter_mut().find_map(|service| (service as &mut dyn Any).downcast_mut()).expect("cmap is registered")
+    }
+
+    fn serving(&mut self, service: Service) -> Option<&mut dyn ControlService> {
+        self.instances[position(service)?].as_deref_mut()
+    }
+
+    /// Routes a new client.
+    pub fn connect(&mut self, client: ClientId, service: Service, context: &mut Context<'_>) {
+        if let Some(service) = self.serving(service) {
+            service.connect(client, context);
+        }
+    }
+
+    /// Routes a request.
+    pub fn request(
+        &mut self,
+        client: ClientId,
+        request: ControlRequest,
+        context: &mut Context<'_>,
+    ) -> Outcome<ControlAnswer> {
+        match self.serving(request.service()) {
+            Some(service) => service.on_request(client, request, context),
+            None => Outcome::Refused(Status::NotSupported),
+        }
+    }
+
+    /// Routes a ring message. Unknown services and functions are ignored: a later release may send them.
+    pub fn deliver(
+        &mut self,
+        origin: NodeId,
+        message: &Incoming<'_>,
+        context: &mut Context<'_>,
+    ) -> Result<(), DecodeError> {
+        let service = route(message.service, message.function).and_then(|route| self.instances[route.entry].as_mut());
+        service.map_or(Ok(()), |service| service.deliver(origin, message, context))
+    }
+
+    /// The synchronization steps that this node asks for.
+    pub fn in_sync(&self) -> impl Iterator<Item = u32> + '_ {
+        self.iter().filter(|service| service.needs_sync()).filter_map(ControlService::in_sync)
+    }
+
+    /// Starts synchronization step `id`.
+    pub fn process(&mut self, id: u32, context: &mut Context<'_>) {
+        self.iter_mut().filter(|service| service.in_sync() == Some(id)).for_each(|service| service.process(context));
+    }
+
+    /// Whether this node may send the barrier of step `id`.
+    pub fn is_through(&self, id: u32) -> bool {
+        self.iter().filter(|service| service.in_sync() == Some(id)).all(ControlService::is_through)
+    }
+
+    /// Completes step `id`: all members have passed its barrier.
+    pub fn activate(&mut self, id: u32, context: &mut Context<'_>) {
+        self.iter_mut().filter(|service| service.in_sync() == Some(id)).for_each(|service| service.activate(context));
+    }
+
+    /// When [`Registry::tick`] is due.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    /// Runs the expired timers.
+    pub fn tick(&mut self, context: &mut Context<'_>) {
+        for service in self.iter_mut() {
+            if service.deadline().is_some_and(|deadline| deadline <= context.now) {
+                service.tick(context);
+            }
+        }
+    }
+
+    /// Passes verdicts and map changes to services and tracking clients. Must follow every call into a service.
+    pub fn settle(&mut self, context: &mut Context<'_>) {
+        for verdict in std::mem::take(context.verdicts) {
+            self.iter_mut().for_each(|service| service.on_verdict(&verdict, context));
+        }
+        for change in context.maps.stats.take_changes() {
+            self.cmap().notify_figure(&change, context);
+        }
+        self.propagate_changes(context);
+        self.deadline = self.iter().filter_map(ControlService::deadline).min();
+    }
+
+    fn propagate_changes(&mut self, context: &mut Context<'_>) {
+        for _ in 0..ROUNDS_MAX {
+            let changes = context.maps.config.take_changes();
+            if changes.is_empty() {
+                return;
+            }
+            for change in &changes {
+                self.cmap().notify(change, context);
+                self.iter_mut().for_each(|service| service.on_change(change, context));
+            }
+            self.cmap_mut().follow(context);
+        }
+        let text = format!("cmap changes still trigger further changes after {ROUNDS_MAX} rounds; deferring the rest");
+        context.log(LogLevel::Error, "CMAP", text);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_do_not_overlap() {
+        for (index, entry) in ENTRIES.iter().enumerate() {
+            assert_eq!(ENTRIES.iter().filter(|other| other.id == entry.id).count(), 1, "{entry:?}");
+            for (function, id) in entry.functions.clone().enumerate() {
+                assert_eq!(route(entry.wire_id, id), Some(Route { entry: index, function }));
+            }
+        }
+        assert_eq!(route(Service::Cfg as u32, 5), None);
+    }
+
+    #[test]
+    fn every_service_is_offered_and_votequorum_only_as_the_provider() {
+        let mut config = NodeConfig::default();
+        assert!(!offers(Service::Votequorum, &config));
+        config.quorum.votequorum = true;
+        assert!(Service::ALL.into_iter().all(|service| offers(service, &config)));
+    }
+}
