@@ -17,6 +17,7 @@ pub mod ring;
 pub mod run;
 pub mod seq;
 pub mod service;
+pub mod stats;
 pub mod sync;
 pub mod time;
 pub mod wire;

@@ -6,8 +6,8 @@
 
 mod changes;
 mod control;
-mod figures;
 mod framed;
+mod meter;
 mod traffic;
 mod views;
 
@@ -29,6 +29,7 @@ use crate::service::cpg::{self, Cpg};
 use crate::service::evs::Evs;
 use crate::service::registry::{self, Registry};
 use crate::service::Message;
+use crate::stats::{self, RingKeys};
 use crate::sync::{Step, Sync};
 use crate::time::Instant;
 
@@ -61,7 +62,8 @@ pub struct Node {
     head: Vec<u8>,
     counters: Counters,
     traffic: traffic::Traffic,
-    figures: figures::Figures,
+    meter: meter::Meter,
+    ring_keys: RingKeys,
 }
 
 /// What was dropped and why, since the node was made.
@@ -105,7 +107,8 @@ impl Node {
             head: Vec::new(),
             counters: Counters::default(),
             traffic: traffic::Traffic::default(),
-            figures: figures::Figures::default(),
+            meter: meter::Meter::default(),
+            ring_keys: RingKeys::default(),
             config,
         }
     }
@@ -136,7 +139,7 @@ impl Node {
             Input::Request { client, request } => self.on_request(client, request),
             Input::Start => {
                 traffic::Traffic::begin(&self.config, &mut self.maps.config);
-                self.figures.begin(&self.ring_facts(), &mut self.maps.stats);
+                self.show(self.ring_keys.all(&self.stats()));
                 self.each_service(|service, context| service.start(context));
                 self.ring.start(now, &mut self.outputs);
             }
@@ -147,12 +150,12 @@ impl Node {
                 self.read_tracked();
             }
             Input::Packet { bytes } => {
-                self.figures.received(&bytes, self.ring.waiting().0, now);
+                self.meter.received(&bytes, self.ring.waiting().0, now);
                 self.ring.packet(bytes, now, &mut self.outputs);
             }
             Input::Packets { run } => {
                 let waiting = self.ring.waiting().0;
-                run.frames().for_each(|frame| self.figures.received(frame, waiting, now));
+                run.frames().for_each(|frame| self.meter.received(frame, waiting, now));
                 self.ring.packets(&run, now, &mut self.outputs);
             }
             Input::Reconfigure(config) => {
@@ -173,7 +176,7 @@ impl Node {
             Input::Map(edits) => self.edit_maps(&edits),
             Input::Links(links) => {
                 self.links = links;
-                figures::show_links(&self.links, &mut self.maps.stats);
+                stats::show_links(&self.links, &mut self.maps.stats);
                 self.each_service(|service, context| service.on_links(context));
             }
             Input::Reloaded(reload) => self.on_reloaded(reload.map(|reload| *reload)),
@@ -213,7 +216,7 @@ impl Node {
     pub fn poll_output(&mut self) -> Option<Output> {
         let output = self.outputs.pop_front();
         if let Some(Output::Send { frames, .. }) = &output {
-            frames.frames().for_each(|frame| self.figures.sent(frame, self.now));
+            frames.frames().for_each(|frame| self.meter.sent(frame, self.now));
         }
         output
     }
@@ -296,10 +299,6 @@ impl Node {
     /// Whether there is such a service: votequorum only if it is the quorum provider.
     pub fn offers(&self, service: Service) -> bool {
         registry::offers(service, &self.config)
-    }
-
-    fn ring_facts(&self) -> figures::Facts {
-        figures::Facts { counters: self.ring.counters(), room: self.ring.waiting().1, now: self.now }
     }
 
     /// Whether the new settings are in use; not those that belong to the life of the node.

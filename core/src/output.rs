@@ -202,16 +202,6 @@ pub struct Cleared {
     pub schedmiss: bool,
 }
 
-impl Cleared {
-    /// What a key of the statistics map clears when it is set; `None`: nothing.
-    pub fn by(key: &str) -> Option<Cleared> {
-        let what = key.strip_prefix("stats.clear.")?;
-        let is = |name: &str| what.starts_with(name) || what.starts_with("all");
-        let cleared = Cleared { totem: is("totem"), knet: is("knet"), ipc: is("ipc"), schedmiss: is("schedmiss") };
-        (cleared != Cleared::default()).then_some(cleared)
-    }
-}
-
 /// Severity of a log event, syslog's order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogLevel {

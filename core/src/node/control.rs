@@ -7,13 +7,13 @@ use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::Value;
 
-use super::figures::is_own;
 use super::Node;
 use crate::input::{MapEdit, Reload};
-use crate::output::{Cleared, Output};
+use crate::output::Output;
 use crate::service::context::{Context, ControlService, Outcome, Outgoing};
 use crate::service::registry::Registry;
 use crate::service::Message;
+use crate::stats::{cleared_by, is_ring_key, SCHEDMISS};
 use crate::wire::service::Incoming;
 
 impl Node {
@@ -94,7 +94,7 @@ impl Node {
 
     /// Figures are worked out when somebody is about to read them.
     fn prepare(&mut self, client: ClientId, request: &Request) {
-        let facts = self.ring_facts();
+        let stats = self.stats();
         match (self.control.cmap().reads_figures(client), request) {
             (false, Request::Get { key }) => {
                 if let Some(value) = self.traffic.value(key) {
@@ -103,17 +103,18 @@ impl Node {
             }
             (false, Request::IterationStart { prefix }) => self.traffic.show(prefix, &mut self.maps.config),
             (true, Request::Get { key }) => {
-                let value = self.figures.value(key, &facts);
+                let value = self.ring_keys.value(key, &stats);
                 self.show(value.map(|value| (key.clone(), value)));
             }
-            (true, Request::IterationStart { .. }) => self.show(self.figures.all(&facts)),
+            (true, Request::IterationStart { .. }) => self.show(self.ring_keys.all(&stats)),
             (true, Request::Set { key, .. }) => {
-                let Some(cleared) = Cleared::by(key) else { return };
+                let Some(cleared) = cleared_by(key) else { return };
                 if cleared.totem {
-                    self.figures.clear(facts.counters);
+                    self.ring_keys.clear(stats);
+                    self.meter.restart_averages();
                 }
                 if cleared.schedmiss {
-                    self.maps.stats.delete_all("stats.schedmiss.");
+                    self.maps.stats.delete_all(SCHEDMISS);
                 }
                 self.outputs.push_back(Output::ClearFigures(cleared));
             }
@@ -121,7 +122,7 @@ impl Node {
         }
     }
 
-    fn show(&mut self, figures: impl IntoIterator<Item = (String, Value)>) {
+    pub(super) fn show(&mut self, figures: impl IntoIterator<Item = (String, Value)>) {
         for (key, value) in figures {
             // They are there, so there is room.
             let _full = self.maps.stats.set(&key, value);
@@ -150,11 +151,11 @@ impl Node {
 
     /// Reads the figures that programs track, or has the caller read them.
     pub(super) fn read_tracked(&mut self) {
-        let facts = self.ring_facts();
+        let stats = self.stats();
         for key in self.control.cmap_mut().take_due() {
-            let own = self.figures.all(&facts).into_iter().filter(|(name, _)| name.starts_with(&key));
+            let own = self.ring_keys.all(&stats).into_iter().filter(|(name, _)| name.starts_with(&key));
             self.show(own);
-            if !is_own(&key) {
+            if !is_ring_key(&key) {
                 self.outputs.push_back(Output::ReadFigure { key });
             }
         }

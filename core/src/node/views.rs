@@ -4,10 +4,15 @@ use evensong_proto::ids::NodeId;
 
 use super::{Counters, Node};
 use crate::map::Map;
-use crate::ring::RingCounters;
+use crate::stats::{RingCounters, Stats};
 use crate::time::Span;
 
 impl Node {
+    /// The statistics of the ring as of the last input.
+    pub fn stats(&self) -> Stats {
+        self.meter.stats(self.ring.counters(), self.ring.waiting().1, self.now)
+    }
+
     /// What happened on the network.
     pub fn ring_counters(&self) -> RingCounters {
         self.ring.counters()

@@ -51,6 +51,7 @@ use crate::output::{LogEvent, LogLevel, Output};
 use crate::pack::{Assembler, Piece};
 use crate::run::Run;
 use crate::seq::Seq;
+pub use crate::stats::RingCounters;
 use crate::time::Instant;
 use crate::wire::frame::{FrameHeader, FrameType};
 
@@ -121,39 +122,6 @@ enum State<M> {
     Operational,
     /// Stopped.
     Left,
-}
-
-/// What happened on the network, since the node was made.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RingCounters {
-    /// Frames that made no sense.
-    pub bad_frames: u64,
-    /// Frames of rings that this node is not on.
-    pub foreign: u64,
-    /// Frames sent again because others asked.
-    pub resent: u64,
-    /// Frames asked for.
-    pub asked: u64,
-    /// Tokens sent again.
-    pub token_resent: u64,
-    /// Times that the token of a ring was lost.
-    pub token_lost: u64,
-    /// Times that a commit token was lost.
-    pub commit_lost: u64,
-    /// Times that the token was lost in recovery.
-    pub recovery_lost: u64,
-    /// Times that members were looked for, and how many of them since the last agreement.
-    pub gathered: u64,
-    /// As above.
-    pub gathered_in_vain: u32,
-    /// Times that there was no agreement in time.
-    pub disagreed: u64,
-    /// Times that a commit token came around, and that recovery began.
-    pub committed: u64,
-    /// As above.
-    pub recovered: u64,
-    /// Rings that this node was on.
-    pub rings: u64,
 }
 
 /// A node's part of the ring.

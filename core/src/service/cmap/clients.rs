@@ -7,8 +7,8 @@ use evensong_proto::Status;
 
 use super::guarded::is_guarded;
 use crate::map::{Map, Refused};
-use crate::output::Cleared;
 use crate::service::context::Maps;
+use crate::stats::{cleared_by, CLEAR};
 
 /// Number of the configuration map.
 pub const CONFIG: u32 = 0;
@@ -22,9 +22,6 @@ pub const MODIFY: u32 = 2;
 /// As above.
 pub const ADD: u32 = 4;
 const PREFIX: u32 = 8;
-
-/// What keys of the statistics begin with that clear others when they are set.
-const CLEAR: &str = "stats.clear.";
 
 /// Most iterations, and most trackers, that one client may have under way.
 const UNDER_WAY_MAX: usize = 4096;
@@ -100,7 +97,7 @@ impl Client {
         let map = if self.map == STATS { &mut maps.stats } else { &mut maps.config };
         let done = |result: Result<(), Refused>| result.map(|()| None).map_err(status);
         match request {
-            Request::Set { key, .. } if self.map == STATS && Cleared::by(&key).is_some() => Ok(None),
+            Request::Set { key, .. } if self.map == STATS && cleared_by(&key).is_some() => Ok(None),
             Request::Set { key, .. } | Request::Delete { key } | Request::Adjust { key, .. } if self.map == STATS => {
                 Err(if key.starts_with(CLEAR) { Status::NotSupported } else { Status::Access })
             }

@@ -1,0 +1,112 @@
+//! Counts frames by type and times the token as they pass through the node.
+
+use crate::stats::{FrameCounts, RingCounters, Stats};
+use crate::time::{Instant, Span};
+
+/// Types of frames, by their numbers.
+const TYPES: usize = 6;
+const TOKEN: usize = 0;
+/// Where the type stands in a frame.
+const TYPE_AT: usize = 3;
+/// Visits over which means are taken, roughly.
+const VISITS: u64 = 64;
+
+/// What is counted here.
+#[derive(Debug, Default)]
+pub struct Meter {
+    sent: [u64; TYPES],
+    received: [u64; TYPES],
+    /// When a token came last, and whether it is still here.
+    came: Option<(Instant, bool)>,
+    /// Means: time between two tokens, time that one stays, payloads that wait when it comes
+    /// (times [`VISITS`]).
+    between: Span,
+    stays: Span,
+    waiting: u64,
+}
+
+fn mean(before: u64, now: u64) -> u64 {
+    before - before / VISITS + now / VISITS
+}
+
+impl Meter {
+    /// A frame came; `waiting` payloads are there for a token.
+    pub fn received(&mut self, frame: &[u8], waiting: usize, now: Instant) {
+        let Some(kind) = frame.get(TYPE_AT).map(|kind| usize::from(*kind)).filter(|kind| *kind < TYPES) else { return };
+        self.received[kind] += 1;
+        if kind == TOKEN {
+            if let Some((before, _)) = self.came.replace((now, true)) {
+                self.between = Span(mean(self.between.0, now.since(before).0));
+            }
+            self.waiting = self.waiting - self.waiting / VISITS + waiting as u64;
+        }
+    }
+
+    /// A frame goes out.
+    #[inline]
+    pub fn sent(&mut self, frame: &[u8], now: Instant) {
+        let Some(kind) = frame.get(TYPE_AT).map(|kind| usize::from(*kind)).filter(|kind| *kind < TYPES) else { return };
+        self.sent[kind] += 1;
+        if kind == TOKEN {
+            if let Some((came, here @ true)) = &mut self.came {
+                *here = false;
+                self.stays = Span(mean(self.stays.0, now.since(*came).0));
+            }
+        }
+    }
+
+    /// Restarts the moving averages.
+    pub fn restart_averages(&mut self) {
+        (self.between, self.stays, self.waiting) = (Span(0), Span(0), 0);
+    }
+
+    /// Combines these measurements with the ring's own.
+    pub fn stats(&self, ring: RingCounters, queue_free: usize, now: Instant) -> Stats {
+        let by_type = |[token, mcast, merge_detect, join, commit_token, hold_cancel]: [u64; TYPES]| FrameCounts {
+            token,
+            mcast,
+            merge_detect,
+            join,
+            commit_token,
+            hold_cancel,
+        };
+        Stats {
+            ring,
+            sent: by_type(self.sent),
+            received: by_type(self.received),
+            token_rotation: self.between,
+            token_hold: self.stays,
+            since_token: self.came.map_or(Span(0), |(came, _)| now.since(came)),
+            backlog: (self.waiting / VISITS) as u32,
+            queue_free: queue_free as u32,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_proto::Value;
+
+    use super::*;
+    use crate::stats::RingKeys;
+
+    #[test]
+    fn tokens_tell_how_long_they_take() {
+        let (mut meter, mut now) = (Meter::default(), Instant(0));
+        for _ in 0..1000 {
+            meter.received(&[0xc0, 0x70, 3, 0], 7, now);
+            meter.sent(&[0xc0, 0x70, 3, 0], now.after(Span::from_millis(10)));
+            now = now.after(Span::from_millis(50));
+        }
+        let (mut keys, stats) = (RingKeys::default(), meter.stats(RingCounters::default(), 0, now));
+        assert_eq!((stats.received.token, stats.sent.token, stats.sent.mcast), (1000, 1000, 0));
+        let value = |key: &str| keys.value(key, &stats).and_then(|value| value.as_u64());
+        assert_eq!(value("stats.srp.orf_token_rx"), Some(1000));
+        assert!(value("stats.srp.mtt_rx_token").is_some_and(|ms| (45..=50).contains(&ms)));
+        assert!(value("stats.srp.avg_token_workload").is_some_and(|ms| (8..=10).contains(&ms)));
+        assert_eq!(value("stats.srp.avg_backlog_calc"), Some(7));
+        assert_eq!(value("stats.srp.time_since_token_last_received"), Some(50));
+        keys.clear(stats);
+        assert_eq!(keys.value("stats.srp.orf_token_rx", &stats), Some(Value::U64(0)));
+    }
+}

@@ -1,0 +1,91 @@
+//! The keys under `stats.srp`, `stats.pg` and `stats.clear`, as corosync's `cmap_keys(7)` names them.
+
+use evensong_proto::Value;
+
+use super::Stats;
+use crate::output::Cleared;
+use crate::time::Span;
+
+/// Prefix of the keys that clear statistics when set.
+pub const CLEAR: &str = "stats.clear.";
+/// Prefix of the recorded scheduling pauses.
+pub const SCHEDMISS: &str = "stats.schedmiss.";
+/// More consecutive gathers without consensus than this suggest a firewall, as in corosync.
+const FAILED_GATHERS_MAX: u32 = 3;
+
+/// Whether a key or prefix covers only statistics of the ring.
+pub fn is_ring_key(key: &str) -> bool {
+    key.starts_with("stats.srp.") || key.starts_with("stats.pg.")
+}
+
+/// The statistics that setting `key` clears, if any.
+pub fn cleared_by(key: &str) -> Option<Cleared> {
+    let what = key.strip_prefix(CLEAR)?;
+    let is = |name: &str| what.starts_with(name) || what.starts_with("all");
+    let cleared = Cleared { totem: is("totem"), knet: is("knet"), ipc: is("ipc"), schedmiss: is("schedmiss") };
+    (cleared != Cleared::default()).then_some(cleared)
+}
+
+/// Maps [`Stats`] to keys, counting from the last clear.
+#[derive(Debug, Default)]
+pub struct RingKeys {
+    base: Stats,
+}
+
+impl RingKeys {
+    /// Makes the keys count from this snapshot.
+    pub fn clear(&mut self, stats: Stats) {
+        self.base = stats;
+    }
+
+    /// The value of one key.
+    pub fn value(&self, key: &str, stats: &Stats) -> Option<Value> {
+        is_ring_key(key).then(|| self.all(stats).into_iter().find(|(other, _)| other == key))?.map(|(_, value)| value)
+    }
+
+    /// All keys with their values.
+    pub fn all(&self, stats: &Stats) -> Vec<(String, Value)> {
+        let base = &self.base;
+        let (now, before) = (&stats.ring, &base.ring);
+        let ms = |span: Span| Value::U32((span.0 / 1_000_000) as u32);
+        let long = |name: &str, value: u64| (format!("stats.srp.{name}"), Value::U64(value));
+        let own = |name: &str, value: Value| (format!("stats.srp.{name}"), value);
+        vec![
+            long("orf_token_tx", stats.sent.token - base.sent.token),
+            long("orf_token_rx", stats.received.token - base.received.token),
+            long("memb_merge_detect_tx", stats.sent.merge_detect - base.sent.merge_detect),
+            long("memb_merge_detect_rx", stats.received.merge_detect - base.received.merge_detect),
+            long("memb_join_tx", stats.sent.join - base.sent.join),
+            long("memb_join_rx", stats.received.join - base.received.join),
+            long("mcast_tx", stats.sent.mcast - base.sent.mcast),
+            long("mcast_retx", now.resent - before.resent),
+            long("mcast_rx", stats.received.mcast - base.received.mcast),
+            long("memb_commit_token_tx", stats.sent.commit_token - base.sent.commit_token),
+            long("memb_commit_token_rx", stats.received.commit_token - base.received.commit_token),
+            long("token_hold_cancel_tx", stats.sent.hold_cancel - base.sent.hold_cancel),
+            long("token_hold_cancel_rx", stats.received.hold_cancel - base.received.hold_cancel),
+            long("operational_entered", now.rings - before.rings),
+            long("operational_token_lost", now.token_lost - before.token_lost),
+            long("gather_entered", now.gathered - before.gathered),
+            // There is no token while members are looked for.
+            long("gather_token_lost", 0),
+            long("commit_entered", now.committed - before.committed),
+            long("commit_token_lost", now.commit_lost - before.commit_lost),
+            long("recovery_entered", now.recovered - before.recovered),
+            long("recovery_token_lost", now.recovery_lost - before.recovery_lost),
+            long("consensus_timeouts", now.disagreed - before.disagreed),
+            long("rx_msg_dropped", now.bad_frames + now.foreign - before.bad_frames - before.foreign),
+            long("time_since_token_last_received", stats.since_token.0 / 1_000_000),
+            own("continuous_gather", Value::U32(now.gathered_in_vain)),
+            // Frames that cannot be sent are the transport's matter, which counts and tells them.
+            own("continuous_sendmsg_failures", Value::U32(0)),
+            own("firewall_enabled_or_nic_failure", Value::U8(u8::from(now.gathered_in_vain > FAILED_GATHERS_MAX))),
+            own("mtt_rx_token", ms(stats.token_rotation)),
+            own("avg_token_workload", ms(stats.token_hold)),
+            own("avg_backlog_calc", Value::U32(stats.backlog)),
+            ("stats.pg.msg_queue_avail".to_owned(), Value::U32(stats.queue_free)),
+            // Nothing is reserved: what is taken has its place.
+            ("stats.pg.msg_reserved".to_owned(), Value::U32(0)),
+        ]
+    }
+}

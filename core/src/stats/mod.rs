@@ -1,0 +1,81 @@
+//! Statistics of the ring as plain values, and their keys in the cmap statistics map.
+//! No other module of the core spells out such a key.
+
+mod keys;
+mod links;
+
+pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, SCHEDMISS};
+pub use self::links::show as show_links;
+use crate::time::Span;
+
+/// A snapshot of the ring's statistics. Clearing statistics through cmap restarts the averages but never
+/// resets these counters.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stats {
+    /// Protocol events.
+    pub ring: RingCounters,
+    /// Frames sent.
+    pub sent: FrameCounts,
+    /// Frames received.
+    pub received: FrameCounts,
+    /// Moving average of the token rotation time.
+    pub token_rotation: Span,
+    /// Moving average of the time that this node holds the token.
+    pub token_hold: Span,
+    /// Time since the last token arrived; zero before the first.
+    pub since_token: Span,
+    /// Moving average of the frames queued when the token arrives.
+    pub backlog: u32,
+    /// Free space in the send queue, in frames.
+    pub queue_free: u32,
+}
+
+/// Frames by type.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FrameCounts {
+    /// Regular tokens.
+    pub token: u64,
+    /// Multicast frames.
+    pub mcast: u64,
+    /// Merge detection messages.
+    pub merge_detect: u64,
+    /// Join and leave messages.
+    pub join: u64,
+    /// Commit tokens.
+    pub commit_token: u64,
+    /// Token hold cancellations.
+    pub hold_cancel: u64,
+}
+
+/// What happened on the network, since the node was made.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RingCounters {
+    /// Frames that made no sense.
+    pub bad_frames: u64,
+    /// Frames of rings that this node is not on.
+    pub foreign: u64,
+    /// Frames sent again because others asked.
+    pub resent: u64,
+    /// Frames asked for.
+    pub asked: u64,
+    /// Tokens sent again.
+    pub token_resent: u64,
+    /// Times that the token of a ring was lost.
+    pub token_lost: u64,
+    /// Times that a commit token was lost.
+    pub commit_lost: u64,
+    /// Times that the token was lost in recovery.
+    pub recovery_lost: u64,
+    /// Times that members were looked for, and how many of them since the last agreement.
+    pub gathered: u64,
+    /// As above.
+    pub gathered_in_vain: u32,
+    /// Times that there was no agreement in time.
+    pub disagreed: u64,
+    /// Times that a commit token came around, and that recovery began.
+    pub committed: u64,
+    /// As above.
+    pub recovered: u64,
+    /// Rings that this node was on.
+    pub rings: u64,
+}
