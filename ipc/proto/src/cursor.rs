@@ -37,7 +37,8 @@ impl Order {
 }
 
 /// Why bytes could not be decoded. No state has changed; whoever sent the bytes is to blame.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{field} at byte {offset} {fault}")]
 pub struct DecodeError {
     /// Name of the field.
     pub field: &'static str,
@@ -48,31 +49,21 @@ pub struct DecodeError {
 }
 
 /// What is wrong with a field.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// The bytes end before it does.
+    #[error("is truncated")]
     Short,
     /// Its value is not one of those allowed.
+    #[error("has an invalid value")]
     Value,
     /// It counts more than the limit.
+    #[error("exceeds the limit")]
     TooMany,
     /// Bytes are left over behind it.
+    #[error("is followed by unexpected bytes")]
     Trailing,
 }
-
-impl std::fmt::Display for DecodeError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let fault = match self.fault {
-            Fault::Short => "is cut short",
-            Fault::Value => "has a value that is not allowed",
-            Fault::TooMany => "counts more than the limit",
-            Fault::Trailing => "is followed by bytes that belong to nothing",
-        };
-        write!(f, "{} at byte {} {fault}", self.field, self.offset)
-    }
-}
-
-impl std::error::Error for DecodeError {}
 
 /// Reads fields one after another.
 #[derive(Clone, Debug)]

@@ -84,13 +84,16 @@ pub fn outside_the_loans() -> BadRequest {
 }
 
 /// Why a request is refused. The client is to blame; nothing has changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadRequest {
     /// No request has this kind.
+    #[error("request of unknown type {0:#06x}")]
     Kind(u16),
     /// A field of the header or of the body is wrong.
+    #[error("malformed request: {0}")]
     Field(DecodeError),
     /// The message is larger than the atomic limit.
+    #[error("message of {0} bytes, above the limit of {MAX_ATOMIC} bytes")]
     MessageSize(u32),
 }
 
@@ -99,18 +102,6 @@ impl From<DecodeError> for BadRequest {
         BadRequest::Field(error)
     }
 }
-
-impl std::fmt::Display for BadRequest {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            BadRequest::Kind(kind) => write!(f, "request of unknown kind {kind:#06x}"),
-            BadRequest::Field(error) => write!(f, "request whose {error}"),
-            BadRequest::MessageSize(len) => write!(f, "message of {len} bytes, more than {MAX_ATOMIC}"),
-        }
-    }
-}
-
-impl std::error::Error for BadRequest {}
 
 /// Offset of header fields in errors: the header is not part of the body.
 const IN_HEADER: u32 = 0;

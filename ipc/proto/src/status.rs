@@ -1,14 +1,12 @@
 //! Result codes: the values and names of `cs_error_t`.
 
-use std::fmt;
-
 macro_rules! statuses {
     ($( $(#[$doc:meta])* $variant:ident = $code:literal, $name:literal; )+) => {
         /// The result of a request.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
         #[repr(u32)]
         pub enum Status {
-            $( $(#[$doc])* $variant = $code, )+
+            $( $(#[$doc])* #[error($name)] $variant = $code, )+
         }
 
         impl Status {
@@ -97,11 +95,3 @@ statuses! {
     /// A security check failed.
     Security = 100, "CS_ERR_SECURITY";
 }
-
-impl fmt::Display for Status {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl std::error::Error for Status {}
