@@ -5,7 +5,7 @@
 
 use evensong_core::input::{Input, Placement};
 use evensong_proto::ids::{ClientId, EvsGroup, GroupName, NodeId};
-use evensong_proto::{quorum, Guarantee, Part, Payload, Request, Service};
+use evensong_proto::{quorum, Guarantee, Part, Payload, Request, Service, Status};
 
 use crate::check::quorum::OBSERVER;
 use crate::check::{Property, Wrong};
@@ -16,10 +16,6 @@ use crate::world::World;
 const MILLI: u64 = 1_000_000;
 /// Groups that evs clients are in, one bit each; the observer is in all.
 const EVS_GROUPS: u8 = 4;
-/// Answers that a client counts on, values of `cs_error_t`.
-const OK: u32 = 1;
-const TRY_AGAIN: u32 = 6;
-const INTERRUPT: u32 = 16;
 
 /// How far a client is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -189,14 +185,14 @@ impl World {
     }
 
     /// Asks and gets the answer at once, as all synchronous requests are answered.
-    pub(crate) fn ask(&mut self, client: usize, request: Request) -> u32 {
+    pub(crate) fn ask(&mut self, client: usize, request: Request) -> Status {
         let Client { host, id, .. } = self.clients[client];
         self.answer = None;
         self.feed(host, Input::Request { client: id, request });
         match self.answer {
             Some((who, error)) if who as usize == client => error,
             // the host died meanwhile, or something is wrong anyway
-            _ => TRY_AGAIN,
+            _ => Status::TryAgain,
         }
     }
 
@@ -213,9 +209,9 @@ impl World {
             return self.act_later(client, MILLI);
         }
         match self.ask(client, Request::CpgJoin { pid, group: Box::new(group_name(channel)), flags: 0 }) {
-            OK => self.clients[client].state = State::Joining,
-            TRY_AGAIN => {}
-            error => self.complain(Property::Groups, format!("a join is answered {error}")),
+            Status::Ok => self.clients[client].state = State::Joining,
+            Status::TryAgain => {}
+            error => self.complain(Property::Groups, format!("a join returned {error}")),
         }
         let wait = self.clients_rng.between(1, 3) * MILLI;
         self.act_later(client, wait);
@@ -258,7 +254,7 @@ impl World {
     pub(crate) fn leave(&mut self, client: usize) {
         let Client { channel, pid, .. } = self.clients[client];
         self.checker.senders[client].leaves = true;
-        if self.ask(client, Request::CpgLeave { pid, group: Box::new(group_name(channel)) }) == OK {
+        if self.ask(client, Request::CpgLeave { pid, group: Box::new(group_name(channel)) }) == Status::Ok {
             self.clients[client].state = State::Leaving;
         } else {
             self.checker.senders[client].leaves = false;
@@ -354,13 +350,13 @@ impl World {
         self.answer = None;
         self.put(client, len, 0, safe, |payload| Request::CpgPartialMcast { guarantee, part, total, payload });
         match self.answer {
-            Some((_, OK)) => self.clients[client].pieces = (left, total),
-            Some((_, TRY_AGAIN)) => self.checker.take_back(client as u32, len),
-            Some((_, INTERRUPT)) => {
+            Some((_, Status::Ok)) => self.clients[client].pieces = (left, total),
+            Some((_, Status::TryAgain)) => self.checker.take_back(client as u32, len),
+            Some((_, Status::Interrupt)) => {
                 self.checker.take_back(client as u32, len);
                 self.clients[client].pieces = (0, 0);
             }
-            Some((_, error)) => self.complain(Property::Groups, format!("a piece is answered {error}")),
+            Some((_, error)) => self.complain(Property::Groups, format!("sending a fragment returned {error}")),
             None => {}
         }
     }

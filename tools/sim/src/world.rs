@@ -8,6 +8,7 @@ use evensong_core::node::Node;
 use evensong_core::output::Output;
 use evensong_core::time::Instant;
 use evensong_proto::ids::NodeId;
+use evensong_proto::Status;
 use evensong_proto::{Payload, Request};
 
 use crate::check::quorum::OBSERVER;
@@ -70,7 +71,7 @@ pub struct World {
     /// Bytes of the message that is sent now, and their name.
     pub scratch: (u64, Vec<u8>),
     /// The answer that came last, and for whom.
-    pub answer: Option<(u32, u32)>,
+    pub answer: Option<(u32, Status)>,
     /// A host that asked to be stopped.
     shut_down: Option<usize>,
     same_instant: u32,
@@ -429,7 +430,7 @@ impl World {
             Output::ControlEvent { to: OBSERVER, event } => checker.on_quorum(at, &event),
             Output::Reply { client: OBSERVER, .. } => Ok(()),
             Output::Reply { client, reply } => {
-                self.answer = Some((number(client), reply.error));
+                self.answer = Some((number(client), Status::from_code(reply.error).expect("a cs_error_t value")));
                 if let evensong_proto::ReplyBody::CpgMembership(members) = reply.body {
                     self.clients[number(client) as usize].membership =
                         members.iter().map(|member| (member.node, member.pid)).collect();
