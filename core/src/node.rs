@@ -304,7 +304,7 @@ impl Node {
     /// Whether the new settings are in use; not those that belong to the life of the node.
     fn reconfigure(&mut self, config: NodeConfig) -> bool {
         if config.node != self.config.node {
-            let text = "The node id cannot be changed at run time, the new configuration is not used".to_owned();
+            let text = "The node id cannot be changed at run time; the new configuration is ignored".to_owned();
             self.outputs.push_back(Output::Log(Box::new(LogEvent {
                 level: LogLevel::Error,
                 subsystem: "TOTEM",

@@ -80,7 +80,7 @@ fn case_b30_a_majority_keeps_quorum_when_one_pair_cannot_talk() {
     std::thread::sleep(short * 2);
     assert_eq!(lab.wait_for_ring(pair), ring, "it does not last");
     assert!(changes() - before <= 3, "{}", lab.node(2).log());
-    let unreachable = format!("Node {} reaches others but not this node", 4 - other);
+    let unreachable = format!("No two-way connectivity with node {};", 4 - other);
     assert!(lab.node(other).log().contains(&unreachable), "{}", lab.node(other).log());
     lab.heal();
     assert!(view(&lab, &[1, 2, 3]).starts_with("quorate 1"));

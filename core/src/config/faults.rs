@@ -34,16 +34,16 @@ pub struct Fault {
 
 impl std::fmt::Display for Fault {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Fault { key, is_set, value, bound } = self;
+        let Fault { is_set, value, bound, .. } = self;
         match bound {
             Bound::AtLeast(min) => {
-                let how = if *is_set { "is" } else { "follows from others as" };
-                write!(f, "{how} {value} ms, at least {min} ms are needed")
+                let how = if *is_set { "is" } else { "is derived from other settings as" };
+                write!(f, "{how} {value} ms, must be at least {min} ms")
             }
             Bound::Consensus(consensus) => {
-                write!(f, "{key} is {value} ms, consensus {consensus} ms: {key} must not be longer")
+                write!(f, "is {value} ms, must not exceed the consensus timeout of {consensus} ms")
             }
-            Bound::Percent => write!(f, "a percentage between 0 (off) and 100 is needed, not {value}"),
+            Bound::Percent => write!(f, "must be a percentage between 0 (off) and 100, not {value}"),
         }
     }
 }
@@ -101,12 +101,12 @@ mod tests {
     fn what_is_wrong_is_said_once() {
         assert_eq!(said(TotemOptions::default()), [""; 0]);
         let token = TotemOptions { token: Some(10), ..TotemOptions::default() };
-        assert_eq!(said(token), ["token: is 10 ms, at least 30 ms are needed"]);
+        assert_eq!(said(token), ["token: is 10 ms, must be at least 30 ms"]);
         let join = TotemOptions { token: Some(1000), join: Some(5000), ..TotemOptions::default() };
-        assert_eq!(said(join), ["join: join is 5000 ms, consensus 1200 ms: join must not be longer"]);
+        assert_eq!(said(join), ["join: is 5000 ms, must not exceed the consensus timeout of 1200 ms"]);
         let losses = TotemOptions { token_retransmits_before_loss_const: Some(1000), ..TotemOptions::default() };
-        assert_eq!(said(losses), ["token_retransmit: follows from others as 2 ms, at least 30 ms are needed"]);
+        assert_eq!(said(losses), ["token_retransmit: is derived from other settings as 2 ms, must be at least 30 ms"]);
         let percent = TotemOptions { token_warning: Some(101), ..TotemOptions::default() };
-        assert_eq!(said(percent), ["token_warning: a percentage between 0 (off) and 100 is needed, not 101"]);
+        assert_eq!(said(percent), ["token_warning: must be a percentage between 0 (off) and 100, not 101"]);
     }
 }

@@ -98,7 +98,7 @@ impl Node {
         }
         let missing: Vec<String> = self.sync.missing().iter().map(|node| node.0.to_string()).collect();
         let who = if missing.is_empty() { "this node".to_owned() } else { format!("nodes {}", missing.join(" ")) };
-        let text = format!("The change of membership stands still, it waits for {who}: the ring is formed anew");
+        let text = format!("Service synchronization stalled waiting for {who}; forming a new ring");
         self.outputs.push_back(Output::Log(Box::new(LogEvent { level: LogLevel::Warning, subsystem: "TOTEM", text })));
         self.ring.form_anew(self.now, &mut self.outputs);
     }

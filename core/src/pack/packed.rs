@@ -44,11 +44,11 @@ impl<'a> Packed<'a> {
         }
         let (fragmented, continuation) = (reader.u8("fragmented")?, reader.u8("continuation")?);
         let at_count = reader.clone();
-        let count = usize::from(reader.u16("number of pieces")?);
+        let count = usize::from(reader.u16("fragment count")?);
         if count == 0 {
-            return Err(at_count.error("number of pieces", Fault::Value));
+            return Err(at_count.error("fragment count", Fault::Value));
         }
-        let lengths = reader.take(count * PIECE_COST, "number of pieces")?;
+        let lengths = reader.take(count * PIECE_COST, "fragment count")?;
         let packed = Packed { fragmented, continuation, lengths, order };
         reader.skip(packed.lengths().sum(), "pieces")?;
         reader.finish("pieces")?;

@@ -78,8 +78,10 @@ impl<M> Ring<M> {
         for (node, partners) in outside {
             if partners.contains(&self.me) {
                 self.apart.own.insert(node);
-                let text =
-                    format!("Node {} reaches others but not this node, or the other way round: not with it", node.0);
+                let text = format!(
+                    "No two-way connectivity with node {}; forming a ring without it. Check firewall and routing",
+                    node.0
+                );
                 Self::log(outputs, LogLevel::Warning, text);
             } else if !partners.is_empty() || members.len() == 1 {
                 self.apart.others.insert(node);

@@ -135,11 +135,8 @@ impl<M> Ring<M> {
         let limit = Span(self.config.token.0 / 100 * percent);
         if let Some(took) = took.filter(|took| percent > 0 && *took > limit) {
             let ms = |span: Span| span.0 / 1_000_000;
-            let text = format!(
-                "Token has not been received in {} ms (a loss is assumed after {} ms)",
-                ms(took),
-                ms(self.config.token)
-            );
+            let text =
+                format!("Token has not been received in {} ms (token timeout {} ms)", ms(took), ms(self.config.token));
             Self::log(outputs, LogLevel::Warning, text);
         }
     }
@@ -296,7 +293,7 @@ impl<M> Ring<M> {
 
     fn cannot_receive_text(&self) -> String {
         format!(
-            "FAILED TO RECEIVE: frame {} of ring {}.{:x} did not come in {} token rotations",
+            "FAILED TO RECEIVE: frame {} of ring {}.{:x} is still missing after {} token rotations; leaving the ring",
             self.window.my_aru().next().0,
             self.ring.rep.0,
             self.ring.seq,

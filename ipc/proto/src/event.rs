@@ -116,8 +116,8 @@ pub fn decode_cpg_confchg(body: &[u8]) -> Result<CpgConfchg, DecodeError> {
     let mut reader = Reader::new(body, Order::NATIVE);
     let group = fields::read_name(&mut reader)?;
     let members = fields::read_count(&mut reader, CPG_MEMBERS_MAX, "number of members")?;
-    let left = fields::read_count(&mut reader, CPG_MEMBERS_MAX, "number of those who left")?;
-    let joined = fields::read_count(&mut reader, CPG_MEMBERS_MAX, "number of those who joined")?;
+    let left = fields::read_count(&mut reader, CPG_MEMBERS_MAX, "number of departed members")?;
+    let joined = fields::read_count(&mut reader, CPG_MEMBERS_MAX, "number of joined members")?;
     let members = fields::read_members(&mut reader, members)?;
     let left = fields::read_members(&mut reader, left)?;
     let joined = fields::read_members(&mut reader, joined)?;
@@ -151,8 +151,8 @@ pub fn decode_totem_confchg(body: &[u8]) -> Result<TotemConfchg, DecodeError> {
     };
     let ring = RingId { rep: NodeId(reader.u32("representative")?), seq: reader.u64("ring sequence number")? };
     let members = fields::read_count(&mut reader, NODES_MAX, "number of members")?;
-    let left = fields::read_count(&mut reader, NODES_MAX, "number of those who left")?;
-    let joined = fields::read_count(&mut reader, NODES_MAX, "number of those who joined")?;
+    let left = fields::read_count(&mut reader, NODES_MAX, "number of departed members")?;
+    let joined = fields::read_count(&mut reader, NODES_MAX, "number of joined members")?;
     reader.skip(4, "filler")?;
     let members = fields::read_nodes(&mut reader, members)?;
     let left = fields::read_nodes(&mut reader, left)?;

@@ -72,7 +72,7 @@ pub const LENT: u16 = 0x100;
 pub fn lent(header: &RecordHeader) -> Result<Option<(u32, u32)>, BadRequest> {
     match (header.kind == kind::CPG_MCAST && header.flags & LENT != 0, header.len, header.b) {
         (false, ..) => Ok(None),
-        (true, 1.., _) => Err(header_fault("length beside a loan", Fault::Value)),
+        (true, 1.., _) => Err(header_fault("inline length of a zero-copy message", Fault::Value)),
         (true, _, len) if len > MAX_ATOMIC => Err(BadRequest::MessageSize(len)),
         (true, _, len) => Ok(Some((header.a, len))),
     }
@@ -80,7 +80,7 @@ pub fn lent(header: &RecordHeader) -> Result<Option<(u32, u32)>, BadRequest> {
 
 /// The fault of a request whose message does not lie in the memory that the client lends.
 pub fn outside_the_loans() -> BadRequest {
-    header_fault("place of a loan", Fault::Value)
+    header_fault("offset of the zero-copy buffer", Fault::Value)
 }
 
 /// Why a request is refused. The client is to blame; nothing has changed.

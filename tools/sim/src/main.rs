@@ -13,44 +13,44 @@ use evensong_sim::run::{self, Outcome, Report};
 /// Exit code when a seed gave two different runs.
 const NOT_THE_SAME: u8 = 13;
 
-/// Runs clusters of nodes with faults, all from a seed, and checks what they promise.
+/// Simulates clusters under seeded faults and checks the protocol's invariants.
 #[derive(Debug, Parser)]
 struct Args {
-    /// First seed; a text that is no number is hashed.
+    /// First seed; a non-numeric value is hashed.
     #[arg(long, default_value = "1")]
     seed: String,
-    /// How many seeds.
+    /// Number of seeds to run.
     #[arg(long, default_value_t = 1)]
     seeds: u64,
-    /// Seconds after which no new seed is begun.
+    /// Start no new seed after this many seconds.
     #[arg(long)]
     time: Option<u64>,
-    /// Number of nodes instead of a number from the seed.
+    /// Number of nodes (default: derived from the seed).
     #[arg(long)]
     nodes: Option<usize>,
-    /// Which faults.
+    /// Fault profile.
     #[arg(long, value_enum, default_value = "mixed")]
     profile: Profile,
-    /// Events after which the faults end early, instead of the profile's number.
+    /// Stop injecting faults after this many events (default: set by the profile).
     #[arg(long)]
     events: Option<u64>,
-    /// Frames that a ring numbers before their numbers wrap, instead of what the seed says.
+    /// Frames per ring before sequence numbers wrap (default: derived from the seed).
     #[arg(long)]
     wrap: Option<u32>,
-    /// Print the last lines of what happened when a run fails, and how many.
+    /// Print this many final trace lines of a failed run (400 if no number is given).
     #[arg(long, num_args = 0..=1, default_missing_value = "400")]
     trace: Option<usize>,
-    /// Run each seed twice and compare.
+    /// Run each seed twice to check determinism.
     #[arg(long)]
     twice: bool,
-    /// Go on after a failure and count.
+    /// Continue after a failed seed.
     #[arg(long)]
     keep_going: bool,
-    /// Switch the protocol's rules off one by one; each must be noticed within so many seeds.
+    /// Disable each protocol rule in turn; a checker must detect it within this many seeds.
     #[cfg(feature = "mutation")]
     #[arg(long, num_args = 0..=1, default_missing_value = "2000")]
     mutations: Option<u64>,
-    /// Switch one rule off, by its name in the list of `--mutations`; with that option only this one is tried.
+    /// Disable one rule, named as in the output of `--mutations`; with `--mutations`, test only this rule.
     #[cfg(feature = "mutation")]
     #[arg(long)]
     without: Option<String>,

@@ -17,26 +17,26 @@ const MILLI: u64 = 1_000_000;
 /// Which faults may come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Profile {
-    /// Any of all faults.
+    /// All kinds of faults.
     Mixed,
-    /// None: as fast as it goes.
+    /// No faults, maximum throughput.
     Clean,
-    /// Frames lost, late, doubled, damaged.
+    /// Lost, delayed, duplicated and damaged frames.
     Lossy,
-    /// Hosts that cannot reach each other, in all patterns.
+    /// Network partitions, including partial and asymmetric ones.
     Partition,
-    /// Daemons killed and started again.
+    /// Daemon crashes and restarts.
     Crash,
-    /// Daemons and machines that stand still for a while.
+    /// Scheduling pauses of daemons and hosts.
     Pause,
-    /// Many changes of membership close together, under little load.
+    /// Rapid membership changes under light load.
     Membership,
-    /// Half an hour in which something fails every few seconds, under little load.
+    /// A fault every few seconds for 30 simulated minutes, under light load.
     Storm,
-    /// Nodes that are taken for the original's, and messages of two or three frames all the time: hardly
-    /// a change that does not cut one in two.
+    /// Nodes that emulate corosync, with constant traffic of two or three frames per message, so that most
+    /// membership changes interrupt a fragmented message.
     Plain,
-    /// Wrong bits in frames. Only that nobody panics is checked.
+    /// Bit errors in frames; checks only that no node panics.
     Hostile,
 }
 

@@ -50,5 +50,5 @@ fn a_test_ends_with_a_line_in_the_log() {
     }
     // Two at a time, a millisecond each.
     let result = " 1000 Writes 100000 bytes per write   0.499 seconds runtime,  2004.008 TP/S,   191.117 MB/S.";
-    assert_eq!(lines, ["Node 1 starts a load test: 1000 messages of 100000 bytes", result]);
+    assert_eq!(lines, ["Node 1 started a load test: 1000 messages of 100000 bytes", result]);
 }

@@ -159,8 +159,9 @@ impl Cfg {
             return;
         };
         let (asker, flags, (yes, no)) = (vote.asker, vote.flags, vote.count());
+        let result = if matches!(verdict, Verdict::Stop) { "accepted" } else { "vetoed" };
         self.vote = None;
-        context.log(LogLevel::Debug, LOG, format!("Shutdown: {yes} agree, {no} do not, flags {flags}: {verdict:?}"));
+        context.log(LogLevel::Debug, LOG, format!("Shutdown {result}: {yes} clients for, {no} against, flags {flags}"));
         match verdict {
             Verdict::Stop => {
                 answer(asker, Status::Ok, context);
@@ -276,7 +277,11 @@ impl ControlService for Cfg {
             }
             // Only the sender has something to do, and only if its transport has keys.
             CfgExec::Keys { phase } => {
-                context.log(LogLevel::Debug, LOG, format!("Node {} changes its keys, phase {phase}", origin.0));
+                context.log(
+                    LogLevel::Debug,
+                    LOG,
+                    format!("Node {} is reconfiguring its crypto keys, phase {phase}", origin.0),
+                );
             }
         }
         Ok(())

@@ -224,7 +224,7 @@ impl ControlService for Cmap {
         if key == FORM_ANEW && change.new.as_ref().and_then(Value::as_text) != Some("no") {
             // Fails only when the map is full.
             let _full = context.maps.config.set(FORM_ANEW, Value::text("no"));
-            context.log(LogLevel::Warning, "MAIN", format!("The ring is formed anew, because {FORM_ANEW} was set"));
+            context.log(LogLevel::Warning, "MAIN", format!("Forming a new ring because {FORM_ANEW} was set"));
             self.form_anew = true;
         }
         if key == VERSION && self.on_ring {

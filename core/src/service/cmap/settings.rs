@@ -52,7 +52,11 @@ pub fn follow(context: &mut Context<'_>) {
     let wrong = faults(&options, nodes);
     if !wrong.is_empty() {
         for fault in wrong {
-            context.log(LogLevel::Error, "TOTEM", format!("totem.{}: {fault}; nothing changes", fault.key));
+            context.log(
+                LogLevel::Error,
+                "TOTEM",
+                format!("totem.{}: {fault}; keeping the current settings", fault.key),
+            );
         }
         return;
     }

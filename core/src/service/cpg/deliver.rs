@@ -166,8 +166,8 @@ impl Cpg {
         group.outgrown = true;
         let name = group.name.bytes().escape_ascii();
         let text = format!(
-            "Group {name} has {count} members, more than programs can be shown: lists end after {CPG_MEMBERS_MAX}, \
-             messages still reach everyone"
+            "Group {name} has {count} members; member lists are truncated to {CPG_MEMBERS_MAX} entries, \
+             but messages still reach all members"
         );
         outputs.push_back(Output::Log(Box::new(LogEvent { level: LogLevel::Warning, subsystem: "CPG", text })));
     }

@@ -221,7 +221,7 @@ pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<Exec>,
             return Ok(None);
         }
         DOWNLIST => {
-            let old_members = read_slot(&mut reader, "members before")?;
+            let old_members = read_slot(&mut reader, "old member count")?;
             Exec::Downlist(Downlist { old_members, left: nodes(&mut reader)? })
         }
         _ => return Ok(None),

@@ -114,7 +114,7 @@ impl ControlService for Pload {
         match (LoadExec::decode(message.function, message.bytes, message.order)?, &mut self.load) {
             (Some(LoadExec::Start { count, size }), _) => {
                 let size = size.min(SIZE_MAX);
-                let text = format!("Node {} starts a load test: {count} messages of {size} bytes", origin.0);
+                let text = format!("Node {} started a load test: {count} messages of {size} bytes", origin.0);
                 context.log(LogLevel::Notice, LOG, text);
                 let due = Some(now);
                 self.load = Some(Load { count, size, left: count, under_way: 0, came: 0, since: now, due });

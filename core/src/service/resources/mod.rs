@@ -49,7 +49,7 @@ impl Resources {
         }
         if let Some(set) = set {
             let text =
-                format!("{TIMEOUT} is {set}, not {TIMEOUT_MIN} to {TIMEOUT_MAX} seconds: it stays {}", self.timeout);
+                format!("{TIMEOUT} is {set} s, must be {TIMEOUT_MIN} to {TIMEOUT_MAX} s; keeping {} s", self.timeout);
             context.log(LogLevel::Warning, "WD", text);
         }
         put(context, TIMEOUT, Value::U32(self.timeout));

@@ -97,7 +97,7 @@ impl Resource {
         let Some(most) = self.most.filter(|most| current > *most && !self.failed) else { return };
         self.failed = true;
         let name = reading.prefix().trim_end_matches('.');
-        context.log(LogLevel::Warning, "MON", format!("{name} is {current}, more than {most}"));
+        context.log(LogLevel::Warning, "MON", format!("{name} is {current}, above its limit of {most}"));
         self.tell(reading, FAILED, context);
     }
 

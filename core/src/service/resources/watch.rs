@@ -103,10 +103,10 @@ impl Resource {
         let silent = context.now.since(self.updated) > Span(self.period.0 * 3 / 2);
         match (get("state").and_then(Value::as_text), get("last_updated").and_then(Value::as_u64)) {
             (Some(FAILED), _) => Some("has failed"),
-            (None | Some("disabled"), _) | (_, None) => Some("is not looked at any more"),
+            (None | Some("disabled"), _) | (_, None) => Some("is no longer monitored"),
             // Nobody has looked at it yet.
             (_, Some(0)) => None,
-            _ => silent.then_some("has not been looked at in time"),
+            _ => silent.then_some("was not updated within its poll_period"),
         }
     }
 }
@@ -119,7 +119,7 @@ fn recover(prefix: &str, why: &str, context: &mut Context<'_>) {
         "shutdown" => Some(Recovery::PowerOff),
         _ => None,
     };
-    let text = format!("{} {why}; its recovery is {recovery:?}", prefix.trim_end_matches('.'));
+    let text = format!("{} {why}; recovery action: {}", prefix.trim_end_matches('.'), recovery.escape_debug());
     context.log(LogLevel::Error, "WD", text);
     context.outputs.extend(done.map(Output::Recover));
 }

@@ -86,7 +86,7 @@ impl Votequorum {
             return Err(Status::InvalidParam);
         }
         if !self.settings.device.may_vote {
-            let text = "A quorum device may not register: the options of quorum exclude it";
+            let text = "Quorum device registration rejected: the quorum options do not allow a device";
             context.log(LogLevel::Warning, "VOTEQ", text.to_owned());
             return Err(Status::Access);
         }
@@ -124,8 +124,12 @@ impl Votequorum {
             self.say_own(context);
             context.answer(registrar, Ok(None));
         } else {
-            let text = "A quorum device wants to register, but the cluster's has another name";
-            context.log(LogLevel::Warning, "VOTEQ", text.to_owned());
+            let text = format!(
+                "Registration of quorum device {} rejected: the cluster uses device {}",
+                name.escape_ascii(),
+                self.device.name.escape_ascii()
+            );
+            context.log(LogLevel::Warning, "VOTEQ", text);
             context.answer(registrar, Err(Status::Exist));
         }
     }
@@ -191,7 +195,10 @@ impl Votequorum {
     pub(super) fn lose_device(&mut self, context: &mut Context<'_>) {
         self.device.awaited = false;
         if self.nodes.me().flags & flag::DEVICE_ALIVE != 0 {
-            let text = format!("Lost the quorum device {}", self.device.name.escape_ascii());
+            let text = format!(
+                "lost contact with quorum device {}; its votes no longer count",
+                self.device.name.escape_ascii()
+            );
             context.log(LogLevel::Warning, "VOTEQ", text);
             self.set_device_flags(flag::DEVICE_ALIVE | flag::DEVICE_VOTES, 0, context);
         }

@@ -51,7 +51,7 @@ impl Votequorum {
             }
             Message::WaitNoLonger { node } => {
                 self.set_waits(false, context);
-                let text = format!("The wait for all nodes was ended on node {}", node.0);
+                let text = format!("wait_for_all was cancelled on node {}", node.0);
                 context.log(LogLevel::Notice, "VOTEQ", text);
                 self.count(Change::Grows, context);
             }
@@ -81,7 +81,7 @@ impl Votequorum {
         *known = Known { node, state, votes: said.votes, expected, flags };
         let news = is_new || own || said.flags & flag::FIRST != 0 || *known != before;
         if self.settings.last_man_standing && said.votes > 1 {
-            let text = "last_man_standing is off: it needs nodes with one vote each";
+            let text = "last_man_standing is disabled: it requires exactly one vote per node";
             context.log(LogLevel::Warning, "VOTEQ", text.to_owned());
             self.settings.last_man_standing = false;
             self.window_end = None;

@@ -195,11 +195,10 @@ impl ControlService for Votequorum {
                 self.settings = settings;
             }
             Err(conflict) => {
-                context.log(LogLevel::Error, "VOTEQ", format!("Quorum cannot be configured so: {}", conflict.text()));
-                context.outputs.push_back(Output::Shutdown {
-                    reason: "options of quorum contradict each other",
-                    status: CANNOT_START,
-                });
+                context.log(LogLevel::Error, "VOTEQ", format!("Invalid quorum configuration: {}", conflict.text()));
+                context
+                    .outputs
+                    .push_back(Output::Shutdown { reason: "conflicting quorum options", status: CANNOT_START });
                 return;
             }
         }

@@ -58,16 +58,16 @@ impl Conflict {
     /// For an operator.
     pub fn text(self) -> &'static str {
         match self {
-            Conflict::NoVotes => "a nodelist or quorum.expected_votes is needed",
-            Conflict::DeviceAndTwoNode => "two_node and a quorum device exclude each other",
+            Conflict::NoVotes => "a nodelist or quorum.expected_votes is required",
+            Conflict::DeviceAndTwoNode => "two_node and a quorum device are mutually exclusive",
             Conflict::LastManAndTieBreaker => {
-                "last_man_standing and auto_tie_breaker need wait_for_all where the number of votes is odd"
+                "last_man_standing and auto_tie_breaker require wait_for_all when the number of votes is odd"
             }
-            Conflict::DeviceAndLastMan => "last_man_standing and a quorum device exclude each other",
-            Conflict::DeviceAndTieBreaker => "auto_tie_breaker and a quorum device exclude each other",
-            Conflict::DeviceAndDownscale => "allow_downscale and a quorum device exclude each other",
-            Conflict::DeviceVotesWithExpected => "with expected_votes, quorum.device.votes is needed too",
-            Conflict::DeviceVotesWithUneven => "where nodes do not have one vote each, quorum.device.votes is needed",
+            Conflict::DeviceAndLastMan => "last_man_standing and a quorum device are mutually exclusive",
+            Conflict::DeviceAndTieBreaker => "auto_tie_breaker and a quorum device are mutually exclusive",
+            Conflict::DeviceAndDownscale => "allow_downscale and a quorum device are mutually exclusive",
+            Conflict::DeviceVotesWithExpected => "quorum.device.votes is required when expected_votes is set",
+            Conflict::DeviceVotesWithUneven => "quorum.device.votes is required unless every node has one vote",
             Conflict::DeviceVotesTooMany => {
                 "quorum.device.votes must leave at least two of the expected votes to nodes"
             }
@@ -111,8 +111,8 @@ impl Remark {
         match self {
             Remark::Conflict(conflict) => conflict.text(),
             Remark::TwoNodeOff => "has no effect together with auto_tie_breaker",
-            Remark::TieBreakerOff => "has no effect: it needs wait_for_all where the number of votes is odd",
-            Remark::TieBreakerNode => "is neither lowest, highest nor a list of ids: there is no tie-breaker",
+            Remark::TieBreakerOff => "has no effect: it requires wait_for_all when the number of votes is odd",
+            Remark::TieBreakerNode => "must be lowest, highest or a list of node ids; the tie-breaker is disabled",
             Remark::TieBreakerNodeAlone => "has no effect without auto_tie_breaker",
         }
     }
