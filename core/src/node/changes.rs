@@ -84,6 +84,9 @@ impl Node {
                     self.in_process = None;
                     self.stuck_at = None;
                     self.ring.sync_done();
+                    let text = "Completed service synchronization, ready to provide service.".to_owned();
+                    let event = LogEvent { level: LogLevel::Notice, subsystem: "MAIN", text };
+                    self.outputs.push_back(Output::Log(Box::new(event)));
                 }
             }
         }

@@ -188,6 +188,9 @@ impl<M> Ring<M> {
         if join.from == self.me || join.from == NodeId(0) || join.ring_seq > number::MAX {
             return false;
         }
+        if join.leaves && join.ring_seq >= self.member_ring.seq && self.members.contains(&join.from) {
+            self.leaves.record(join.from);
+        }
         // A node that was stopped reads what was meant for its former self.
         if self.dozed.is_some_and(|at| at == now) {
             return false;

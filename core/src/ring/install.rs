@@ -71,6 +71,9 @@ impl<M> Ring<M> {
         let [transitional, regular] = confchg::changes(self.ring, &self.members, together, &members);
         outputs.push_back(Output::Log(Box::new(formed(&regular, &transitional))));
         let left = transitional.left.clone();
+        if let Some(line) = self.leaves.finish(&left) {
+            Self::log(outputs, LogLevel::Notice, line);
+        }
         self.pending.push_back(Pending::Config(Arc::new(transitional)));
         let anyone = !self.rules.on(Mutation::TransitionalFilter);
         let rest = self.window.drain(|origin| anyone || together.contains(&origin));

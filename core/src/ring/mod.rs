@@ -19,6 +19,7 @@ mod forming;
 mod gather;
 mod install;
 pub mod mutation;
+mod notices;
 pub mod number;
 mod operational;
 mod queue;
@@ -41,6 +42,7 @@ use self::apart::Apart;
 use self::flow::Flow;
 use self::forming::Forming;
 use self::mutation::{Mutation, Switch};
+use self::notices::{Leaves, RetransmitLog};
 use self::operational::Content;
 use self::queue::Queue;
 use self::recovery::Recovery;
@@ -176,6 +178,8 @@ pub struct Ring<M> {
     chance: u64,
     rules: Switch,
     counters: RingCounters,
+    retransmit_log: RetransmitLog,
+    leaves: Leaves,
 }
 
 impl<M> Ring<M> {
@@ -219,6 +223,8 @@ impl<M> Ring<M> {
             chance: config.seed ^ u64::from(config.node.0) ^ 0x9e37_79b9_7f4a_7c15,
             rules: Switch::default(),
             counters: RingCounters::default(),
+            retransmit_log: RetransmitLog::default(),
+            leaves: Leaves::default(),
         }
     }
 

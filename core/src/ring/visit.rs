@@ -46,6 +46,11 @@ impl<M> Ring<M> {
             self.counters.bad_frames += 1;
             return;
         }
+        if !token.rtr.is_empty() {
+            if let Some(line) = self.retransmit_log.line(token.rtr.iter().map(|(_, seq)| *seq), now) {
+                Self::log(outputs, LogLevel::Notice, line);
+            }
+        }
         self.visit(token, now, outputs);
     }
 

@@ -83,6 +83,10 @@ pub struct Trap {
     pub strike: Strike,
 }
 
+/// Log lines that a trap does not count as outputs. List every added line here: counting it would shift
+/// the traps, and recorded seeds would no longer reproduce their runs.
+const UNCOUNTED: [&str; 3] = ["Completed service synchronization", "Retransmit List", "Failed to receive the leave"];
+
 impl Trap {
     /// Looks at an output before it is carried out; true when the trap strikes.
     pub fn springs(&mut self, output: &Output) -> bool {
@@ -93,6 +97,7 @@ impl Trap {
             }
             (Moment::BeforeStore | Moment::AfterStore, Output::StoreRingSeq { .. }) => true,
             (Moment::Config, Output::EvsConfchg { .. } | Output::CpgConfchg { .. }) => true,
+            (Moment::Outputs(_), Output::Log(line)) => !UNCOUNTED.iter().any(|start| line.text.starts_with(start)),
             (Moment::Outputs(_), _) => true,
             _ => false,
         };

@@ -15,6 +15,7 @@ use crate::time::Span;
 use crate::wire::frame::FrameType;
 
 mod lies;
+mod logs;
 mod programs;
 mod registry;
 
@@ -37,6 +38,8 @@ struct Cluster {
     told: BTreeMap<u32, RingId>,
     /// Who was answered: node and client.
     answered: Vec<(u32, ClientId)>,
+    /// Log lines, each with its node.
+    logs: Vec<(u32, String)>,
 }
 
 const DELAY: Span = Span(100_000);
@@ -59,6 +62,7 @@ impl Cluster {
             quorum,
             told: BTreeMap::new(),
             answered: Vec::new(),
+            logs: Vec::new(),
         };
         for id in ids {
             cluster.start(*id, ids);
@@ -97,6 +101,7 @@ impl Cluster {
                     sends.extend(frames.frames().map(|frame| (to.0, frames.bytes().slice_ref(frame))));
                 }
                 Output::Reply { client, .. } => self.answered.push((id, client)),
+                Output::Log(event) => self.logs.push((id, event.text)),
                 Output::StoreRingSeq { seq } => {
                     self.stored.insert(id, seq);
                 }

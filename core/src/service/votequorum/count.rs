@@ -91,7 +91,10 @@ impl Votequorum {
         let expected = self.nodes.me().expected;
         if self.settings.wait_for_all && self.waits {
             if total != expected {
-                let text = format!("Waiting until all nodes were here: {total} of {expected} votes are");
+                let text = format!(
+                    "Waiting for all cluster members. Current votes: {total} expected_votes: {expected} \
+                     (no quorum until all nodes have joined: wait_for_all)"
+                );
                 context.log(LogLevel::Notice, "VOTEQ", text);
                 return false;
             }
