@@ -21,10 +21,10 @@ const DAEMON: &[&str] = &[
     "config",
     "error",
     "process",
-    "args compare errands readings watchdog",
+    "args errands readings watchdog",
     "stats",
     "effects",
-    "event_loop",
+    "event_loop compare",
     "start",
 ];
 
