@@ -6,6 +6,8 @@ use super::Stats;
 use crate::output::Cleared;
 use crate::time::Span;
 
+/// The prefix of all statistics keys.
+pub const PREFIX: &str = "stats.";
 /// Prefix of the keys that clear statistics when set.
 pub const CLEAR: &str = "stats.clear.";
 /// Prefix of the recorded scheduling pauses.

@@ -4,7 +4,7 @@
 mod keys;
 mod links;
 
-pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, SCHEDMISS};
+pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS};
 pub use self::links::show as show_links;
 use crate::time::Span;
 

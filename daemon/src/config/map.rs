@@ -20,7 +20,7 @@ use crate::net::{NetConfig, TransportKind};
 pub type Keys = BTreeMap<String, Value>;
 
 /// Beginnings of keys that no file can set: they tell how things are.
-const OWN: [&str; 5] = ["runtime.", "config.", "internal_configuration.", "uidgid.", "stats."];
+const OWN: [&str; 5] = ["runtime.", "config.", "internal_configuration.", "uidgid.", evensong_core::stats::PREFIX];
 
 /// What of a file is known by now.
 pub struct Facts<'a> {
