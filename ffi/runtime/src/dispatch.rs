@@ -118,8 +118,8 @@ impl<S: Source> Dispatch<S> {
         Ok(Dispatch { source: Some(source), course: Course::new(extent), finalized, held: None })
     }
 
-    /// Not inlined, to keep `catch_unwind` out of the frame that waits and calls back.
-    #[inline(never)]
+    /// Inlining is safe: the guard covers only the calls made inside it, not the wait or the callback.
+    #[inline]
     fn step(&mut self) -> Step<S::Call> {
         let mut step = Step::Return(Status::Library);
         guard_quick(|| {

@@ -135,9 +135,7 @@ impl<T> Clone for Active<T> {
 impl<T> Copy for Active<T> {}
 
 impl<T: Turn + 'static> Active<T> {
-    /// Makes a turn and puts it into a place of this thread. Not inlined, to keep `catch_unwind` out of
-    /// the frame that waits and calls back.
-    #[inline(never)]
+    /// Makes a turn and puts it into a place of this thread.
     pub fn begin(
         turns: &'static LocalKey<Turns<T>>,
         turn: impl FnOnce() -> Result<T, Status>,

@@ -116,7 +116,15 @@ impl Taker {
     }
 
     /// The callback of an event has returned. What was lent for it is free again.
+    #[inline]
     fn settle(&mut self, ticket: Ticket) -> Option<Loan> {
+        // The usual case: one dispatching thread, so this is the only claim.
+        if ticket.0 == self.first && self.claims.len() == 1 {
+            let claim = self.claims.pop_front()?;
+            self.free = claim.end;
+            self.first += 1;
+            return claim.loan;
+        }
         let claim = ticket.0.checked_sub(self.first).and_then(|at| self.claims.get_mut(at as usize));
         let loan = claim.and_then(|claim| {
             claim.done = true;
@@ -263,6 +271,7 @@ impl Connection {
         }
     }
 
+    #[inline(always)]
     pub(crate) fn settle(&self, taker: &mut Taker, ticket: Ticket) {
         if let Some(loan) = taker.settle(ticket) {
             self.give_loan_back(loan);
