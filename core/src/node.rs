@@ -278,6 +278,11 @@ impl Node {
         self.cpg.sender(client).ok().map(|(_, pid)| pid)
     }
 
+    /// The first known address of each node.
+    pub fn addresses(&self) -> Vec<(NodeId, std::net::IpAddr)> {
+        crate::links::addresses(&self.links)
+    }
+
     /// Whether a cpg client is in a group, or on its way in or out.
     pub fn is_in_group(&self, client: ClientId) -> bool {
         self.cpg.is_in_group(client)

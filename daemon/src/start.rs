@@ -93,7 +93,8 @@ fn serve(
     state: State,
 ) -> Result<u8, Error> {
     let path = dir.join(SOCKET_NAME);
-    let listeners = vec![native::listen(&path, config.socket_mode).map_err(system("listen for clients"))?];
+    let mut listeners = vec![native::listen(&path, config.socket_mode).map_err(system("listen for clients"))?];
+    listeners.extend(config.foreign_ipc.listen(dir));
     process::prepare(&config.system, config.limits.clients_max);
     let (work_dir, writer) = (config.system.state_dir.clone(), Writer::new(state, config.node.last_ring_seq));
     let around = Process { source: config.source.clone(), background, work_dir, writer };

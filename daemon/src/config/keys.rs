@@ -231,6 +231,8 @@ const EVENSONG: &[(&str, Kind)] = &[
     ("ipc_clients_max", Int(1, 65_535)),
     ("ipc_memory_max", Size(16 << 20, 1 << 44)),
     ("ipc_socket_mode", Mode),
+    ("foreign_ipc", YES_NO),
+    ("openais_cpg_flow_control", YES_NO),
     ("reader_timeout_ms", Int(1, 600_000)),
     ("reader_backlog_max", Size(2 << 20, 1 << 40)),
     ("spin_us", Int(0, 10_000)),

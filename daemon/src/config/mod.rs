@@ -48,7 +48,7 @@ pub use problem::{Place, Problem, Problems, Rejected, Severity};
 pub use reload::in_force;
 pub use settings::{RootCgroup, SystemConfig};
 
-use crate::ipc::{Access, Limits};
+use crate::ipc::{Access, ForeignIpc, Limits};
 use crate::log::LogConfig;
 use crate::net::{NetConfig, TransportKind};
 
@@ -120,6 +120,8 @@ pub struct DaemonConfig {
     pub limits: Limits,
     /// Permissions of the listening socket.
     pub socket_mode: u32,
+    /// The IPC dialects besides the native one.
+    pub foreign_ipc: ForeignIpc,
     /// What was found that does not keep the daemon from starting, in the file's order.
     pub notes: Vec<Problem>,
 }
@@ -235,6 +237,7 @@ fn built_in(ident: &str) -> Outcome {
         system: SystemConfig::default(),
         limits: Limits::default(),
         socket_mode: own.socket_mode,
+        foreign_ipc: own.foreign_ipc,
         notes: notes.clone(),
     };
     Outcome { config: Some(config), problems: notes }
@@ -310,6 +313,7 @@ pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before
         system,
         limits,
         socket_mode: own.socket_mode,
+        foreign_ipc: own.foreign_ipc,
         notes: problems.clone(),
         nodes,
     });

@@ -33,6 +33,8 @@ const FIXED: [(&str, &[&str]); 4] = [
             "ipc_clients_max",
             "ipc_memory_max",
             "ipc_socket_mode",
+            "foreign_ipc",
+            "openais_cpg_flow_control",
             "reader_timeout_ms",
             "reader_backlog_max",
             "spin_us",

@@ -8,7 +8,7 @@ use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
 use super::check::{parse_int, parse_mode, parse_priority, parse_size};
 use super::parse::Section;
 use super::problem::Problems;
-use crate::ipc::Limits;
+use crate::ipc::{ForeignIpc, Limits};
 
 /// Where state is kept when the file names no directory. Where the original was installed, its
 /// directory: a node goes on with the ring numbers that it had, and programs find what they look for.
@@ -81,11 +81,20 @@ pub struct Own {
     pub always_frame: bool,
     /// Permissions of the listening socket.
     pub socket_mode: u32,
+    /// The IPC dialects besides the native one.
+    pub foreign_ipc: ForeignIpc,
 }
 
 impl Default for Own {
     fn default() -> Own {
-        Own { single_node: false, node_id: 1, safe_delivery: true, always_frame: false, socket_mode: 0o666 }
+        Own {
+            single_node: false,
+            node_id: 1,
+            safe_delivery: true,
+            always_frame: false,
+            socket_mode: 0o666,
+            foreign_ipc: ForeignIpc { enabled: true, openais_cpg_flow_control: true },
+        }
     }
 }
 
@@ -116,6 +125,14 @@ pub fn own(root: &Section) -> Own {
         safe_delivery: yes(root, "safe_delivery", defaults.safe_delivery),
         always_frame: yes(root, "always_frame", defaults.always_frame),
         socket_mode: last("ipc_socket_mode").and_then(parse_mode).unwrap_or(defaults.socket_mode),
+        foreign_ipc: ForeignIpc {
+            enabled: yes(root, "foreign_ipc", defaults.foreign_ipc.enabled),
+            openais_cpg_flow_control: yes(
+                root,
+                "openais_cpg_flow_control",
+                defaults.foreign_ipc.openais_cpg_flow_control,
+            ),
+        },
     }
 }
 

@@ -53,7 +53,7 @@ impl Outputs {
                 }
                 Output::CpgConfchg { to, change } => server.deliver_confchg(to, &change, node.is_in_group(to)),
                 Output::CpgTotemConfchg { to, change } => server.deliver(to, &Event::CpgTotemConfchg(&change)),
-                Output::EvsConfchg { to, change } => server.deliver(to, &Event::EvsConfchg(&change)),
+                Output::EvsConfchg { to, change } => server.deliver_evs_confchg(to, &change, &node.addresses()),
                 Output::ControlEvent { to, event } => server.deliver(to, &Event::Control(&event)),
                 Output::Reply { client, reply } => server.reply(client, &reply),
                 Output::Log(event) => effects.log.push(*event),

@@ -5,6 +5,7 @@
 //! Methods with a default are optimizations that a dialect may leave out.
 
 use std::fmt::Debug;
+use std::net::IpAddr;
 use std::os::fd::BorrowedFd;
 use std::rc::Rc;
 
@@ -122,6 +123,9 @@ pub trait Connection: Debug {
 
     /// Answers the oldest unanswered request.
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault>;
+
+    /// Reports the nodes' addresses before each [`Event::EvsConfchg`], for dialects that identify nodes by address.
+    fn set_addresses(&mut self, _addresses: &[(NodeId, IpAddr)]) {}
 
     /// Encodes an event into the event queue or, if that is full or `backlog` is not empty, into `backlog`.
     fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault>;

@@ -1,8 +1,10 @@
 //! The IPC server: accepts local clients, feeds their requests to the node, and delivers replies and events.
 //!
-//! A wire dialect implements the traits of `listener` and `connection`; `native` is evensong's own. The rest is
-//! common to all dialects: `clients` is the connection table, `requests` the inbound path and `server` the outbound
-//! one. `backlog`, `backpressure` and `reassembly` hold per-client state and do not know the table.
+//! A wire dialect implements the traits of `listener` and `connection`; `native` is evensong's own, `openais`
+//! that of statically linked openais clients.
+//!
+//! The rest is common to all dialects: `clients` is the connection table, `requests` the inbound path and `server`
+//! the outbound one. `backlog`, `backpressure` and `reassembly` hold per-client state and do not know the table.
 
 mod acceptor;
 mod access;
@@ -13,8 +15,10 @@ mod client;
 mod clients;
 mod connection;
 mod fault;
+mod foreign;
 mod listener;
 pub mod native;
+mod openais;
 mod reassembly;
 mod requests;
 mod server;
@@ -25,6 +29,7 @@ mod tests;
 pub use acceptor::Acceptor;
 pub use access::{may_connect, Access};
 pub use connection::{Event, Liveness};
+pub use foreign::ForeignIpc;
 pub use listener::{Accepted, Gate, Listener, Progress};
 pub use reassembly::Fragment;
 pub use requests::{Now, Requests, Router, Wait, BATCH_BYTES_MIN};

@@ -3,11 +3,12 @@
 //! An event that does not fit into a client's event queue goes to its backlog. A client beyond its limit is
 //! disconnected; it never sees a gap.
 
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::{CpgConfchg, Part, Reply, Service, Status};
+use evensong_proto::{CpgConfchg, Part, Reply, Service, Status, TotemConfchg};
 use evensong_shm::Body;
 
 use super::backpressure::{Offer, Space, Verdict, ACTIVE, BEHIND};
@@ -181,6 +182,14 @@ impl Server {
             client.reassembly.on_confchg(change, stays, self.now);
         }
         self.deliver(to, &Event::CpgConfchg(change));
+    }
+
+    /// Delivers a change of the ring to an evs client.
+    pub fn deliver_evs_confchg(&mut self, to: ClientId, change: &TotemConfchg, addresses: &[(NodeId, IpAddr)]) {
+        if let Some(client) = self.clients.get(to) {
+            client.connection.set_addresses(addresses);
+        }
+        self.deliver(to, &Event::EvsConfchg(change));
     }
 
     /// Takes a fragment for a client, which gets the message once it is complete.

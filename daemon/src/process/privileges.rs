@@ -14,13 +14,15 @@ use evensong_proto::ids::NODES_MAX;
 
 /// Descriptors that do not belong to clients: with udpu one for each of the other nodes, and some.
 const OWN_DESCRIPTORS: u64 = 64 + NODES_MAX as u64;
-/// Descriptors for a client that is there, and one in its handshake.
-const CLIENT_DESCRIPTORS: u64 = 2;
+/// Descriptors per client: an openais client has two sockets and an epoll set.
+const CLIENT_DESCRIPTORS: u64 = 3;
+/// Descriptors of pending connections: up to 256, with two each.
+const PENDING_DESCRIPTORS: u64 = 512;
 
 /// Does what the configuration asks for. Call it in the thread of the event loop, after the
 /// log's thread was started, which keeps the ordinary class.
 pub fn prepare(config: &SystemConfig, clients_max: usize) {
-    descriptors(clients_max as u64 * CLIENT_DESCRIPTORS + OWN_DESCRIPTORS);
+    descriptors(clients_max as u64 * CLIENT_DESCRIPTORS + PENDING_DESCRIPTORS + OWN_DESCRIPTORS);
     file_sizes();
     if config.lock_memory {
         lock_memory();

@@ -28,6 +28,16 @@ pub fn option(socket: &impl AsFd, level: i32, name: i32) -> io::Result<i32> {
     Ok(value)
 }
 
+/// Whether the peer of a Unix stream socket has read every byte that was sent to it.
+pub fn peer_has_read_all(socket: impl AsFd) -> bool {
+    let mut memory: libc::c_int = 0;
+    // SAFETY: SIOCOUTQ, which equals TIOCOUTQ, writes one integer through the pointer.
+    let answer = unsafe { libc::ioctl(socket.as_fd().as_raw_fd(), libc::TIOCOUTQ, &raw mut memory) };
+    // The kernel counts buffer memory, hundreds of bytes for any unread data. It still counts 1 while it wakes the
+    // writer after the last buffer.
+    answer == 0 && memory <= 1
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

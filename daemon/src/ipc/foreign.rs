@@ -1,0 +1,38 @@
+//! The listeners of the IPC dialects besides the native one.
+
+use std::path::Path;
+
+use evensong_proto::DEFAULT_RUN_DIR;
+
+use super::listener::Listener;
+use super::openais;
+use crate::log::{self, Subsystem};
+
+/// Settings of the foreign dialects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ForeignIpc {
+    /// Whether they are served at all.
+    pub enabled: bool,
+    /// Whether openais cpg clients expect the flow-control fields that 0.80.2 added.
+    pub openais_cpg_flow_control: bool,
+}
+
+impl ForeignIpc {
+    /// Opens the listeners. Foreign clients know only one socket name, so it belongs to the instance with the default
+    /// run directory. Any user can bind an abstract name, so a failure must not prevent the start.
+    pub fn listen(self, run_dir: &Path) -> Vec<Listener> {
+        if !self.enabled || run_dir != Path::new(DEFAULT_RUN_DIR) {
+            return Vec::new();
+        }
+        let openais = openais::listen(self.openais_cpg_flow_control).inspect_err(|error| {
+            log::warning!(
+                Subsystem::Main,
+                "Cannot listen on the abstract socket {}: {error}. Statically linked openais clients will not reach \
+                 this daemon. Stop the process that holds the name (ss -xlp) and restart, or set \
+                 evensong.foreign_ipc to no",
+                openais::SOCKET_NAME
+            );
+        });
+        openais.into_iter().collect()
+    }
+}

@@ -1,0 +1,167 @@
+//! One socket of a client: frames its requests and queues its output.
+
+use std::io::{self, ErrorKind, Read};
+use std::net::Shutdown;
+use std::os::fd::{AsFd, AsRawFd};
+use std::os::unix::net::UnixStream;
+use std::rc::Rc;
+
+use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
+use nix::sys::socket::{self, MsgFlags};
+
+use super::codec::{Headers, Malformed};
+use super::outbox::Outbox;
+use crate::ipc::fault::Fault;
+use crate::sys::socket::peer_has_read_all;
+
+/// Bytes that are read before the size of a request is known.
+const READ_AHEAD: usize = 16 * 1024;
+/// Most bytes of replies that may wait behind a full socket. The libraries make one call at a time.
+const REPLIES_MAX: usize = 64 * 1024;
+/// Edge-triggered, so that a blocked request does not keep the descriptor ready.
+const INPUT: EpollFlags = EpollFlags::EPOLLIN.union(EpollFlags::EPOLLRDHUP).union(EpollFlags::EPOLLET);
+
+/// Writes without blocking and without `SIGPIPE`.
+pub fn send(stream: &UnixStream, bytes: &[u8]) -> io::Result<usize> {
+    Ok(socket::send(stream.as_raw_fd(), bytes, MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT)?)
+}
+
+/// A non-blocking socket with its buffers.
+#[derive(Debug)]
+pub struct Channel {
+    stream: UnixStream,
+    headers: Headers,
+    /// Its key in the connection's epoll set.
+    key: u64,
+    /// The socket may have input.
+    pub readable: bool,
+    awaits_space: bool,
+    closed: bool,
+    /// Starts with the oldest request; `filled` bytes are valid.
+    input: Rc<Vec<u8>>,
+    filled: usize,
+    pub outbox: Outbox,
+    /// Bytes of replies since the outbox was last empty.
+    replies: usize,
+    /// Bytes that the client left in the socket and will take for the start of its next reply.
+    surplus: usize,
+    /// The rest of a reply whose size is being probed.
+    withheld: Option<Vec<u8>>,
+}
+
+impl Channel {
+    pub fn new(stream: UnixStream, headers: Headers, surplus: usize, epoll: &Epoll, key: u64) -> io::Result<Channel> {
+        epoll.add(&stream, EpollEvent::new(INPUT, key))?;
+        Ok(Channel {
+            stream,
+            headers,
+            key,
+            readable: false,
+            awaits_space: false,
+            closed: false,
+            input: Rc::default(),
+            filled: 0,
+            outbox: Outbox::default(),
+            replies: 0,
+            surplus,
+            withheld: None,
+        })
+    }
+
+    /// Reads until a request is complete and returns its size.
+    pub fn receive(&mut self) -> Result<Option<usize>, Malformed> {
+        loop {
+            let size = self.headers.request_size(&self.input[..self.filled])?;
+            let complete = size.filter(|size| *size <= self.filled);
+            if complete.is_some() || !self.readable {
+                return Ok(complete);
+            }
+            let (input, end) = (Rc::make_mut(&mut self.input), size.unwrap_or(READ_AHEAD));
+            if input.len() < end {
+                input.reserve_exact(end - input.len());
+                input.resize(end, 0);
+            }
+            match self.stream.read(&mut input[self.filled..end]) {
+                Ok(count @ 1..) => self.filled += count,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => self.readable = false,
+                Ok(0) if self.filled > 0 => return Err(Malformed::Truncated(self.filled)),
+                _ => {
+                    self.readable = false;
+                    self.hang_up();
+                }
+            }
+        }
+    }
+
+    /// The buffer that starts with the received request.
+    pub fn input(&self) -> &Rc<Vec<u8>> {
+        &self.input
+    }
+
+    /// Drops the received request.
+    pub fn consume(&mut self, size: usize) {
+        if size < self.filled {
+            // The server may still hold the buffer. At most `READ_AHEAD` bytes are copied.
+            self.input = Rc::new(self.input[size..self.filled].to_vec());
+        }
+        self.filled -= size;
+    }
+
+    /// Queues a reply.
+    ///
+    /// If the client may read only `short` bytes of it, it gets one more as a probe. A client that expects the long
+    /// form reads that byte at once and then gets the rest. Any other sends its next request first, and takes the
+    /// byte for a part of the next reply's size field, which it ignores. No timing is involved.
+    pub fn reply(&mut self, reply: &[u8], short: Option<usize>) -> Result<(), Fault> {
+        self.replies = reply.len() + if self.outbox.is_empty() { 0 } else { self.replies };
+        if self.replies > REPLIES_MAX {
+            return Err(Fault::invalid("it sends requests without reading the replies"));
+        }
+        let (now, later) = reply.split_at(short.map_or(reply.len(), |short| short + 1));
+        self.outbox.push(&now[std::mem::take(&mut self.surplus)..], &[]);
+        self.withheld = short.map(|_| later.to_vec());
+        Ok(())
+    }
+
+    /// Ends a probe if the client has shown which form it reads; true for the short form.
+    pub fn resolve_probe(&mut self) -> Result<Option<bool>, Malformed> {
+        if self.withheld.is_none() {
+            return Ok(None);
+        }
+        // In this order: a client of the short form reads the probe only after it has sent a request.
+        let probe_read = self.outbox.is_empty() && peer_has_read_all(self.stream.as_fd());
+        self.readable = true;
+        self.receive()?;
+        let short = self.filled > 0;
+        let Some(rest) = self.withheld.take_if(|_| short || probe_read) else { return Ok(None) };
+        if short {
+            self.surplus = 1;
+        } else {
+            self.outbox.push(&rest, &[]);
+        }
+        Ok(Some(short))
+    }
+
+    /// Writes what the socket accepts. `epoll` reports free space while output remains or `more` is to come.
+    pub fn flush(&mut self, epoll: &Epoll, more: bool) {
+        if self.outbox.drain(|bytes| send(&self.stream, bytes)).is_err() {
+            self.hang_up();
+            self.outbox = Outbox::default();
+        }
+        let awaits_space = more || !self.outbox.is_empty() || self.withheld.is_some();
+        if std::mem::replace(&mut self.awaits_space, awaits_space) != awaits_space {
+            let flags = if awaits_space { INPUT | EpollFlags::EPOLLOUT } else { INPUT };
+            if epoll.modify(&self.stream, &mut EpollEvent::new(flags, self.key)).is_err() {
+                self.hang_up();
+            }
+        }
+    }
+
+    /// Ends the stream. Both the client and epoll see a hang-up, which is also how I/O errors surface.
+    pub fn hang_up(&mut self) {
+        // Every shutdown would make the descriptor ready again.
+        if !std::mem::replace(&mut self.closed, true) {
+            let _peer_may_be_gone = self.stream.shutdown(Shutdown::Both);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The handshake. A client opens one socket, receives a cookie, and presents it on a second socket.
+
+use evensong_proto::{Service, Status};
+
+use super::{word, Headers, Malformed, Shape};
+
+/// Smallest cookie. Two handshakes have 24 bytes; one has a cookie where the other has a service id.
+pub const COOKIE_MIN: u32 = 256;
+/// Largest handshake.
+pub const SETUP_MAX: usize = 32;
+
+/// The first frame on a socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Setup {
+    /// On the first socket.
+    Open { headers: Headers, service: u32 },
+    /// On the second socket. The client left the last `unread` bytes of the first reply in its socket.
+    Attach { service: u32, cookie: u32, unread: usize },
+}
+
+/// The number of bytes that the handshake needs, as far as its first `bytes` show.
+pub fn size(bytes: &[u8]) -> Result<usize, Malformed> {
+    match word(bytes, 0) {
+        Err(_) => Ok(4),
+        Ok(0..12) => Err(Malformed::SharedMemory),
+        Ok(size @ (12 | 16 | 24 | 32)) => Ok(size as usize),
+        Ok(_) => Err(Malformed::Handshake),
+    }
+}
+
+/// Decodes a complete handshake.
+pub fn decode(frame: &[u8]) -> Result<Setup, Malformed> {
+    let at = |offset| word(frame, offset);
+    Ok(match (frame.len(), at(4)?, at(8)?) {
+        (12, 0, service) => Setup::Open { headers: Headers::Packed, service },
+        (16, 0, service) => Setup::Open { headers: Headers::Padded, service },
+        (24, _, 0) if at(16)? < COOKIE_MIN => Setup::Open { headers: Headers::Wide, service: at(16)? },
+        (16, 1, service) => Setup::Attach { service, cookie: at(12)?, unread: 8 },
+        (24, 1, service) => Setup::Attach { service, cookie: at(16)?, unread: 0 },
+        (32, _, 1) => Setup::Attach { service: at(16)?, cookie: at(24)?, unread: 0 },
+        _ => return Err(Malformed::Handshake),
+    })
+}
+
+/// The service with this id, if the dialect serves it. cpg had id 9 in 0.73 and 0.74.
+pub fn service(headers: Headers, id: u32) -> Option<Service> {
+    match (id, headers) {
+        (0, _) => Some(Service::Evs),
+        (8, _) | (9, Headers::Packed) => Some(Service::Cpg),
+        _ => None,
+    }
+}
+
+/// The reply to [`Setup::Open`].
+///
+/// With packed headers a 32-bit client reads 16 bytes and a 64-bit client 24, and only the second
+/// handshake reveals the word size. Both get 24 bytes, with the cookie in both places. A 32-bit client
+/// later reads the surplus as the size and id of its next reply, which it ignores.
+pub fn opened(headers: Headers, cookie: u32) -> Vec<u8> {
+    let (mut out, aligned) = (Vec::new(), headers.response().next_multiple_of(8));
+    let mut frame = headers.frame(&mut out, Shape { id: 0, size: aligned + 8 }, Status::Ok.code());
+    frame.word(headers.response(), cookie);
+    frame.word(aligned, cookie);
+    out
+}
+
+/// The reply to [`Setup::Attach`].
+pub fn attached(headers: Headers) -> Vec<u8> {
+    let mut out = Vec::new();
+    headers.status(&mut out, Shape { id: 0, size: headers.response() }, Status::Ok.code());
+    out
+}
+
+/// A rejection that every release reads as `status` on either socket: 0.80.6 expects the error code at
+/// offset 0, the others at 8 or 16.
+pub fn rejected(status: Status) -> [u8; SETUP_MAX] {
+    let mut out = [0; SETUP_MAX];
+    super::Frame(&mut out).words(0, 8, [status.code(); 3]);
+    out
+}

@@ -1,0 +1,307 @@
+//! A pair of sockets as one [`Connection`].
+//!
+//! A reply goes to the socket of its request. Events go to the second socket, except that cpg libraries up to 0.80.3
+//! swap the two: a cpg client gets its events on the socket that did not carry its first join.
+
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixStream;
+use std::time::{Duration, Instant};
+
+use evensong_proto::ids::NodeId;
+use evensong_proto::{Part, Reply, Request, Status};
+use evensong_shm::Body;
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+
+use super::channel::Channel;
+use super::codec::{Call, EVENT_MAX, REQUEST_MAX};
+use super::outbox::Outbox;
+use super::session::Session;
+use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backpressure::{QueueLevel, Space};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness};
+use crate::ipc::fault::Fault;
+
+/// How long a blocked call may keep a client from events that have filled its socket.
+const BLOCKED_MAX: Duration = Duration::from_millis(50);
+
+/// The request that is being served.
+#[derive(Debug)]
+struct Current {
+    call: Call,
+    channel: usize,
+    size: usize,
+    since: Instant,
+}
+
+/// The connection of one openais client.
+#[derive(Debug)]
+pub struct Pair {
+    epoll: Epoll,
+    channels: [Channel; 2],
+    /// The channel of the first cpg join.
+    joined_on: Option<usize>,
+    session: Session,
+    current: Option<Current>,
+    /// The event queue is full from this many bytes; the last event may exceed them.
+    capacity: u32,
+    backlogged: bool,
+    liveness: Liveness,
+    scratch: Vec<u8>,
+}
+
+impl Pair {
+    /// `surplus`: bytes of the handshake that the client left in the first socket.
+    pub fn new([first, second]: [UnixStream; 2], surplus: usize, session: Session, capacity: u32) -> io::Result<Pair> {
+        let (epoll, headers) = (Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?, session.headers());
+        Ok(Pair {
+            channels: [Channel::new(first, headers, surplus, &epoll, 0)?, Channel::new(second, headers, 0, &epoll, 1)?],
+            epoll,
+            joined_on: None,
+            session,
+            current: None,
+            capacity,
+            backlogged: false,
+            liveness: Liveness::Open,
+            scratch: Vec::new(),
+        })
+    }
+
+    /// Bytes that a connection with an event queue of `capacity` may occupy.
+    pub fn memory(capacity: u32) -> u64 {
+        u64::from(capacity) + (EVENT_MAX + 2 * REQUEST_MAX) as u64
+    }
+
+    fn call_channel(&self) -> usize {
+        self.joined_on.unwrap_or(0)
+    }
+
+    fn event_channel(&self) -> usize {
+        1 - self.call_channel()
+    }
+
+    fn events(&self) -> &Outbox {
+        &self.channels[self.event_channel()].outbox
+    }
+
+    fn has_space(&self) -> bool {
+        self.events().len() < self.capacity as usize
+    }
+
+    /// Events go first, so that a client can dispatch them when its call returns.
+    fn write(&mut self) {
+        self.channels[self.event_channel()].flush(&self.epoll, self.backlogged);
+        self.channels[self.call_channel()].flush(&self.epoll, false);
+    }
+
+    fn resolve_probes(&mut self) -> Result<(), Fault> {
+        for channel in &mut self.channels {
+            if let Some(short) = channel.resolve_probe()? {
+                self.session.set_short_form(short);
+            }
+        }
+        Ok(())
+    }
+
+    fn next_request(&mut self) -> Result<Option<Current>, Fault> {
+        for channel in 0..2 {
+            let Some(size) = self.channels[channel].receive()? else { continue };
+            self.resolve_probes()?;
+            let call = self.session.decode(&self.channels[channel].input()[..size])?;
+            if matches!(call.request, Ok(Request::CpgJoin { .. })) {
+                self.joined_on.get_or_insert(channel);
+            }
+            return Ok(Some(Current { call, channel, size, since: Instant::now() }));
+        }
+        Ok(None)
+    }
+
+    /// A blocked call normally waits for its reply. The client cannot dispatch meanwhile, so when its events pile up
+    /// the call fails with `CS_ERR_TRY_AGAIN` instead; otherwise it would wait for itself or count as a slow reader.
+    fn must_retry(&self, blocked: &Current) -> bool {
+        let queued = self.events().len();
+        queued > self.capacity as usize / 2 || (queued > 0 && blocked.since.elapsed() >= BLOCKED_MAX)
+    }
+
+    fn finish(&mut self, status: Status) -> Result<(), Fault> {
+        self.reply(&Reply::from(Err(status)))
+    }
+}
+
+impl Connection for Pair {
+    fn fd(&self) -> BorrowedFd<'_> {
+        self.epoll.0.as_fd()
+    }
+
+    fn on_ready(&mut self) -> Result<Liveness, Fault> {
+        let mut events = [EpollEvent::empty(); 2];
+        // After an interrupted wait the descriptor is still ready.
+        let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
+        for event in &events[..count] {
+            self.channels[event.data() as usize].readable |= event.events().contains(EpollFlags::EPOLLIN);
+            if event.events().intersects(EpollFlags::EPOLLRDHUP | EpollFlags::EPOLLHUP | EpollFlags::EPOLLERR) {
+                self.liveness = Liveness::HungUp;
+            }
+        }
+        if self.liveness == Liveness::HungUp {
+            // The other socket must not carry new requests.
+            self.channels.iter_mut().for_each(Channel::hang_up);
+        }
+        self.resolve_probes()?;
+        self.write();
+        Ok(self.liveness)
+    }
+
+    fn memory_size(&self) -> u64 {
+        Pair::memory(self.capacity)
+    }
+
+    fn has_request(&mut self) -> bool {
+        // The spin loop does not poll descriptors.
+        self.channels[self.call_channel()].readable = true;
+        !self.prepare_to_sleep()
+    }
+
+    fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
+        match &self.current {
+            Some(blocked) if self.must_retry(blocked) => self.finish(Status::TryAgain)?,
+            Some(_) => {}
+            None => self.current = self.next_request()?,
+        }
+        let Some(Current { call, channel, size, .. }) = &self.current else { return Ok(None) };
+        match call.request.clone() {
+            Ok(request) => {
+                let (buffer, at) = (self.channels[*channel].input().clone(), (size - call.message) as u32);
+                Ok(Some(Incoming { request, buffer, at, size: *size as u32, returns_in_place: false }))
+            }
+            Err(status) => self.finish(status).map(|()| None),
+        }
+    }
+
+    fn begin(&mut self, _loopback: bool) -> Result<(), Fault> {
+        Ok(())
+    }
+
+    /// Acknowledges a multicast. The node has already answered any other request of evs and cpg.
+    fn consume(&mut self, _backlog: &mut Backlog) -> Result<(), Fault> {
+        self.finish(Status::Ok)
+    }
+
+    fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
+        let Some(Current { call, channel, size, .. }) = self.current.take() else { return Ok(()) };
+        self.channels[channel].consume(size);
+        self.scratch.clear();
+        let short = self.session.reply(&mut self.scratch, &call, reply)?;
+        self.channels[channel].reply(&self.scratch, short)?;
+        self.write();
+        Ok(())
+    }
+
+    fn set_addresses(&mut self, addresses: &[(NodeId, IpAddr)]) {
+        self.session.set_addresses(addresses);
+    }
+
+    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+        self.scratch.clear();
+        self.session.event(&mut self.scratch, event)?;
+        let message = match event {
+            _ if self.scratch.is_empty() => return Ok(()),
+            Event::CpgDeliver { data, .. } => data,
+            Event::EvsDeliver { data, .. } => std::slice::from_ref(data),
+            _ => &[],
+        };
+        if !backlog.is_empty() || !self.has_space() {
+            return backlog.push(&self.scratch, message);
+        }
+        self.session.on_queued(&self.scratch);
+        self.channels[self.event_channel()].outbox.push(&self.scratch, message);
+        Ok(())
+    }
+
+    fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
+        self.scratch.clear();
+        match entry {
+            // The fragments of a message form one frame, which nothing may interrupt.
+            Queued::Fragment(fragment, _) if fragment.part != Part::First => {}
+            _ if !self.has_space() => return Ok(false),
+            Queued::Fragment(first, _) => self.session.reassembled(&mut self.scratch, first)?,
+            Queued::Record(record) => self.session.on_queued(record),
+        }
+        let (Queued::Record(bytes) | Queued::Fragment(_, bytes)) = entry;
+        self.channels[self.event_channel()].outbox.push(&self.scratch, &[Body::of_slice(bytes)]);
+        Ok(true)
+    }
+
+    fn space(&mut self, _len: u32) -> Result<Space, Fault> {
+        Ok(if self.has_space() { Space::Free } else { Space::Full })
+    }
+
+    fn level(&mut self) -> Result<QueueLevel, Fault> {
+        let (unread, read) = (self.events().len() as u32, self.events().written());
+        // No call keeps a lagging client from reading; see `must_retry`.
+        Ok(QueueLevel { unread, occupied: unread, quota: self.capacity, read, in_call: false })
+    }
+
+    /// The kernel reports space only when most of the socket is free; a write notices a slow reader's progress sooner.
+    fn notify_on_space(&mut self) {
+        self.write();
+    }
+
+    fn flush(&mut self, backlog: BacklogState) -> bool {
+        self.backlogged = backlog != BacklogState::Empty;
+        self.write();
+        false
+    }
+
+    /// The client learns of backpressure from its calls.
+    fn set_flow_control(&mut self, _blocked: bool) {}
+
+    fn prepare_to_sleep(&mut self) -> bool {
+        self.channels.iter_mut().all(|channel| channel.receive() == Ok(None))
+    }
+
+    fn mark_closed(&mut self) {
+        self.write();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+
+    use evensong_proto::ids::GroupName;
+    use evensong_proto::{CpgConfchg, Payload, Service};
+
+    use super::*;
+    use crate::ipc::chunk::Pool;
+    use crate::ipc::openais::codec::Headers;
+    use crate::ipc::reassembly::Fragment;
+
+    #[test]
+    fn fragments_become_one_delivery_for_the_group_of_their_time() -> Result<(), Box<dyn std::error::Error>> {
+        let ((first, _calls), (second, mut events)) = (UnixStream::pair()?, UnixStream::pair()?);
+        let mut pair = Pair::new([first, second], 0, Session::new(Headers::Wide, Service::Cpg, true), 1)?;
+        let mut backlog = Backlog::new(Pool::default());
+        for name in [b"old", b"new"] {
+            let group = GroupName::new(name).expect("a valid name");
+            let change = CpgConfchg { group, members: Vec::new(), left: Vec::new(), joined: Vec::new() };
+            pair.push(&Event::CpgConfchg(&change), &mut backlog)?;
+        }
+        let payload = Payload::Caller { key: 0, len: 2 };
+        let fragment = |part, data| Queued::Fragment(Fragment { from: (NodeId(1), 7), part, total: 4, payload }, data);
+        assert!(!pair.push_queued(fragment(Part::First, b"ab"))?);
+        pair.flush(BacklogState::Pending);
+        assert!(pair.push_queued(fragment(Part::First, b"ab"))? && pair.push_queued(fragment(Part::Last, b"cd"))?);
+        pair.flush(BacklogState::Pending);
+        drop(pair);
+        let mut bytes = Vec::new();
+        events.read_to_end(&mut bytes)?;
+        let delivery = &bytes[184..];
+        assert_eq!(
+            [&delivery[..4], &delivery[32..35], &delivery[192..]],
+            [&196_u32.to_ne_bytes()[..], b"old", b"abcd"]
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,133 @@
+//! The state of one client's service: translates between frames and the node's requests, replies and events.
+//!
+//! The node drops an invalid multicast without a reply, because native libraries never send one. The old libraries
+//! leave those checks to the daemon, so the session tracks what the client has joined.
+
+use std::net::IpAddr;
+
+use evensong_proto::ids::{GroupName, NodeId};
+use evensong_proto::request::evs_fits;
+use evensong_proto::{Reply, ReplyBody, Request, Service, Status};
+
+use super::codec::cpg::Cpg;
+use super::codec::evs::Evs;
+use super::codec::{Call, Headers, Malformed, Overflow};
+use crate::ipc::connection::Event;
+use crate::ipc::reassembly::Fragment;
+
+#[derive(Debug)]
+enum Format {
+    Evs(Evs),
+    Cpg(Cpg),
+}
+
+/// One client's format and group membership.
+#[derive(Debug)]
+pub struct Session {
+    headers: Headers,
+    format: Format,
+    /// Joined groups; an upper bound after an evs leave that failed halfway.
+    joined: usize,
+    /// The cpg group of new events.
+    group: GroupName,
+    /// The cpg group of the events that leave the backlog, which may predate a leave and a join.
+    queued_group: GroupName,
+}
+
+impl Session {
+    pub fn new(headers: Headers, service: Service, cpg_flow_control: bool) -> Session {
+        let format = match service {
+            Service::Cpg => Format::Cpg(Cpg::new(headers, cpg_flow_control)),
+            _ => Format::Evs(Evs::new(headers)),
+        };
+        let group = GroupName::new(&[]).expect("the empty name fits");
+        Session { headers, format, joined: 0, group, queued_group: group }
+    }
+
+    pub fn headers(&self) -> Headers {
+        self.headers
+    }
+
+    pub fn set_addresses(&mut self, addresses: &[(NodeId, IpAddr)]) {
+        if let Format::Evs(evs) = &mut self.format {
+            evs.set_addresses(addresses);
+        }
+    }
+
+    /// Records the result of probing the size of a reply.
+    pub fn set_short_form(&mut self, short: bool) {
+        if let Format::Evs(evs) = &mut self.format {
+            evs.set_short_form(short);
+        }
+    }
+
+    pub fn decode(&mut self, frame: &[u8]) -> Result<Call, Malformed> {
+        let mut call = match &mut self.format {
+            Format::Evs(evs) => evs.decode(frame)?,
+            Format::Cpg(cpg) => cpg.decode(frame)?,
+        };
+        call.request = call.request.and_then(|request| match &request {
+            Request::CpgMcast { .. } if self.joined == 0 => Err(Status::Access),
+            Request::EvsMcastJoined { .. } if !evs_fits(self.joined, call.message) => Err(Status::InvalidParam),
+            Request::EvsMcastGroups { groups, .. } if !evs_fits(groups.len(), call.message) => {
+                Err(Status::InvalidParam)
+            }
+            _ => Ok(request),
+        });
+        Ok(call)
+    }
+
+    /// Encodes the reply to `call`. Returns the size of its short form, if the client may read either.
+    pub fn reply(&mut self, out: &mut Vec<u8>, call: &Call, reply: &Reply) -> Result<Option<usize>, Overflow> {
+        self.joined = match &call.request {
+            _ if reply.error != Status::Ok.code() => self.joined,
+            Ok(Request::CpgJoin { .. }) => 1,
+            Ok(Request::CpgLeave { .. }) => 0,
+            Ok(Request::EvsJoin { groups }) => self.joined + groups.len(),
+            Ok(Request::EvsLeave { groups }) => self.joined.saturating_sub(groups.len()),
+            _ => self.joined,
+        };
+        match (&self.format, &reply.body) {
+            (Format::Evs(evs), ReplyBody::EvsMembership { local, members }) => evs.membership(out, *local, members)?,
+            (Format::Cpg(cpg), ReplyBody::NodeId(node)) => cpg.local_node(out, *node),
+            _ => self.headers.status(out, call.reply, reply.error),
+        }
+        Ok(match &self.format {
+            Format::Evs(evs) => evs.short_form(call.reply),
+            Format::Cpg(_) => None,
+        })
+    }
+
+    /// Encodes an event up to its message, or nothing if the protocol has no such event.
+    pub fn event(&mut self, out: &mut Vec<u8>, event: &Event<'_>) -> Result<(), Overflow> {
+        match (&self.format, *event) {
+            (Format::Evs(evs), Event::EvsDeliver { node, data }) => evs.deliver(out, node, data.len() as usize),
+            (Format::Evs(evs), Event::EvsConfchg(change)) => evs.confchg(out, change),
+            (Format::Cpg(cpg), Event::CpgDeliver { node, pid, payload, .. }) => {
+                cpg.deliver(out, &self.group, (node, pid), payload.len() as usize)
+            }
+            (Format::Cpg(cpg), Event::CpgConfchg(change)) => {
+                self.group = change.group;
+                cpg.confchg(out, change)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// An encoded event enters the event queue.
+    pub fn on_queued(&mut self, event: &[u8]) {
+        if let Format::Cpg(cpg) = &self.format {
+            if let Some(group) = cpg.confchg_group(event) {
+                self.queued_group = group;
+            }
+        }
+    }
+
+    /// Encodes the start of one delivery for all fragments of a message; the protocol has no fragments.
+    pub fn reassembled(&self, out: &mut Vec<u8>, first: Fragment) -> Result<(), Overflow> {
+        match &self.format {
+            Format::Cpg(cpg) => cpg.deliver(out, &self.queued_group, first.from, first.total as usize),
+            Format::Evs(_) => Ok(()),
+        }
+    }
+}
