@@ -1,0 +1,14 @@
+//! libFuzzer's entry point; the target itself is `codec/fuzz.rs` of the daemon's openais dialect.
+#![no_main]
+
+#[allow(dead_code)]
+#[path = "../../../daemon/src/ipc/openais/codec/mod.rs"]
+mod codec;
+#[path = "../../../daemon/src/ipc/openais/codec/fuzz.rs"]
+mod entry;
+
+use codec::{cpg, evs, setup, Headers, EVENT_MAX, REQUEST_MAX};
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+    entry::run(data);
+});
