@@ -1,0 +1,126 @@
+/* lab/member.c with a built-in cpg library that speaks the openais stream protocol. */
+#include "../lab/member.c"
+#include "stream.h"
+
+/* Up to 0.80.3 the sockets have swapped roles. */
+#define CALLS sockets[RELEASE < 804]
+#define EVENTS sockets[RELEASE >= 804]
+#define FLOW_CONTROL (RELEASE >= 802)
+
+typedef uint32_t field ALIGNED_SINCE(780);
+struct name { field length; char text[128] ALIGNED_SINCE(780); };
+struct process { field node, pid, reason; };
+
+static cpg_model_v1_data_t callbacks;
+
+cs_error_t cpg_model_initialize(cpg_handle_t *handle, cpg_model_t model, cpg_model_data_t *data, void *context)
+{
+	(void)model, (void)context;
+	*handle = 0;
+	callbacks = *(cpg_model_v1_data_t *)data;
+	open_service(RELEASE < 750 ? 9 : 8);
+	return CS_OK;
+}
+
+cs_error_t cpg_finalize(cpg_handle_t handle)
+{
+	(void)handle;
+	close(CALLS);
+	close(EVENTS);
+	return CS_OK;
+}
+
+cs_error_t cpg_fd_get(cpg_handle_t handle, int *fd)
+{
+	(void)handle;
+	*fd = EVENTS;
+	return CS_OK;
+}
+
+static cs_error_t group_call(int fd, uint32_t id, const struct cpg_name *group)
+{
+	struct { struct request header; struct name name; field pid; } request;
+	struct response reply;
+
+	START(request, id, 0);
+	request.name.length = group->length;
+	memcpy(request.name.text, group->value, group->length);
+	request.pid = getpid();
+	return CALL(fd, request, reply);
+}
+
+cs_error_t cpg_join(cpg_handle_t handle, const struct cpg_name *group)
+{
+	cs_error_t error = group_call(sockets[0], 4, group);
+
+	(void)handle;
+	return error == CS_OK ? group_call(CALLS, 0, group) : error;
+}
+
+cs_error_t cpg_leave(cpg_handle_t handle, const struct cpg_name *group)
+{
+	(void)handle;
+	return group_call(CALLS, 1, group);
+}
+
+cs_error_t cpg_local_get(cpg_handle_t handle, unsigned int *node)
+{
+	struct { struct request header; } request;
+	struct { struct response header; field node; } reply;
+	cs_error_t error;
+
+	(void)handle;
+	/* Older releases lack the call. Lab nodes are named after their ids. */
+	if (RELEASE < 803) {
+		char host[64];
+
+		return !gethostname(host, sizeof host) && sscanf(host, "node%u", node) == 1 ? CS_OK : CS_ERR_LIBRARY;
+	}
+	START(request, 6, 0);
+	error = CALL(CALLS, request, reply);
+	*node = reply.node;
+	return error;
+}
+
+cs_error_t cpg_mcast_joined(cpg_handle_t handle, cpg_guarantee_t guarantee, const struct iovec *parts,
+			    unsigned int count)
+{
+	struct { struct response header; field guarantee, length; } request;
+	struct { struct response header; char flow_control[8 * FLOW_CONTROL]; } reply;
+
+	(void)handle;
+	START(request, 2, total(parts, count));
+	request.guarantee = guarantee;
+	request.length = total(parts, count);
+	transmit(CALLS, &request, sizeof request);
+	transmit_parts(CALLS, parts, count);
+	return await(CALLS, &reply, sizeof reply);
+}
+
+static void on_event(uint32_t id, void *event)
+{
+	struct {
+		struct response header;
+		struct name name;
+		field length, node, pid;
+		char flow_control[8 * FLOW_CONTROL] ALIGNED_SINCE(780), data[];
+	} *message = event;
+	struct { struct response header; struct name name; field members, joined, left; struct process list[]; } *change = event;
+	struct cpg_address list[3 * CPG_MEMBERS_MAX];
+
+	if (id == 5) {
+		callbacks.cpg_deliver_fn(0, NULL, message->node, message->pid, message->data, message->length);
+		return;
+	}
+	assert(id == 4);
+	for (uint32_t at = 0; at < change->members + change->left + change->joined; at++)
+		list[at] = (struct cpg_address){change->list[at].node, change->list[at].pid, change->list[at].reason};
+	callbacks.cpg_confchg_fn(0, NULL, list, change->members, list + change->members, change->left,
+				 list + change->members + change->left, change->joined);
+}
+
+cs_error_t cpg_dispatch(cpg_handle_t handle, cs_dispatch_flags_t how)
+{
+	(void)handle, (void)how;
+	return dispatch_all(EVENTS, on_event);
+}
