@@ -128,16 +128,16 @@ fn cpg_confchg_lists_left_before_joined() {
 
 #[test]
 fn deliveries_stop_at_the_library_buffer() {
-    let check = |prefix: usize, deliver: &dyn Fn(&mut Vec<u8>, usize) -> Result<(), Overflow>| {
+    fn check(prefix: usize, deliver: impl Fn(&mut Vec<u8>, usize) -> Result<(), Overflow>) {
         let max = 512_000 - prefix;
         let mut frame = encoded(|out| deliver(out, max));
         assert_eq!(deliver(&mut frame, max + 1), Err(Overflow::Message { len: max + 1, max }));
         assert_eq!((frame.len(), words(&frame, [0])), (prefix, [512_000]));
-    };
+    }
     for (headers, prefix) in [(Packed, 20), (Padded, 24), (Wide, 32)] {
-        check(prefix, &|out, len| Evs::new(headers).deliver(out, NodeId(1), len));
+        check(prefix, |out, len| Evs::new(headers).deliver(out, NodeId(1), len));
     }
     for (headers, flow_control, prefix) in [(Packed, true, 156), (Wide, false, 184), (Wide, true, 192)] {
-        check(prefix, &|out, len| Cpg::new(headers, flow_control).deliver(out, &group(), (NodeId(1), 1), len));
+        check(prefix, |out, len| Cpg::new(headers, flow_control).deliver(out, &group(), (NodeId(1), 1), len));
     }
 }
