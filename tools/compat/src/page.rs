@@ -18,7 +18,8 @@ A statically linked client contains upstream's library, so the daemon must imple
 | client linked statically against | served |
 |---|---|
 | openais of July 2005 (evs) and 0.80 to 0.80.5 (evs and cpg), 32-bit and 64-bit | yes, over `libais.socket` |
-| openais 0.70 to 0.76 and 0.80.6 | not yet |
+| openais 0.70 to 0.78 | in part; see [LEGACY.md](LEGACY.md) |
+| openais 0.80.6 | not yet |
 | corosync, any release | not yet |
 
 ## Shared libraries
