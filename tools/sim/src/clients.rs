@@ -11,6 +11,7 @@ use crate::check::quorum::OBSERVER;
 use crate::check::{Property, Wrong};
 use crate::payload::NUMBERED;
 use crate::queue::Event;
+use crate::workload::Server;
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
@@ -49,6 +50,8 @@ pub struct Client {
     pub pid: u32,
     /// Groups of an evs client, one bit each.
     pub groups: u8,
+    /// The program of the workload that it belongs to; none: it acts at random.
+    pub program: Option<usize>,
     /// How far it is.
     pub state: State,
     /// Pieces of its long message that are still to be sent, and its length.
@@ -85,6 +88,7 @@ impl World {
             channel,
             pid,
             groups,
+            program: None,
             state: State::New,
             pieces: (0, 0),
             goes,
@@ -131,6 +135,20 @@ impl World {
             let groups = self.clients_rng.between(1, (1 << EVS_GROUPS) - 1) as u8;
             self.come(at, 0, groups);
         }
+        for program in 0..self.workload.programs.len() {
+            if self.workload.programs[program].spec.host == at {
+                self.launch(program);
+            }
+        }
+    }
+
+    /// Lets a program of the workload connect and join its group.
+    pub(crate) fn launch(&mut self, program: usize) {
+        let (spec, client) = (self.workload.programs[program].spec, self.clients.len());
+        let (channel, groups) = if spec.evs { (0, 1 << (spec.group - 1)) } else { (spec.group, 0) };
+        self.come(spec.host, channel, groups);
+        self.clients[client].program = Some(program);
+        self.workload.programs[program].attach(client, self.now);
     }
 
     fn come(&mut self, at: usize, channel: usize, groups: u8) {
@@ -141,7 +159,7 @@ impl World {
 
     /// A client acts.
     pub fn on_client(&mut self, client: usize) {
-        let Client { host: at, life, state, .. } = self.clients[client];
+        let Client { host: at, life, state, program, .. } = self.clients[client];
         let host = &self.hosts[at];
         if host.life != life || host.daemon.is_none() {
             self.clients[client].state = State::Gone;
@@ -162,11 +180,12 @@ impl World {
             State::Joining => {
                 if self.checker.stream(client as u32).is_some() {
                     self.clients[client].state = State::Member;
-                } else if self.clients_rng.one_in(4) {
+                } else if program.is_none() && self.clients_rng.one_in(4) {
                     self.send_burst(client, false);
                 }
                 self.act_later(client, MILLI);
             }
+            State::Member if program.is_some() => Server::run(self, at),
             State::Member => self.act(client),
             State::Leaving => {
                 let left = self.checker.views[at].members.iter().all(|other| *other as usize != client);
@@ -362,7 +381,14 @@ impl World {
     }
 
     /// Puts the bytes of a message where they have to be and sends it.
-    fn put(&mut self, client: usize, len: u32, groups: u8, safe: bool, request: impl FnOnce(Payload) -> Request) {
+    pub(crate) fn put(
+        &mut self,
+        client: usize,
+        len: u32,
+        groups: u8,
+        safe: bool,
+        request: impl FnOnce(Payload) -> Request,
+    ) {
         let Client { host: at, id, .. } = self.clients[client];
         let number = self.checker.on_send(client as u32, len, groups, safe);
         let Some(daemon) = &mut self.hosts[at].daemon else { return };

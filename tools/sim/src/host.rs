@@ -9,6 +9,7 @@ use evensong_core::run::Run;
 use evensong_proto::ids::NodeId;
 
 use crate::faults::Trap;
+use crate::shaper::{Shaper, Side};
 
 /// Bytes that wait for a daemon that does not look; what comes on top is lost.
 pub const INBOX: usize = 2 << 20;
@@ -90,6 +91,12 @@ pub struct Host {
     pub inbox: VecDeque<Bytes>,
     /// Their bytes.
     pub inbox_bytes: usize,
+    /// Frames dropped because the receive buffer was full.
+    pub overruns: u64,
+    /// Its link to the switch.
+    pub uplink: Shaper,
+    /// The switch port that leads to it.
+    pub port: Shaper,
     /// Frames that the daemon had still to send when it stopped doing anything. They die with it.
     pub outbox: VecDeque<(NodeId, Bytes)>,
     /// It is known when the daemon looks at what waits.
@@ -138,11 +145,22 @@ impl Host {
             plain: false,
             inbox: VecDeque::new(),
             inbox_bytes: 0,
+            overruns: 0,
+            uplink: Shaper::default(),
+            port: Shaper::default(),
             outbox: VecDeque::new(),
             run_due: false,
             trap: None,
             returns: true,
             next_pid: 100,
+        }
+    }
+
+    /// One direction of its link.
+    pub fn shaper(&mut self, side: Side) -> &mut Shaper {
+        match side {
+            Side::Uplink => &mut self.uplink,
+            Side::Port => &mut self.port,
         }
     }
 

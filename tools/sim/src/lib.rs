@@ -5,6 +5,7 @@
 //! - [`world`], [`queue`], [`network`], [`host`], `lives`, `lists`: what there is and what happens
 //! - [`faults`]: what goes wrong
 //! - [`clients`], [`payload`]: programs and their messages
+//! - [`shaper`], [`workload`], [`measure`]: link bandwidth, programs with set rates, and what they achieve
 //! - [`check`]: what must hold, with references
 //! - [`run`]: a run from beginning to end, and what became of it
 //! - `selftest`: rules of the protocol switched off one by one (feature `mutation`)
@@ -19,6 +20,7 @@ pub mod faults;
 pub mod host;
 mod lists;
 mod lives;
+pub mod measure;
 pub mod network;
 pub mod options;
 pub mod payload;
@@ -29,6 +31,8 @@ pub mod run;
 pub mod scenario;
 #[cfg(feature = "mutation")]
 pub mod selftest;
+pub mod shaper;
 pub mod trace;
 pub mod words;
+pub mod workload;
 pub mod world;

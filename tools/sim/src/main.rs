@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
+use evensong_sim::measure::Measurement;
 use evensong_sim::options::{Options, Profile};
 use evensong_sim::run::{self, Outcome, Report};
 
@@ -15,7 +16,10 @@ const NOT_THE_SAME: u8 = 13;
 
 /// Simulates clusters under seeded faults and checks the protocol's invariants.
 #[derive(Debug, Parser)]
+#[command(args_conflicts_with_subcommands = true)]
 struct Args {
+    #[command(subcommand)]
+    command: Option<Command>,
     /// First seed; a non-numeric value is hashed.
     #[arg(long, default_value = "1")]
     seed: String,
@@ -59,6 +63,12 @@ struct Args {
     verbose: bool,
 }
 
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Flood a shaped network and print throughput, drops and latency.
+    Measure(Measurement),
+}
+
 /// Sums over all seeds.
 #[derive(Debug, Default)]
 struct Sums {
@@ -85,6 +95,9 @@ impl Sums {
 
 fn main() -> ExitCode {
     let args = Args::parse();
+    if let Some(Command::Measure(measurement)) = &args.command {
+        return ExitCode::from(if measurement.run() { 0 } else { 10 });
+    }
     run::catch_panics();
     let first = args.seed.parse().unwrap_or_else(|_| hash_of(&args.seed));
     #[cfg(feature = "mutation")]

@@ -10,6 +10,8 @@ use crate::check::quorum::Rule;
 use crate::faults::Kind;
 use crate::network::Link;
 use crate::rng::Rng;
+use crate::shaper::{Shape, Side};
+use crate::workload::Spec;
 
 const MICRO: u64 = 1_000;
 const MILLI: u64 = 1_000_000;
@@ -65,6 +67,19 @@ pub struct Load {
     pub life: u64,
 }
 
+/// Sets the capacity of links.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reshape {
+    /// When, in nanoseconds.
+    pub at: u64,
+    /// Whose link; none: every host's.
+    pub host: Option<usize>,
+    /// Which direction.
+    pub side: Side,
+    /// The new capacity.
+    pub shape: Shape,
+}
+
 /// Everything about a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
@@ -84,6 +99,14 @@ pub struct Options {
     pub always_frame: bool,
     /// All directions between hosts.
     pub link: Link,
+    /// Link capacities and their changes. Links start unlimited.
+    pub shapes: Vec<Reshape>,
+    /// A frame for all nodes crosses the uplink once (udp) instead of once per peer (udpu).
+    pub multicast: bool,
+    /// Bytes of frames that a receive buffer holds.
+    pub socket_buffer: usize,
+    /// Programs with set rates, in addition to the random clients of `load`.
+    pub programs: Vec<Spec>,
     /// How many directions are worse than the others.
     pub bad_links: usize,
     /// Loss of those, per million.
@@ -186,6 +209,15 @@ impl Options {
         Seq(self.wrap.wrapping_neg())
     }
 
+    /// A run without faults in which only these programs send. The token timeout is one second.
+    pub fn with_programs(nodes: usize, programs: Vec<Spec>) -> Options {
+        let mut options = Options::quiet(1, Profile::Clean, nodes);
+        options.totem.token_coefficient = Some(0);
+        options.load.cpg = 0;
+        options.load.groups = programs.iter().map(|spec| spec.group).max().unwrap_or(1);
+        Options { programs, ..options }
+    }
+
     /// A run without faults, under a load that is bound by the processor.
     pub fn quiet(seed: u64, profile: Profile, nodes: usize) -> Options {
         Options {
@@ -197,6 +229,10 @@ impl Options {
             honour_safe: true,
             always_frame: false,
             link: Link { delay: 50 * MICRO, ..Link::default() },
+            shapes: Vec::new(),
+            multicast: false,
+            socket_buffer: crate::host::INBOX,
+            programs: Vec::new(),
             bad_links: 0,
             bad_loss: 0,
             fault_every: 0,

@@ -5,7 +5,7 @@
 use crate::rng::mix;
 
 /// Longest message.
-pub const LONGEST: usize = 256 << 10;
+pub const LONGEST: usize = 1_000_000;
 /// Bytes that a message has to have to carry its number.
 pub const NUMBERED: usize = 8;
 /// Different starts within the pattern.

@@ -36,7 +36,8 @@ impl World {
     /// Does a few things on a ring at rest. Only for networks and hosts on which nothing is wrong.
     pub fn probe(&mut self) {
         let runs = self.hosts.iter().filter(|host| host.daemon.is_some()).count();
-        if self.options.slow_hosts > 0 || runs < 2 || !self.network.is_good() {
+        let loaded = !self.options.shapes.is_empty() || !self.options.programs.is_empty();
+        if loaded || self.options.slow_hosts > 0 || runs < 2 || !self.network.is_good() {
             return;
         }
         let rng = &mut Rng::new(self.options.seed ^ self.now, 12);

@@ -6,6 +6,8 @@ use std::collections::BinaryHeap;
 use bytes::Bytes;
 
 use crate::faults::Fault;
+use crate::options::Reshape;
+use crate::shaper::Side;
 
 /// Something that happens at an instant.
 #[derive(Debug)]
@@ -40,6 +42,20 @@ pub enum Event {
     Client {
         /// Number of the client in the whole run.
         client: usize,
+    },
+    /// A frame leaves a link's queue.
+    Departure {
+        /// Whose link.
+        host: usize,
+        /// Which direction.
+        side: Side,
+    },
+    /// The capacity of links changes.
+    Reshape(Box<Reshape>),
+    /// A daemon serves the programs of its host.
+    Serve {
+        /// Which host.
+        host: usize,
     },
     /// A fault begins or ends.
     Fault(Fault),

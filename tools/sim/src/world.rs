@@ -15,12 +15,14 @@ use crate::check::quorum::OBSERVER;
 use crate::check::{Checker, Property, Wrong};
 use crate::clients::Client;
 use crate::faults::{Fault, Moment, Strike, Trap};
-use crate::host::{Clock, Host, INBOX, NEVER};
+use crate::host::{Clock, Host, NEVER};
 use crate::network::{self, Network};
 use crate::options::Options;
 use crate::queue::{Event, Queue};
 use crate::rng::Rng;
+use crate::shaper::{Queued, Side};
 use crate::trace::{hash, Trace};
+use crate::workload::{Server, Workload};
 
 /// Ticks at one instant after which a node counts as spinning.
 const SPINNING: u32 = 10_000;
@@ -44,6 +46,8 @@ pub struct World {
     pub checker: Checker,
     /// All clients that there ever were.
     pub clients: Vec<Client>,
+    /// Programs with set rates.
+    pub workload: Workload,
     /// Chance of faults.
     pub faults_rng: Rng,
     /// Chance of clients.
@@ -113,6 +117,7 @@ impl World {
             network,
             checker: Checker::new(&options.ids, options.load.groups, options.honour_safe, options.wiped > 0),
             clients: Vec::new(),
+            workload: Workload::new(&options.programs, hosts.len()),
             faults_rng: Rng::new(seed, 4),
             clients_rng: Rng::new(seed, 5),
             calm: options.fault_every == 0,
@@ -136,6 +141,9 @@ impl World {
         world.checker.frame_size = world.options.frame_size as usize;
         world.checker.number_from(world.options.start());
         world.checker.plain = world.options.plain_hosts > 0;
+        for reshape in &world.options.shapes {
+            world.queue.push(reshape.at, Event::Reshape(Box::new(*reshape)));
+        }
         for host in 0..world.hosts.len() {
             let at = rng.below(world.options.late_start + 1);
             world.queue.push(at, Event::Start { host, life: 0 });
@@ -179,15 +187,25 @@ impl World {
 
     fn on_event(&mut self, event: Event) {
         match event {
-            Event::Packet { host, frame } => self.on_packet(host, frame),
+            Event::Packet { host, frame } if self.hosts[host].port.is_transparent() => self.on_packet(host, frame),
+            Event::Packet { host, frame } => self.enqueue(host, Side::Port, Queued { frame, to: Vec::new() }),
+            Event::Departure { host, side } => self.on_departure(host, side),
+            Event::Reshape(reshape) => {
+                for host in reshape.host.map_or(0..self.hosts.len(), |host| host..host + 1) {
+                    self.hosts[host].shaper(reshape.side).shape = Some(reshape.shape);
+                }
+            }
+            Event::Serve { host } => Server::run(self, host),
             Event::Tick { host, life } => {
                 if self.hosts[host].life == life {
                     self.on_tick(host);
+                    Server::run(self, host);
                 }
             }
             Event::Run { host, life } => {
                 if self.hosts[host].life == life {
                     self.on_run(host);
+                    Server::run(self, host);
                 }
             }
             Event::Reread { host } => self.reread(host),
@@ -201,6 +219,25 @@ impl World {
         }
     }
 
+    fn enqueue(&mut self, host: usize, side: Side, queued: Queued) {
+        if let Some(at) = self.hosts[host].shaper(side).push(queued, self.now) {
+            self.queue.push(at, Event::Departure { host, side });
+        }
+    }
+
+    fn on_departure(&mut self, host: usize, side: Side) {
+        let (Queued { frame, to }, next) = self.hosts[host].shaper(side).pop(self.now);
+        if let Some(at) = next {
+            self.queue.push(at, Event::Departure { host, side });
+        }
+        match side {
+            Side::Uplink => {
+                to.into_iter().for_each(|to| self.network.send(&mut self.queue, self.now, host, to, &frame))
+            }
+            Side::Port => self.on_packet(host, frame),
+        }
+    }
+
     fn on_packet(&mut self, at: usize, frame: Bytes) {
         let host = &mut self.hosts[at];
         if host.daemon.is_none() {
@@ -209,11 +246,13 @@ impl World {
         let frame = if host.plain { network::disguised(frame) } else { frame };
         if host.busy_until <= self.now && host.inbox.is_empty() && host.slow == 0 {
             self.feed(at, Input::Packet { bytes: frame });
-            return;
+            return Server::run(self, at);
         }
-        if host.inbox_bytes + frame.len() <= INBOX {
+        if host.inbox_bytes + frame.len() <= self.options.socket_buffer {
             host.inbox_bytes += frame.len();
             host.inbox.push_back(frame);
+        } else {
+            host.overruns += 1;
         }
         self.run_later(at);
     }
@@ -256,11 +295,19 @@ impl World {
 
     /// Gives a frame to the network, once for each host that it is for.
     fn transmit(&mut self, at: usize, to: NodeId, frame: &Bytes) {
+        let mut shaped = Vec::new();
         for (other, id) in self.options.ids.iter().enumerate() {
             let reaches = self.lists[at][other] && self.lists[other][at];
             if other != at && reaches && (to.0 == 0 || to.0 == *id) {
-                self.network.send(&mut self.queue, self.now, at, other, frame);
+                if self.hosts[at].uplink.is_transparent() {
+                    self.network.send(&mut self.queue, self.now, at, other, frame);
+                } else {
+                    shaped.push(other);
+                }
             }
+        }
+        for to in shaped.chunks(if self.options.multicast { usize::MAX } else { 1 }) {
+            self.enqueue(at, Side::Uplink, Queued { frame: frame.clone(), to: to.to_vec() });
         }
     }
 
@@ -402,6 +449,11 @@ impl World {
             }
         }
         let number = |client: evensong_proto::ids::ClientId| daemon.clients[client.0 as usize - 1];
+        if let Output::CpgDeliver { to, payload, .. } | Output::EvsDeliver { to, payload, .. } = output {
+            if let Some(program) = self.clients[number(to) as usize].program {
+                self.workload.deliver(program, bytes(payload), self.now);
+            }
+        }
         let checked = match output {
             Output::Send { to, frames } => {
                 let frame = frames.bytes().clone();

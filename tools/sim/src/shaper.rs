@@ -1,0 +1,132 @@
+//! Bandwidth: a token bucket with a finite FIFO queue, like Linux's `tbf`. Each host has one for its uplink and one
+//! for the switch port that leads to it.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+/// Ethernet, IPv4 and UDP headers.
+const HEADERS: u64 = 42;
+
+/// The capacity of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shape {
+    /// Rate in Mbit/s; not 0.
+    pub mbit: u64,
+    /// Bytes that may be queued. Further frames are dropped.
+    pub queue: u64,
+    /// Bytes that an idle link passes without delay.
+    pub burst: u64,
+}
+
+impl Shape {
+    /// Nanoseconds that `bytes` occupy the link.
+    pub fn time_for(self, bytes: u64) -> u64 {
+        bytes * 8000 / self.mbit
+    }
+}
+
+/// Where a host's traffic is shaped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// What it sends.
+    Uplink,
+    /// What it receives.
+    Port,
+}
+
+/// A frame in a queue.
+#[derive(Debug)]
+pub struct Queued {
+    /// Its bytes.
+    pub frame: Bytes,
+    /// The hosts that it is for.
+    pub to: Vec<usize>,
+}
+
+impl Queued {
+    fn wire_bytes(&self) -> u64 {
+        self.frame.len() as u64 + HEADERS
+    }
+}
+
+/// One direction of a link.
+#[derive(Debug, Default)]
+pub struct Shaper {
+    /// Its capacity; none: unlimited. A change also applies to the frames that are queued.
+    pub shape: Option<Shape>,
+    /// Frames that found the queue full.
+    pub dropped: u64,
+    frames: VecDeque<Queued>,
+    bytes: u64,
+    /// When the bucket has paid for the frame at the head.
+    paid_at: u64,
+}
+
+impl Shaper {
+    /// Whether frames may skip the queue.
+    pub fn is_transparent(&self) -> bool {
+        self.shape.is_none() && self.frames.is_empty()
+    }
+
+    /// Queues or drops a frame. If it is now at the head, returns when it departs.
+    pub fn push(&mut self, queued: Queued, now: u64) -> Option<u64> {
+        if self.shape.is_some_and(|shape| self.bytes + queued.wire_bytes() > shape.queue) {
+            self.dropped += 1;
+            return None;
+        }
+        self.bytes += queued.wire_bytes();
+        self.frames.push_back(queued);
+        (self.frames.len() == 1).then(|| self.start_head(now)).flatten()
+    }
+
+    /// The frame that departs now, and when the next one does.
+    pub fn pop(&mut self, now: u64) -> (Queued, Option<u64>) {
+        let queued = self.frames.pop_front().expect("a departure is planned only for a queued frame");
+        self.bytes -= queued.wire_bytes();
+        (queued, self.start_head(now))
+    }
+
+    fn start_head(&mut self, now: u64) -> Option<u64> {
+        let bytes = self.frames.front()?.wire_bytes();
+        if let Some(shape) = self.shape {
+            self.paid_at = self.paid_at.max(now.saturating_sub(shape.time_for(shape.burst))) + shape.time_for(bytes);
+        }
+        Some(self.paid_at.max(now))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MILLI: u64 = 1_000_000;
+    /// One frame of 1000 bytes per millisecond.
+    const SHAPE: Shape = Shape { mbit: 8, queue: 4000, burst: 0 };
+
+    /// Departures in milliseconds of five frames offered at 10 ms, and the drops. `later` applies once they are queued.
+    fn departures(shape: Shape, later: Shape) -> (Vec<u64>, u64) {
+        let mut shaper = Shaper { shape: Some(shape), ..Shaper::default() };
+        let frame = || Queued { frame: vec![0; 958].into(), to: Vec::new() };
+        let first = (0..5).filter_map(|_| shaper.push(frame(), 10 * MILLI)).max();
+        shaper.shape = Some(later);
+        let times = std::iter::successors(first, |now| shaper.pop(*now).1).map(|at| at / MILLI).collect();
+        (times, shaper.dropped)
+    }
+
+    #[test]
+    fn frames_leave_at_the_rate_and_a_full_queue_drops() {
+        assert_eq!(departures(SHAPE, SHAPE), (vec![11, 12, 13, 14], 1));
+    }
+
+    #[test]
+    fn an_idle_link_passes_a_burst() {
+        let shape = Shape { burst: 2000, ..SHAPE };
+        assert_eq!(departures(shape, shape).0, [10, 10, 11, 12]);
+    }
+
+    #[test]
+    fn a_new_rate_applies_to_queued_frames() {
+        assert_eq!(departures(SHAPE, Shape { mbit: 2, ..SHAPE }).0, [11, 15, 19, 23]);
+    }
+}
