@@ -2,8 +2,10 @@
 
 mod faults;
 pub mod quorum;
+mod readers;
 
 pub use faults::{faults, Bound, Fault};
+pub use readers::ReaderLimits;
 
 use evensong_proto::ids::NodeId;
 
@@ -33,6 +35,8 @@ pub struct NodeConfig {
     pub config_version: u64,
     /// Votes and quorum.
     pub quorum: QuorumOptions,
+    /// Limits on unread events.
+    pub readers: ReaderLimits,
     /// Seed of everything that is left to chance.
     pub seed: u64,
     /// Timers and limits of the ring.
@@ -213,6 +217,7 @@ impl Default for NodeConfig {
             always_frame: false,
             config_version: 0,
             quorum: QuorumOptions::default(),
+            readers: ReaderLimits::default(),
             seed: 0,
             totem: TotemConfig::default(),
         }

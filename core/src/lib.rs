@@ -6,6 +6,7 @@
 
 pub mod config;
 pub mod flight;
+pub mod flow;
 pub mod frames;
 pub mod input;
 pub mod links;

@@ -19,11 +19,13 @@ use evensong_proto::request::evs_fits;
 use evensong_proto::{Guarantee, Payload, Reply, ReplyBody, Request, Service, Status};
 
 use crate::config::NodeConfig;
+use crate::flow::{self, Flow, FlowState};
 use crate::frames::Frames;
 use crate::input::{Input, Placement};
 use crate::links::Link;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::{Event, Ring};
+use crate::run::Run;
 use crate::service::context::{ControlService, Maps, Outgoing};
 use crate::service::cpg::{self, Cpg};
 use crate::service::evs::Evs;
@@ -40,6 +42,7 @@ pub struct Node {
     ring: Ring<Message>,
     cpg: Cpg,
     evs: Evs,
+    flow: FlowState,
     control: Registry,
     maps: Maps,
     links: Vec<Link>,
@@ -92,6 +95,7 @@ impl Node {
             ring: Ring::new(&config),
             cpg: Cpg::new(config.node),
             evs: Evs::new(config.node),
+            flow: FlowState::new(&config),
             control: Registry::new(&config),
             maps: Maps::default(),
             links: Vec::new(),
@@ -144,29 +148,30 @@ impl Node {
                 self.ring.start(now, &mut self.outputs);
             }
             Input::Tick => {
+                self.flow(now).announce();
+                if let Some(token) = self.flow.poll_token(now) {
+                    self.receive(&token.into());
+                }
                 self.ring.tick(now, &mut self.outputs);
                 self.end_stuck_change();
                 self.control(|control, context| control.tick(context));
                 self.read_tracked();
             }
-            Input::Packet { bytes } => {
-                self.meter.received(&bytes, self.ring.waiting().0, now);
-                self.ring.packet(bytes, now, &mut self.outputs);
-            }
-            Input::Packets { run } => {
-                let waiting = self.ring.waiting().0;
-                run.frames().for_each(|frame| self.meter.received(frame, waiting, now));
-                self.ring.packets(&run, now, &mut self.outputs);
-            }
+            Input::Packet { bytes } => self.on_packets(bytes.into()),
+            Input::Packets { run } => self.on_packets(run),
             Input::Reconfigure(config) => {
                 self.reconfigure(*config);
             }
-            Input::Connect { client, service: Service::Cpg, .. } => self.cpg.connect(client),
-            Input::Connect { client, service: Service::Evs, .. } => self.evs.connect(client, &mut self.outputs),
-            Input::Connect { client, service, .. } => {
-                self.control(|control, context| control.connect(client, service, context));
+            Input::Connect { client, service, pid } => {
+                self.flow.connect(client, pid);
+                match service {
+                    Service::Cpg => self.cpg.connect(client),
+                    Service::Evs => self.evs.connect(client, &mut self.outputs),
+                    _ => self.control(|control, context| control.connect(client, service, context)),
+                }
             }
             Input::Disconnect { client } => {
+                self.flow.disconnect(client);
                 self.evs.disconnect(client);
                 self.each_service(|service, context| service.disconnect(client, context));
                 if let Some(message) = self.cpg.disconnect(client) {
@@ -191,6 +196,29 @@ impl Node {
         }
         self.drain_ring();
         self.frames.end_input();
+    }
+
+    /// Flow control of the local clients.
+    #[inline]
+    pub fn flow(&mut self, now: Instant) -> Flow<'_> {
+        let Node { flow, cpg, evs, ring, outputs, .. } = self;
+        Flow { state: flow, node: flow::Context { cpg, evs, ring, outputs, now } }
+    }
+
+    fn on_packets(&mut self, run: Run) {
+        // The token may be among these frames.
+        self.flow(self.now).announce();
+        if !(self.flow.wants_token() && self.ring.is_operational() && self.ring.takes_messages()) {
+            self.receive(&run);
+        } else if let Some(rest) = self.flow.hold_token(run, self.now.after(self.longest_pause())) {
+            self.receive(&rest);
+        }
+    }
+
+    fn receive(&mut self, run: &Run) {
+        let waiting = self.ring.waiting().0;
+        run.frames().for_each(|frame| self.meter.received(frame, waiting, self.now));
+        self.ring.packets(run, self.now, &mut self.outputs);
     }
 
     /// A cpg message of a client, for which its memory is wanted in frames ([`Node::placement`]): `fill` writes its
@@ -223,7 +251,10 @@ impl Node {
 
     /// When [`Input::Tick`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        [self.ring.next_deadline(), self.control.deadline(), self.stuck_at].into_iter().flatten().min()
+        [self.ring.next_deadline(), self.control.deadline(), self.stuck_at, self.flow.deadline(self.now)]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Where the bytes of the next message have to be.
@@ -254,8 +285,7 @@ impl Node {
         self.frames.pieces(payload)
     }
 
-    /// Adds to `into` the local clients that would get the message of `request` now. Holding
-    /// back a sender before its request is fed in goes by this.
+    /// Adds to `into` the local clients that would get the message of `request` now.
     pub fn recipients(&self, client: ClientId, request: &Request, into: &mut Vec<ClientId>) {
         match request {
             Request::CpgMcast { .. } | Request::CpgPartialMcast { .. } => {

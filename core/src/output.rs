@@ -88,6 +88,13 @@ pub enum Output {
         /// The event.
         event: Box<ControlEvent>,
     },
+    /// Close the connection of a client that does not read. It must get no further event.
+    Disconnect {
+        /// The client.
+        client: ClientId,
+        /// Why, for the log.
+        reason: String,
+    },
     /// Stop the node in order, for the reason given.
     Shutdown {
         /// Why, for the log.

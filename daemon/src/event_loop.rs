@@ -24,6 +24,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use evensong_core::flow::Wait;
 use evensong_core::input::{Input, Placement};
 use evensong_core::map::Map;
 use evensong_core::node::Node;
@@ -44,7 +45,7 @@ use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
 use crate::errands::Errands;
-use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Router, Server, Wait};
+use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Router, Server};
 use crate::net::Transport;
 use crate::sys::wait::epoll_wait;
 use crate::watchdog::Watchdog;
@@ -54,15 +55,11 @@ use network::Network;
 const TURNS_PER_LOOK: u32 = 64;
 /// Turns without a request after which a client is no longer looked at every turn.
 const IDLE_TURNS: u32 = 512;
-/// How soon the loop looks again while a member lags, and once it has not read anything for a second.
-const LAG_LOOK: Duration = Duration::from_millis(5);
-const LAG_LOOK_LATE: Duration = Duration::from_millis(50);
-const LAG_LATE: Duration = Duration::from_secs(1);
+/// Longest sleep while a request waits for a reader or for synchronization.
+const RETRY: Duration = Duration::from_millis(25);
 /// Longest sleep in which busy clients need not ring, as others have the token: it comes before, as a rule, and
 /// nothing of theirs can go out until then. A bell for each message would cost both sides more than the message.
 const TOKEN_SOON: Duration = Duration::from_micros(500);
-/// How soon it looks again while the token waits for a member that reads.
-const MEMBER_SOON: Duration = Duration::from_micros(150);
 /// Most events taken from one look at the descriptors.
 const EVENTS_MAX: usize = 64;
 /// How often a spinning loop looks at its descriptors.
@@ -228,8 +225,13 @@ impl<S: Surroundings> EventLoop<S> {
     fn input(&mut self, input: Input) {
         let now = self.now();
         self.node.handle(input, now.core);
-        self.outputs.route(&mut self.node, &mut self.ipc, Body::of_slice(&[]));
+        self.route();
         self.settle();
+    }
+
+    /// Routes outputs that carry no payload of a client.
+    fn route(&mut self) {
+        self.outputs.route(&mut self.node, &mut self.ipc, Body::of_slice(&[]));
     }
 
     /// Does what the last inputs left to do outside of the clients.
@@ -255,15 +257,17 @@ impl<S: Surroundings> EventLoop<S> {
         let now = self.now();
         self.detect_pause(now.system);
         let due = self.tick_is_due(now);
-        self.ipc.tick(now.system);
+        self.ipc.tick(now);
+        self.route();
         let mut worked = self.serve_active(now);
-        self.serve_leaving();
         // Frames that requests brought about: a token that is being held goes on at once.
         self.settle();
         worked |= self.hear();
         // Something that came meanwhile may be what was waited for.
         if due && self.tick_is_due(now) {
             self.input(Input::Tick);
+            // It may have made space in front of the token.
+            worked = true;
             self.ipc.clients.flush();
         }
         self.close_marked();
@@ -272,7 +276,7 @@ impl<S: Surroundings> EventLoop<S> {
 
     /// Serves every active client once; whether any had sent something.
     fn serve_active(&mut self, now: Now) -> bool {
-        let mut worked = false;
+        let (mut worked, mut paced) = (false, false);
         self.ipc.set_load(self.active.len(), self.node.placement() == Placement::Frame);
         let mut at = 0;
         while at < self.active.len() {
@@ -281,14 +285,29 @@ impl<S: Surroundings> EventLoop<S> {
             self.ipc.clients.flush();
             let took = served.requests > 0;
             worked |= took;
-            self.active[at].1 = if took || served.wait.is_some() { 0 } else { idle + 1 };
+            paced |= served.wait == Some(Wait::Paced);
+            self.active[at].1 = if took {
+                0
+            } else if served.wait.is_some() {
+                1
+            } else {
+                idle + 1
+            };
             if self.active[at].1 > IDLE_TURNS && self.ipc.deactivate(id) {
                 self.active.swap_remove(at);
             } else {
                 at += 1;
             }
         }
+        self.serve_leaving();
+        if worked && paced {
+            // Senders that missed this release get the next one.
+            self.active.sort_by_key(|(_, idle)| *idle == 0);
+        }
         self.fed |= worked;
+        worked |= self.node.flow(now.core).end_pass(self.active.len());
+        self.route();
+        self.ipc.clients.flush();
         worked
     }
 
@@ -315,7 +334,7 @@ impl<S: Surroundings> EventLoop<S> {
             for _ in 0..16 {
                 std::hint::spin_loop();
             }
-            if self.anything_waits() || self.anything_heard() {
+            if self.ipc.has_reports() || self.anything_waits() || self.anything_heard() {
                 self.spin = (limit * 2).min(self.ipc.limits().spin_max);
                 return Ok(true);
             }
@@ -343,13 +362,15 @@ impl<S: Surroundings> EventLoop<S> {
     fn sleep(&mut self) -> io::Result<()> {
         // Nobody would look after them.
         self.ipc.clients.wake_deferred();
-        if self.network.as_ref().is_some_and(Network::keeps_token) {
-            return self.look(Some(MEMBER_SOON));
-        }
+        let now = self.now();
+        let timers = [
+            self.node.next_deadline().map(|deadline| Duration::from_nanos(deadline.since(now.core).0)),
+            self.ipc.deadline().map(|due| due.saturating_duration_since(now.system)),
+        ];
         if std::mem::take(&mut self.fed) && self.node.awaits_token() {
-            return self.look(Some(TOKEN_SOON));
+            return self.look(timers.into_iter().flatten().chain([TOKEN_SOON]).min());
         }
-        let (mut awake, mut any_held) = (false, false);
+        let (mut awake, mut retry) = (false, !self.leaving.is_empty());
         let mut at = 0;
         while at < self.active.len() {
             let id = self.active[at].0;
@@ -358,31 +379,21 @@ impl<S: Surroundings> EventLoop<S> {
                 self.active.swap_remove(at);
             } else {
                 awake |= wait.is_none();
-                any_held |= wait == Some(Wait::Reader);
+                retry |= wait.is_some_and(|wait| wait != Wait::Turn);
                 at += 1;
             }
         }
         if awake {
             return self.look(Some(Duration::ZERO));
         }
-        let now = self.now();
-        let deadline = self.node.next_deadline();
         let waits = [
-            deadline.map(|deadline| Duration::from_nanos(deadline.since(now.core).0)),
             self.network.as_ref().and_then(|network| network.wait(now.system)),
             self.longest_sleep(),
-            self.ipc.shortest_stall(now.system).map(|lag| if lag < LAG_LATE { LAG_LOOK } else { LAG_LOOK_LATE }),
-            any_held.then_some(LAG_LOOK_LATE),
+            retry.then_some(RETRY),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
-            self.ipc.deadline().map(|due| due.saturating_duration_since(now.system)),
         ];
-        self.look(waits.into_iter().flatten().min())?;
+        self.look(waits.into_iter().chain(timers).flatten().min())?;
         self.learn_from_sleep(now.system.elapsed());
-        if self.ipc.shortest_stall(now.system).is_some() {
-            self.ipc.poll_lagging(Instant::now());
-            self.ipc.clients.flush();
-            self.close_marked();
-        }
         Ok(())
     }
 
@@ -448,8 +459,7 @@ impl<S: Surroundings> EventLoop<S> {
             Some((Liveness::HungUp, _)) => self.gone(id),
             Some((Liveness::Open, cpu)) => {
                 self.neighbour.rung_from(cpu);
-                self.ipc.drain_backlog(id);
-                self.ipc.clients.flush();
+                self.ipc.poll_reader(id);
                 self.activate(id);
             }
             None => {}

@@ -37,6 +37,7 @@ pub(super) struct Peers {
 
 impl Node {
     pub(super) fn on_config(&mut self, change: &Arc<TotemConfchg>) {
+        self.flow.on_config(&change.members);
         self.cpg.on_config(change);
         self.evs.on_config(change, &mut self.outputs);
         if change.transitional {
@@ -125,7 +126,8 @@ impl Node {
             capability::SERVICE => {
                 let (window, max_messages) = self.config.totem.wide.unwrap_or_default();
                 let version = capability::VERSION;
-                Capability { version, flags: 0, ring: self.peers.ring, window, max_messages }.encode(&mut out);
+                Capability { version, flags: capability::BACKPRESSURE, ring: self.peers.ring, window, max_messages }
+                    .encode(&mut out);
             }
             _ => self.control(|control, context| control.process(service, context)),
         }
@@ -185,6 +187,9 @@ impl Node {
         let members = self.ring.members();
         // One that is alone has told nobody.
         let all_ours = members.len() == 1 || members.iter().all(|node| told.contains_key(node));
+        let capable =
+            told.iter().filter(|(node, told)| **node != self.config.node && told.flags & capability::BACKPRESSURE != 0);
+        self.flow.on_capabilities(members.len() - 1, capable.count());
         self.ring.set_all_ours(all_ours);
         let members = self.ring.members();
         let takes = |node: &NodeId| told.get(node).filter(|told| told.window > 0 && told.max_messages > 0);

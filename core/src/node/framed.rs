@@ -9,6 +9,7 @@ use evensong_proto::Payload;
 
 use super::traffic::CPG_MCAST;
 use super::Node;
+use crate::flow::wire::{self as flow, FlowMessage};
 use crate::ring::Delivery;
 use crate::service::cpg::wire::{Exec as CpgExec, Piece};
 use crate::service::registry::route;
@@ -119,6 +120,12 @@ impl Node {
             }
             (evs::wire::SERVICE, evs::wire::MCAST) => evs::wire::decode(function, bytes, order)?
                 .map(|(groups, data)| (Message::EvsMcast { groups: Arc::from(groups), payload: NOT_YET }, data)),
+            (flow::SERVICE, flow::FUNCTION) => {
+                if let Some(message) = FlowMessage::decode(bytes, order)? {
+                    self.flow(self.now).deliver(origin, &message);
+                }
+                None
+            }
             _ => return self.deliver_control(origin, &incoming),
         };
         let Some((mut message, data)) = decoded else { return Ok(()) };

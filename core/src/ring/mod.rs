@@ -336,8 +336,19 @@ impl<M> Ring<M> {
     /// Whether messages of clients can be taken now.
     #[inline]
     pub fn has_room(&self) -> bool {
-        let worked_off = !self.syncing || !self.rules.on(Mutation::HoldBack);
-        worked_off && self.is_started() && self.regular.has_room()
+        self.takes_messages() && self.regular.has_room()
+    }
+
+    /// Whether the ring takes messages of clients at all: not during synchronization.
+    #[inline]
+    pub fn takes_messages(&self) -> bool {
+        (!self.syncing || !self.rules.on(Mutation::HoldBack)) && self.is_started()
+    }
+
+    /// Whether a rule is in effect; only the simulator's self-test switches one off.
+    #[inline]
+    pub fn obeys(&self, rule: Mutation) -> bool {
+        self.rules.on(rule)
     }
 
     /// Whether a change of membership is being worked off.

@@ -35,11 +35,17 @@ pub enum Mutation {
     ForgetParts,
     /// The change of membership is worked off before messages of clients go out.
     HoldBack,
+    /// Local clients take turns for the queue in front of the token.
+    FairScheduling,
+    /// Senders wait for a reader beyond its soft limit.
+    Backpressure,
+    /// A reader is disconnected only at the hard limit or after the timeout.
+    ReaderLimits,
 }
 
 impl Mutation {
     /// All of them.
-    pub const ALL: [Mutation; 14] = [
+    pub const ALL: [Mutation; 17] = [
         Mutation::RetransmitList,
         Mutation::Asking,
         Mutation::LowerAru,
@@ -54,6 +60,9 @@ impl Mutation {
         Mutation::RingCheck,
         Mutation::ForgetParts,
         Mutation::HoldBack,
+        Mutation::FairScheduling,
+        Mutation::Backpressure,
+        Mutation::ReaderLimits,
     ];
 }
 

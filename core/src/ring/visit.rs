@@ -166,6 +166,11 @@ impl<M> Ring<M> {
         self.wide.unwrap_or(set)
     }
 
+    /// Bytes that one visit of the token may send.
+    pub fn visit_bytes(&self) -> usize {
+        self.limits().1 as usize * self.regular.limit()
+    }
+
     /// Whether less waits than goes out in one visit of the token.
     pub fn has_place_in_visit(&self) -> bool {
         let (_, most) = self.limits();

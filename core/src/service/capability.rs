@@ -30,6 +30,8 @@ pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
 pub const ANNOUNCE: u32 = 1;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
+/// Flag: the node sends and obeys backpressure messages.
+pub const BACKPRESSURE: u64 = 1;
 const SIZE: usize = SERVICE_HEADER + 2 * 4 + 8 + RING_ID + 4 + 2 * 4;
 const _: () = assert!(SIZE == 56);
 
@@ -38,7 +40,7 @@ const _: () = assert!(SIZE == 56);
 pub struct Capability {
     /// Version of the message; [`VERSION`] from this build.
     pub version: u32,
-    /// Bits for single abilities; none is given out yet. Unknown ones are kept as they came.
+    /// Bits for single abilities, such as [`BACKPRESSURE`]. Unknown ones are kept as they came.
     pub flags: u64,
     /// The ring that it is said for.
     pub ring: RingId,

@@ -4,7 +4,7 @@
 
 pub mod capability;
 pub mod cfg;
-mod clients;
+pub(crate) mod clients;
 pub mod cmap;
 pub mod context;
 #[cfg(test)]

@@ -68,7 +68,7 @@ pub const ENTRIES: &[Entry] = &[
     // One instance does the work of corosync's mon and wd.
     Entry { create: Some(|_| Box::<resources::Resources>::default()), ..Entry::without_instance("mon", 6, 0..0) },
     Entry::without_instance("wd", 7, 0..0),
-    // Function 1 is the capability announcement.
+    // Function 1 is the capability announcement; function 4 belongs to flow control.
     Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
     #[cfg(test)]
     Entry::new("counter", Service::Counter, 0..2, |_| Box::<super::counter::Counter>::default()),

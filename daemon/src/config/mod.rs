@@ -33,7 +33,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use evensong_core::config::quorum::QuorumOptions;
-use evensong_core::config::{NodeConfig, TotemConfig};
+use evensong_core::config::{NodeConfig, ReaderLimits, TotemConfig};
 use evensong_proto::ids::NodeId;
 use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
 
@@ -272,6 +272,7 @@ pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before
     resources::check(root, &mut problems);
     let own = settings::own(root);
     let limits = settings::limits(root, &mut problems);
+    let readers = settings::readers(root, &limits, &mut problems);
     let mut access = uidgid::sections(root, &mut problems);
     uidgid::directory(file, &mut access, &mut problems);
     let mut nodes = nodes::read(root, &mut problems);
@@ -301,7 +302,7 @@ pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before
         let mut ids = if nodes.is_empty() { vec![local] } else { ring_ids(&nodes, root) };
         ids.sort();
         let quorum = quorum::read(root, &nodes, &ring_ids(&nodes, root));
-        NodeConfig { quorum, ..node_config(root, transport, local, ids, &own) }
+        NodeConfig { quorum, readers, ..node_config(root, transport, local, ids, &own) }
     });
     let config = node.map(|node| DaemonConfig {
         source: Source::File(file.to_path_buf()),
@@ -421,6 +422,7 @@ fn node_config(
         always_frame: own.always_frame,
         config_version: version.unwrap_or(0),
         quorum: QuorumOptions::default(),
+        readers: ReaderLimits::default(),
         seed: 0,
         totem,
     }

@@ -3,6 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use evensong_core::config::ReaderLimits;
+use evensong_core::time::Span;
+
 use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
 
 use super::check::{parse_int, parse_mode, parse_priority, parse_size};
@@ -148,9 +151,7 @@ pub fn limits(root: &Section, problems: &mut Problems) -> Limits {
         ring_size: ring.unwrap_or(defaults.ring_size),
         clients_max: int("ipc_clients_max").map_or(defaults.clients_max, |n| n as usize),
         memory_max: size("ipc_memory_max").unwrap_or(defaults.memory_max),
-        reader_timeout: int("reader_timeout_ms").map_or(defaults.reader_timeout, Duration::from_millis),
         kept_max: defaults.kept_max,
-        backlog_max: size("reader_backlog_max").unwrap_or(defaults.backlog_max),
         spin_max: int("spin_us").map_or(defaults.spin_max, Duration::from_micros),
     };
     let one = limits.connection_size();
@@ -159,6 +160,27 @@ pub fn limits(root: &Section, problems: &mut Problems) -> Limits {
         problems.error(&entry.at, "evensong.ipc_memory_max", text);
     }
     limits
+}
+
+/// Reads the limits on unread events; invalid values have been reported.
+pub fn readers(root: &Section, limits: &Limits, problems: &mut Problems) -> ReaderLimits {
+    let defaults = ReaderLimits::default();
+    let last = |key: &str| root.last("evensong", key);
+    let size = |key: &str| last(key).and_then(|entry| parse_size(&entry.value));
+    let hard = size("reader_backlog_max").unwrap_or(defaults.hard);
+    let soft = size("reader_backlog_soft").unwrap_or(defaults.soft.min(hard / 2));
+    if let Some(entry) = last("reader_backlog_soft").filter(|_| soft > hard / 4 * 3) {
+        let text =
+            format!("{soft} bytes exceed three quarters of reader_backlog_max ({hard} bytes); lower it, or raise that");
+        problems.error(&entry.at, "evensong.reader_backlog_soft", text);
+    }
+    let timeout = last("reader_timeout_ms").and_then(|entry| u64::try_from(parse_int(&entry.value)?).ok());
+    ReaderLimits {
+        soft,
+        hard,
+        slack: 2 * u64::from(limits.ring_size),
+        timeout: timeout.map_or(defaults.timeout, Span::from_millis),
+    }
 }
 
 fn yes(root: &Section, key: &str, default: bool) -> bool {

@@ -7,10 +7,8 @@ use evensong_core::output::LogLevel;
 use evensong_proto::ids::ClientId;
 
 use super::{EventLoop, Surroundings};
-use crate::ipc::BATCH_BYTES_MIN;
 
-/// How long what a client left behind may wait for room: a member that lags is closed before, and
-/// a ring has formed by then.
+/// How long the requests of a client that has hung up may wait without any being taken.
 const LEAVING_MAX: Duration = Duration::from_secs(30);
 
 /// A client that is gone and has requests left, for which the ring has no room yet or a member
@@ -18,9 +16,8 @@ const LEAVING_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(super) struct Leaving {
     pub(super) client: ClientId,
-    /// Turns in which requests may be taken: no more than its ring holds. Who only shut the socket
-    /// could go on writing for ever.
-    turns: u32,
+    /// Bytes that may still be taken. A client that only shut its socket down could go on writing forever.
+    bytes: u32,
     /// When the rest is given up.
     until: Instant,
 }
@@ -34,8 +31,9 @@ impl<S: Surroundings> EventLoop<S> {
             let _watched = self.epoll.delete(client.connection.fd());
             client.gone = true;
         }
-        let turns = self.ipc.limits().ring_size / BATCH_BYTES_MIN + 1;
-        self.leaving.push(Leaving { client: id, turns, until: Instant::now() + LEAVING_MAX });
+        self.ipc.poll_reader(id);
+        let bytes = self.ipc.limits().ring_size;
+        self.leaving.push(Leaving { client: id, bytes, until: Instant::now() + LEAVING_MAX });
         self.serve_leaving();
     }
 
@@ -46,8 +44,13 @@ impl<S: Surroundings> EventLoop<S> {
             let leaving = &mut self.leaving[at];
             let id = leaving.client;
             let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut self.outputs, now);
+            leaving.bytes = leaving.bytes.saturating_sub(served.bytes);
+            if served.requests > 0 {
+                leaving.until = now.system + LEAVING_MAX;
+            }
             match served.wait {
-                None if served.requests > 0 && leaving.turns > 0 => leaving.turns -= 1,
+                _ if leaving.bytes == 0 => self.forget(id),
+                None if served.requests > 0 => {}
                 Some(_) if now.system < leaving.until => at += 1,
                 _ => {
                     // A fault in its last requests is still logged.

@@ -2,10 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use evensong_core::flow::ends_with_token;
 use evensong_core::input::Input;
 use evensong_core::run::Run;
-use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_shm::Body;
 
 use super::{ship, EventLoop, Surroundings};
@@ -29,8 +28,6 @@ pub struct Network {
     runs: Vec<Run>,
     /// More had come when they were read.
     more: bool,
-    /// The token, while it waits for a member that lags, and since when.
-    token: Option<(Bytes, Instant)>,
     /// What the flight recorder counts, of frames that came and of those that went.
     arrived: Traffic,
     gone: Traffic,
@@ -40,7 +37,7 @@ impl Network {
     /// Nothing heard so far.
     pub fn new(net: Box<dyn Transport>) -> Network {
         let (arrived, gone) = (Traffic::default(), Traffic::default());
-        Network { net, runs: Vec::new(), more: false, token: None, arrived, gone }
+        Network { net, runs: Vec::new(), more: false, arrived, gone }
     }
 
     /// Sends what is in the box and empties it.
@@ -49,11 +46,6 @@ impl Network {
             run.frames().for_each(|frame| self.gone.note(Way::Out(*to), frame));
         }
         self.net.send(outbox);
-    }
-
-    /// Whether the token waits here for a member.
-    pub fn keeps_token(&self) -> bool {
-        self.token.is_some()
     }
 
     /// How long the transport can do without being called.
@@ -65,7 +57,6 @@ impl Network {
 impl<S: Surroundings> EventLoop<S> {
     /// Feeds the node with what other nodes sent; whether there was anything.
     pub(super) fn hear(&mut self) -> bool {
-        self.release_token();
         let mut heard = false;
         for read in 0..READS_PER_TURN {
             // What came meanwhile is found in the next turn.
@@ -82,7 +73,6 @@ impl<S: Surroundings> EventLoop<S> {
                 if ends_with_token(&run) {
                     self.fill_up(now);
                 }
-                let Some(run) = self.without_token(run, now.system) else { continue };
                 self.node.handle(Input::Packets { run }, now.core);
                 let (network, around) = (&mut self.network, &mut self.around);
                 let send = |effects: &mut Effects| ship(effects, network, around);
@@ -103,37 +93,10 @@ impl<S: Surroundings> EventLoop<S> {
     /// The token is here: what clients have written by now goes with it, as far as one visit takes it.
     fn fill_up(&mut self, now: Now) {
         for _ in 0..TURNS_PER_TOKEN {
-            if !self.node.has_place_in_visit() || !self.serve_active(now) {
+            // One pass in any case: a full queue still takes light senders.
+            if !self.serve_active(now) || !self.node.has_place_in_visit() {
                 break;
             }
-        }
-    }
-
-    /// Puts the token aside if a member needs a pause; what else there is. It ends a run, if it is
-    /// not alone.
-    fn without_token(&mut self, run: Run, now: Instant) -> Option<Run> {
-        let last = run.len() - 1;
-        if !ends_with_token(&run) || !self.ipc.holds_token(now) {
-            return Some(run);
-        }
-        let Some(network) = &mut self.network else { return Some(run) };
-        // Whoever sent it may send it again meanwhile.
-        let since = network.token.take().map_or(now, |(_, since)| since);
-        network.token = Some((run.bytes().slice_ref(run.frame(last)), since));
-        (last > 0).then(|| run.part(0..last))
-    }
-
-    /// Takes the token up again when the pause is over.
-    fn release_token(&mut self) {
-        let Some(since) = self.network.as_ref().and_then(|network| Some(network.token.as_ref()?.1)) else { return };
-        let longest = Duration::from_nanos(self.node.longest_pause().0);
-        if since.elapsed() < longest && self.ipc.holds_token(Instant::now()) {
-            return;
-        }
-        let token = self.network.as_mut().and_then(|network| network.token.take());
-        if let Some((bytes, _)) = token {
-            self.input(Input::Packet { bytes });
-            self.ipc.clients.flush();
         }
     }
 
@@ -170,9 +133,4 @@ impl<S: Surroundings> EventLoop<S> {
             }
         }
     }
-}
-
-/// Whether the last frame is a token: it comes behind what was sent before it.
-fn ends_with_token(run: &Run) -> bool {
-    FrameHeader::decode(run.frame(run.len() - 1)).is_ok_and(|header| header.kind == FrameType::Token)
 }

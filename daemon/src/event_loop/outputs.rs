@@ -7,7 +7,7 @@ use evensong_proto::Payload;
 use evensong_shm::Body;
 
 use crate::effects::Effects;
-use crate::ipc::{Event, Fragment, Router, Server};
+use crate::ipc::{Event, Fault, Fragment, Router, Server};
 use crate::stats::IpcKeys;
 
 /// The destination of all outputs.
@@ -31,7 +31,7 @@ impl Outputs {
         mut send: impl FnMut(&mut Effects),
     ) {
         let effects = &mut self.effects;
-        while let Some(output) = node.poll_output() {
+        while let Some(output) = node.poll_output().or_else(|| server.end_outputs(node).then(|| node.poll_output())?) {
             let copies = matches!(output, Output::CpgDeliver { .. } | Output::CpgPartialDeliver { .. });
             if copies && !effects.outbox.is_empty() {
                 send(effects);
@@ -56,6 +56,7 @@ impl Outputs {
                 Output::EvsConfchg { to, change } => server.deliver_evs_confchg(to, &change, &node.addresses()),
                 Output::ControlEvent { to, event } => server.deliver(to, &Event::Control(&event)),
                 Output::Reply { client, reply } => server.reply(client, &reply),
+                Output::Disconnect { client, reason } => server.clients.close(client, Fault::slow(reason)),
                 Output::Log(event) => effects.log.push(*event),
                 Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
                 Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),
@@ -77,7 +78,6 @@ impl Outputs {
                 Output::Send { to, frames, .. } => effects.outbox.push(to, *frames),
             }
         }
-        server.end_outputs();
     }
 }
 

@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 
 use evensong_shm::Body;
 
-use super::chunk::{Chunk, Pool};
+use super::chunk::{Chunk, Pool, CHUNK};
 use super::fault::Fault;
 use super::reassembly::{Fragment, Stored};
 
-/// Size of a chunk that holds small records.
-const CHUNK: usize = 256 * 1024;
+/// Granularity with which the client's own messages are tracked.
+const STRETCH: u64 = 64 * 1024;
 /// Each record follows its length.
 const LENGTH: usize = size_of::<u32>();
 
@@ -40,12 +40,26 @@ pub struct Backlog {
     events: usize,
     record_bytes: u64,
     fragment_bytes: u64,
+    /// Bytes ever pushed.
+    pushed: u64,
+    /// The client's own messages: the value of `pushed` at the end of a stretch, and their bytes within it.
+    own: VecDeque<(u64, u64)>,
+    own_bytes: u64,
 }
 
 impl Backlog {
     /// An empty backlog that allocates from `pool`.
     pub fn new(pool: Pool) -> Backlog {
-        Backlog { pool, entries: VecDeque::new(), events: 0, record_bytes: 0, fragment_bytes: 0 }
+        Backlog {
+            pool,
+            entries: VecDeque::new(),
+            events: 0,
+            record_bytes: 0,
+            fragment_bytes: 0,
+            pushed: 0,
+            own: VecDeque::new(),
+            own_bytes: 0,
+        }
     }
 
     /// Number of events.
@@ -63,9 +77,23 @@ impl Backlog {
         self.record_bytes + self.fragment_bytes
     }
 
-    /// Bytes of all events but fragments.
-    pub fn record_bytes(&self) -> u64 {
-        self.record_bytes
+    /// Bytes of fragments.
+    pub fn fragment_bytes(&self) -> u64 {
+        self.fragment_bytes
+    }
+
+    /// Bytes of the client's own messages, too high by one stretch at most.
+    pub fn own_bytes(&self) -> u64 {
+        self.own_bytes.min(self.bytes())
+    }
+
+    /// Marks the last `bytes` as the client's own.
+    pub fn mark_own(&mut self, bytes: u64) {
+        self.own_bytes += bytes;
+        match self.own.back_mut() {
+            Some((end, own)) if *end / STRETCH == self.pushed / STRETCH => (*end, *own) = (self.pushed, *own + bytes),
+            _ => self.own.push_back((self.pushed, bytes)),
+        }
     }
 
     /// Drops all events.
@@ -78,8 +106,9 @@ impl Backlog {
         let len = head.len() as u32 + body.iter().map(|part| part.len()).sum::<u32>();
         let size = LENGTH + len as usize;
         if !matches!(self.entries.back(), Some(Entry::Records(chunk, _)) if chunk.free() >= size) {
-            // Larger records would leave too much of a shared chunk unused.
-            let chunk = self.pool.allocate(if size > CHUNK / 8 { size } else { CHUNK });
+            // Standard chunks are cached, but large records would leave too much of a long backlog unused.
+            let exact = size > CHUNK / 8 && self.bytes() > 8 * CHUNK as u64;
+            let chunk = self.pool.allocate(if exact { size } else { size.max(CHUNK) });
             let chunk = chunk.ok_or_else(|| Fault::slow("out of memory for its unread events"))?;
             self.entries.push_back(Entry::Records(chunk, 0));
         }
@@ -89,18 +118,30 @@ impl Backlog {
         }
         self.events += 1;
         self.record_bytes += u64::from(len);
+        self.pushed += u64::from(len);
         Ok(())
     }
 
     /// Appends the fragments of a complete message.
     pub fn push_message(&mut self, fragments: Vec<Stored>) {
         self.events += fragments.len();
-        self.fragment_bytes += fragments.iter().map(|(_, data)| data.len() as u64).sum::<u64>();
+        let bytes: u64 = fragments.iter().map(|(_, data)| data.len() as u64).sum();
+        self.fragment_bytes += bytes;
+        self.pushed += bytes;
         self.entries.extend(fragments.into_iter().map(Entry::Fragment));
     }
 
     /// Hands the oldest events to `sink` until it returns false.
-    pub fn drain(&mut self, mut sink: impl FnMut(Queued<'_>) -> Result<bool, Fault>) -> Result<(), Fault> {
+    pub fn drain(&mut self, sink: impl FnMut(Queued<'_>) -> Result<bool, Fault>) -> Result<(), Fault> {
+        self.drain_entries(sink)?;
+        while let Some(&(_, bytes)) = self.own.front().filter(|(end, _)| *end <= self.pushed - self.bytes()) {
+            self.own.pop_front();
+            self.own_bytes -= bytes;
+        }
+        Ok(())
+    }
+
+    fn drain_entries(&mut self, mut sink: impl FnMut(Queued<'_>) -> Result<bool, Fault>) -> Result<(), Fault> {
         while let Some(entry) = self.entries.front_mut() {
             match entry {
                 Entry::Records(chunk, at) => {
@@ -140,6 +181,9 @@ mod tests {
         let records: Vec<Vec<u8>> = (0..).zip(sizes).map(|(byte, len)| vec![byte; len]).collect();
         for record in &records {
             backlog.push(&record[..1], &[Body::of_slice(&record[1..])]).expect("memory");
+            if record.len() > CHUNK {
+                backlog.mark_own(record.len() as u64);
+            }
         }
         assert!(pool.used() >= backlog.bytes());
         let mut taken = Vec::new();
@@ -153,6 +197,8 @@ mod tests {
             };
             backlog.drain(sink).expect("no fault");
             assert_eq!(backlog.len(), records.len() - limit);
+            let own = records[limit..].iter().map(Vec::len).filter(|len| *len > CHUNK);
+            assert_eq!(backlog.own_bytes(), own.sum::<usize>() as u64);
         }
         assert!(taken == records);
         assert_eq!((backlog.bytes(), pool.used()), (0, 0));

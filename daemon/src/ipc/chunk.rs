@@ -9,7 +9,7 @@ use evensong_shm::Body;
 use crate::sys::pages::Pages;
 
 /// Chunks of this size, that of a fragment, are cached: faulting in fresh pages costs more than filling them.
-const CACHED_SIZE: usize = 1024 * 1024;
+pub const CHUNK: usize = 1024 * 1024;
 /// Most cached chunks.
 const CACHED_MAX: usize = 16;
 
@@ -31,7 +31,7 @@ impl Pool {
 
     /// An empty chunk for at least `size` bytes; `None` if the system has no memory.
     pub fn allocate(&self, size: usize) -> Option<Chunk> {
-        let cacheable = size > CACHED_SIZE / 2 && size <= CACHED_SIZE;
+        let cacheable = size > CHUNK / 8 * 7 && size <= CHUNK;
         let cached = cacheable.then(|| self.0.cache.borrow_mut().pop()).flatten();
         let pages = cached.or_else(|| Pages::new(size.max(1)).ok())?;
         self.0.used.set(self.used() + pages.size() as u64);
@@ -82,7 +82,7 @@ impl Drop for Chunk {
     fn drop(&mut self) {
         self.pool.0.used.set(self.pool.used() - self.pages.size() as u64);
         let mut cache = self.pool.0.cache.borrow_mut();
-        if self.pages.size() == CACHED_SIZE && cache.len() < CACHED_MAX {
+        if self.pages.size() == CHUNK && cache.len() < CACHED_MAX {
             cache.push(self.pages.take());
         }
     }

@@ -1,17 +1,14 @@
 //! One client: its connection and the state that the server keeps for it in every dialect.
 
-use std::time::{Duration, Instant};
-
+use evensong_core::flow::Wait;
 use evensong_proto::Service;
 
 use super::backlog::Backlog;
-use super::backpressure::{Backpressure, Space};
 use super::chunk::Pool;
 use super::connection::{BacklogState, Connection};
-use super::fault::Fault;
+use super::lag::Lag;
 use super::listener::Accepted;
 use super::reassembly::Reassembly;
-use super::requests::Wait;
 use super::stats::{ClientStats, Counters};
 
 /// A connected client.
@@ -34,14 +31,10 @@ pub struct Client {
     /// It has events that are not flushed yet.
     pub(super) dirty: bool,
     pub(super) backlog: Backlog,
-    /// Bytes of the backlog that arrived while it could not read.
-    pub(super) excused: u64,
     /// Its backlog is so large that it must read before it sends.
     pub(super) must_read: bool,
-    pub(super) backpressure: Backpressure,
+    pub(super) lag: Lag,
     pub(super) reassembly: Box<Reassembly>,
-    /// When it last got a reply.
-    pub(super) answered: Option<Instant>,
     pub(super) counters: Counters,
 }
 
@@ -57,47 +50,19 @@ impl Client {
             closing: false,
             dirty: false,
             backlog: Backlog::new(pool),
-            excused: 0,
+
             must_read: false,
-            backpressure: Backpressure::default(),
+            lag: Lag::default(),
             reassembly: Box::default(),
-            answered: None,
+
             counters: Counters::default(),
         }
     }
 
     /// Its statistics.
     pub fn stats(&self) -> ClientStats {
-        let (queued, blocked) = (self.backlog.len(), self.wait == Some(Wait::Reader));
+        let (queued, blocked) = (self.backlog.len(), self.wait == Some(Wait::Blocked));
         ClientStats { service: self.service, pid: self.peer_pid, queued, blocked, counters: self.counters }
-    }
-
-    /// Whether a message of `len` bytes fits into its event queue.
-    #[inline]
-    pub(super) fn space(&mut self, len: u32) -> Result<Space, Fault> {
-        if self.backlog.is_empty() {
-            self.connection.space(len)
-        } else {
-            Ok(Space::Full)
-        }
-    }
-
-    /// Moves as much of the backlog into the event queue as fits.
-    pub(super) fn drain_backlog(&mut self) -> Result<(), Fault> {
-        let before = self.backlog.record_bytes();
-        self.backlog.drain(|entry| self.connection.push_queued(entry))?;
-        if !self.backlog.is_empty() {
-            // Space that was freed before this request causes no notification, so try once more.
-            self.connection.notify_on_space();
-            self.backlog.drain(|entry| self.connection.push_queued(entry))?;
-        }
-        self.excused = self.excused.saturating_sub(before - self.backlog.record_bytes());
-        Ok(())
-    }
-
-    /// Whether it waits in a call or did so within `span`.
-    pub(super) fn was_in_call(&mut self, span: Duration, now: Instant) -> Result<bool, Fault> {
-        Ok(self.connection.level()?.in_call || self.answered.is_some_and(|at| now.duration_since(at) < span))
     }
 
     /// See [`Connection::flush`].

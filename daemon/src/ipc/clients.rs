@@ -91,12 +91,14 @@ impl Clients {
     /// Resets the counters that `stats.clear.ipc` covers.
     pub fn clear_stats(&mut self) {
         self.stats.closed = 0;
-        self.iter_mut().for_each(|client| client.counters = Counters::default());
+        for client in self.iter_mut() {
+            client.counters = Counters::default();
+        }
     }
 
     /// Marks a client for disconnection and frees its backlog. It gets no further event, so it never sees a gap.
     #[cold]
-    pub(super) fn close(&mut self, id: ClientId, fault: Fault) {
+    pub fn close(&mut self, id: ClientId, fault: Fault) {
         let Some(client) = self.get(id).filter(|client| !client.closing) else { return };
         client.closing = true;
         client.backlog.clear();

@@ -15,7 +15,6 @@ use evensong_proto::{CpgConfchg, Payload, Reply, Request, TotemConfchg};
 use evensong_shm::Body;
 
 use super::backlog::{Backlog, Queued};
-use super::backpressure::{QueueLevel, Space};
 use super::fault::Fault;
 
 /// Memory that holds the payloads of requests. It is shared because a payload is read while events are pushed to
@@ -41,8 +40,6 @@ pub struct Incoming {
     pub at: u32,
     /// Length of the request on the wire, for scheduling.
     pub size: u32,
-    /// Whether the payload takes no space in the sender's event queue when the sender is its only recipient.
-    pub returns_in_place: bool,
 }
 
 /// An event for a client. A cpg message belongs to the group of the latest [`Event::CpgConfchg`].
@@ -60,6 +57,21 @@ pub enum Event<'a> {
     EvsConfchg(&'a TotemConfchg),
     /// An event of any other service.
     Control(&'a ControlEvent),
+}
+
+/// The state of a connection's event queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QueueLevel {
+    /// Unread bytes.
+    pub unread: u32,
+    /// Unread bytes plus space that is unusable until they are read.
+    pub occupied: u32,
+    /// Bytes that senders should fill.
+    pub quota: u32,
+    /// Bytes that the client has read since it connected.
+    pub read: u64,
+    /// The client waits for a reply, so it may be unable to read.
+    pub in_call: bool,
 }
 
 /// Whether the client is still connected.
@@ -133,8 +145,8 @@ pub trait Connection: Debug {
     /// Moves an entry of the backlog into the event queue; false if it does not fit yet.
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault>;
 
-    /// Whether a message of `len` bytes fits into the event queue. Called for each message.
-    fn space(&mut self, len: u32) -> Result<Space, Fault>;
+    /// Whether a message of `len` bytes fits into the event queue's quota. Called after each event.
+    fn fits(&mut self, len: u32) -> Result<bool, Fault>;
 
     /// How full the event queue is.
     fn level(&mut self) -> Result<QueueLevel, Fault>;

@@ -4,19 +4,21 @@
 //! that of statically linked openais clients.
 //!
 //! The rest is common to all dialects: `clients` is the connection table, `requests` the inbound path and `server`
-//! the outbound one. `backlog`, `backpressure` and `reassembly` hold per-client state and do not know the table.
+//! the outbound one. `backlog`, `lag` and `reassembly` hold per-client state and do not know the table.
+//! `monitor` reports readers that are behind to the node, which makes all flow-control decisions.
 
 mod acceptor;
 mod access;
 mod backlog;
-mod backpressure;
 mod chunk;
 mod client;
 mod clients;
 mod connection;
 mod fault;
 mod foreign;
+mod lag;
 mod listener;
+mod monitor;
 pub mod native;
 mod openais;
 mod reassembly;
@@ -29,10 +31,11 @@ mod tests;
 pub use acceptor::Acceptor;
 pub use access::{may_connect, Access};
 pub use connection::{Event, Liveness};
+pub use fault::Fault;
 pub use foreign::ForeignIpc;
 pub use listener::{Accepted, Gate, Listener, Progress};
 pub use reassembly::Fragment;
-pub use requests::{Now, Requests, Router, Wait, BATCH_BYTES_MIN};
+pub use requests::{Now, Requests, Router};
 pub use server::Server;
 pub use stats::{ClientStats, Stats};
 
@@ -49,10 +52,6 @@ pub struct Limits {
     pub memory_max: u64,
     /// Most bytes of kept events alone: a part of what the machine has.
     pub kept_max: u64,
-    /// How long a member may stay without reading while others wait for it.
-    pub reader_timeout: Duration,
-    /// Most bytes kept for one member beyond its ring that it could have read.
-    pub backlog_max: u64,
     /// Longest time that the daemon spins for the next request before it sleeps.
     pub spin_max: Duration,
 }
@@ -71,8 +70,6 @@ impl Default for Limits {
             clients_max: 1024,
             memory_max: 32 << 30,
             kept_max: u64::MAX,
-            reader_timeout: Duration::from_millis(4000),
-            backlog_max: 32 << 20,
             spin_max: Duration::from_micros(50),
         }
     }

@@ -5,11 +5,12 @@
 
 use std::time::Instant;
 
+use evensong_core::flow::{Admission, Wait};
 use evensong_core::input::{Input, Placement};
 use evensong_core::node::Node;
 use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::ids::ClientId;
-use evensong_proto::{Part, Reply, Request};
+use evensong_proto::{Part, Reply, Request, Status};
 use evensong_shm::Body;
 
 use super::connection::Incoming;
@@ -21,23 +22,16 @@ use super::server::Server;
 const BATCH_REQUESTS: u32 = 128;
 /// A batch ends with the request that reaches this many bytes.
 const BATCH_BYTES: u32 = 128 * 1024;
-/// A full batch takes at least this many bytes from a connection; no dialect has a shorter request header.
-pub const BATCH_BYTES_MIN: u32 = BATCH_REQUESTS * 8;
-
-/// What a request waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wait {
-    /// A recipient that lags.
-    Reader,
-    /// Space in the queue in front of the token.
-    Ring,
-}
+/// Counted for each request in addition to its size.
+const REQUEST_OVERHEAD: u32 = 8;
 
 /// The result of a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Served {
     /// Requests executed.
     pub requests: u32,
+    /// Their bytes.
+    pub bytes: u32,
     /// What the next request waits for.
     pub wait: Option<Wait>,
 }
@@ -88,11 +82,15 @@ impl Requests {
         if served.requests > 0 {
             client.connection.end_batch();
         }
-        let blocked = served.wait == Some(Wait::Reader);
-        if blocked != (std::mem::replace(&mut client.wait, served.wait) == Some(Wait::Reader)) {
+        let blocked = served.wait == Some(Wait::Blocked);
+        if blocked != (std::mem::replace(&mut client.wait, served.wait) == Some(Wait::Blocked)) {
             client.connection.set_flow_control(blocked);
             client.counters.blocked += u64::from(blocked);
             server.clients.stats.blocked += u64::from(blocked);
+        }
+        if served.requests > 0 {
+            // Consuming a request may have added to the backlog.
+            server.poll_reader(id);
         }
         served
     }
@@ -106,20 +104,16 @@ impl Requests {
         now: CoreInstant,
         served: &mut Served,
     ) -> Result<(), Fault> {
-        let mut bytes = 0;
-        while served.requests < BATCH_REQUESTS && bytes < BATCH_BYTES {
+        while served.requests < BATCH_REQUESTS && served.bytes < BATCH_BYTES {
             let Some(client) = server.clients.get(id).filter(|client| !client.closing) else { break };
             let Some(incoming) = client.connection.peek()? else { break };
-            bytes += incoming.size;
+            let size = incoming.size;
             served.wait = self.execute(id, incoming, server, node, router, now)?;
             let Some(client) = server.clients.get(id).filter(|_| served.wait.is_none()) else { break };
             served.requests += 1;
+            served.bytes += size + REQUEST_OVERHEAD;
             client.counters.requests += 1;
-            let before = client.backlog.bytes();
             client.connection.consume(&mut client.backlog)?;
-            if let queued @ 1.. = client.backlog.bytes() - before {
-                server.on_backlogged(id, queued);
-            }
         }
         Ok(())
     }
@@ -135,9 +129,17 @@ impl Requests {
         router: &mut impl Router,
         now: CoreInstant,
     ) -> Result<Option<Wait>, Fault> {
-        let Incoming { request, buffer, at, returns_in_place, .. } = incoming;
-        if !node.has_room() && request.needs_ring() {
-            return Ok(Some(Wait::Ring));
+        let Incoming { request, buffer, at, .. } = incoming;
+        // A client that has hung up or is being closed is in a hurry too.
+        let in_call = || server.clients.with(id, |client| Ok(client.connection.level()?.in_call)) != Some(false);
+        match node.flow(now).admit(id, &request, in_call) {
+            Admission::Accept => {}
+            Admission::Wait(wait) => return Ok(Some(wait)),
+            Admission::Refuse => {
+                begin(id, server, false)?;
+                server.reply(id, &Reply::from(Err(Status::TryAgain)));
+                return Ok(None);
+            }
         }
         let Some(payload) = request.payload() else {
             begin(id, server, false)?;
@@ -159,18 +161,17 @@ impl Requests {
             }
             _ => None,
         };
-        // A large message is blocked at its start or not at all.
-        let exempt = fragment.is_some_and(|fragment| {
-            fragment.part != Part::First || self.recipients.iter().all(|to| server.keeps_up(*to))
-        });
-        let len = if loopback && returns_in_place { 0 } else { payload.len() };
-        if !exempt && !server.accepts(id, &self.recipients, len) {
-            return Ok(Some(Wait::Reader));
-        }
         begin(id, server, loopback)?;
         if let Some(Err(status)) = fragment.map(|fragment| server.admit_fragment(id, fragment)) {
             server.reply(id, &Reply::from(Err(status)));
             return Ok(None);
+        }
+        if let Some(client) = server.clients.get(id).filter(|_| self.recipients.contains(&id)) {
+            match fragment {
+                None => client.lag.sent(node.id(), payload.len()),
+                Some(Fragment { part: Part::Last, total, .. }) => client.lag.sent(node.id(), total),
+                Some(_) => {}
+            }
         }
         let mut body = buffer.body(at, payload.len());
         if local && self.recipients.len() > 1 && fragment.is_none() {

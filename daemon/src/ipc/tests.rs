@@ -6,7 +6,7 @@ use std::os::fd::BorrowedFd;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use evensong_core::config::NodeConfig;
+use evensong_core::config::{NodeConfig, ReaderLimits};
 use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::output::Output;
@@ -16,8 +16,7 @@ use evensong_proto::{Guarantee, Part, Payload, Reply, Request, Service, Status};
 use evensong_shm::Body;
 
 use super::backlog::{Backlog, Queued};
-use super::backpressure::{QueueLevel, Space};
-use super::connection::{BacklogState, Connection, Incoming};
+use super::connection::{BacklogState, Connection, Incoming, QueueLevel};
 use super::fault::{Fault, FaultKind};
 use super::reassembly::RESERVED;
 use super::*;
@@ -63,7 +62,7 @@ impl Connection for InMemory {
             return Err(Fault::invalid("corrupt"));
         }
         let Some((request, buffer)) = wire.requests.front().cloned() else { return Ok(None) };
-        Ok(Some(Incoming { request, size: buffer.len() as u32, buffer, at: 0, returns_in_place: false }))
+        Ok(Some(Incoming { request, size: buffer.len() as u32, buffer, at: 0 }))
     }
 
     fn begin(&mut self, _: bool) -> Result<(), Fault> {
@@ -92,7 +91,7 @@ impl Connection for InMemory {
 
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
         let (Queued::Record(bytes) | Queued::Fragment(_, bytes)) = entry;
-        let fits = self.space(bytes.len() as u32)? == Space::Free;
+        let fits = self.fits(bytes.len() as u32)?;
         if fits {
             let mut wire = self.0.borrow_mut();
             wire.events.push(bytes[0]);
@@ -101,8 +100,8 @@ impl Connection for InMemory {
         Ok(fits)
     }
 
-    fn space(&mut self, len: u32) -> Result<Space, Fault> {
-        Ok(if self.0.borrow().level.unread + len <= QUEUE { Space::Free } else { Space::Full })
+    fn fits(&mut self, len: u32) -> Result<bool, Fault> {
+        Ok(self.0.borrow().level.unread + len <= QUEUE)
     }
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {
@@ -129,12 +128,13 @@ struct CpgOnly;
 
 impl Router for CpgOnly {
     fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
-        while let Some(output) = node.poll_output() {
+        while let Some(output) = node.poll_output().or_else(|| server.end_outputs(node).then(|| node.poll_output())?) {
             match output {
                 Output::Reply { client, reply } => server.reply(client, &reply),
                 Output::CpgDeliver { to, node, pid, payload } => {
                     server.deliver(to, &Event::CpgDeliver { node, pid, payload, data: &[body] });
                 }
+                Output::Disconnect { client, reason } => server.clients.close(client, Fault::slow(reason)),
                 _ => {}
             }
         }
@@ -155,7 +155,8 @@ struct Rig {
 impl Rig {
     /// One client for each entry of `groups`, which it has joined.
     fn new(limits: Limits, groups: &[&str]) -> Rig {
-        let (node, server) = (Node::new(NodeConfig::default()), Server::new(limits));
+        let readers = ReaderLimits { soft: 4 << 20, hard: 32 << 20, ..ReaderLimits::default() };
+        let (node, server) = (Node::new(NodeConfig { readers, ..NodeConfig::default() }), Server::new(limits));
         let mut rig =
             Rig { node, server, wires: Vec::new(), now: Now { system: Instant::now(), core: CoreInstant(1) } };
         rig.node.handle(Input::Start, rig.now.core);
@@ -185,11 +186,12 @@ impl Rig {
         for _ in 0..span.as_millis() {
             self.now.system += Duration::from_millis(1);
             self.now.core.0 += 1_000_000;
-            self.server.tick(self.now.system);
+            self.server.tick(self.now);
+            CpgOnly.route(&mut self.node, &mut self.server, Body::of_slice(&[]));
             for id in self.server.clients.ids() {
-                self.server.drain_backlog(id);
                 Requests::default().serve(id, &mut self.server, &mut self.node, &mut CpgOnly, self.now);
             }
+            self.node.flow(self.now.core).end_pass(1);
             for reader in readers {
                 let level = &mut self.wires[*reader].borrow_mut().level;
                 level.read += u64::from(std::mem::take(&mut level.unread));
@@ -215,7 +217,7 @@ impl Rig {
             for to in [0, 1] {
                 self.server.deliver_fragment(ClientId(to), fragment(part, 2_000_000), &[Body::of_slice(&bytes)]);
             }
-            self.server.end_outputs();
+            self.server.end_outputs(&mut self.node);
             self.run(Duration::from_millis(2), &[1]);
         }
     }
@@ -251,6 +253,27 @@ fn a_senders_own_messages_go_through_its_backlog_in_order() {
 }
 
 #[test]
+fn clients_that_send_to_each_other_without_reading_do_not_deadlock() {
+    let mut rig = Rig::new(Limits::default(), &["a", "a"]);
+    [0, 1].into_iter().for_each(|client| rig.send(client, 150, 100_000));
+    rig.run(10 * SECOND, &[]);
+    assert!(rig.wires.iter().all(|wire| wire.borrow().requests.is_empty()));
+    assert_eq!(rig.closed(), []);
+}
+
+#[test]
+fn a_call_is_not_stuck_behind_blocked_messages() {
+    let mut rig = Rig::new(Limits::default(), &["a", "a"]);
+    rig.send(0, 100, 100_000);
+    rig.run(SECOND, &[0]);
+    assert!(rig.wires[0].borrow().blocked);
+    rig.wires[0].borrow_mut().requests.push_back((Request::CpgLocalGet, Rc::default()));
+    rig.wires[0].borrow_mut().level.in_call = true;
+    rig.run(SECOND / 10, &[0]);
+    assert_eq!((rig.closed(), rig.received(0), rig.wires[0].borrow().replies.len()), (vec![], 100, 2));
+}
+
+#[test]
 fn an_invalid_request_costs_only_its_connection() {
     let mut rig = Rig::new(Limits::default(), &["a", "a"]);
     rig.wires[0].borrow_mut().corrupt = true;
@@ -271,9 +294,10 @@ fn exhausted_memory_costs_only_the_stalled_reader() {
 fn large_messages_count_against_a_stalled_reader() {
     let mut rig = Rig::new(Limits::default(), &["a", "a"]);
     rig.receive_large(50);
-    assert_eq!(rig.closed(), []);
-    rig.run(4 * SECOND, &[1]);
-    rig.receive_large(1);
+    rig.run(10 * SECOND, &[1]);
+    assert_eq!(rig.closed(), [], "no sender waits");
+    rig.send(1, 1, 10);
+    rig.run(5 * SECOND, &[1]);
     assert_eq!(rig.closed(), [(0, FaultKind::Slow)]);
 }
 

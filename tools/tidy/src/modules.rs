@@ -12,6 +12,7 @@ const CORE: &[&str] = &[
     "input+output+frames",
     "stats",
     "ring sync service",
+    "flow",
     "node",
 ];
 const DAEMON: &[&str] = &[

@@ -13,8 +13,7 @@ use super::events::EventQueue;
 use super::requests::RequestQueue;
 use super::wakeup::Wakeup;
 use crate::ipc::backlog::{Backlog, Queued};
-use crate::ipc::backpressure::{QueueLevel, Space};
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load, QueueLevel};
 use crate::ipc::fault::Fault;
 
 /// Smallest quota of the request ring buffer, however many clients send.
@@ -154,8 +153,9 @@ impl Connection for NativeConnection {
         self.events.push_queued(&self.memory, entry)
     }
 
-    fn space(&mut self, len: u32) -> Result<Space, Fault> {
-        self.events.space(&self.memory, len)
+    fn fits(&mut self, len: u32) -> Result<bool, Fault> {
+        // With zero-copy buffers a long message takes no space.
+        self.events.fits(&self.memory, if self.zero_copy_enabled { len.min(LOAN_LEAST) } else { len })
     }
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {

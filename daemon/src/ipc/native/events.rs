@@ -7,8 +7,7 @@ use evensong_proto::{control, event_share, RecordHeader};
 use evensong_shm::{record_size, Body, Control, Memory, Producer, Reach, Return};
 
 use crate::ipc::backlog::{Backlog, Queued};
-use crate::ipc::backpressure::{QueueLevel, Space};
-use crate::ipc::connection::{BacklogState, Event};
+use crate::ipc::connection::{BacklogState, Event, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::reassembly::Fragment;
 
@@ -106,14 +105,10 @@ impl EventQueue {
         Ok(true)
     }
 
-    /// Whether a message or fragment of `len` bytes fits.
+    /// Whether a message of `len` bytes fits into the quota.
     #[inline]
-    pub fn space(&mut self, memory: &Memory, len: u32) -> Result<Space, Fault> {
-        let (head, len) = (Control(memory).event_head(), len + event::PARTIAL_PREFIX as u32);
-        if self.producer.has_room(head, len, Reach::Share)? {
-            return Ok(Space::Free);
-        }
-        Ok(if self.producer.has_room(head, len, Reach::Ring)? { Space::OverQuota } else { Space::Full })
+    pub fn fits(&mut self, memory: &Memory, len: u32) -> Result<bool, Fault> {
+        Ok(self.producer.has_room(Control(memory).event_head(), len, Reach::Share)?)
     }
 
     /// How full the ring buffer is.

@@ -93,7 +93,7 @@ impl RequestQueue {
         }
         let request = request::decode(&header, &self.scratch, Payload::Caller { key: 0, len })?;
         let buffer: Rc<Memory> = Rc::clone(memory);
-        Ok(Some(Incoming { request, buffer, at, size: header.len, returns_in_place: zero_copy.is_some() }))
+        Ok(Some(Incoming { request, buffer, at, size: header.len }))
     }
 
     /// Registers the peeked request for a reply if it expects one, and returns its header.

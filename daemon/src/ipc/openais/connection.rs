@@ -19,8 +19,7 @@ use super::codec::{Call, EVENT_MAX, REQUEST_MAX};
 use super::outbox::Outbox;
 use super::session::Session;
 use crate::ipc::backlog::{Backlog, Queued};
-use crate::ipc::backpressure::{QueueLevel, Space};
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
 
 /// How long a blocked call may keep a client from events that have filled its socket.
@@ -173,7 +172,7 @@ impl Connection for Pair {
         match call.request.clone() {
             Ok(request) => {
                 let (buffer, at) = (self.channels[*channel].input().clone(), (size - call.message) as u32);
-                Ok(Some(Incoming { request, buffer, at, size: *size as u32, returns_in_place: false }))
+                Ok(Some(Incoming { request, buffer, at, size: *size as u32 }))
             }
             Err(status) => self.finish(status).map(|()| None),
         }
@@ -233,8 +232,8 @@ impl Connection for Pair {
         Ok(true)
     }
 
-    fn space(&mut self, _len: u32) -> Result<Space, Fault> {
-        Ok(if self.has_space() { Space::Free } else { Space::Full })
+    fn fits(&mut self, _len: u32) -> Result<bool, Fault> {
+        Ok(self.has_space())
     }
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {

@@ -1,0 +1,29 @@
+//! Limits on the events that a client leaves unread.
+
+use evensong_proto::DEFAULT_RING;
+
+use crate::time::Span;
+
+/// The limits of each client, in bytes beyond its event queue. Fixed while the node runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReaderLimits {
+    /// `reader_backlog_soft`: above it the senders of the client's groups are blocked.
+    pub soft: u64,
+    /// `reader_backlog_max`: above it the client is disconnected or, for its own messages, blocked.
+    pub hard: u64,
+    /// Allowance for messages that libraries and the ring had accepted when their senders were blocked.
+    pub slack: u64,
+    /// `reader_timeout_ms`: how long a client may block senders without reading.
+    pub timeout: Span,
+}
+
+impl Default for ReaderLimits {
+    fn default() -> ReaderLimits {
+        ReaderLimits {
+            soft: 64 << 20,
+            hard: 256 << 20,
+            slack: 2 * u64::from(DEFAULT_RING),
+            timeout: Span::from_millis(4000),
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! The holds that readers on all nodes have placed on their groups.
+
+use std::collections::BTreeMap;
+
+use evensong_proto::ids::{EvsGroup, GroupName, NodeId};
+
+use super::reader::Pressure;
+
+/// Most holds of one node.
+pub const HOLDS_MAX: usize = 4096;
+/// A reader in more evs groups than this holds all evs groups.
+pub const EVS_GROUPS_MAX: usize = 64;
+
+/// Identifies a group: the 64-bit FNV-1a hash of its service's letter and its name. A collision merely extends
+/// backpressure to a second group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct GroupKey(pub u64);
+
+impl GroupKey {
+    /// Stands for every evs group.
+    pub const ALL_EVS: GroupKey = GroupKey(0);
+
+    /// The key of a process group.
+    pub fn cpg(name: &GroupName) -> GroupKey {
+        GroupKey::hash(b'c', name.bytes())
+    }
+
+    /// The key of an evs group.
+    pub fn evs(group: &EvsGroup) -> GroupKey {
+        GroupKey::hash(b'e', &group.0)
+    }
+
+    fn hash(service: u8, name: &[u8]) -> GroupKey {
+        let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+        GroupKey([service].iter().chain(name).fold(0xcbf2_9ce4_8422_2325, step))
+    }
+}
+
+/// One reader's request to the senders of one group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Hold {
+    /// The group.
+    pub group: GroupKey,
+    /// What senders must do.
+    pub pressure: Pressure,
+    /// The reader's process, for the log.
+    pub pid: u32,
+    /// Changes each time that the reader starts to block. Senders may never see the short release in between.
+    pub episode: u32,
+}
+
+/// A hold as a sender meets it. The strongest sorts first, and among equals the oldest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Blocker {
+    /// What senders must do.
+    pub pressure: Pressure,
+    /// Numbers the holds in the order in which this node learned of them.
+    pub serial: u64,
+    /// The group.
+    pub group: GroupKey,
+    /// The reader's node.
+    pub node: NodeId,
+    /// The reader's process.
+    pub pid: u32,
+}
+
+/// All holds.
+#[derive(Debug, Default)]
+pub struct Holds {
+    /// Each hold with its serial number.
+    by_node: BTreeMap<NodeId, BTreeMap<Hold, u64>>,
+    /// The first blocker of each group.
+    by_group: BTreeMap<GroupKey, Blocker>,
+    serial: u64,
+}
+
+impl Holds {
+    /// Whether no group is held.
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.by_group.is_empty()
+    }
+
+    /// The first blocker of any of these groups.
+    pub fn find(&self, groups: impl IntoIterator<Item = GroupKey>) -> Option<Blocker> {
+        groups.into_iter().filter_map(|group| self.by_group.get(&group)).min().copied()
+    }
+
+    /// The holds of a node.
+    pub fn of(&self, node: NodeId) -> Vec<Hold> {
+        self.by_node.get(&node).map(|holds| holds.keys().copied().collect()).unwrap_or_default()
+    }
+
+    /// Replaces the holds of a node; true if they have changed.
+    pub fn replace(&mut self, node: NodeId, holds: &[Hold]) -> bool {
+        self.serial += 1;
+        let old = self.by_node.remove(&node).unwrap_or_default();
+        let numbered = holds.iter().take(HOLDS_MAX).map(|hold| (*hold, *old.get(hold).unwrap_or(&self.serial)));
+        let new: BTreeMap<Hold, u64> = numbered.collect();
+        let changed = new != old;
+        if !new.is_empty() {
+            self.by_node.insert(node, new);
+        }
+        if changed {
+            self.index();
+        }
+        changed
+    }
+
+    /// Drops the holds of nodes that are not among `members`.
+    pub fn retain(&mut self, members: &[NodeId]) {
+        self.by_node.retain(|node, _| members.contains(node));
+        self.index();
+    }
+
+    fn index(&mut self) {
+        self.by_group.clear();
+        for (&node, holds) in &self.by_node {
+            for (&Hold { group, pressure, pid, .. }, &serial) in holds {
+                let blocker = Blocker { pressure, serial, group, node, pid };
+                let first = self.by_group.entry(group).or_insert(blocker);
+                *first = blocker.min(*first);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_block_counts_until_its_node_releases_it_or_leaves() {
+        let mut holds = Holds::default();
+        let hold = |pressure, episode| [Hold { group: GroupKey(1), pressure, pid: 1, episode }];
+        let first = |holds: &Holds| holds.find([GroupKey(1)]).map(|blocker| blocker.node.0);
+        for (node, pressure) in [(1, Pressure::Pace), (3, Pressure::Block), (2, Pressure::Block)] {
+            assert!(holds.replace(NodeId(node), &hold(pressure, 1)));
+        }
+        assert!(!holds.replace(NodeId(3), &hold(Pressure::Block, 1)));
+        assert_eq!((first(&holds), holds.find([GroupKey(2)])), (Some(3), None));
+        holds.replace(NodeId(3), &hold(Pressure::Block, 2));
+        assert_eq!(first(&holds), Some(2));
+        holds.retain(&[NodeId(1)]);
+        assert_eq!(first(&holds), Some(1));
+        holds.replace(NodeId(1), &[]);
+        assert!(holds.is_empty());
+    }
+
+    /// Keys are on the wire. The value is FNV-1a's published one for "c".
+    #[test]
+    fn the_hash_is_fixed() {
+        assert_eq!(GroupKey::cpg(&GroupName::new(b"").expect("short")), GroupKey(0xaf63_de4c_8601_eff2));
+    }
+}

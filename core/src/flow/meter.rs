@@ -1,0 +1,39 @@
+//! Tells whether a stream of bytes currently exceeds a rate: a leaky bucket, kept as the time at which it runs empty.
+
+use crate::time::{Instant, Span};
+
+/// A stream must be this far ahead of the rate to count, so that single reads and messages do not.
+const LEAD: Span = Span::from_millis(5);
+/// A stream still counts for this long after it stops, which covers a process that waits for a CPU.
+const MEMORY: Span = Span::from_millis(20);
+
+/// A rate to compare with.
+#[derive(Clone, Copy, Debug)]
+pub struct Rate {
+    /// Nanoseconds per byte.
+    pub ns_per_byte: u64,
+    /// Stretches all times when many clients compete for the CPUs; at least 1.
+    pub contention: u64,
+}
+
+/// The state of one stream.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Meter {
+    empty_at: u64,
+}
+
+impl Meter {
+    /// Records `bytes` that passed between `since` and `now`.
+    #[inline]
+    pub fn record(&mut self, bytes: u64, since: Instant, now: Instant, rate: Rate) {
+        let earned = bytes.saturating_mul(rate.ns_per_byte * rate.contention);
+        let most = now.0 + LEAD.0 + MEMORY.0 * rate.contention;
+        self.empty_at = self.empty_at.max(since.0).saturating_add(earned).min(most);
+    }
+
+    /// Whether the stream exceeds the rate.
+    #[inline]
+    pub fn exceeds(self, now: Instant) -> bool {
+        self.empty_at > now.0 + LEAD.0
+    }
+}

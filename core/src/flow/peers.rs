@@ -1,0 +1,99 @@
+//! What this node still has to tell the other nodes about backpressure.
+//!
+//! One message is in flight at a time and later changes are merged, so nothing piles up while the token is away.
+
+use std::collections::BTreeSet;
+
+use super::holds::{GroupKey, Hold, HOLDS_MAX};
+use super::wire::FlowMessage;
+
+/// The other members of the ring, as far as backpressure is concerned.
+#[derive(Debug, Default)]
+pub struct Peers {
+    /// Whether any of them has the capability, and whether any lacks it.
+    any_capable: bool,
+    any_incapable: bool,
+    /// This node's holds have changed since they were last sent; it has ever had any.
+    changed: bool,
+    ever_changed: bool,
+    waiting: BTreeSet<GroupKey>,
+    in_flight: bool,
+    /// Holds and demands alternate, so that neither crowds out the other.
+    sent_holds_last: bool,
+}
+
+impl Peers {
+    /// A ring has formed with this many other members, `capable` of which have the capability.
+    pub fn on_ring(&mut self, others: usize, capable: usize) {
+        let (any_capable, any_incapable, ever_changed) = (capable > 0, capable < others, self.ever_changed);
+        *self = Peers { any_capable, any_incapable, changed: ever_changed, ever_changed, ..Peers::default() };
+    }
+
+    /// Whether some member ignores holds.
+    pub fn any_incapable(&self) -> bool {
+        self.any_incapable
+    }
+
+    /// This node's holds have changed.
+    pub fn holds_changed(&mut self) {
+        (self.changed, self.ever_changed) = (true, true);
+    }
+
+    /// A local sender waits for this group.
+    pub fn waiting(&mut self, group: GroupKey) {
+        if self.any_capable && self.waiting.len() < HOLDS_MAX {
+            self.waiting.insert(group);
+        }
+    }
+
+    /// The ring has delivered this node's latest message.
+    pub fn delivered(&mut self) {
+        self.in_flight = false;
+    }
+
+    /// Whether [`Peers::poll_message`] has a message.
+    #[inline]
+    pub fn is_due(&self) -> bool {
+        self.any_capable && !self.in_flight && (self.changed || !self.waiting.is_empty())
+    }
+
+    /// The next message; `holds` gives those of this node.
+    pub fn poll_message(&mut self, holds: impl FnOnce() -> Vec<Hold>) -> Option<FlowMessage> {
+        if !self.is_due() {
+            return None;
+        }
+        self.in_flight = true;
+        self.sent_holds_last = self.changed && (self.waiting.is_empty() || !self.sent_holds_last);
+        if self.sent_holds_last {
+            self.changed = false;
+            return Some(FlowMessage::Holds(holds()));
+        }
+        Some(FlowMessage::Waiting(std::mem::take(&mut self.waiting).into_iter().collect()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_are_merged_and_repeated_for_each_new_ring() {
+        let mut peers = Peers::default();
+        let holds = Some(FlowMessage::Holds(Vec::new()));
+        peers.on_ring(2, 2);
+        assert!(!peers.is_due(), "unused backpressure costs nothing");
+        peers.holds_changed();
+        assert_eq!(peers.poll_message(Vec::new), holds);
+        peers.holds_changed();
+        peers.waiting(GroupKey(7));
+        for expected in [Some(FlowMessage::Waiting(vec![GroupKey(7)])), holds.clone(), None] {
+            assert!(!peers.is_due());
+            peers.delivered();
+            assert_eq!(peers.poll_message(Vec::new), expected);
+        }
+        peers.on_ring(2, 0);
+        assert!(!peers.is_due(), "no member would understand it");
+        peers.on_ring(2, 1);
+        assert_eq!(peers.poll_message(Vec::new), holds);
+    }
+}

@@ -1,0 +1,213 @@
+//! The three stages of one client's unread events.
+//!
+//! 1. Below the soft limit they are buffered. Only a fast reader that is catching up paces flooding senders.
+//! 2. Above it the senders of the client's groups are blocked. Near the hard limit the token is held for senders that
+//!    cannot be told.
+//! 3. The client is disconnected at the hard limit, or when it blocks senders without reading for the timeout.
+//!
+//! A client's own messages count for none of this. They only stop it from sending at the hard limit.
+
+use super::meter::{Meter, Rate};
+use crate::config::ReaderLimits;
+use crate::time::{Instant, Span};
+
+/// A reader is fast from 50 MB/s.
+const FAST_NS_PER_BYTE: u64 = 20;
+/// Most that a backlog must fall below its limit before senders resume.
+const HYSTERESIS_MAX: u64 = 1 << 20;
+/// A client that is itself waiting for the daemon and has not read for this long is assumed unable to read.
+const UNABLE_AFTER: Span = Span::from_millis(50);
+/// Waiting senders report more often than this. Of a longer gap, such as a pause of the host, no more is counted.
+const DEMAND_GAP_MAX: Span = Span::from_millis(500);
+
+/// The state of a client's unread events, as the caller of the node measures it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ReaderLevel {
+    /// More is unread than stays in the CPU cache or fits the event queue.
+    pub behind: bool,
+    /// Bytes read since it connected.
+    pub read: u64,
+    /// Unread bytes beyond its event queue.
+    pub backlog: u64,
+    /// The part of the backlog that it sent itself.
+    pub own: u64,
+    /// The part of the backlog in fragmented messages, one of which may exceed the hard limit.
+    pub fragmented: u64,
+    /// Bytes that it has sent and that have not come back yet.
+    pub in_flight: u64,
+    /// Memory that is left for the backlogs of all clients.
+    pub free: u64,
+    /// It waits for a reply, or its messages are blocked.
+    pub waiting: bool,
+}
+
+/// What a reader asks of the senders of its groups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Pressure {
+    /// All senders wait.
+    Block,
+    /// Flooding senders wait for a moment.
+    Pace,
+}
+
+/// The backpressure state of one reader.
+#[derive(Debug, Default)]
+pub struct Reader {
+    level: ReaderLevel,
+    /// When `level` was reported, and when the client last read or fell behind.
+    reported: Instant,
+    progressed: Instant,
+    speed: Meter,
+    pressure: Option<Pressure>,
+    /// It may be unable to read until its own requests are served, so it blocks senders only near the hard limit.
+    /// Two clients that send from their callbacks would otherwise wait for each other.
+    extended: bool,
+    /// How long senders have waited since it last read, and when they last said so.
+    stalled: Span,
+    demanded: Option<Instant>,
+}
+
+impl Reader {
+    /// Takes a new measurement.
+    pub fn update(&mut self, level: ReaderLevel, limits: &ReaderLimits, contention: u64, now: Instant) {
+        // A reader that has kept up until now is presumed fast.
+        let read = if self.level.behind { level.read.saturating_sub(self.level.read) } else { u64::MAX };
+        self.speed.record(read, self.reported, now, Rate { ns_per_byte: FAST_NS_PER_BYTE, contention });
+        if read > 0 {
+            (self.progressed, self.stalled, self.demanded) = (now, Span(0), None);
+        }
+        (self.level, self.reported) = (level, now);
+        let soft = limits.soft.min(self.budget() / 2);
+        let unable = level.waiting && now.since(self.progressed) >= UNABLE_AFTER;
+        self.extended = self.foreign() > soft / 2 && (self.extended || unable);
+        let mut limit = if self.extended { self.near_hard(limits).max(soft) } else { soft };
+        if self.pressure == Some(Pressure::Block) {
+            limit -= (limit / 16).min(HYSTERESIS_MAX);
+        }
+        self.pressure = if self.foreign() > limit {
+            Some(Pressure::Block)
+        } else {
+            (level.behind && self.speed.exceeds(now)).then_some(Pressure::Pace)
+        };
+    }
+
+    /// What it asks of senders.
+    pub fn pressure(&self) -> Option<Pressure> {
+        self.pressure
+    }
+
+    /// Unread bytes of other senders beyond its event queue.
+    pub fn foreign(&self) -> u64 {
+        self.level.backlog.saturating_sub(self.level.own)
+    }
+
+    /// Whether it must read before it sends more.
+    #[inline]
+    pub fn must_read(&self, limits: &ReaderLimits) -> bool {
+        self.level.own > 0 && self.level.backlog + self.level.in_flight >= limits.hard.min(self.budget() / 8 * 7)
+    }
+
+    /// Whether senders that cannot be told must be slowed down.
+    pub fn is_near_hard_limit(&self, limits: &ReaderLimits) -> bool {
+        self.foreign() > self.near_hard(limits)
+    }
+
+    /// Whether it has passed the hard limit by more than was in flight when senders were blocked.
+    pub fn overflows(&self, limits: &ReaderLimits) -> bool {
+        self.foreign().saturating_sub(self.level.fragmented) > limits.hard.saturating_add(limits.slack)
+    }
+
+    /// A sender waits for this reader. Returns for how long senders have waited since it last read.
+    pub fn demand(&mut self, now: Instant) -> Span {
+        let gap = self.demanded.replace(now).map_or(Span(0), |before| now.since(before));
+        self.stalled.0 += gap.min(DEMAND_GAP_MAX).0;
+        self.stalled
+    }
+
+    /// The backlog that memory allows. Limits are fractions of it, so they fall as other backlogs grow.
+    fn budget(&self) -> u64 {
+        self.level.backlog.saturating_add(self.level.free)
+    }
+
+    fn near_hard(&self, limits: &ReaderLimits) -> u64 {
+        limits.hard.min(self.budget()) / 4 * 3
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn at(ms: u64) -> Instant {
+        Instant(Span::from_millis(ms).0)
+    }
+
+    fn unread(mib: u64) -> ReaderLevel {
+        ReaderLevel { behind: true, backlog: mib * MIB, free: u64::MAX, ..ReaderLevel::default() }
+    }
+
+    /// A reader after these levels, 100 ms apart.
+    fn after(levels: &[ReaderLevel]) -> Reader {
+        let mut reader = Reader::default();
+        for (step, level) in (0..).zip([unread(0)].iter().chain(levels)) {
+            reader.update(*level, &ReaderLimits::default(), 1, at(100 * step));
+        }
+        reader
+    }
+
+    #[test]
+    fn the_stages_follow_the_limits() {
+        let limits = ReaderLimits::default();
+        let stage = |mib| {
+            let reader = after(&[unread(mib)]);
+            (reader.pressure(), reader.is_near_hard_limit(&limits), reader.overflows(&limits))
+        };
+        let block = Some(Pressure::Block);
+        assert_eq!([64, 65].map(stage), [(None, false, false), (block, false, false)]);
+        assert_eq!([256, 273].map(stage), [(block, true, false), (block, true, true)]);
+        assert_eq!(after(&[unread(65), unread(64)]).pressure(), block);
+        assert_eq!(after(&[unread(65), unread(63)]).pressure(), None);
+        assert!(!after(&[ReaderLevel { fragmented: 300 * MIB, ..unread(300) }]).overflows(&limits));
+    }
+
+    #[test]
+    fn own_messages_only_stop_their_sender_at_the_hard_limit() {
+        let limits = ReaderLimits::default();
+        for (mib, in_flight, must_read) in [(255, 0, false), (255, MIB, true), (1000, 0, true)] {
+            let reader = after(&[ReaderLevel { own: mib * MIB, in_flight, ..unread(mib) }]);
+            assert_eq!(
+                (reader.must_read(&limits), reader.pressure(), reader.overflows(&limits)),
+                (must_read, None, false)
+            );
+        }
+    }
+
+    #[test]
+    fn a_client_that_cannot_read_blocks_senders_later() {
+        let waiting = ReaderLevel { waiting: true, ..unread(65) };
+        assert_eq!(after(&[waiting, unread(192)]).pressure(), None);
+        assert_eq!(after(&[waiting, unread(193)]).pressure(), Some(Pressure::Block));
+        assert_eq!(after(&[ReaderLevel { read: 1, ..waiting }]).pressure(), Some(Pressure::Block), "it reads");
+    }
+
+    #[test]
+    fn scarce_memory_blocks_senders_earlier() {
+        assert_eq!(after(&[ReaderLevel { free: 9 * MIB, ..unread(10) }]).pressure(), Some(Pressure::Block));
+    }
+
+    #[test]
+    fn only_a_fast_reader_paces() {
+        let reading = |bytes: u64| after(&[1, 2, 3].map(|step| ReaderLevel { read: step * bytes, ..unread(1) }));
+        assert_eq!([0, 4 * MIB, 10 * MIB].map(|bytes| reading(bytes).pressure()), [None, None, Some(Pressure::Pace)]);
+    }
+
+    #[test]
+    fn a_stall_counts_only_while_senders_wait() {
+        let mut reader = after(&[unread(65)]);
+        assert_eq!([9000, 9100, 60_000].map(|ms| reader.demand(at(ms))), [0, 100, 600].map(Span::from_millis));
+        reader.update(ReaderLevel { read: 1, ..unread(65) }, &ReaderLimits::default(), 1, at(60_001));
+        assert_eq!(reader.demand(at(60_002)), Span(0));
+    }
+}

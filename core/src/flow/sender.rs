@@ -1,0 +1,128 @@
+//! One client as a sender: which holds apply to it, and how long its calls may wait.
+
+use super::holds::Blocker;
+use super::meter::{Meter, Rate};
+use super::reader::Pressure;
+use super::scheduler::Account;
+use crate::time::{Instant, Span};
+
+/// Longest wait of a call for synchronization or a reader. Most membership changes are over sooner.
+const CALL_WAIT: Span = Span::from_millis(100);
+/// A sender floods from 10 MB/s.
+const FLOOD_NS_PER_BYTE: u64 = 100;
+/// Bytes that each waiting sender may send when a reader releases its hold, even if it blocks again at once.
+const GRANT: u64 = 64 * 1024;
+/// How often a blocked sender tells the readers of its group that it waits.
+const DEMAND_EVERY: Span = Span::from_millis(100);
+/// Least time between two log lines about one sender.
+const LOG_EVERY: Span = Span::from_millis(30_000);
+
+/// The flow-control state of one sender.
+#[derive(Debug, Default)]
+pub struct Sender {
+    /// Its position in the schedule.
+    pub account: Account,
+    speed: Meter,
+    /// Since when its requests have met an obstacle.
+    waiting_since: Option<Instant>,
+    /// The serial number of the hold that it waits for.
+    blocked_by: Option<u64>,
+    /// What is left of its [`GRANT`].
+    grant: u64,
+    /// Bytes accepted in spite of the current obstacle.
+    overdraft: u64,
+    logged: Option<Instant>,
+    demanded: Option<Instant>,
+}
+
+impl Sender {
+    /// Whether a hold stops its next message.
+    pub fn is_stopped_by(&mut self, blocker: &Blocker, now: Instant) -> bool {
+        if blocker.pressure == Pressure::Pace {
+            return self.speed.exceeds(now);
+        }
+        if self.blocked_by.take().is_some_and(|serial| serial != blocker.serial) {
+            self.grant = GRANT;
+        }
+        self.blocked_by = (self.grant == 0).then_some(blocker.serial);
+        self.grant == 0
+    }
+
+    /// Its request meets an obstacle. True once that has lasted for [`CALL_WAIT`].
+    pub fn is_overdue(&mut self, now: Instant) -> bool {
+        now.since(*self.waiting_since.get_or_insert(now)) >= CALL_WAIT
+    }
+
+    /// Whether its latest request met an obstacle.
+    pub fn is_waiting(&self) -> bool {
+        self.waiting_since.is_some()
+    }
+
+    /// Accepts `bytes` in spite of an obstacle, unless `limit` is used up.
+    pub fn overdraw(&mut self, bytes: u64, limit: u64) -> bool {
+        let allowed = self.overdraft < limit;
+        self.overdraft += if allowed { bytes } else { 0 };
+        allowed
+    }
+
+    /// A request of `bytes` was accepted without an obstacle.
+    #[inline]
+    pub fn sent(&mut self, bytes: u64, contention: u64, now: Instant) {
+        self.speed.record(bytes, now, now, Rate { ns_per_byte: FLOOD_NS_PER_BYTE, contention });
+        (self.waiting_since, self.blocked_by) = (None, None);
+        self.grant = self.grant.saturating_sub(bytes);
+        self.overdraft = self.overdraft.saturating_sub(bytes);
+    }
+
+    /// Whether it is time to tell the readers that it waits.
+    pub fn may_demand(&mut self, now: Instant) -> bool {
+        is_due(&mut self.demanded, DEMAND_EVERY, now)
+    }
+
+    /// Whether a log line about it is due.
+    pub fn may_log(&mut self, now: Instant) -> bool {
+        is_due(&mut self.logged, LOG_EVERY, now)
+    }
+}
+
+/// Whether `interval` has passed since `last`; if so, it starts again.
+fn is_due(last: &mut Option<Instant>, interval: Span, now: Instant) -> bool {
+    let due = last.is_none_or(|last| now.since(last) >= interval);
+    if due {
+        *last = Some(now);
+    }
+    due
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_proto::ids::NodeId;
+
+    use super::*;
+    use crate::flow::holds::GroupKey;
+
+    fn blocker(pressure: Pressure, serial: u64) -> Blocker {
+        Blocker { pressure, serial, group: GroupKey(1), node: NodeId(2), pid: 3 }
+    }
+
+    #[test]
+    fn a_release_that_was_never_seen_still_lets_a_waiting_sender_send() {
+        let (mut sender, now) = (Sender::default(), Instant(0));
+        assert_eq!(
+            [1, 1, 2, 2].map(|serial| sender.is_stopped_by(&blocker(Pressure::Block, serial), now)),
+            [true, true, false, false]
+        );
+        sender.sent(GRANT, 1, now);
+        assert!(sender.is_stopped_by(&blocker(Pressure::Block, 2), now));
+    }
+
+    #[test]
+    fn only_a_flooding_sender_is_paced() {
+        let paced = |bytes_per_ms| {
+            let mut sender = Sender::default();
+            (0..=100).for_each(|ms| sender.sent(bytes_per_ms, 1, Instant(ms * 1_000_000)));
+            sender.is_stopped_by(&blocker(Pressure::Pace, 1), Instant(100_000_000))
+        };
+        assert_eq!([9_000, 20_000].map(paced), [false, true]);
+    }
+}

@@ -1,0 +1,104 @@
+//! Measures how far one reader is behind. The node's flow control decides what follows from it.
+
+use evensong_proto::ids::NodeId;
+
+use super::connection::QueueLevel;
+
+/// With several nodes, a reader is behind from this many unread bytes, beyond which events leave the CPU cache. It
+/// has caught up at half of it, which lasts until the next messages arrive.
+const BEHIND: u32 = 2_000_000;
+/// Delivered bytes between two measurements of a reader.
+const SAMPLE: u32 = 128 * 1024;
+/// Counted for each event in addition to its payload.
+const EVENT_OVERHEAD: u32 = 32;
+/// No more than this can be in flight. The count can be higher if a client left a group before its messages returned.
+const IN_FLIGHT_MAX: u64 = 16 << 20;
+
+/// The measurements of one reader.
+#[derive(Debug, Default)]
+pub struct Lag {
+    behind: bool,
+    /// Bytes delivered since the last measurement.
+    unmeasured: u32,
+    /// Bytes that the client has sent to itself and not yet received, and the node that they will come from.
+    in_flight: u64,
+    origin: NodeId,
+}
+
+impl Lag {
+    /// Whether the reader was behind when it was last measured.
+    #[inline]
+    pub fn is_behind(&self) -> bool {
+        self.behind
+    }
+
+    /// Counts a delivered event; true if a measurement is due.
+    #[inline]
+    pub fn delivered(&mut self, len: u32) -> bool {
+        self.unmeasured = self.unmeasured.saturating_add(len + EVENT_OVERHEAD);
+        self.unmeasured >= SAMPLE
+    }
+
+    /// Takes a measurement. `full`: the event queue has no space for further events.
+    pub fn measure(&mut self, level: QueueLevel, full: bool, multi_node: bool) {
+        self.unmeasured = 0;
+        // A full queue must drain to half: refilling it message by message would cost a wake-up each.
+        self.behind = full
+            || match (multi_node, self.behind) {
+                (false, behind) => behind && level.occupied > level.quota / 2,
+                (true, false) => level.unread >= BEHIND,
+                (true, true) => level.unread >= BEHIND.min(level.quota) / 2,
+            };
+    }
+
+    /// The client has sent a message of `len` bytes that it will receive from `origin`.
+    #[inline]
+    pub fn sent(&mut self, origin: NodeId, len: u32) {
+        self.origin = origin;
+        self.in_flight += u64::from(len) + 1;
+    }
+
+    /// Whether a delivered message counts as the client's own. evs messages do not name their process, so this goes
+    /// by node and size: it may mistake single messages, but never counts more bytes than the client has sent.
+    #[inline]
+    pub fn claim(&mut self, origin: NodeId, len: u32) -> bool {
+        let own = self.in_flight > u64::from(len) && origin == self.origin;
+        self.in_flight -= if own { u64::from(len) + 1 } else { 0 };
+        own
+    }
+
+    /// Bytes of its own messages that are still to come.
+    pub fn in_flight(&self) -> u64 {
+        self.in_flight.min(IN_FLIGHT_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_stays_behind_until_half_is_read() {
+        let mut lag = Lag::default();
+        let mut measure = |(unread, full, multi_node)| {
+            lag.measure(
+                QueueLevel { unread, occupied: unread, quota: 8_000_000, ..QueueLevel::default() },
+                full,
+                multi_node,
+            );
+            lag.is_behind()
+        };
+        let alone = [(7_000_000, false), (8_000_000, true), (4_000_001, false), (4_000_000, false)];
+        assert_eq!(alone.map(|(unread, full)| measure((unread, full, false))), [false, true, true, false]);
+        let shared = [BEHIND - 1, BEHIND, BEHIND / 2, BEHIND / 2 - 1];
+        assert_eq!(shared.map(|unread| measure((unread, false, true))), [false, true, true, false]);
+    }
+
+    #[test]
+    fn no_more_is_claimed_than_was_sent() {
+        let mut lag = Lag::default();
+        [100, 0].into_iter().for_each(|len| lag.sent(NodeId(1), len));
+        let claims = [(2, 100), (1, 100), (1, 100), (1, 0), (1, 0)].map(|(node, len)| lag.claim(NodeId(node), len));
+        assert_eq!(claims, [false, true, false, true, false]);
+    }
+}

@@ -1,0 +1,112 @@
+//! Watches the readers that are behind: drains their backlogs and reports their levels to the node.
+
+use std::time::{Duration, Instant};
+
+use evensong_core::flow::{Flow, ReaderLevel};
+use evensong_proto::ids::ClientId;
+
+use super::client::Client;
+use super::clients::Clients;
+use super::fault::Fault;
+
+/// Least time between two polls of readers for which no sender is being paced.
+const RELAXED: Duration = Duration::from_millis(1);
+/// Longest sleep while senders are paced. On one node the reader wakes the daemon when it has caught up.
+const PACED_MULTI_NODE: Duration = Duration::from_micros(150);
+const PACED_ONE_NODE: Duration = Duration::from_millis(5);
+
+/// The readers that need attention.
+#[derive(Debug, Default)]
+pub struct Monitor {
+    /// Readers to measure next, and whether their event queue was found full.
+    due: Vec<(ClientId, bool)>,
+    /// Readers that are behind, and whether senders are being paced for them.
+    watched: Vec<(ClientId, bool)>,
+    /// When all of them were last polled.
+    polled: Option<Instant>,
+}
+
+impl Monitor {
+    /// Includes a reader in the next [`Monitor::report`].
+    pub fn schedule(&mut self, id: ClientId, full: bool) {
+        if self.due.last() != Some(&(id, full)) {
+            self.due.push((id, full));
+        }
+    }
+
+    /// Schedules the readers that are behind.
+    pub fn schedule_watched(&mut self, now: Instant) {
+        if self.watched.is_empty() {
+            return;
+        }
+        let all = self.polled.is_none_or(|at| now.duration_since(at) >= RELAXED);
+        if all {
+            self.polled = Some(now);
+        }
+        self.due.extend(self.watched.iter().filter(|(_, urgent)| all || *urgent).map(|(id, _)| (*id, false)));
+    }
+
+    /// Whether any reader is scheduled.
+    #[inline]
+    pub fn is_due(&self) -> bool {
+        !self.due.is_empty()
+    }
+
+    /// How long the event loop may sleep.
+    pub fn longest_sleep(&self, multi_node: bool) -> Option<Duration> {
+        if self.is_due() {
+            return Some(Duration::ZERO);
+        }
+        self.watched.iter().any(|(_, urgent)| *urgent).then_some(if multi_node {
+            PACED_MULTI_NODE
+        } else {
+            PACED_ONE_NODE
+        })
+    }
+
+    /// Measures and reports the scheduled readers. `free`: the memory that is left for backlogs.
+    pub fn report(&mut self, clients: &mut Clients, flow: &mut Flow<'_>, free: u64, multi_node: bool) {
+        self.due.sort_unstable_by_key(|(id, full)| (*id, !*full));
+        self.due.dedup_by_key(|(id, _)| *id);
+        for (id, full) in self.due.drain(..) {
+            if clients.get(id).is_some_and(|client| !client.backlog.is_empty()) {
+                clients.mark_dirty(id);
+            }
+            // A client that has hung up counts as caught up.
+            let level = clients.with(id, |client| measure(client, full, multi_node)).unwrap_or_default();
+            let state = flow.report(id, ReaderLevel { free, ..level });
+            if let Some(client) = clients.get(id) {
+                client.must_read = state.must_read;
+            }
+            match (self.watched.binary_search_by_key(&id, |(id, _)| *id), level.behind) {
+                (Ok(at), true) => self.watched[at].1 = state.urgent,
+                (Ok(at), false) => drop(self.watched.remove(at)),
+                (Err(at), true) => self.watched.insert(at, (id, state.urgent)),
+                (Err(_), false) => {}
+            }
+        }
+    }
+}
+
+fn measure(client: &mut Client, full: bool, multi_node: bool) -> Result<ReaderLevel, Fault> {
+    let Client { connection, backlog, lag, .. } = client;
+    backlog.drain(|entry| connection.push_queued(entry))?;
+    lag.measure(connection.level()?, full || !backlog.is_empty(), multi_node);
+    if !backlog.is_empty() || (lag.is_behind() && !multi_node) {
+        // Space that was freed before this request causes no notification, so everything is checked again.
+        connection.notify_on_space();
+        backlog.drain(|entry| connection.push_queued(entry))?;
+    }
+    let level = connection.level()?;
+    lag.measure(level, !backlog.is_empty(), multi_node);
+    Ok(ReaderLevel {
+        behind: lag.is_behind(),
+        read: level.read,
+        backlog: backlog.bytes(),
+        own: backlog.own_bytes(),
+        fragmented: backlog.fragment_bytes(),
+        in_flight: lag.in_flight(),
+        waiting: level.in_call,
+        free: 0,
+    })
+}
