@@ -77,8 +77,8 @@ pub struct TotemConfig {
     pub window_size: u32,
     /// Frames of one node in one visit.
     pub max_messages: u32,
-    /// The same two on a ring of nodes that all can take more.
-    pub wide: Option<(u32, u32)>,
+    /// Upper bounds for the same two on a ring whose members all have congestion control.
+    pub adaptive_max: (u32, u32),
     /// A held token goes on as soon as frames are missing.
     pub cancel_hold_on_retransmit: bool,
     /// Traffic must be heard at least this often, or the token counts as lost; none: off.
@@ -145,9 +145,12 @@ impl TotemOptions {
     }
 }
 
-/// Frames in one rotation and in one visit on a ring of evensong nodes only, where the file
-/// leaves both open; found by measurement.
-pub const WIDE: (u32, u32) = (3000, 1000);
+/// corosync's default `window_size`.
+pub const WINDOW_SIZE: u32 = 50;
+/// corosync's default `max_messages`.
+pub const MAX_MESSAGES: u32 = 17;
+/// The default of [`TotemConfig::adaptive_max`]; larger windows gain no throughput.
+pub const ADAPTIVE_MAX: (u32, u32) = (3000, 1000);
 /// Frames that may follow the token, where the file leaves it open.
 pub const ACCELERATED: u32 = 0;
 
@@ -167,7 +170,6 @@ impl TotemConfig {
             .filter(|ms| *ms != 0)
             .map(|ms| ms.saturating_add(or(options.max_network_delay, 50)));
         let ms = |ms: u32| Span::from_millis(u64::from(ms));
-        let own_limits = options.window_size.is_some_and(|n| n != 0) || options.max_messages.is_some_and(|n| n != 0);
         TotemConfig {
             token: ms(token),
             token_retransmit: ms(retransmit),
@@ -181,9 +183,9 @@ impl TotemConfig {
             fail_recv_time: ms(or(options.fail_recv_timeout, token)),
             seqno_unchanged_const: or(options.seqno_unchanged_const, 30),
             miss_count_const: or(options.miss_count_const, 5),
-            window_size: or(options.window_size, 50),
-            max_messages: or(options.max_messages, 17),
-            wide: (!own_limits).then_some(WIDE),
+            window_size: or(options.window_size, WINDOW_SIZE),
+            max_messages: or(options.max_messages, MAX_MESSAGES),
+            adaptive_max: (or(options.window_size, ADAPTIVE_MAX.0), or(options.max_messages, ADAPTIVE_MAX.1)),
             cancel_hold_on_retransmit: options.cancel_token_hold_on_retransmit.unwrap_or(false),
             // A heartbeat slower than the token itself says nothing.
             heartbeat: heartbeat.filter(|beat| *beat < token).map(ms),
@@ -237,13 +239,13 @@ mod tests {
         assert_eq!(ms(three.token_retransmit), 869);
         assert_eq!(ms(three.hold), 685);
         assert_eq!(ms(three.consensus), 4380);
-        assert_eq!((three.window_size, three.max_messages, three.wide), (50, 17, Some(WIDE)));
+        assert_eq!((three.window_size, three.max_messages, three.adaptive_max), (50, 17, ADAPTIVE_MAX));
     }
 
     #[test]
     fn limits_that_are_set_stay_as_set() {
         let set = TotemConfig::derive(&TotemOptions { window_size: Some(300), ..TotemOptions::default() }, 3);
-        assert_eq!((set.window_size, set.max_messages, set.wide), (300, 17, None));
+        assert_eq!((set.window_size, set.max_messages, set.adaptive_max), (300, 17, (300, 1000)));
     }
 
     #[test]

@@ -52,6 +52,13 @@ pub enum Input {
     Map(Vec<MapEdit>),
     /// What is known of the network has changed; this is all of it.
     Links(Vec<Link>),
+    /// The socket buffers that the kernel granted, in bytes as it accounts them.
+    SocketBuffers {
+        /// `SO_RCVBUF`.
+        receive: u32,
+        /// `SO_SNDBUF`.
+        send: u32,
+    },
     /// The answer to `Output::Reload`: what the configuration says now; none: it has errors, which
     /// are in the log, and nothing changes.
     Reloaded(Option<Box<Reload>>),

@@ -184,6 +184,7 @@ impl Node {
                 stats::show_links(&self.links, &mut self.maps.stats);
                 self.each_service(|service, context| service.on_links(context));
             }
+            Input::SocketBuffers { receive, send } => self.ring.set_socket_buffers(receive, send),
             Input::Reloaded(reload) => self.on_reloaded(reload.map(|reload| *reload)),
             Input::Dumped { ticket, path } => {
                 self.control(|control, context| control.cmap_mut().dumped(ticket, path, context));

@@ -12,6 +12,7 @@ mod reader;
 mod scheduler;
 mod sender;
 mod token;
+mod weight;
 pub(crate) mod wire;
 
 use std::collections::BTreeMap;
@@ -29,6 +30,7 @@ use self::scheduler::Scheduler;
 use self::sender::Sender;
 pub use self::token::ends_with_token;
 use self::token::HeldToken;
+use self::weight::Weight;
 use self::wire::FlowMessage;
 use crate::config::{NodeConfig, ReaderLimits};
 use crate::output::Output;
@@ -82,6 +84,7 @@ struct Client {
     pid: u32,
     reader: Reader,
     sender: Sender,
+    weight: Weight,
     episode: u32,
 }
 
@@ -92,6 +95,8 @@ pub(crate) struct FlowState {
     limits: ReaderLimits,
     clients: Clients<Client>,
     scheduler: Scheduler,
+    /// Until when some client counts as a heavy sender.
+    heavy_until: Instant,
     /// The holds of local readers, and those of all nodes.
     local: BTreeMap<ClientId, Vec<Hold>>,
     holds: Holds,
@@ -110,6 +115,7 @@ impl FlowState {
             limits: config.readers,
             clients: Clients::default(),
             scheduler: Scheduler::default(),
+            heavy_until: Instant(0),
             local: BTreeMap::new(),
             holds: Holds::default(),
             peers: Peers::default(),
@@ -217,6 +223,13 @@ impl Flow<'_> {
             return Admission::Wait(Wait::Turn);
         }
         client.sender.sent(cost, state.contention, node.now);
+        if node.ring.members().len() > 1 {
+            let heavy_until = client.weight.add(cost, node.ring.last_visit(), node.now);
+            state.heavy_until = state.heavy_until.max(heavy_until);
+            if heavy_until <= node.now && node.now < state.heavy_until {
+                node.ring.on_shared_queue(node.now);
+            }
+        }
         Admission::Accept
     }
 

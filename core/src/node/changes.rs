@@ -124,10 +124,10 @@ impl Node {
                 }
             }
             capability::SERVICE => {
-                let (window, max_messages) = self.config.totem.wide.unwrap_or_default();
+                let (window, max_messages) = (self.ring.receive_window(), 0);
                 let version = capability::VERSION;
-                Capability { version, flags: capability::BACKPRESSURE, ring: self.peers.ring, window, max_messages }
-                    .encode(&mut out);
+                let flags = capability::BACKPRESSURE | capability::CONGESTION_CONTROL;
+                Capability { version, flags, ring: self.peers.ring, window, max_messages }.encode(&mut out);
             }
             _ => self.control(|control, context| control.process(service, context)),
         }
@@ -192,12 +192,11 @@ impl Node {
         self.flow.on_capabilities(members.len() - 1, capable.count());
         self.ring.set_all_ours(all_ours);
         let members = self.ring.members();
-        let takes = |node: &NodeId| told.get(node).filter(|told| told.window > 0 && told.max_messages > 0);
+        let takes = |node: &NodeId| told.get(node).filter(|told| told.flags & capability::CONGESTION_CONTROL != 0);
         let all: Option<Vec<&Capability>> = members.iter().map(takes).collect();
         if let Some(all) = all.filter(|all| !all.is_empty()) {
             let window = all.iter().map(|told| told.window).min().unwrap_or(0);
-            let most = all.iter().map(|told| told.max_messages).min().unwrap_or(0);
-            self.ring.set_wide(window, most);
+            self.ring.set_adaptive(window);
         }
     }
 }

@@ -95,6 +95,8 @@ impl Node {
     /// Figures are worked out when somebody is about to read them.
     fn prepare(&mut self, client: ClientId, request: &Request) {
         let stats = self.stats();
+        self.maps.config.refresh("runtime.config.totem.window_size", Value::U32(stats.window.frames));
+        self.maps.config.refresh("runtime.config.totem.max_messages", Value::U32(stats.window.visit_frames));
         match (self.control.cmap().reads_figures(client), request) {
             (false, Request::Get { key }) => {
                 if let Some(value) = self.traffic.value(key) {

@@ -79,6 +79,7 @@ impl Meter {
             since_token: self.came.map_or(Span(0), |(came, _)| now.since(came)),
             backlog: (self.waiting / VISITS) as u32,
             queue_free: queue_free as u32,
+            ..Stats::default()
         }
     }
 }

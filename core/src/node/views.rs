@@ -10,7 +10,10 @@ use crate::time::Span;
 impl Node {
     /// The statistics of the ring as of the last input.
     pub fn stats(&self) -> Stats {
-        self.meter.stats(self.ring.counters(), self.ring.waiting().1, self.now)
+        Stats {
+            window: self.ring.window_stats(),
+            ..self.meter.stats(self.ring.counters(), self.ring.waiting().1, self.now)
+        }
     }
 
     /// What happened on the network.

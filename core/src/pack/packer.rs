@@ -114,6 +114,11 @@ impl Packer {
         self.limit
     }
 
+    /// Complete payloads that were not emitted yet.
+    pub fn complete(&self) -> usize {
+        self.full
+    }
+
     /// Whether nothing is here that was not emitted.
     pub fn is_empty(&self) -> bool {
         self.lengths.is_empty() && self.full == 0

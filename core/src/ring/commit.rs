@@ -53,7 +53,7 @@ impl<M> Ring<M> {
         self.timers.stop(Timer::Join);
         self.timers.stop(Timer::Consensus);
         self.flow = Flow::after(&self.flow, self.rules.start());
-        self.wide = None;
+        self.reset_congestion(token.addrs.len());
         self.counters.committed += 1;
         self.counters.gathered_in_vain = 0;
         self.state = State::Commit(token.addrs.clone());

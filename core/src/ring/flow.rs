@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use evensong_proto::ids::NodeId;
 
+use super::congestion::{Load, Loss, Senders};
 use super::mutation::Mutation;
 use super::window::{live, Window};
 use super::{Outputs, Ring, State};
@@ -19,6 +20,9 @@ const QUICK_ROTATIONS: u64 = 4;
 const QUICK_MIN: Span = Span::from_millis(2);
 /// The same where nothing is known of the ring yet.
 const QUICK_START: Span = Span::from_millis(100);
+
+/// Frames from which a rotation counts as loaded.
+const LOADED: u32 = 8;
 
 /// Most missing frames that are counted; more come when these are here.
 const MISSING_MAX: usize = 1024;
@@ -42,6 +46,15 @@ pub(super) struct Flow {
     /// When the token came last, and how long a rotation takes (smoothed; 0: unknown).
     visited: Option<Instant>,
     rotation: Span,
+    /// Durations of the last rotations under load, newest last; zero for those that lost frames.
+    loaded: [Span; 3],
+    /// The token's highest number when it last arrived.
+    pub arrived_seq: Seq,
+    /// The load of the last rotation, and its senders.
+    pub load: Load,
+    pub senders: Senders,
+    /// Until then, light local senders are expected to queue behind heavy ones.
+    pub shared_queue_until: Instant,
     /// How often the token that was sent last was sent again.
     pub resends: u32,
     /// Frames that were sent again in the last visit.
@@ -77,6 +90,11 @@ impl Flow {
             unchanged: 0,
             visited: None,
             rotation: Span(0),
+            loaded: [Span(0); 3],
+            arrived_seq: start,
+            load: Load::default(),
+            senders: Senders::default(),
+            shared_queue_until: Instant(0),
             resends: 0,
             resent: Vec::new(),
             missing: Vec::new(),
@@ -108,24 +126,35 @@ impl Flow {
         self.missing.clear();
     }
 
-    /// Counts this visit for the frames that are missing, and returns those missing long enough.
-    pub fn count_missing<C>(&mut self, window: &Window<C>, last: Seq, enough: u32) -> Vec<Seq> {
+    /// Counts this visit for the frames that are missing. A frame counts as lost at its second visit: at the first,
+    /// the token may just have overtaken it.
+    pub fn count_missing<C>(&mut self, window: &Window<C>, last: Seq) -> Loss {
+        let mut loss = Loss::default();
         if window.my_aru() == last {
             self.missing.clear();
-            return Vec::new();
+            return loss;
         }
         let before = std::mem::take(&mut self.missing);
         let mut old = before.iter().peekable();
-        let mut overdue = Vec::new();
+        let mut burst = 0;
         window.each_missing(last, MISSING_MAX, |seq| {
             while old.next_if(|(other, _)| other.is_before(seq)).is_some() {}
             let visits = old.next_if(|(other, _)| *other == seq).map_or(0, |(_, visits)| *visits) + 1;
-            if visits >= enough {
-                overdue.push(seq);
+            if visits == 2 {
+                burst = if self.missing.last() == Some(&(seq.previous(), 2)) { burst + 1 } else { 1 };
+                loss = Loss { frames: loss.frames + 1, burst: loss.burst.max(burst) };
             }
             self.missing.push((seq, visits));
         });
-        overdue
+        loss
+    }
+
+    /// Records the load of the rotation that just ended. `lossless`: no member misses earlier frames.
+    pub fn carried(&mut self, load: Load, took: Span, lossless: bool) {
+        self.load = load;
+        if load.frames >= LOADED {
+            self.loaded = [self.loaded[1], self.loaded[2], if lossless && !self.idle { took } else { Span(0) }];
+        }
     }
 
     /// The token came: how long ago it came before, if it did.
@@ -146,6 +175,9 @@ impl Flow {
             0 => QUICK_START,
             rotation => Span(rotation.saturating_mul(QUICK_ROTATIONS)).max(QUICK_MIN),
         };
+        // On a slow link the token waits behind the data, and copies would only join that queue.
+        let loaded = self.loaded.iter().min().filter(|_| self.load.frames.max(self.sent) >= LOADED);
+        let first = first.max(Span(loaded.map_or(0, |took| took.0.saturating_add(took.0 / 2))));
         Span(first.0.checked_shl(self.resends.min(20)).unwrap_or(u64::MAX)).min(full)
     }
 }
@@ -202,9 +234,7 @@ impl<M> Ring<M> {
         if !self.rules.on(Mutation::Asking) {
             return;
         }
-        let window = live!(self);
-        let overdue = self.flow.count_missing(window, token.seq, self.config.miss_count_const);
-        for seq in overdue {
+        for &(seq, _) in self.flow.missing.iter().filter(|(_, visits)| *visits >= self.config.miss_count_const) {
             if token.rtr.len() >= RTR_MAX {
                 break;
             }
@@ -243,6 +273,19 @@ mod tests {
             flow.visited(now);
         }
         assert!(flow.resend_after(Span::from_millis(1000)) > Span::from_millis(19));
+    }
+
+    #[test]
+    fn a_token_that_waits_behind_data_is_not_retransmitted() {
+        let (full, took) = (Span::from_millis(700), Span::from_millis(80));
+        let mut flow = Flow::new(Seq(0));
+        flow.visited(Instant(0));
+        flow.visited(Instant(100_000));
+        let load = Load { frames: 50, ..Load::default() };
+        (0..3).for_each(|_| flow.carried(load, took, true));
+        assert_eq!(flow.resend_after(full), Span::from_millis(120));
+        flow.carried(load, took, false);
+        assert_eq!(flow.resend_after(full), QUICK_MIN);
     }
 
     #[test]

@@ -28,7 +28,7 @@ impl<M> Ring<M> {
         let ring = self.next_ring();
         self.seen_seq = ring.seq;
         self.ring = ring;
-        self.wide = None;
+        self.reset_congestion(1);
         // What a change that was broken off had to say is for nobody. The change to this ring
         // is over at once, so that it would be taken for messages of clients.
         self.change.clear();

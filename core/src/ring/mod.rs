@@ -14,6 +14,7 @@
 mod apart;
 mod commit;
 mod confchg;
+mod congestion;
 mod flow;
 mod forming;
 mod gather;
@@ -39,6 +40,7 @@ use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
 use self::apart::Apart;
+use self::congestion::{Bounds, Congestion};
 use self::flow::Flow;
 use self::forming::Forming;
 use self::mutation::{Mutation, Switch};
@@ -165,8 +167,11 @@ pub struct Ring<M> {
     sent: u32,
     /// All members of this ring are ours.
     all_ours: bool,
-    /// Frames in a rotation and in a visit that all members of this ring take, if more.
-    wide: Option<(u32, u32)>,
+    /// If all members of this ring have congestion control: the frames per rotation that all can receive.
+    adaptive: Option<u32>,
+    /// Bytes of the receive and send buffers of this node's sockets.
+    socket_buffers: (u32, u32),
+    congestion: Congestion,
     timers: Timers,
     pending: VecDeque<Pending<M>>,
     /// Frames whose turn has come.
@@ -214,7 +219,9 @@ impl<M> Ring<M> {
             change_assemblers: BTreeMap::new(),
             sent: 0,
             all_ours: false,
-            wide: None,
+            adaptive: None,
+            socket_buffers: (u32::MAX, u32::MAX),
+            congestion: Congestion::new(Bounds::configured(config)),
             timers: Timers::default(),
             pending: VecDeque::new(),
             opened: None,

@@ -33,6 +33,8 @@ pub enum Mutation {
     RingCheck,
     /// Parts of messages of nodes that left are forgotten.
     ForgetParts,
+    /// The window follows delay and loss.
+    Congestion,
     /// The change of membership is worked off before messages of clients go out.
     HoldBack,
     /// Local clients take turns for the queue in front of the token.
@@ -45,7 +47,7 @@ pub enum Mutation {
 
 impl Mutation {
     /// All of them.
-    pub const ALL: [Mutation; 17] = [
+    pub const ALL: [Mutation; 18] = [
         Mutation::RetransmitList,
         Mutation::Asking,
         Mutation::LowerAru,
@@ -59,6 +61,7 @@ impl Mutation {
         Mutation::TokenCopies,
         Mutation::RingCheck,
         Mutation::ForgetParts,
+        Mutation::Congestion,
         Mutation::HoldBack,
         Mutation::FairScheduling,
         Mutation::Backpressure,
@@ -134,6 +137,11 @@ impl Switch {
     #[inline]
     pub fn counts_copies(self) -> bool {
         false
+    }
+
+    /// Whether this node stands in for corosync, whose window is fixed.
+    pub fn has_fixed_window(self) -> bool {
+        self.counts_copies()
     }
 
     /// Makes this a stand-in for a node of the original.

@@ -14,12 +14,10 @@ use std::collections::VecDeque;
 
 use evensong_proto::cursor::Order;
 
+use crate::config::MAX_MESSAGES;
 use crate::pack::{chain_payload, next_step, Batch, Packed, Packer, PACK_HEADER, PIECE_COST};
 use crate::run::Run;
 use crate::wire::frame::MCAST_HEADER;
-
-/// Bytes of payload after which a queue takes no more from clients.
-const QUEUE_FULL: usize = 2 << 20;
 
 /// Packed payloads, each with room in front for the header of its frame.
 #[derive(Debug)]
@@ -37,9 +35,9 @@ pub struct Queue {
     /// Whether what is staged is safe.
     staged_safe: bool,
     waiting: VecDeque<Waiting>,
-    /// Payloads and bytes in `waiting`.
+    /// Payloads in `waiting`, and how many make the queue full.
     count: usize,
-    bytes: usize,
+    target: usize,
     /// Frames that went out with parts of a message whose end has not; the message is the last
     /// piece of the first frame and all of the others.
     begun: Vec<Run>,
@@ -57,7 +55,7 @@ impl Queue {
             staged_safe: false,
             waiting: VecDeque::new(),
             count: 0,
-            bytes: 0,
+            target: MAX_MESSAGES as usize,
             begun: Vec::new(),
             begun_safe: false,
             fills: false,
@@ -96,7 +94,7 @@ impl Queue {
     /// Packs what waits as it would be packed now.
     fn repack(&mut self) {
         let frames = std::mem::take(&mut self.waiting);
-        (self.count, self.bytes) = (0, 0);
+        self.count = 0;
         let mut message = Vec::new();
         // The message of which a part went out comes first, if there is one.
         let mut begun = 0;
@@ -136,7 +134,6 @@ impl Queue {
 
     fn add(&mut self, waiting: Waiting) {
         self.count += waiting.batch.len();
-        self.bytes += waiting.batch.bytes.len();
         self.waiting.push_back(waiting);
     }
 
@@ -155,10 +152,9 @@ impl Queue {
             self.flush();
             self.staged_safe = safe;
         }
-        let Queue { packer, waiting, count, bytes, .. } = self;
+        let Queue { packer, waiting, count, .. } = self;
         pack(packer, &mut |batch| {
             *count += batch.len();
-            *bytes += batch.bytes.len();
             waiting.push_back(Waiting { batch, safe });
         });
     }
@@ -167,16 +163,15 @@ impl Queue {
     pub fn clear(&mut self) {
         self.packer.clear();
         self.waiting.clear();
-        (self.count, self.bytes) = (0, 0);
+        self.count = 0;
         self.begun.clear();
     }
 
     /// What is staged becomes a payload of its own.
     pub fn flush(&mut self) {
-        let Queue { packer, waiting, count, bytes, staged_safe, .. } = self;
+        let Queue { packer, waiting, count, staged_safe, .. } = self;
         packer.flush(|batch| {
             *count += batch.len();
-            *bytes += batch.bytes.len();
             waiting.push_back(Waiting { batch, safe: *staged_safe });
         });
     }
@@ -192,7 +187,6 @@ impl Queue {
             self.waiting.pop_front()?
         };
         self.count -= next.batch.len();
-        self.bytes -= next.batch.bytes.len();
         Some(next)
     }
 
@@ -241,7 +235,6 @@ impl Queue {
             let before = if at == 0 { 0 } else { step.checked_sub(1).filter(|step| *step != 0).unwrap_or(u8::MAX) };
             let batch = Batch::single(chain_payload(MCAST_HEADER, step, before, piece));
             self.count += 1;
-            self.bytes += batch.bytes.len();
             self.waiting.push_front(Waiting { batch, safe: self.begun_safe });
             step = before;
         }
@@ -258,14 +251,21 @@ impl Queue {
         self.waiting.is_empty() && self.packer.is_empty()
     }
 
+    /// Sets the number of payloads at which the queue is full.
+    pub fn set_target(&mut self, payloads: u32) {
+        self.target = payloads as usize;
+    }
+
     /// How many more full payloads clients may add.
+    #[inline]
     pub fn room(&self) -> usize {
-        QUEUE_FULL.saturating_sub(self.bytes) / self.limit().max(1)
+        self.target.saturating_sub(self.count + self.packer.complete())
     }
 
     /// Whether clients may add to it.
+    #[inline]
     pub fn has_room(&self) -> bool {
-        self.bytes < QUEUE_FULL
+        self.room() > 0
     }
 }
 
@@ -369,7 +369,7 @@ mod tests {
                 payloads.extend(waiting.batch.each().map(|payload| (payload.to_vec(), waiting.safe)));
                 assert_eq!(queue.len(), all - payloads.len());
             }
-            assert!(queue.is_empty() && queue.bytes == 0);
+            assert!(queue.is_empty() && queue.count == 0);
             payloads
         };
         let singly = taken(1);

@@ -173,6 +173,7 @@ impl<M> Ring<M> {
             fcc: 0,
             retrans: u32::from(has_copies),
             rtr: Vec::new(),
+            limit: None,
         };
         self.timers.set(Timer::Token, now.after(self.config.token));
         self.pass_token(token, now, outputs);

@@ -1,5 +1,6 @@
 //! What a ring is told from outside: its configuration, and what its members can do.
 
+use super::congestion::{Bounds, Congestion};
 use super::timers::Timer;
 use super::{window, Ring};
 use crate::config::payload_limit;
@@ -23,12 +24,48 @@ impl<M> Ring<M> {
         let limit = payload_limit(config);
         self.regular.set_limit(limit);
         self.change.set_limit(limit);
+        self.apply_bounds(Bounds { receivers: self.congestion.bounds().receivers, ..Bounds::configured(config) });
     }
 
-    /// All members of this very ring take `window` frames in a rotation and `most` in a visit.
-    pub fn set_wide(&mut self, window: u32, most: u32) {
-        let bound = window.min(window::WINDOW / 4);
-        self.wide = self.config.wide.map(|_| (bound, most.min(bound)));
+    /// Sets the sizes that the kernel granted, in bytes. Other nodes learn of them with the next ring.
+    pub fn set_socket_buffers(&mut self, receive: u32, send: u32) {
+        self.socket_buffers = (receive, send);
+        self.apply_bounds(self.congestion.bounds());
+    }
+
+    /// The most frames per rotation that this node accepts.
+    pub fn receive_window(&self) -> u32 {
+        let buffered = self.congestion.bounds().frames_in(self.socket_buffers.0);
+        self.config.adaptive_max.0.min(buffered).min(window::WINDOW / 4)
+    }
+
+    /// All members of this ring have congestion control; `window` is their lowest [`Ring::receive_window`].
+    pub fn set_adaptive(&mut self, window: u32) {
+        self.adaptive = Some(window);
+        self.apply_bounds(self.congestion.bounds());
+    }
+
+    /// A new ring has other paths and members, so nothing that was measured or announced applies.
+    pub(super) fn reset_congestion(&mut self, members: usize) {
+        self.adaptive = None;
+        let bounds = Bounds { receivers: members.saturating_sub(1) as u64, ..self.congestion.bounds() };
+        self.congestion = Congestion::new(bounds);
+        self.apply_bounds(bounds);
+    }
+
+    /// Derives the bounds for the frame size and receivers of `path`.
+    fn apply_bounds(&mut self, path: Bounds) {
+        let (window, visit) = match self.adaptive {
+            Some(window) => (window, self.config.adaptive_max.1),
+            None => (self.config.window_size, self.config.max_messages),
+        };
+        self.congestion.set_bounds(Bounds {
+            window: window.min(self.receive_window()),
+            visit: visit.min(path.frames_in(self.socket_buffers.1)),
+            timeout: self.config.heartbeat.unwrap_or(self.config.token),
+            ..path
+        });
+        self.regular.set_target(self.share());
     }
 
     /// Whether all members of this very ring are ours. Then frames are filled across messages, and

@@ -6,6 +6,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::commit::next_of;
+use super::congestion::Rotation;
 use super::mutation::Mutation;
 use super::operational::{guarantee, Content};
 use super::timers::Timer;
@@ -15,15 +16,20 @@ use crate::output::LogLevel;
 use crate::pack::Batch;
 use crate::run::Run;
 use crate::seq::Seq;
+use crate::stats::WindowStats;
 use crate::time::{Instant, Span};
 use crate::wire::frame::{self, Mcast, MCAST_HEADER, ORDINARY, RECOVERY};
-use crate::wire::token::{Token, RTR_MAX};
+use crate::wire::token::{Limit, Token, RTR_MAX};
 
 /// How long the token rests with a node that alone sends single messages, waiting for the next one: a
 /// program that answers what it gets does so within this time.
 const REST: Span = Span(200_000);
 /// Longest rest. Others take a token that stays away longer for lost, and send it again.
 const REST_MAX: Span = Span::from_millis(1);
+/// Frames of a visit that heavy local senders leave to light ones.
+const LIGHT_RESERVE: u32 = 3;
+/// Full rotations that a retransmission may take after its request before new frames yield to it.
+const REPAIR_ROTATIONS: u32 = 8;
 
 impl<M> Ring<M> {
     pub(super) fn on_token(&mut self, token: Token, now: Instant, outputs: &mut Outputs) {
@@ -58,8 +64,12 @@ impl<M> Ring<M> {
         let took = self.flow.visited(now);
         self.warn_of_late_token(took, outputs);
         self.correct(&mut token);
+        self.observe_rotation(&mut token, took, now);
         self.note_idleness(&token, now);
-        self.regular.flush();
+        // A frame that cannot leave in this visit may still fill up.
+        if self.regular.len() < 2 * self.share() as usize {
+            self.regular.flush();
+        }
         self.change.flush();
         let came_with = token.aru;
         let last_aru = std::mem::replace(&mut self.flow.last_aru, came_with);
@@ -78,16 +88,17 @@ impl<M> Ring<M> {
             }
             _ => self.window.set_stable(stable),
         }
-        let (mut allowed, waits) = self.share_of_window(&token);
+        let waits = self.backlog();
+        let mut allowed = self.allowance(&token, waits, now);
         let resent = self.send_again(&mut token, allowed, outputs);
         self.ask_for_missing(&mut token);
         let urgent = self.config.cancel_hold_on_retransmit && (resent > 0 || !token.rtr.is_empty());
         allowed = self.within_window(allowed - resent, token.seq);
         let mut late = Vec::new();
         let sent = resent + self.send_new(&mut token, allowed, &mut late, outputs);
-        token.fcc = token.fcc.wrapping_add(sent).wrapping_sub(self.flow.sent);
+        self.count_sent(&mut token, sent);
         token.backlog = token.backlog.wrapping_add(waits).wrapping_sub(self.flow.waited);
-        (self.flow.sent, self.flow.waited) = (sent, waits);
+        self.flow.waited = waits;
         if self.tell_aru(&mut token, last_aru, now) {
             Self::log(outputs, LogLevel::Error, self.cannot_receive_text());
             self.give_up_self(now, outputs);
@@ -160,48 +171,119 @@ impl<M> Ring<M> {
         }
     }
 
-    /// Frames in one rotation of all nodes, and in one visit of this one.
-    fn limits(&self) -> (u32, u32) {
-        let set = (self.config.window_size, self.config.max_messages);
-        self.wide.unwrap_or(set)
+    /// Feeds the rotation that just ended to congestion control, and exchanges overflow limits through the token.
+    fn observe_rotation(&mut self, token: &mut Token, took: Option<Span>, now: Instant) {
+        let (window, share) = (live!(self), self.share());
+        let since = std::mem::replace(&mut self.flow.arrived_seq, token.seq);
+        let loss = self.flow.count_missing(window, token.seq);
+        let runs = window.entries().rev().take_while(|entry| since.is_before(entry.first));
+        let runs = runs.map(|entry| (entry.origin, entry.frames));
+        let load = self.flow.senders.load(self.me, token.seq.distance_from(since).min(WINDOW), runs, share, now);
+        if let Some(took) = took {
+            self.flow.carried(load, took, since.is_up_to(token.aru));
+            self.congestion.on_rotation(Rotation { took, idle: self.flow.idle, load, loss }, now);
+        }
+        let own = self.congestion.overflow_limit().and_then(|bytes| u32::try_from(bytes).ok());
+        let other = token.limit.filter(|limit| limit.node != self.me && self.ring_members().contains(&limit.node));
+        let lowest =
+            own.map(|bytes| Limit { node: self.me, bytes }).into_iter().chain(other).min_by_key(|limit| limit.bytes);
+        self.congestion.set_limit(lowest.map(|limit| limit.bytes.into()));
+        token.limit = lowest.filter(|_| self.adaptive.is_some());
+
+        let mut target = self.share();
+        if now < self.flow.shared_queue_until {
+            let extended = self.congestion.extended_share(self.flow.load.competitors + 1);
+            target = target.min(extended - LIGHT_RESERVE.min(extended / 4));
+        }
+        self.regular.set_target(target);
+    }
+
+    /// This node's share of the window, in frames per visit.
+    pub(super) fn share(&self) -> u32 {
+        match self.adaptive {
+            _ if self.rules.has_fixed_window() => self.config.max_messages,
+            Some(_) if !self.rules.on(Mutation::Congestion) => self.config.adaptive_max.1,
+            _ => self.congestion.share(self.flow.load.competitors + 1),
+        }
     }
 
     /// Bytes that one visit of the token may send.
     pub fn visit_bytes(&self) -> usize {
-        self.limits().1 as usize * self.regular.limit()
+        self.share() as usize * self.regular.limit()
+    }
+
+    /// The window in use. A node that is alone uses none, and reports its configuration.
+    pub fn window_stats(&self) -> WindowStats {
+        let (frames, visit_frames) = match self.members.len() {
+            0 | 1 => (self.config.window_size, self.config.max_messages),
+            _ => (self.congestion.window(), self.congestion.share(1)),
+        };
+        WindowStats { bytes: u64::from(frames) * self.congestion.bounds().frame, frames, visit_frames }
+    }
+
+    /// A light local sender has queued a message behind those of a heavy one.
+    pub fn on_shared_queue(&mut self, now: Instant) {
+        self.flow.shared_queue_until = self.congestion.on_light_sender(now);
+    }
+
+    /// Identifies the last visit of the token.
+    #[inline]
+    pub fn last_visit(&self) -> Seq {
+        self.flow.token_seq
     }
 
     /// Whether less waits than goes out in one visit of the token.
     pub fn has_place_in_visit(&self) -> bool {
-        let (_, most) = self.limits();
-        self.regular.len() < most as usize && self.has_room()
+        self.has_room()
     }
 
-    /// How many frames this visit may send, and how many wait.
-    fn share_of_window(&self, token: &Token) -> (u32, u32) {
-        let (window, most) = self.limits();
+    /// Frames that wait for the token.
+    fn backlog(&self) -> u32 {
         let waits = match &self.state {
             State::Recovery(recovery) => recovery.copies.len(),
             _ if self.syncing => self.change.len(),
             _ => self.regular.len() + self.change.len(),
         };
-        let waits = u32::try_from(waits).unwrap_or(u32::MAX);
-        let mut allowed = most.min(window.saturating_sub(token.fcc));
-        let all = u64::from(token.backlog.wrapping_add(waits).wrapping_sub(self.flow.waited));
-        let share = (u64::from(window) * u64::from(self.flow.waited)).checked_div(all).unwrap_or(0);
-        if share > 0 && share < u64::from(allowed) {
-            allowed = share as u32;
-        }
-        (allowed, waits)
+        u32::try_from(waits).unwrap_or(u32::MAX)
     }
 
-    /// The numbers of what is under way must not run around the window.
+    /// Frames that this visit may send, retransmissions included.
+    fn allowance(&self, token: &Token, waits: u32, now: Instant) -> u32 {
+        let mut allowed = self.share();
+        let unused = self.config.window_size.saturating_sub(token.fcc);
+        if self.rules.has_fixed_window() {
+            return allowed.min(unused);
+        }
+        // A light sender's message is at the end of the queue.
+        if now < self.flow.shared_queue_until && waits <= self.congestion.extended_share(self.flow.load.competitors + 1)
+        {
+            allowed = allowed.max(waits);
+        }
+        if self.adaptive.is_some() {
+            return allowed;
+        }
+        // Nodes with a fixed window take what is unused. If all n members do, each averages 1 / (n + 1) of it.
+        let guaranteed = self.config.window_size / (self.ring_members().len() as u32 + 1);
+        allowed.min(unused.max(guaranteed).max(1))
+    }
+
+    /// Replaces this node's part of the token's frame count.
+    fn count_sent(&mut self, token: &mut Token, sent: u32) {
+        let count = token.fcc.saturating_sub(self.flow.sent).saturating_add(sent);
+        // corosync takes a count above its window for an unlimited window.
+        token.fcc = if self.adaptive.is_some() { count } else { count.min(self.config.window_size.max(token.fcc)) };
+        self.flow.sent = sent;
+    }
+
+    /// Limits new frames by those that some member still lacks.
     fn within_window(&self, allowed: u32, seq: Seq) -> u32 {
-        let released = live!(self).stable();
-        let (window, _) = self.limits();
-        let under_way = seq.distance_from(released);
+        let window = self.congestion.window();
+        let under_way = seq.distance_from(live!(self).stable());
+        let repairable = window.saturating_mul(self.config.miss_count_const.saturating_add(REPAIR_ROTATIONS));
         if under_way > WINDOW.saturating_sub(allowed).saturating_sub(window) {
             0
+        } else if under_way > repairable && self.rules.on(Mutation::Congestion) && !self.rules.has_fixed_window() {
+            allowed.div_ceil(4)
         } else {
             allowed
         }
@@ -381,22 +463,21 @@ impl<M> Ring<M> {
     pub(super) fn release_token(&mut self, now: Instant, outputs: &mut Outputs) {
         let Some(mut token) = self.flow.held.take() else { return };
         self.timers.stop(Timer::Hold);
-        let late = self.send_with_held(&mut token, outputs);
+        let late = self.send_with_held(&mut token, now, outputs);
         self.pass_token(token, now, outputs);
         late.into_iter().for_each(|frames| Self::send(outputs, NodeId(0), frames));
     }
 
     /// Sends what waits with the token that is here; the frames that may go behind it come back.
-    fn send_with_held(&mut self, token: &mut Token, outputs: &mut Outputs) -> Vec<Run> {
+    fn send_with_held(&mut self, token: &mut Token, now: Instant, outputs: &mut Outputs) -> Vec<Run> {
         self.regular.flush();
         self.change.flush();
-        let (window, most) = self.limits();
-        let allowed = most.min(window.saturating_sub(token.fcc));
+        self.congestion.expire(now);
+        let allowed = self.allowance(token, self.backlog(), now).saturating_sub(self.flow.sent);
         let allowed = self.within_window(allowed, token.seq);
         let mut late = Vec::new();
         let sent = self.send_new(token, allowed, &mut late, outputs);
-        token.fcc = token.fcc.wrapping_add(sent);
-        self.flow.sent = self.flow.sent.wrapping_add(sent);
+        self.count_sent(token, self.flow.sent + sent);
         if sent > 0 {
             self.update_aru(token, live!(self).my_aru());
         }
@@ -408,11 +489,11 @@ impl<M> Ring<M> {
     fn send_at_rest(&mut self, sent_at: Instant, until: Instant, now: Instant, outputs: &mut Outputs) {
         self.regular.flush();
         let waits = self.regular.len() + self.change.len();
-        if now == sent_at || now >= until || waits != 1 {
+        if now == sent_at || now >= until || waits != 1 || self.flow.sent + 1 >= self.share() {
             return self.release_token(now, outputs);
         }
         let Some(mut token) = self.flow.held.take() else { return };
-        let late = self.send_with_held(&mut token, outputs);
+        let late = self.send_with_held(&mut token, now, outputs);
         late.into_iter().for_each(|frames| Self::send(outputs, NodeId(0), frames));
         if self.window.awaits_others() {
             self.timers.stop(Timer::Hold);

@@ -207,7 +207,7 @@ impl<C> Window<C> {
     }
 
     /// All entries in the order of their numbers.
-    pub fn entries(&self) -> impl Iterator<Item = &Entry<C>> {
+    pub fn entries(&self) -> impl DoubleEndedIterator<Item = &Entry<C>> {
         self.entries.iter()
     }
 

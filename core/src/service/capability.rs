@@ -28,6 +28,9 @@ use crate::wire::service::{begin, SERVICE_HEADER};
 pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
 /// Number of the function.
 pub const ANNOUNCE: u32 = 1;
+/// Flag: the node has congestion control. Its `window` is an upper bound, and its `max_messages` is 0, which keeps
+/// nodes of release 0.1.0 at corosync's window instead of a fixed large one.
+pub const CONGESTION_CONTROL: u64 = 2;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

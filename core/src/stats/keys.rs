@@ -17,7 +17,7 @@ const FAILED_GATHERS_MAX: u32 = 3;
 
 /// Whether a key or prefix covers only statistics of the ring.
 pub fn is_ring_key(key: &str) -> bool {
-    key.starts_with("stats.srp.") || key.starts_with("stats.pg.")
+    key.starts_with("stats.srp.") || key.starts_with("stats.pg.") || key.starts_with("stats.window.")
 }
 
 /// The statistics that setting `key` clears, if any.
@@ -88,6 +88,9 @@ impl RingKeys {
             ("stats.pg.msg_queue_avail".to_owned(), Value::U32(stats.queue_free)),
             // Nothing is reserved: what is taken has its place.
             ("stats.pg.msg_reserved".to_owned(), Value::U32(0)),
+            ("stats.window.bytes".to_owned(), Value::U64(stats.window.bytes)),
+            ("stats.window.frames".to_owned(), Value::U32(stats.window.frames)),
+            ("stats.window.visit_frames".to_owned(), Value::U32(stats.window.visit_frames)),
         ]
     }
 }

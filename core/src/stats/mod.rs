@@ -28,6 +28,19 @@ pub struct Stats {
     pub backlog: u32,
     /// Free space in the send queue, in frames.
     pub queue_free: u32,
+    /// The congestion window.
+    pub window: WindowStats,
+}
+
+/// The congestion window in use.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WindowStats {
+    /// Bytes per token rotation.
+    pub bytes: u64,
+    /// The same in frames.
+    pub frames: u32,
+    /// Frames per token visit.
+    pub visit_frames: u32,
 }
 
 /// Frames by type.

@@ -14,7 +14,10 @@
 //! | 53 | 4 | number of retransmit requests, at most 30 |
 //! | 57 | 16 each | requests: ring id, seq |
 //!
-//! Bytes behind the requests are passed over, as the original does; a frame above 1500 bytes is
+//! On a ring whose members all announce congestion control, a [`Limit`] may follow: the tag 0x45564c31, a
+//! node id and a byte count, 4 bytes each.
+//!
+//! Other bytes behind the requests are passed over, as the original does; a frame above 1500 bytes is
 //! refused, as its later versions do.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
@@ -32,6 +35,25 @@ pub const RTR_ENTRY: usize = RING_ID + 4;
 /// Longest frame taken for a token.
 pub const TOKEN_FRAME_MAX: usize = 1500;
 const _: () = assert!(HEADER + RING_ID + 8 * 4 == TOKEN && TOKEN + RTR_MAX * RTR_ENTRY <= TOKEN_FRAME_MAX);
+
+const LIMIT_TAG: u32 = 0x4556_4c31;
+
+/// The lowest window that a member asks for because a queue on the way to it overflows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limit {
+    /// The member; only it raises the limit again.
+    pub node: NodeId,
+    /// Bytes per rotation.
+    pub bytes: u32,
+}
+
+impl Limit {
+    fn read(reader: &mut Reader<'_>) -> Option<Limit> {
+        let mut field = || reader.u32("limit").ok();
+        field().filter(|tag| *tag == LIMIT_TAG)?;
+        Some(Limit { node: NodeId(field()?), bytes: field()? })
+    }
+}
 
 /// The circulating right to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +76,8 @@ pub struct Token {
     pub retrans: u32,
     /// Frames that members miss; at most [`RTR_MAX`].
     pub rtr: Vec<(RingId, Seq)>,
+    /// An extension that corosync never receives.
+    pub limit: Option<Limit>,
 }
 
 impl Token {
@@ -75,6 +99,11 @@ impl Token {
         for (ring, seq) in &self.rtr {
             write_ring(&mut writer, *ring);
             writer.u32(seq.0);
+        }
+        if let Some(limit) = self.limit {
+            writer.u32(LIMIT_TAG);
+            writer.u32(limit.node.0);
+            writer.u32(limit.bytes);
         }
     }
 
@@ -98,6 +127,7 @@ impl Token {
         for _ in 0..count {
             rtr.push((read_ring(&mut reader)?, Seq(reader.u32("rtr_list.seq")?)));
         }
-        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr })
+        let limit = Limit::read(&mut reader);
+        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit })
     }
 }

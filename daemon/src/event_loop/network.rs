@@ -129,7 +129,15 @@ impl<S: Surroundings> EventLoop<S> {
                     self.input(Input::Map(vec![stats::foreign_protocol(node, protocol)]))
                 }
                 Event::Fault(reason) => self.input(Input::Map(vec![stats::network_fault(reason)])),
-                Event::Links(links) => self.input(Input::Links(links)),
+                Event::Links(links) => {
+                    // Sockets are bound when a link comes up.
+                    if let Some(buffers) = self.network.as_ref().and_then(|network| network.net.socket_buffers()) {
+                        let [receive, send] =
+                            [buffers.receive, buffers.send].map(|bytes| u32::try_from(bytes).unwrap_or(u32::MAX));
+                        self.input(Input::SocketBuffers { receive, send });
+                    }
+                    self.input(Input::Links(links));
+                }
             }
         }
     }

@@ -30,6 +30,17 @@ const RUN_FRAMES: usize = 64;
 /// Most bytes of a run: what fits an IPv6 datagram, and an IPv4 one with it.
 const RUN_BYTES: usize = 65_487;
 
+/// A warning if the kernel granted less than was requested. It reports twice the size that it accepted.
+pub fn capped_buffers(granted: SocketBuffers) -> Option<String> {
+    let (receive, send) = (granted.receive / 2, granted.send / 2);
+    (receive.min(send) < SOCKET_BUFFER).then(|| {
+        format!(
+            "Socket buffers are capped at {receive} bytes (receive) and {send} bytes (send), which limits the ring's \
+             window. Raise net.core.rmem_max and net.core.wmem_max to {SOCKET_BUFFER}, or grant CAP_NET_ADMIN"
+        )
+    })
+}
+
 /// A frame of several runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Place {

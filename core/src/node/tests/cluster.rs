@@ -246,7 +246,7 @@ fn a_node_knows_whether_the_token_comes_soon() {
     cluster.run(500);
     let waiting = |cluster: &Cluster| cluster.nodes.values().filter(|node| node.awaits_token()).count();
     assert_eq!(waiting(&cluster), 0, "an idle ring's token may stay away for long");
-    cluster.mcast(2, &vec![7; 50_000], Guarantee::Agreed);
+    cluster.mcast(2, &vec![7; 20_000], Guarantee::Agreed);
     assert!(cluster.nodes[&2].has_place_in_visit());
     cluster.run(1);
     assert!(waiting(&cluster) >= 2, "one has it at most");

@@ -306,6 +306,9 @@ impl Udp {
                 }
                 self.reports.clear_fault();
                 self.ports = Some(ports);
+                if let Some(text) = self.socket_buffers().and_then(super::port::capped_buffers) {
+                    self.reports.log(LogLevel::Warning, text);
+                }
                 self.index = index;
                 self.peers.aim(self.config.port, index);
             }

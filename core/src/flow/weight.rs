@@ -1,0 +1,42 @@
+//! Tells light local senders from heavy ones, so that the ring can shorten its rotations while both are active.
+
+use super::scheduler::LIGHT;
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+
+/// A client stays heavy for this long after it queued more than [`LIGHT`] bytes for one token visit.
+const HEAVY_FOR: Span = Span::from_millis(100);
+
+/// What one client queued since the last token visit.
+#[derive(Debug, Default)]
+pub struct Weight {
+    visit: Seq,
+    bytes: u64,
+    heavy_until: Instant,
+}
+
+impl Weight {
+    /// Adds a message queued after `visit`, and returns until when the client counts as heavy.
+    #[inline]
+    pub fn add(&mut self, bytes: u64, visit: Seq, now: Instant) -> Instant {
+        self.bytes = if self.visit == visit { self.bytes + bytes } else { bytes };
+        self.visit = visit;
+        if self.bytes > LIGHT {
+            self.heavy_until = now.after(HEAVY_FOR);
+        }
+        self.heavy_until
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn weight_is_counted_per_visit() {
+        let (mut weight, now) = (Weight::default(), Instant(1));
+        assert!((0..100).all(|visit| weight.add(LIGHT, Seq(visit), now) < now));
+        assert_eq!(weight.add(1, Seq(99), now), now.after(HEAVY_FOR));
+        assert_eq!(weight.add(1, Seq(100), Instant(2)), now.after(HEAVY_FOR));
+    }
+}

@@ -1,0 +1,241 @@
+//! Congestion control: how much one token rotation, and one visit, may send.
+//!
+//! The window is corosync's default (50 frames per rotation, 17 per visit), scaled. Each node derives it from the
+//! load and duration of the last rotation. All nodes observe the same rotations, so they arrive at about the same
+//! window. Only the receiver observes loss; its limit travels in the token. Every frame is charged at full size,
+//! since switch queues and socket buffers charge a short packet almost as much as a long one.
+
+mod overflow;
+mod senders;
+
+pub(super) use self::overflow::Loss;
+use self::overflow::Overflow;
+pub(super) use self::senders::{Load, Senders};
+use crate::config::{NodeConfig, MAX_MESSAGES, WINDOW_SIZE};
+use crate::time::{Instant, Span};
+
+/// Time that the load may add to a rotation.
+const DELAY_TARGET: Span = Span::from_millis(5);
+/// The same while a light sender shares the ring with a heavy one.
+const DELAY_TARGET_SHARED: Span = Span(250_000);
+/// The tighter target outlasts a light sender's message by twice the interval of its messages, within these bounds.
+const SHARED_MIN: Span = Span::from_millis(20);
+const SHARED_MAX: Span = Span::from_millis(500);
+/// A window that is not used for this long says nothing about the path any more.
+const VALID_FOR: Span = Span::from_millis(100);
+/// Bytes per second (10 Mbit/s) to which a link may drop without warning and without a token timeout.
+const FALLBACK_RATE: u64 = 1_250_000;
+/// The smallest window, in frames: two per visit.
+const WINDOW_MIN: u64 = 6;
+
+/// Upper bounds that no measurement lifts.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Bounds {
+    /// Bytes of a full frame.
+    pub frame: u64,
+    /// Frames per rotation.
+    pub window: u32,
+    /// Frames per visit.
+    pub visit: u32,
+    /// Silence after which the ring counts as failed.
+    pub timeout: Span,
+    /// Nodes that each frame is sent to.
+    pub receivers: u64,
+}
+
+/// One token rotation, as a node observed it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Rotation {
+    pub took: Span,
+    /// The ring was idle, so the token may have been held.
+    pub idle: bool,
+    pub load: Load,
+    /// Frames of the previous rotation that have still not arrived.
+    pub loss: Loss,
+}
+
+/// The congestion window of one ring.
+#[derive(Debug)]
+pub(super) struct Congestion {
+    bounds: Bounds,
+    /// Bytes per rotation.
+    window: u64,
+    /// Duration of a rotation without load.
+    base: Option<Span>,
+    /// The previous rotation exceeded the delay target.
+    late: bool,
+    /// When the load last came close to the window.
+    validated: Instant,
+    /// The last message of a light sender, and until when the next is expected.
+    light_at: Option<Instant>,
+    shared_until: Instant,
+    overflow: Overflow,
+    /// The lowest overflow limit of any member, in bytes per rotation.
+    limit: u64,
+}
+
+impl Bounds {
+    /// The bounds of a ring whose members have not announced anything.
+    pub fn configured(config: &NodeConfig) -> Bounds {
+        let totem = &config.totem;
+        Bounds {
+            frame: config.frame_size.max(1).into(),
+            window: totem.window_size,
+            visit: totem.max_messages,
+            timeout: totem.token,
+            receivers: 1,
+        }
+    }
+
+    /// How many frames a socket buffer holds. The kernel charges each its allocation and metadata.
+    pub fn frames_in(&self, buffer: u32) -> u32 {
+        (u64::from(buffer) / (self.frame + self.frame.max(1024))).max(1) as u32
+    }
+
+    fn initial(&self) -> u64 {
+        u64::from(WINDOW_SIZE) * self.frame
+    }
+
+    /// The window whose visits have this many frames.
+    fn window_for(&self, visit: u32) -> u64 {
+        (u64::from(visit) * self.initial()).div_ceil(MAX_MESSAGES.into())
+    }
+
+    fn visit_of(&self, window: u64) -> u32 {
+        scale(window, MAX_MESSAGES.into(), self.initial()).clamp(1, self.visit.into()) as u32
+    }
+}
+
+impl Congestion {
+    /// Starts at corosync's default.
+    pub fn new(bounds: Bounds) -> Congestion {
+        let mut congestion = Congestion {
+            bounds,
+            window: bounds.initial(),
+            base: None,
+            late: false,
+            validated: Instant(0),
+            light_at: None,
+            shared_until: Instant(0),
+            overflow: Overflow::default(),
+            limit: u64::MAX,
+        };
+        congestion.set_bounds(bounds);
+        congestion
+    }
+
+    pub fn bounds(&self) -> Bounds {
+        self.bounds
+    }
+
+    pub fn set_bounds(&mut self, bounds: Bounds) {
+        // A visit cannot be recalled once it is queued, so it must drain in time even at the fallback rate.
+        // The next node sees the delay before it sends.
+        let drains = scale(FALLBACK_RATE, bounds.timeout.0 / 3 * 2, 1_000_000_000) / bounds.receivers.max(1);
+        let safe = (drains / bounds.frame).max(MAX_MESSAGES.into());
+        let visit = safe.min(bounds.visit.min(bounds.window).into()).max(1) as u32;
+        self.window = scale(self.window, bounds.frame, self.bounds.frame);
+        self.bounds = Bounds { visit, window: bounds.window.max(1), ..bounds };
+    }
+
+    /// Frames that all nodes together may send in a rotation.
+    pub fn window(&self) -> u32 {
+        (self.window / self.bounds.frame).clamp(1, self.bounds.window.into()) as u32
+    }
+
+    /// Frames that one of `senders` heavy senders may send in a visit: equal shares, and never none.
+    pub fn share(&self, senders: u32) -> u32 {
+        self.bounds.visit_of(self.window).min(self.window() / senders.max(1)).max(1)
+    }
+
+    /// Frames to which that visit may be extended if this empties the queue. Only the delay target yields.
+    pub fn extended_share(&self, senders: u32) -> u32 {
+        let bound = self.bounds.visit_of(self.limit).min(self.bounds.window / senders.max(1));
+        bound.min(2 * self.share(senders)).max(1)
+    }
+
+    /// A light sender waits for a heavy one: short rotations matter more than throughput until the returned time.
+    pub fn on_light_sender(&mut self, now: Instant) -> Instant {
+        let twice = self.light_at.replace(now).map(|last| Span(now.since(last).0.saturating_mul(2)));
+        let lasts = twice.filter(|twice| *twice <= SHARED_MAX).unwrap_or_default().max(SHARED_MIN);
+        self.shared_until = self.shared_until.max(now.after(lasts));
+        self.shared_until
+    }
+
+    /// Bytes per rotation above which this node loses frames.
+    pub fn overflow_limit(&self) -> Option<u64> {
+        self.overflow.limit()
+    }
+
+    /// Applies the lowest [`Congestion::overflow_limit`] of all members.
+    pub fn set_limit(&mut self, limit: Option<u64>) {
+        self.limit = limit.unwrap_or(u64::MAX).max(WINDOW_MIN * self.bounds.frame);
+        self.window = self.window.min(self.limit);
+    }
+
+    /// Returns to the initial window if the current one has been unused for too long.
+    pub fn expire(&mut self, now: Instant) {
+        let rotations = Span(self.base.unwrap_or_default().0.saturating_mul(8));
+        if now.since(self.validated) > VALID_FOR.max(rotations) {
+            self.window = self.window.min(self.bounds.initial());
+        }
+    }
+
+    /// Adjusts the window when the token arrives.
+    pub fn on_rotation(&mut self, rotation: Rotation, now: Instant) {
+        let Rotation { took, load, loss, .. } = rotation;
+        let Bounds { frame, timeout, .. } = self.bounds;
+        // The smallest window that allows this load.
+        let used = self.bounds.window_for(load.largest).max(u64::from(load.frames) * frame);
+        let filled = used >= self.window / 2;
+        if filled {
+            self.validated = now;
+        }
+        if load.light {
+            self.on_light_sender(now);
+        }
+        self.expire(now);
+        self.overflow.on_rotation(used, load.frames - load.own, loss, &self.bounds);
+
+        let base = self.track_base(&rotation);
+        let delay = took.0.saturating_sub(base).max(1);
+        // A long path needs a proportionally long burst to be used well.
+        let target = match now < self.shared_until {
+            true => DELAY_TARGET_SHARED.0.max(base / 2),
+            false => DELAY_TARGET.0.max(base.saturating_mul(4)),
+        };
+        let target = target.min(timeout.0 / 8);
+        // Delay takes the window below corosync's only when the token timeout is at risk.
+        let floor = if filled { scale(used, timeout.0 / 4, delay) } else { self.window };
+        let fitting = scale(used, target, delay).max(floor.min(self.bounds.initial()));
+        let late = delay > target;
+        if fitting >= self.window {
+            self.window = self.window.max(fitting.min(used + used / 2));
+        } else if late && (self.late || delay > 8 * target.max(DELAY_TARGET.0) || delay > timeout.0 / 4) {
+            // A single, moderately late rotation is usually a scheduling delay or a retransmitted token.
+            self.window = fitting;
+        }
+        self.late = late;
+        self.window = self.window.clamp(WINDOW_MIN * frame, self.limit.max(WINDOW_MIN * frame));
+    }
+
+    /// The base falls at once, but rises only slowly and only without load, so queues never become part of it.
+    fn track_base(&mut self, rotation: &Rotation) -> u64 {
+        let took = rotation.took;
+        let unloaded = rotation.load.frames == 0 && !rotation.idle;
+        self.base = match self.base {
+            Some(base) if unloaded => Some(took.min(Span(base.0.saturating_add(base.0 / 16 + 1)))),
+            Some(base) => Some(took.min(base)),
+            None => unloaded.then_some(took),
+        };
+        self.base.unwrap_or_default().0
+    }
+}
+
+/// `value * numerator / denominator`, saturating.
+fn scale(value: u64, numerator: u64, denominator: u64) -> u64 {
+    u64::try_from(u128::from(value) * u128::from(numerator) / u128::from(denominator.max(1))).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,68 @@
+//! Tells the overflow of a queue from random loss, at the receiver.
+//!
+//! An overflow drops consecutive frames or a large fraction, and does so again whenever the load is as high.
+//! Random loss does neither, and a smaller window would not reduce it.
+
+use super::{scale, Bounds, WINDOW_MIN};
+
+/// Consecutive lost frames that suggest an overflow.
+const BURST: u32 = 3;
+/// A suspicious rotation adds 2 to the score and a clean one subtracts 1; this much is an overflow.
+const SCORE_MAX: u32 = 6;
+/// Bytes that one random drop can take when packets are merged by segmentation offload.
+const MERGED_MAX: u64 = 64 << 10;
+/// Rotations at the limit before a higher one is tried.
+const HOLD: u32 = 384;
+
+/// The frames that a node lost in one rotation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Loss {
+    pub frames: u32,
+    /// The longest run of consecutive ones.
+    pub burst: u32,
+}
+
+#[derive(Debug, Default)]
+pub struct Overflow {
+    /// The window used, and the frames that other nodes sent, in the previous rotation.
+    previous: (u64, u32),
+    score: u32,
+    /// The part of the window that arrived in the last suspicious rotation.
+    arrived: u64,
+    limit: Option<u64>,
+    hold: u32,
+}
+
+impl Overflow {
+    /// Bytes per rotation that are expected to arrive, if an overflow was seen.
+    pub fn limit(&self) -> Option<u64> {
+        self.limit
+    }
+
+    /// `used` and `expected` describe the rotation that just ended, `loss` the one before.
+    pub fn on_rotation(&mut self, used: u64, expected: u32, loss: Loss, bounds: &Bounds) {
+        let (used, expected) = std::mem::replace(&mut self.previous, (used, expected));
+        let lost = loss.frames.min(expected);
+        let burst = loss.burst.min(lost) >= BURST;
+        if burst || lost > expected / 8 && used > bounds.initial() {
+            self.arrived = scale(used, (expected - lost).into(), expected.into());
+            let massive = lost > expected / 2 && u64::from(lost) * bounds.frame > 2 * MERGED_MAX;
+            self.score += if massive { SCORE_MAX } else { 2 };
+            if self.score >= SCORE_MAX {
+                let floor = if burst { WINDOW_MIN * bounds.frame } else { bounds.initial() };
+                let limit = (self.arrived / 4 * 3).max(used / 8).max(floor);
+                self.limit = Some(limit.min(self.limit.unwrap_or(u64::MAX)));
+                (self.score, self.hold) = (0, HOLD);
+            }
+            return;
+        }
+        if used >= self.arrived {
+            self.score = self.score.saturating_sub(1);
+        }
+        let Some(limit) = self.limit.filter(|limit| used >= limit / 2) else { return };
+        match self.hold.checked_sub(1) {
+            Some(hold) => self.hold = hold,
+            None => self.limit = Some(limit + limit / 32),
+        }
+    }
+}
