@@ -65,7 +65,7 @@ need lld 'linker that writes symbol versions for Rust libraries' have_lld
 need libclang-dev 'bindgen reads the generated headers back in a layout test' have_libclang
 need pkg-config 'the tests link programs the way users do' have pkg-config
 need procps 'ps and pkill, for the tests on processes' have ps
-want iproute2 'ip, for multi-node tests' have_admin ip
+want iproute2 'ip and tc, for multi-node tests' have_admin ip
 want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
 want dbus-daemon "a bus for the test of corosync-notifyd's D-Bus signals" have dbus-daemon
 want dbus-bin 'dbus-monitor, for the same test' have dbus-monitor

@@ -42,11 +42,12 @@
 //! there is nothing to clean up, and labs do not meet. A lab belongs to no thread; two threads may
 //! use it at once.
 //!
-//! Needs root, `ip` and `nft`. With `EVENSONG_REQUIRE_LAB=1` tests fail where there is no lab.
+//! Needs root, `ip`, `tc` and `nft`. With `EVENSONG_REQUIRE_LAB=1` tests fail where there is no lab.
 
 mod compare;
 mod config;
 mod group;
+mod link;
 mod network;
 mod node;
 mod place;
@@ -56,6 +57,7 @@ use std::time::{Duration, Instant};
 
 pub use config::{address, address_v6, Config};
 pub use group::Group;
+pub use link::{Link, LinkStats, DEEP_QUEUE, SHALLOW_QUEUE};
 pub use node::{Engine, Node};
 pub use place::Place;
 
@@ -112,7 +114,7 @@ impl Lab {
         if !nix::unistd::geteuid().is_root() {
             return Err("network namespaces need root".to_owned());
         }
-        for tool in ["ip", "nft"] {
+        for tool in ["ip", "tc", "nft"] {
             let found = std::env::var_os("PATH")
                 .is_some_and(|path| std::env::split_paths(&path).any(|folder| folder.join(tool).exists()));
             if !found {
@@ -142,6 +144,11 @@ impl Lab {
     /// All nodes.
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
+    }
+
+    /// Token timeouts that the daemons have logged, summed over all nodes.
+    pub fn token_losses(&self) -> usize {
+        self.nodes.iter().map(|node| node.log().matches("A processor failed").count()).sum()
     }
 
     /// Starts daemons at the same time, and waits until clients can connect to all.

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 
 use super::node::Node;
 use super::place::{self, Place};
-use super::{config, Lab};
+use super::{config, Lab, Link};
 use crate::process::Program;
 
 /// Rules that every node begins with.
@@ -135,6 +135,22 @@ impl Lab {
             let _written = writeln!(text, "add rule netdev lab loss numgen random mod 100 < {percent} drop");
         }
         self.rules(number, &text);
+    }
+
+    /// A node silently loses IP packets above this size, as behind a tunnel that sends no ICMP. Call `single`
+    /// first; `loss(number, 0)` ends it.
+    pub fn drop_above(&self, number: usize, bytes: u32) {
+        self.rules(number, &format!("add rule netdev lab loss meta length gt {bytes} drop\n"));
+    }
+
+    /// The link from a node to the switch.
+    pub fn uplink(&self, number: usize) -> Link {
+        Link { tc: self.node(number).program("tc"), device: "eth0".to_owned() }
+    }
+
+    /// The link from the switch to a node.
+    pub fn switch_port(&self, number: usize) -> Link {
+        Link { tc: Program::new("tc").at(&self.wires.place), device: format!("port{number}") }
     }
 
     /// Each datagram travels alone from now on.
