@@ -4,6 +4,8 @@
  *
  * poll: waits in poll() on the descriptor and dispatches, as event loops do. spin: dispatches
  * without ever sleeping. Times go into a histogram whose steps are a thousandth of the value.
+ * -p MICROSECONDS pauses for a random time up to this before each message, so that sending is not
+ * synchronized with the token.
  * Without options: 100 bytes, ten seconds, poll.
  */
 #include "bench.h"
@@ -20,6 +22,7 @@ static uint64_t count, longest;
 
 static uint32_t own_node, own_pid;
 static int joined, arrived, spin;
+static long longest_pause;
 
 static unsigned int bucket_of(uint64_t value)
 {
@@ -143,6 +146,8 @@ static void run(const struct bench_options *options, cpg_handle_t handle, int fd
 	count = longest = 0;
 	bench_start_alarm(options->seconds);
 	while (!bench_time_over) {
+		if (longest_pause > 0)
+			bench_nap(rand() % longest_pause);
 		arrived = 0;
 		before = nanoseconds();
 		while ((code = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1)) == CS_ERR_TRY_AGAIN) {
@@ -168,7 +173,10 @@ static void run(const struct bench_options *options, cpg_handle_t handle, int fd
 
 static int own_option(const struct bench_options *options, int option, const char *value)
 {
-	(void)options;
+	if (option == 'p') {
+		longest_pause = (long)bench_number(options, option, value, 0, 999999);
+		return 1;
+	}
 	if (option != 'm' || (strcmp(value, "poll") != 0 && strcmp(value, "spin") != 0))
 		return 0;
 	spin = strcmp(value, "spin") == 0;
@@ -181,11 +189,13 @@ int main(int argc, char **argv)
 	struct bench_options options;
 	struct cpg_name group = {.length = 7, .value = "cpg_lat"};
 	cpg_handle_t handle;
+	cs_error_t code;
+	double deadline = bench_now() + BENCH_DRAIN_SECONDS;
 	unsigned int node;
 	char *data;
 	int fd, i;
 
-	bench_options(&options, argc, argv, "", "m:", own_option);
+	bench_options(&options, argc, argv, "", "m:p:", own_option);
 	if (options.size_count == 0)
 		bench_add_size(&options, 100);
 	data = calloc(1, bench_largest(&options));
@@ -196,7 +206,9 @@ int main(int argc, char **argv)
 	own_node = node;
 	own_pid = (uint32_t)getpid();
 	bench_check(&options, "cpg_fd_get", cpg_fd_get(handle, &fd));
-	bench_check(&options, "cpg_join", cpg_join(handle, &group));
+	while ((code = cpg_join(handle, &group)) == CS_ERR_TRY_AGAIN && bench_now() < deadline)
+		bench_nap(100);
+	bench_check(&options, "cpg_join", code);
 	await(&options, handle, fd, &joined);
 	for (i = 0; i < options.size_count; i++)
 		run(&options, handle, fd, options.sizes[i], data);

@@ -9,6 +9,7 @@ mod client;
 mod compile;
 mod interrupt;
 mod latency;
+mod network;
 mod others;
 mod plan;
 mod plot;
@@ -144,6 +145,9 @@ fn measure(cli: &Cli, session: &mut Session, report: &mut Report) -> Result<(), 
     if sections.contains(&Section::Ring) {
         ring::measure(session, extent, cli.vs != Versus::None, report)?;
     }
+    if sections.contains(&Section::Network) {
+        network::measure(session, extent, cli.vs != Versus::None, report)?;
+    }
     Ok(())
 }
 
@@ -151,7 +155,8 @@ fn measure(cli: &Cli, session: &mut Session, report: &mut Report) -> Result<(), 
 fn planned(cli: &Cli) -> Vec<(&'static str, String)> {
     let tests = plan::tests(&sections(cli), extent(cli));
     let rows = tests.iter().flat_map(|test| test.figures.iter().map(|figure| (test.section.key(), figure.row.clone())));
-    rows.collect()
+    let network = sections(cli).contains(&Section::Network).then(|| network::planned(extent(cli)));
+    rows.chain(network.into_iter().flatten()).collect()
 }
 
 /// Tests whose program could be compiled on this machine.
@@ -202,8 +207,7 @@ fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) ->
     report.compared = original.is_some();
     let programs = work.join("programs");
     let tests = runnable(&sections(cli), extent(cli));
-    let ring = sections(cli).contains(&Section::Ring);
-    compile_programs(&root, &usr, &programs, &tests, ring)?;
+    compile_programs(&root, &usr, &programs, &tests, &sections(cli))?;
     let sides = if original.is_some() { 2.0 } else { 1.0 };
     let mut total: f64 = tests
         .iter()
@@ -216,7 +220,10 @@ fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) ->
     if sections(cli).contains(&Section::Resources) {
         total += resources::seconds(extent(cli), sides as usize);
     }
-    if ring {
+    if sections(cli).contains(&Section::Network) {
+        total += network::seconds(extent(cli), sides as usize);
+    }
+    if sections(cli).contains(&Section::Ring) {
         total += ring::seconds(extent(cli));
     }
     let hint = if cli.full { "" } else { ", --full for stable results" };
@@ -228,9 +235,18 @@ fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) ->
     Ok(Session { ours, original, programs, interrupt, quiet, screen: screen::Screen::new(total) })
 }
 
-fn compile_programs(root: &Path, usr: &Path, programs: &Path, tests: &[plan::Test], ring: bool) -> Result<(), String> {
+fn compile_programs(
+    root: &Path,
+    usr: &Path,
+    programs: &Path,
+    tests: &[plan::Test],
+    sections: &[Section],
+) -> Result<(), String> {
     let mut names = vec!["cpgbench"];
-    if ring {
+    if sections.contains(&Section::Network) {
+        names.extend(["cpgflood", "cpglat"]);
+    }
+    if sections.contains(&Section::Ring) {
         names.extend(["ringbench", "cpglat"]);
     }
     for test in tests {

@@ -27,6 +27,8 @@ pub enum Section {
     Plain,
     /// three nodes: throughput, latency, packet loss, membership changes
     Ring,
+    /// three nodes: slow links, shallow queues, a light group beside a flood
+    Network,
 }
 
 impl Section {
@@ -42,6 +44,7 @@ impl Section {
             Section::Evs => "evs",
             Section::Plain => "plain",
             Section::Ring => "ring",
+            Section::Network => "network",
         }
     }
 
@@ -57,6 +60,7 @@ impl Section {
             Section::Evs => "evsbench: compared with cpgbench on evensong",
             Section::Plain => "plainloop: compiled with corosync's headers",
             Section::Ring => "Three nodes, each verifying every message",
+            Section::Network => "Three nodes under a flood: shaped links and a light group",
         }
     }
 }
@@ -79,6 +83,8 @@ pub enum Goal {
     ValueAtLeast(f64),
     /// our own figure: at most
     ValueAtMost(f64),
+    /// our own figure: zero in every run
+    Never,
 }
 
 /// One figure of a test's JSON line and the row it fills.
@@ -150,7 +156,7 @@ pub fn tests(sections: &[Section], extent: Extent) -> Vec<Test> {
     let mut tests = Vec::new();
     for section in sections {
         match section {
-            Section::Resources | Section::Ring => {}
+            Section::Resources | Section::Ring | Section::Network => {}
             Section::Cpg => tests.extend(CPG.map(|(size, must, aim)| {
                 throughput(Section::Cpg, "cpgbench", size, extent, Goal::RatioAtLeast { must, aim })
             })),
@@ -315,7 +321,7 @@ mod tests {
         let extent = Extent { runs: 5, seconds: 3.0, quick: false };
         for section in Section::value_variants() {
             let tests = tests(&[*section], extent);
-            let apart = matches!(section, Section::Resources | Section::Ring);
+            let apart = matches!(section, Section::Resources | Section::Ring | Section::Network);
             assert_eq!(tests.is_empty(), apart, "{section:?}");
             assert!(tests.iter().all(|test| !test.figures.is_empty() && test.runs >= 1 && test.section == *section));
         }

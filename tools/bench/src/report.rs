@@ -100,6 +100,9 @@ impl Row {
             Goal::RatioAtMost { must, aim } => (format!("ratio <= {must} (aim {aim})"), self.ratio.map(|r| r <= must)),
             Goal::ValueAtLeast(must) => (format!(">= {must}"), self.ours.median.map(|v| v >= must)),
             Goal::ValueAtMost(must) => (format!("<= {must}"), self.ours.median.map(|v| v <= must)),
+            Goal::Never => {
+                ("0 in every run".to_owned(), self.ours.median.map(|_| self.ours.values.iter().all(|v| *v == 0.0)))
+            }
         };
     }
 }
@@ -153,6 +156,12 @@ mod tests {
         reference.iter().for_each(|v| row.reference.push(*v));
         row.judge(goal);
         row
+    }
+
+    #[test]
+    fn the_median_does_not_hide_a_token_loss() {
+        let met = |values| row(values, &[], Goal::Never).met;
+        assert_eq!([met(&[0.0, 1.0, 0.0]), met(&[0.0]), met(&[])], [Some(false), Some(true), None]);
     }
 
     #[test]

@@ -94,38 +94,47 @@ pub fn missing(report: &Report) -> Vec<String> {
         .collect()
 }
 
-/// Both rings, formed.
-fn rings(transport: &str, compare: bool) -> Result<Vec<Side>, String> {
+/// The daemons to measure, with their names in the report.
+pub fn engines(compare: bool) -> Vec<(&'static str, Engine)> {
     let mut kinds = vec![("evensong", Engine::Evensong)];
     if compare && Engine::Corosync.is_installed() {
         kinds.push(("corosync", Engine::Corosync));
     }
+    kinds
+}
+
+/// Records version and scheduling class of the daemon that runs in a lab.
+pub fn record_daemon(report: &mut Report, name: &str, engine: Engine, lab: &Lab) {
+    report.compared |= engine == Engine::Corosync;
+    report.daemons.entry(name.to_owned()).or_insert_with(|| Facts {
+        version: lab
+            .node(1)
+            .shell(&format!("{} -v", engine.path().display()))
+            .lines()
+            .next()
+            .map(str::to_owned)
+            .unwrap_or_default(),
+        scheduling: crate::process::scheduling(lab.node(1).pid()).unwrap_or_default(),
+        library: String::new(),
+    });
+}
+
+/// Both rings, formed.
+fn rings(transport: &str, compare: bool) -> Result<Vec<Side>, String> {
     let side = |(name, engine)| {
         let lab = Lab::build(NODES, 1500)?;
         lab.configure(Config::default().transport(transport).realtime());
         lab.form(&[engine; NODES]);
         Ok(Side { name, engine, lab })
     };
-    kinds.into_iter().map(side).collect()
+    engines(compare).into_iter().map(side).collect()
 }
 
 impl Bench<'_> {
     fn facts(&mut self) -> Result<(), String> {
         self.session.interrupt.check()?;
         for side in &self.sides {
-            self.report.compared |= side.engine == Engine::Corosync;
-            self.report.daemons.entry(side.name.to_owned()).or_insert_with(|| Facts {
-                version: side
-                    .lab
-                    .node(1)
-                    .shell(&format!("{} -v", side.engine.path().display()))
-                    .lines()
-                    .next()
-                    .map(str::to_owned)
-                    .unwrap_or_default(),
-                scheduling: crate::process::scheduling(side.lab.node(1).pid()).unwrap_or_default(),
-                library: String::new(),
-            });
+            record_daemon(self.report, side.name, side.engine, &side.lab);
         }
         Ok(())
     }

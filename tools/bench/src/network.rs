@@ -1,0 +1,222 @@
+//! The `network` section: floods on shaped links, and the latency of a light group beside a flood.
+//!
+//! Every run has a new udpu ring of three nodes, so that it inherits neither a window nor queued messages.
+
+use std::time::Duration;
+
+use c_tests::lab::{Config, Engine, Lab, Link, DEEP_QUEUE, SHALLOW_QUEUE};
+use c_tests::Running;
+use serde_json::Value;
+
+use crate::plan::{Extent, Goal, Section};
+use crate::report::{Report, Row};
+use crate::session::Session;
+use crate::{latency, ring, table};
+
+const NODES: usize = 3;
+/// The node that floods.
+const SENDER: usize = 1;
+/// Message size on shaped links: large enough that cpg headers take 1 % of the link.
+const BULK_SIZE: usize = 20_000;
+/// Message size of the flood beside a light group.
+const FLOOD_SIZE: usize = 1400;
+/// Seconds to form a ring and warm up.
+const SETUP: f64 = 1.0;
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Where the bottleneck is.
+#[derive(Clone, Copy)]
+enum Queue {
+    /// On each node's interface. The token waits behind the data.
+    Deep,
+    /// On each switch port. Bursts overflow it.
+    Shallow,
+}
+
+#[derive(Clone, Copy)]
+enum Scenario {
+    /// A flood on links of this many Mbit/s.
+    Shaped(u32, Queue),
+    /// A light group beside a flood on unshaped links.
+    LightGroup,
+}
+
+impl Scenario {
+    fn all(extent: Extent) -> Vec<Scenario> {
+        let mut all = if extent.quick {
+            vec![Scenario::Shaped(10, Queue::Deep), Scenario::Shaped(100, Queue::Shallow)]
+        } else {
+            [10, 100, 1000]
+                .map(|mbit| [Queue::Deep, Queue::Shallow].map(|queue| Scenario::Shaped(mbit, queue)))
+                .concat()
+        };
+        all.push(Scenario::LightGroup);
+        all
+    }
+
+    fn name(self) -> String {
+        match self {
+            Scenario::Shaped(mbit, Queue::Deep) => format!("{mbit} Mbit/s, deep queue"),
+            Scenario::Shaped(mbit, Queue::Shallow) => format!("{mbit} Mbit/s, shallow queue"),
+            Scenario::LightGroup => "light group, round trip p50".to_owned(),
+        }
+    }
+
+    /// Its empty rows, in the order of the results of a run.
+    fn rows(self) -> Vec<(Row, Goal)> {
+        let row = |name, unit, goal| {
+            (Row::new(Section::Network.key(), &format!("{}: {name}", self.name()), unit, "corosync"), goal)
+        };
+        match self {
+            Scenario::Shaped(..) => vec![
+                row("throughput", "Mbit/s", Goal::RatioAtLeast { must: 0.95, aim: 1.0 }),
+                row("payload share of the link", "%", Goal::None),
+                row("packets dropped", "%", Goal::ValueAtMost(10.0)),
+                row("token losses", "", Goal::Never),
+            ],
+            Scenario::LightGroup => vec![
+                row("flood from another node", "us", Goal::RatioAtMost { must: 1.0, aim: 0.5 }),
+                row("flood on its own node", "us", Goal::None),
+                row("own node / another node", "", Goal::ValueAtMost(2.0)),
+            ],
+        }
+    }
+
+    /// Measured seconds of one run. A slow link delivers too few messages for less than a second.
+    fn seconds(self, extent: Extent) -> f64 {
+        match self {
+            Scenario::Shaped(..) => extent.seconds.max(1.0),
+            Scenario::LightGroup => 2.0 * extent.seconds,
+        }
+    }
+}
+
+fn runs(extent: Extent) -> usize {
+    extent.runs.min(3)
+}
+
+/// Estimated duration of the section.
+pub fn seconds(extent: Extent, sides: usize) -> f64 {
+    let once: f64 = Scenario::all(extent).iter().map(|scenario| scenario.seconds(extent) + SETUP).sum();
+    once * (runs(extent) * sides) as f64
+}
+
+/// Section and name of every row of a complete report.
+pub fn planned(extent: Extent) -> impl Iterator<Item = (&'static str, String)> {
+    Scenario::all(extent).into_iter().flat_map(Scenario::rows).map(|(row, _)| (Section::Network.key(), row.name))
+}
+
+/// Measures all scenarios and adds their rows. A failed run is a note and a missing sample.
+pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mut Report) -> Result<(), String> {
+    session.screen.line(&format!("\n{}", Section::Network.title()));
+    for scenario in Scenario::all(extent) {
+        let mut rows = scenario.rows();
+        for (name, engine) in ring::engines(compare).repeat(runs(extent)) {
+            session.interrupt.check()?;
+            session.screen.now(&format!("{name} {}", scenario.name()));
+            let lab = match Lab::build(NODES, 1500) {
+                Ok(lab) => lab,
+                Err(why) => {
+                    report.notes.push(format!("network section skipped: {why}"));
+                    return Ok(());
+                }
+            };
+            lab.configure(Config::default().realtime());
+            lab.form(&[engine; NODES]);
+            ring::record_daemon(report, name, engine, &lab);
+            let run = Run { session, lab, seconds: scenario.seconds(extent) };
+            let results = match scenario {
+                Scenario::Shaped(mbit, queue) => run.shaped(mbit, queue),
+                Scenario::LightGroup => run.light_group(),
+            };
+            let results = results.unwrap_or_else(|why| {
+                report.notes.push(format!("{} on {name}: {why}", scenario.name()));
+                Vec::new()
+            });
+            for ((row, _), value) in rows.iter_mut().zip(results) {
+                if engine == Engine::Evensong { &mut row.ours } else { &mut row.reference }.push(value);
+            }
+            session.screen.advance(scenario.seconds(extent) + SETUP);
+        }
+        for (mut row, goal) in rows {
+            row.judge(goal);
+            session.screen.line(&format!("         {}", table::summary(&row)));
+            report.rows.push(row);
+        }
+    }
+    session.interrupt.check()
+}
+
+/// One run of one scenario on one daemon.
+struct Run<'a> {
+    session: &'a Session,
+    lab: Lab,
+    seconds: f64,
+}
+
+impl Run<'_> {
+    fn shaped(&self, mbit: u32, queue: Queue) -> Result<Vec<f64>, String> {
+        // With udpu, the sender's uplink carries one copy for each peer.
+        let (links, queue_kb, copies): (Vec<Link>, _, _) = match queue {
+            Queue::Deep => ((1..=NODES).map(|node| self.lab.uplink(node)).collect(), DEEP_QUEUE, NODES - 1),
+            Queue::Shallow => {
+                self.lab.single();
+                ((1..=NODES).map(|node| self.lab.switch_port(node)).collect(), SHALLOW_QUEUE, 1)
+            }
+        };
+        links.iter().for_each(|link| link.shape(mbit, queue_kb));
+        let mut members = self.flood(BULK_SIZE)?;
+        let mut slowest = f64::INFINITY;
+        for member in &mut members {
+            slowest = slowest.min(field(&self.line(member)?, "per_second")?);
+        }
+        let throughput = slowest * BULK_SIZE as f64 * 8.0 / 1e6;
+        let dropped = links.iter().map(|link| link.stats().dropped_percent()).fold(0.0, f64::max);
+        let share = 100.0 * throughput * copies as f64 / f64::from(mbit);
+        Ok(vec![throughput, share, dropped, self.lab.token_losses() as f64])
+    }
+
+    fn light_group(&self) -> Result<Vec<f64>, String> {
+        let mut members = self.flood(FLOOD_SIZE)?;
+        let p50 = |node: usize| {
+            let program = self.lab.node(node).client(self.session.program("cpglat"));
+            let mut light = program.args(["-p", "4000", "-j", "-t", &(self.seconds / 2.0).to_string()]).spawn();
+            field(&self.line(&mut light)?, "p50_us")
+        };
+        let (other, own) = (p50(NODES)?, p50(SENDER)?);
+        match members.iter_mut().find_map(|member| member.ended().map(|_| member.complaints())) {
+            Some(complaints) => Err(format!("the flood ended early: {}", complaints.trim())),
+            None => Ok(vec![other, own, own / other]),
+        }
+    }
+
+    /// Starts a member on each node, the sender last, and waits until the flood has warmed up.
+    fn flood(&self, size: usize) -> Result<Vec<Running>, String> {
+        let mut members = Vec::new();
+        for node in (SENDER..=NODES).rev() {
+            let mode = if node == SENDER { "send" } else { "receive" };
+            let program = self.lab.node(node).client(self.session.program("cpgflood"));
+            let mut member =
+                program.args(["-m", mode, "-s", &size.to_string(), "-t", &self.seconds.to_string()]).spawn();
+            self.line(&mut member)?;
+            members.push(member);
+        }
+        for member in &mut members {
+            self.line(member)?;
+        }
+        Ok(members)
+    }
+
+    fn line(&self, program: &mut Running) -> Result<String, String> {
+        program.line_within(TIMEOUT + Duration::from_secs_f64(self.seconds)).ok_or_else(|| {
+            format!("no result ({} token losses) {}", self.lab.token_losses(), program.complaints().trim())
+        })
+    }
+}
+
+/// A number from a program's JSON line.
+fn field(line: &str, name: &str) -> Result<f64, String> {
+    let mut value: Value = serde_json::from_str(line).map_err(|e| format!("{e}: {line}"))?;
+    latency::summarize(&mut value)?;
+    value[name].as_f64().ok_or_else(|| format!("no {name} in {line}"))
+}
