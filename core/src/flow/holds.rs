@@ -107,9 +107,9 @@ impl Holds {
         changed
     }
 
-    /// Drops the holds of nodes that are not among `members`.
-    pub fn retain(&mut self, members: &[NodeId]) {
-        self.by_node.retain(|node, _| members.contains(node));
+    /// Drops the holds of nodes that `keep` rejects.
+    pub fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
+        self.by_node.retain(|node, _| keep(*node));
         self.index();
     }
 
@@ -141,7 +141,7 @@ mod tests {
         assert_eq!((first(&holds), holds.find([GroupKey(2)])), (Some(3), None));
         holds.replace(NodeId(3), &hold(Pressure::Block, 2));
         assert_eq!(first(&holds), Some(2));
-        holds.retain(&[NodeId(1)]);
+        holds.retain(|node| node == NodeId(1));
         assert_eq!(first(&holds), Some(1));
         holds.replace(NodeId(1), &[]);
         assert!(holds.is_empty());

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::{Part, Request};
+use evensong_proto::{Part, Request, TotemConfchg};
 
 pub(crate) use self::context::Context;
 use self::holds::{Blocker, GroupKey, Hold, Holds};
@@ -136,9 +136,10 @@ impl FlowState {
         self.set_holds(client, Vec::new());
     }
 
-    /// A configuration with these members was delivered.
-    pub fn on_config(&mut self, members: &[NodeId]) {
-        self.holds.retain(members);
+    /// A configuration was delivered. A node that joins may have restarted, and the holds of its former life may have
+    /// arrived as late as the transitional configuration. If it has any now, it sends them again.
+    pub fn on_config(&mut self, change: &TotemConfchg) {
+        self.holds.retain(|node| node == self.me || (change.members.contains(&node) && !change.joined.contains(&node)));
     }
 
     /// See [`Peers::on_ring`].

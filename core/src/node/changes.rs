@@ -37,7 +37,7 @@ pub(super) struct Peers {
 
 impl Node {
     pub(super) fn on_config(&mut self, change: &Arc<TotemConfchg>) {
-        self.flow.on_config(&change.members);
+        self.flow.on_config(change);
         self.cpg.on_config(change);
         self.evs.on_config(change, &mut self.outputs);
         if change.transitional {
