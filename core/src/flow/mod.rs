@@ -252,7 +252,9 @@ impl Flow<'_> {
         client.reader.update(level, &state.limits, state.contention, self.node.now);
         let (pressure, grew) = (client.reader.pressure(), client.reader.foreign() > foreign);
         let blocks = pressure == Some(Pressure::Block);
-        client.episode = client.episode.wrapping_add((blocks && pressure != before).into());
+        // A new episode gives each waiting sender a grant.
+        let outrun = client.reader.is_outrun(&state.limits) && state.peers.any_incapable();
+        client.episode = client.episode.wrapping_add((outrun || (blocks && pressure != before)).into());
         if !client.reader.is_near_hard_limit(&state.limits) {
             state.token_for.take_if(|other| *other == id);
         } else if grew && state.peers.any_incapable() && !self.node.groups_of(id).is_empty() {
@@ -263,7 +265,7 @@ impl Flow<'_> {
         if client.reader.overflows(&state.limits) || (blocks && !self.node.ring.obeys(Mutation::ReaderLimits)) {
             let limit = state.limits.hard;
             self.disconnect(id, format!("its unread events exceed {limit} bytes (evensong.reader_backlog_max)"));
-        } else if pressure != before || (blocks && grew) {
+        } else if pressure != before || outrun || (blocks && grew) {
             // A backlog that grows in spite of its holds may come from a group that the client has joined since.
             self.update_holds(id);
         }

@@ -65,6 +65,9 @@ pub struct Reader {
     /// How long senders have waited since it last read, and when they last said so.
     stalled: Span,
     demanded: Option<Instant>,
+    /// While it blocks: the bytes read when the current interval of [`Reader::is_outrun`] began and, unless that is the
+    /// first, the backlog at the time.
+    interval: Option<(u64, Option<u64>)>,
 }
 
 impl Reader {
@@ -89,6 +92,23 @@ impl Reader {
         } else {
             (level.behind && self.speed.exceeds(now)).then_some(Pressure::Pace)
         };
+    }
+
+    /// Whether senders that ignore its hold keep the backlog from draining, which would block the others forever. True
+    /// at most once per `slack` bytes read. The first half of these is not judged: accepted messages still arrive.
+    pub fn is_outrun(&mut self, limits: &ReaderLimits) -> bool {
+        if self.pressure != Some(Pressure::Block) {
+            self.interval = None;
+            return false;
+        }
+        let (began, backlog) = *self.interval.get_or_insert((self.level.read, None));
+        let read = self.level.read.saturating_sub(began);
+        if read <= limits.slack / 2 {
+            return false;
+        }
+        let outrun = backlog.is_some_and(|backlog| backlog.saturating_sub(self.foreign()) < read / 2);
+        self.interval = Some((self.level.read, (!outrun).then(|| self.foreign())));
+        outrun
     }
 
     /// What it asks of senders.
