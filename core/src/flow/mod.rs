@@ -153,6 +153,11 @@ impl FlowState {
         self.peers.is_due().then_some(now).or(token)
     }
 
+    #[cfg(feature = "simulated")]
+    pub fn has_holds(&self) -> bool {
+        !self.holds.is_empty()
+    }
+
     /// Whether an arriving token must be held.
     #[inline]
     pub fn wants_token(&self) -> bool {

@@ -52,6 +52,12 @@ impl Node {
         self.ring.is_operational()
     }
 
+    /// Whether it knows of any reader's hold, for the simulator.
+    #[cfg(feature = "simulated")]
+    pub fn has_holds(&self) -> bool {
+        self.flow.has_holds()
+    }
+
     /// Members of the ring.
     pub fn members(&self) -> &[NodeId] {
         self.ring.members()

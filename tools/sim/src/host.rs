@@ -9,6 +9,7 @@ use evensong_core::run::Run;
 use evensong_proto::ids::NodeId;
 
 use crate::faults::Trap;
+use crate::network;
 use crate::shaper::{Shaper, Side};
 
 /// Bytes that wait for a daemon that does not look; what comes on top is lost.
@@ -87,6 +88,8 @@ pub struct Host {
     pub slow: u64,
     /// It stands in for a node of the original: says and hears only what that would.
     pub plain: bool,
+    /// It announces itself as evensong without the backpressure capability, like release 0.1.0.
+    pub incapable: bool,
     /// Frames that wait.
     pub inbox: VecDeque<Bytes>,
     /// Their bytes.
@@ -143,6 +146,7 @@ impl Host {
             busy_until: 0,
             slow,
             plain: false,
+            incapable: false,
             inbox: VecDeque::new(),
             inbox_bytes: 0,
             overruns: 0,
@@ -153,6 +157,20 @@ impl Host {
             trap: None,
             returns: true,
             next_pid: 100,
+        }
+    }
+
+    /// Whether its programs are subject to flow control.
+    pub fn is_capable(&self) -> bool {
+        !self.plain && !self.incapable
+    }
+
+    /// A frame that it sends or receives, without what the daemon that it emulates would not know.
+    pub fn disguise(&self, frame: Bytes) -> Bytes {
+        match (self.plain, self.incapable) {
+            (true, _) => network::disguised(frame),
+            (false, true) => network::without_capabilities(frame),
+            (false, false) => frame,
         }
     }
 

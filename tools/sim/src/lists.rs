@@ -34,6 +34,7 @@ impl World {
             quorum: self.options.quorum.options(&all, host.votes),
             seed: crate::rng::mix(self.options.seed ^ u64::from(host.life) << 32 ^ at as u64),
             totem: TotemConfig::derive(&self.options.totem, nodes.len()),
+            readers: self.options.readers,
             nodes,
         }
     }

@@ -48,6 +48,11 @@ impl World {
         self.checker.start(at, host.life, host.stored);
         self.note(&text);
         self.connect_observers(at);
+        if !self.options.programs.is_empty() {
+            // The kernel reports twice the usable size.
+            let size = u32::try_from(self.options.socket_buffer).unwrap_or(u32::MAX).saturating_mul(2);
+            self.feed(at, Input::SocketBuffers { receive: size, send: size });
+        }
         self.feed(at, Input::Start);
         self.connect_clients(at);
     }

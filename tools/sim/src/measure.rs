@@ -114,6 +114,8 @@ impl Measurement {
         options.link.loss = self.loss;
         options.totem.token = Some(self.token);
         (options.totem.window_size, options.totem.max_messages) = (self.window_size, self.max_messages);
+        // Token losses are counted, not fatal.
+        options.steady = false;
         options.plain_hosts = self.mixed.into();
         options
     }

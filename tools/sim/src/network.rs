@@ -107,6 +107,11 @@ impl Network {
         self.pairs.iter_mut().for_each(|pair| pair.cut = false);
     }
 
+    /// Whether no direction is cut.
+    pub fn is_whole(&self) -> bool {
+        self.pairs.iter().all(|pair| !pair.cut)
+    }
+
     /// Whether every frame arrives, once, and in time.
     pub fn is_good(&self) -> bool {
         let good = |link: &Link| *link == Link { delay: link.delay, jitter: link.jitter, ..Link::default() };
@@ -187,13 +192,25 @@ pub fn disguised(frame: Bytes) -> Bytes {
     if let Some(size) = bare {
         return frame.slice(..size.min(frame.len()));
     }
+    // the lowest version that can read it
+    patch_announcement(frame, 4, &u32::MAX.to_ne_bytes())
+}
+
+/// A frame whose announcement, if it has one, names no capability.
+pub fn without_capabilities(frame: Bytes) -> Bytes {
+    patch_announcement(frame, 8, &0u64.to_ne_bytes())
+}
+
+fn patch_announcement(frame: Bytes, offset: usize, value: &[u8]) -> Bytes {
     let id = capability::SERVICE << 16 | capability::ANNOUNCE;
     let head = [&GROUP_HEADER[..], &id.to_ne_bytes()].concat();
-    let Some(at) = frame.windows(head.len()).position(|bytes| bytes == head) else { return frame };
-    let lowest_version = at + GROUP_HEADER.len() + SERVICE_HEADER + 4;
+    let Some(at) = frame.windows(head.len()).position(|bytes| bytes[0] == head[0] && bytes == head) else {
+        return frame;
+    };
+    let start = at + GROUP_HEADER.len() + SERVICE_HEADER + offset;
     let mut bytes = frame.to_vec();
-    if let Some(field) = bytes.get_mut(lowest_version..lowest_version + 4) {
-        field.copy_from_slice(&u32::MAX.to_ne_bytes());
+    if let Some(field) = bytes.get_mut(start..start + value.len()) {
+        field.copy_from_slice(value);
     }
     Bytes::from(bytes)
 }

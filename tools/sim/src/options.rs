@@ -2,7 +2,7 @@
 //! in some runs and strong in others (swarm testing: a fault that is always on hides what
 //! happens without it).
 
-use evensong_core::config::TotemOptions;
+use evensong_core::config::{ReaderLimits, TotemOptions};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::seq::Seq;
 
@@ -40,6 +40,12 @@ pub enum Profile {
     Plain,
     /// Bit errors in frames; checks only that no node panics.
     Hostile,
+    /// Heavy and light senders on links with limited, changing bandwidth and finite queues; no faults.
+    Congestion,
+    /// Slow and stalled readers under heavy load, with small reader limits; no faults.
+    Readers,
+    /// The same with partitions, crashes and pauses.
+    ReaderFaults,
 }
 
 /// Load of the clients.
@@ -107,6 +113,12 @@ pub struct Options {
     pub socket_buffer: usize,
     /// Programs with set rates, in addition to the random clients of `load`.
     pub programs: Vec<Spec>,
+    /// Limits on their unread events.
+    pub readers: ReaderLimits,
+    /// A host that runs evensong without the backpressure capability.
+    pub incapable: Option<usize>,
+    /// Nothing fails, so the first ring of all nodes must last.
+    pub steady: bool,
     /// How many directions are worse than the others.
     pub bad_links: usize,
     /// Loss of those, per million.
@@ -151,6 +163,9 @@ pub struct Options {
 impl Options {
     /// Draws the options of a run.
     pub fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options {
+        if matches!(profile, Profile::Congestion | Profile::Readers | Profile::ReaderFaults) {
+            return crate::workload::draw(seed, profile, nodes);
+        }
         let rng = &mut Rng::new(seed, 1);
         let drawn = rng.pick(&[1, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 7, 8, 9]);
         let nodes = nodes.unwrap_or(if profile == Profile::Clean { 5 } else { drawn });
@@ -215,7 +230,7 @@ impl Options {
         options.totem.token_coefficient = Some(0);
         options.load.cpg = 0;
         options.load.groups = programs.iter().map(|spec| spec.group).max().unwrap_or(1);
-        Options { programs, ..options }
+        Options { programs, steady: true, ..options }
     }
 
     /// A run without faults, under a load that is bound by the processor.
@@ -233,6 +248,9 @@ impl Options {
             multicast: false,
             socket_buffer: crate::host::INBOX,
             programs: Vec::new(),
+            readers: ReaderLimits::default(),
+            incapable: None,
+            steady: false,
             bad_links: 0,
             bad_loss: 0,
             fault_every: 0,
@@ -372,7 +390,7 @@ fn draw_wire(rng: &mut Rng, options: &mut Options) {
 fn draw_faults(rng: &mut Rng, profile: Profile) -> Vec<Kind> {
     use Kind::{Crash, Isolate, OneWay, Pair, Partition, Pause, Stop, Storm, Trap};
     let of: &[Kind] = match profile {
-        Profile::Clean | Profile::Lossy => &[],
+        Profile::Clean | Profile::Lossy | Profile::Congestion | Profile::Readers | Profile::ReaderFaults => &[],
         Profile::Partition | Profile::Plain => &[Partition, OneWay, Pair, Isolate],
         Profile::Crash => &[Crash, Stop, Trap],
         Profile::Pause => &[Pause],

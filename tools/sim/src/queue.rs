@@ -57,6 +57,8 @@ pub enum Event {
         /// Which host.
         host: usize,
     },
+    /// The flow-control checks are due.
+    Audit,
     /// A fault begins or ends.
     Fault(Fault),
     /// A host's daemon starts.

@@ -5,7 +5,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 
 use evensong_core::time::Span;
 
-use crate::check::{Property, Wrong};
+use crate::check::{flow, Property, Wrong};
 use crate::options::{Options, Profile};
 use crate::world::World;
 
@@ -200,7 +200,7 @@ pub fn finish(world: &mut World) -> Outcome {
     }
     let quorum = world.checker.check_quorum(world.options.quorum);
     let checked = quorum.and_then(|()| world.checker.check_groups(&there)).and_then(|()| world.checker.at_end());
-    match checked {
+    match checked.and_then(|()| flow::check_released(world)) {
         Ok(()) => Outcome::Ok,
         Err(wrong) => Outcome::Wrong(wrong),
     }

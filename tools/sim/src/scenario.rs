@@ -7,6 +7,7 @@ use evensong_proto::ids::NodeId;
 use crate::check::Wrong;
 use crate::options::{Load, Options, Profile};
 use crate::run::{self, Outcome};
+use crate::workload::{Program, Spec};
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
@@ -63,6 +64,18 @@ impl Scenario {
         let mut scenario = Scenario { world };
         scenario.run(1);
         scenario
+    }
+
+    /// Starts with these options and lets their programs send for `ms`.
+    pub fn loaded(options: Options, ms: u64) -> Scenario {
+        let mut scenario = Scenario::with(options);
+        scenario.run((Spec::START - scenario.world.now) / MILLI + ms);
+        scenario
+    }
+
+    /// A program, by its position in the options.
+    pub fn program(&self, index: usize) -> &Program {
+        &self.world.workload.programs[index]
     }
 
     /// Lets time pass.

@@ -3,6 +3,7 @@
 
 use evensong_core::ring::mutation::Mutation;
 
+use crate::check::Property;
 use crate::options::{Options, Profile};
 use crate::run::{run, Outcome};
 
@@ -20,17 +21,26 @@ pub struct Caught {
 /// Runs up to `most` seeds from `first` on without `rule`. Seeds that fail anyway do not count.
 pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
     // The profiles in turn: a rule may matter under one kind of fault only.
-    let profiles: &[Profile] = match rule {
+    // A rule of flow control must be caught by the check that is meant for it.
+    let (profiles, check): (&[Profile], _) = match rule {
         // Ours begin a message anew that a change cut in two.
-        Mutation::ForgetParts => &[Profile::Plain],
-        _ => &[Profile::Mixed, Profile::Lossy, Profile::Partition, Profile::Crash, Profile::Plain],
+        Mutation::ForgetParts => (&[Profile::Plain], None),
+        Mutation::Congestion => (&[Profile::Congestion], Some(Property::StableMembership)),
+        Mutation::FairScheduling => (&[Profile::Congestion], Some(Property::Starvation)),
+        Mutation::Backpressure => (&[Profile::Readers], Some(Property::BoundedBacklog)),
+        Mutation::ReaderLimits => (&[Profile::Readers], Some(Property::Disconnect)),
+        _ => (&[Profile::Mixed, Profile::Lossy, Profile::Partition, Profile::Crash, Profile::Plain], None),
     };
     (0..most).find_map(|n| {
         let seed = first.wrapping_add(n);
         let with = Options::draw(seed, profiles[n as usize % profiles.len()], None);
         let without = Options { rule_off: Some(rule), ..with.clone() };
         let outcome = run(without, 0).outcome;
-        let caught = outcome != Outcome::Ok && run(with, 0).outcome == Outcome::Ok;
+        let failed = match (&outcome, check) {
+            (Outcome::Wrong(wrong), Some(check)) => wrong.property == check,
+            _ => check.is_none() && outcome != Outcome::Ok,
+        };
+        let caught = failed && run(with, 0).outcome == Outcome::Ok;
         caught.then_some(Caught { seed, tried: n + 1, outcome })
     })
 }

@@ -11,12 +11,13 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::Status;
 use evensong_proto::{Payload, Request};
 
+use crate::check::flow::{self, Auditor, AUDIT_EVERY};
 use crate::check::quorum::OBSERVER;
 use crate::check::{Checker, Property, Wrong};
 use crate::clients::Client;
 use crate::faults::{Fault, Moment, Strike, Trap};
 use crate::host::{Clock, Host, NEVER};
-use crate::network::{self, Network};
+use crate::network::Network;
 use crate::options::Options;
 use crate::queue::{Event, Queue};
 use crate::rng::Rng;
@@ -78,6 +79,7 @@ pub struct World {
     pub answer: Option<(u32, Status)>,
     /// A host that asked to be stopped.
     shut_down: Option<usize>,
+    auditor: Auditor,
     same_instant: u32,
     /// Nodes restate their invariants once in so many events.
     check_every: u64,
@@ -105,6 +107,9 @@ impl World {
             let host = plain.index(hosts.len());
             hosts[host].plain = true;
         }
+        if let Some(host) = options.incapable {
+            hosts[host].incapable = true;
+        }
         let mut network = Network::new(hosts.len(), options.link, Rng::new(seed, 3));
         for _ in 0..options.bad_links {
             let (a, b) = (rng.index(hosts.len()), rng.index(hosts.len()));
@@ -117,7 +122,8 @@ impl World {
             network,
             checker: Checker::new(&options.ids, options.load.groups, options.honour_safe, options.wiped > 0),
             clients: Vec::new(),
-            workload: Workload::new(&options.programs, hosts.len()),
+            workload: Workload::new(&options),
+            auditor: Auditor::new(&options),
             faults_rng: Rng::new(seed, 4),
             clients_rng: Rng::new(seed, 5),
             calm: options.fault_every == 0,
@@ -141,6 +147,9 @@ impl World {
         world.checker.frame_size = world.options.frame_size as usize;
         world.checker.number_from(world.options.start());
         world.checker.plain = world.options.plain_hosts > 0;
+        if !world.options.programs.is_empty() {
+            world.queue.push(AUDIT_EVERY, Event::Audit);
+        }
         for reshape in &world.options.shapes {
             world.queue.push(reshape.at, Event::Reshape(Box::new(*reshape)));
         }
@@ -195,11 +204,19 @@ impl World {
                     self.hosts[host].shaper(reshape.side).shape = Some(reshape.shape);
                 }
             }
+            Event::Audit => {
+                let mut auditor = std::mem::take(&mut self.auditor);
+                self.wrong = auditor.audit(self).err();
+                self.auditor = auditor;
+                self.queue.push(self.now + AUDIT_EVERY, Event::Audit);
+            }
             Event::Serve { host } => Server::run(self, host),
             Event::Tick { host, life } => {
                 if self.hosts[host].life == life {
                     self.on_tick(host);
-                    Server::run(self, host);
+                    if self.hosts[host].busy_until <= self.now {
+                        Server::run(self, host);
+                    }
                 }
             }
             Event::Run { host, life } => {
@@ -243,7 +260,7 @@ impl World {
         if host.daemon.is_none() {
             return;
         }
-        let frame = if host.plain { network::disguised(frame) } else { frame };
+        let frame = host.disguise(frame);
         if host.busy_until <= self.now && host.inbox.is_empty() && host.slow == 0 {
             self.feed(at, Input::Packet { bytes: frame });
             return Server::run(self, at);
@@ -364,6 +381,11 @@ impl World {
         if self.events.is_multiple_of(self.check_every) {
             daemon.node.check();
         }
+        self.drain(at);
+    }
+
+    /// Carries out a node's outputs and plans its next tick.
+    pub(crate) fn drain(&mut self, at: usize) {
         while let Some(output) = self.hosts[at].daemon.as_mut().and_then(|daemon| daemon.node.poll_output()) {
             match output {
                 // Anything may happen between two frames.
@@ -458,7 +480,7 @@ impl World {
             Output::Send { to, frames } => {
                 let frame = frames.bytes().clone();
                 trace.step(hash(&frame), u64::from(to.0));
-                let frame = if host.plain { network::disguised(frame) } else { frame };
+                let frame = host.disguise(frame);
                 let checked = checker.on_frame(at, to, &frame);
                 if host.busy_until > self.now {
                     host.outbox.push_back((to, frame));
@@ -505,6 +527,13 @@ impl World {
                 } else {
                     checker.on_evs_config(at, client, &change)
                 }
+            }
+            Output::Disconnect { client, reason } => {
+                let program = self.clients[number(client) as usize].program.map(|index| {
+                    self.workload.programs[index].evicted = true;
+                    &self.workload.programs[index]
+                });
+                flow::check_disconnect(program, &self.options.readers, self.now, &reason)
             }
             Output::Shutdown { .. } => {
                 self.shut_down = Some(at);

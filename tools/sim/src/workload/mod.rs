@@ -1,11 +1,15 @@
 //! Programs with a set rate, message size and reading speed, served as the daemon serves its clients.
 
+mod draw;
 mod program;
 mod server;
+mod unread;
 
-pub use self::program::{Program, Spec, Stats, FLOOD};
+pub(crate) use self::draw::draw;
+pub use self::program::{End, Program, Spec, Stats, FLOOD};
 pub(crate) use self::server::Server;
 use crate::host::NEVER;
+use crate::options::Options;
 use crate::payload::Content;
 
 /// All programs of a run.
@@ -17,13 +21,22 @@ pub struct Workload {
     origins: Vec<Option<(usize, u64)>>,
     /// By host: when its programs are served next.
     wake_at: Vec<u64>,
+    /// By host: the program that is served first.
+    first: Vec<usize>,
 }
 
 impl Workload {
     /// Programs that have not connected yet.
-    pub fn new(specs: &[Spec], hosts: usize) -> Workload {
-        let programs = specs.iter().copied().map(Program::new).collect();
-        Workload { programs, origins: Vec::new(), wake_at: vec![NEVER; hosts] }
+    pub fn new(options: &Options) -> Workload {
+        let programs = options.programs.iter().map(|spec| Program::new(*spec, options.readers)).collect();
+        let hosts = options.ids.len();
+        Workload { programs, origins: Vec::new(), wake_at: vec![NEVER; hosts], first: vec![0; hosts] }
+    }
+
+    /// A node accepts a program's message, which has this number in the run.
+    fn accept(&mut self, program: usize, number: usize, now: u64) {
+        self.origins.resize(number, None);
+        self.origins.push(Some((program, self.programs[program].accepted(now))));
     }
 
     /// A node delivers a message to a program.
@@ -32,6 +45,6 @@ impl Workload {
         if let Some((sender, offered)) = origin {
             self.programs[sender].stats.latencies.push(now - offered);
         }
-        self.programs[program].stats.received += bytes.len() as u64;
+        self.programs[program].receive(bytes.len() as u64, origin.is_some_and(|(sender, _)| sender == program), now);
     }
 }

@@ -1,10 +1,30 @@
 //! What a program does, and what it has achieved.
 
+use std::fmt;
+
+use evensong_core::config::ReaderLimits;
+use evensong_core::flow::Wait;
+use evensong_proto::{Guarantee, Payload, Request};
+
+use super::unread::Unread;
+use crate::check::flow::blocking_backlog;
+use crate::clients::State;
+use crate::world::World;
+
 /// The rate of a sender that always has a message ready.
 pub const FLOOD: u64 = u64::MAX;
 
-/// The behaviour of a program. Times are in nanoseconds.
+/// How a program stops being a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// It closes its connection.
+    Exit,
+    /// It leaves its cpg group, but keeps its connection and its unread events.
+    Leave,
+}
+
+/// The behaviour of a program. Times are in nanoseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Spec {
     /// Its host.
     pub host: usize,
@@ -20,6 +40,16 @@ pub struct Spec {
     pub count: u64,
     /// When it starts to send.
     pub start: u64,
+    /// It asks for safe delivery.
+    pub safe: bool,
+    /// It sends all its messages from one callback, and reads nothing meanwhile.
+    pub in_callback: bool,
+    /// Time that it spends on each message that it reads.
+    pub read_time: u64,
+    /// From when until when it does not read.
+    pub stall: (u64, u64),
+    /// When and how it ends.
+    pub end: Option<(u64, End)>,
 }
 
 impl Spec {
@@ -33,7 +63,16 @@ impl Spec {
 
     /// A cpg member that sends without end and reads at once.
     pub fn sender(host: usize, group: usize, rate: u64, size: u32) -> Spec {
-        Spec { host, group, evs: false, rate, size, count: u64::MAX, start: Spec::START }
+        Spec { host, group, rate, size, count: u64::MAX, start: Spec::START, ..Spec::default() }
+    }
+
+    pub(super) fn request(&self, payload: Payload) -> Request {
+        let guarantee = if self.safe { Guarantee::Safe } else { Guarantee::Agreed };
+        if self.evs {
+            Request::EvsMcastJoined { guarantee, payload }
+        } else {
+            Request::CpgMcast { guarantee, payload }
+        }
     }
 }
 
@@ -44,6 +83,12 @@ pub struct Stats {
     pub sent: u64,
     /// Bytes delivered to it.
     pub received: u64,
+    /// Its largest backlog from other senders, in bytes.
+    pub peak_backlog: u64,
+    /// Whether it was ever blocked.
+    pub blocked: bool,
+    /// Whether it was ever paced.
+    pub paced: bool,
     /// For each delivery of its messages to any program, the nanoseconds since it first tried to send.
     pub latencies: Vec<u64>,
 }
@@ -57,14 +102,33 @@ impl Stats {
 }
 
 /// A running program. It connects again when its daemon restarts.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Program {
     /// Its behaviour.
     pub spec: Spec,
     /// What it has achieved.
     pub stats: Stats,
+    /// What it has not read.
+    pub unread: Unread,
+    /// What its next message waits for.
+    pub wait: Option<Wait>,
+    /// The daemon has disconnected it.
+    pub evicted: bool,
+    /// When it last read a message.
+    pub read_at: u64,
+    /// When one of its own messages last came back.
+    pub returned_at: u64,
+    /// When its backlog was last large enough to block senders.
+    pub over_at: u64,
+    /// When it was last too small for that.
+    pub under_at: u64,
+    /// It was behind when the daemon last measured it.
+    pub(super) watched: bool,
+    /// When it is ready to read the next message.
+    ready: u64,
+    limits: ReaderLimits,
     /// Its latest connection, as an index of the world's clients.
-    pub client: Option<usize>,
+    client: Option<usize>,
     /// When its next message is due.
     due: u64,
     /// Since when it has tried to send that message.
@@ -72,13 +136,65 @@ pub struct Program {
 }
 
 impl Program {
-    pub(super) fn new(spec: Spec) -> Program {
-        Program { spec, stats: Stats::default(), client: None, due: spec.start, offered: None }
+    pub(super) fn new(spec: Spec, limits: ReaderLimits) -> Program {
+        Program { spec, limits, unread: Unread::new(limits.soft / 16), ..Program::default() }
     }
 
     /// It has a new connection.
     pub(crate) fn attach(&mut self, client: usize, now: u64) {
-        (self.client, self.offered, self.due) = (Some(client), None, self.due.max(now));
+        let (stats, due) = (std::mem::take(&mut self.stats), self.spec.start.max(now));
+        *self = Program { client: Some(client), stats, due, ..Program::new(self.spec, self.limits) };
+    }
+
+    /// Its connection, as an index of the world's clients, while that is open.
+    pub fn connection(&self, world: &World) -> Option<usize> {
+        self.client.filter(|client| {
+            let client = &world.clients[*client];
+            client.life == world.hosts[client.host].life && !matches!(client.state, State::New | State::Gone)
+        })
+    }
+
+    /// A message is delivered to it.
+    pub(super) fn receive(&mut self, len: u64, own: bool, now: u64) {
+        if self.evicted {
+            return;
+        }
+        if self.unread.is_empty() {
+            self.ready = self.ready.max(now);
+        }
+        if own {
+            self.returned_at = now;
+        }
+        self.unread.push(len, own);
+        self.stats.received += len;
+        if self.spec.read_time == 0 && self.unread.level().backlog == 0 {
+            self.read(now, false);
+        }
+        self.stats.peak_backlog = self.stats.peak_backlog.max(self.unread.foreign());
+    }
+
+    /// Reads what it has had time for, or `everything`.
+    pub(super) fn read(&mut self, now: u64, everything: bool) {
+        let Spec { stall: (from, until), in_callback, start, read_time, .. } = self.spec;
+        if (from..until).contains(&now) || (in_callback && now >= start && self.due().is_some()) {
+            self.ready = self.ready.max(now + 1);
+        }
+        while !self.unread.is_empty() && (self.ready <= now || everything) {
+            self.unread.pop();
+            (self.ready, self.read_at) = (self.ready + read_time, now);
+        }
+        if self.unread.foreign() > blocking_backlog(&self.limits) {
+            self.over_at = now;
+        } else {
+            self.under_at = now;
+        }
+    }
+
+    /// The daemon leaves its message waiting.
+    pub(super) fn waits(&mut self, wait: Wait) {
+        self.wait = Some(wait);
+        self.stats.blocked |= wait == Wait::Blocked;
+        self.stats.paced |= wait == Wait::Paced;
     }
 
     /// When its next message is due, if it has one.
@@ -89,10 +205,18 @@ impl Program {
     /// The daemon accepted a message. Returns when it was first offered.
     pub(super) fn accepted(&mut self, now: u64) -> u64 {
         self.stats.sent += 1;
+        self.unread.expect(self.spec.size.into());
         // Even a flood takes time: 200 ns per call and 1 ns per byte, and it is at most 2 ms ahead of the daemon.
         let gap = (1_000_000_000 / self.spec.rate).max(200 + u64::from(self.spec.size));
         let floor = if self.spec.rate == FLOOD { now.saturating_sub(2_000_000) } else { 0 };
         self.due = self.due.max(floor) + gap;
         self.offered.take().unwrap_or(now)
+    }
+}
+
+impl fmt::Display for Program {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Spec { host, group, rate, size, .. } = self.spec;
+        write!(out, "the program on host {host} in group {group} ({rate} x {size} bytes per second)")
     }
 }

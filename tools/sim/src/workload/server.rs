@@ -1,13 +1,23 @@
-//! One iteration of a daemon's event loop over the programs of its host.
+//! One iteration of a daemon's event loop over the programs of its host: report the readers that are behind, then
+//! offer the senders' messages to the node's flow control.
 
-use evensong_proto::{Guarantee, Request};
+use evensong_core::flow::{Admission, Flow, Wait};
+use evensong_core::time::Instant;
+use evensong_proto::Payload;
 
+use super::End;
 use crate::clients::State;
 use crate::queue::Event;
 use crate::world::World;
 
 /// Least time between two iterations that only programs cause, in nanoseconds.
 const BATCH: u64 = 20_000;
+/// Time between two polls of a waiting sender or a reader that is behind, and of a reader that is urgent.
+const POLL: u64 = 1_000_000;
+const POLL_URGENT: u64 = 150_000;
+/// Most messages and bytes of one client in a pass.
+const PASS_MESSAGES: u32 = 128;
+const PASS_BYTES: u32 = 128 * 1024;
 
 /// Serves the programs of one host.
 pub(crate) struct Server<'a> {
@@ -16,15 +26,46 @@ pub(crate) struct Server<'a> {
 }
 
 impl Server<'_> {
-    /// Accepts what is due, and plans the next iteration.
+    /// Does what is due, and plans the next iteration.
     pub fn run(world: &mut World, host: usize) {
-        if !world.workload.programs.is_empty() && !world.quiet {
+        if !world.workload.programs.is_empty() {
             Server { world, host }.serve();
         }
     }
 
     fn serve(&mut self) {
-        while (0..self.world.workload.programs.len()).filter(|program| self.offer(*program)).count() > 0 {}
+        let (host, programs) = (&self.world.hosts[self.host], self.world.workload.programs.len());
+        if host.busy_until > self.world.now + host.slow {
+            return self.wake_at(host.next_look(self.world.now));
+        }
+        let capable = host.is_capable();
+        loop {
+            // The order is fixed, which is the worst case for the scheduler. Hosts without one rotate instead.
+            let first = self.world.workload.first[self.host];
+            let (mut active, mut accepted) = (0, false);
+            for index in (first..programs).chain(0..first) {
+                let Some(client) = self.connection(index) else { continue };
+                self.poll_reader(index, client);
+                let size = self.world.workload.programs[index].spec.size.max(1);
+                let most = if capable { PASS_BYTES.div_ceil(size).min(PASS_MESSAGES) } else { 1 };
+                let sent = (0..most).take_while(|_| self.offer(index).is_some()).count() > 0;
+                if sent && !capable {
+                    self.world.workload.first[self.host] = index + 1;
+                }
+                accepted |= sent;
+                active += usize::from(sent || self.world.workload.programs[index].wait.is_some());
+            }
+            let again = self.flow().is_some_and(|mut flow| flow.end_pass(active));
+            self.world.drain(self.host);
+            if !accepted && !again {
+                return;
+            }
+        }
+    }
+
+    fn flow(&mut self) -> Option<Flow<'_>> {
+        let host = &mut self.world.hosts[self.host];
+        Some(host.daemon.as_mut()?.node.flow(Instant(host.clock.local(self.world.now))))
     }
 
     fn wake_at(&mut self, at: u64) {
@@ -36,30 +77,66 @@ impl Server<'_> {
         }
     }
 
-    fn offer(&mut self, index: usize) -> bool {
-        let world = &mut *self.world;
-        let (program, host, now) = (&mut world.workload.programs[index], &world.hosts[self.host], world.now);
-        let (Some(client), Some(due), Some(daemon)) = (program.client, program.due(), &host.daemon) else {
-            return false;
-        };
-        if program.spec.host != self.host || world.clients[client].state != State::Member || world.wrong.is_some() {
-            return false;
+    /// The program's connection, if it is open and to this daemon.
+    fn connection(&self, index: usize) -> Option<usize> {
+        let program = &self.world.workload.programs[index];
+        (program.spec.host == self.host && self.world.wrong.is_none()).then(|| program.connection(self.world))?
+    }
+
+    fn poll_reader(&mut self, index: usize, client: usize) {
+        let (now, quiet) = (self.world.now, self.world.quiet);
+        let program = &mut self.world.workload.programs[index];
+        program.read(now, quiet);
+        let end = program.spec.end.filter(|(at, _)| *at <= now && !quiet).map(|(_, end)| end);
+        if program.evicted || end == Some(End::Exit) {
+            return self.world.disconnect(client);
         }
+        let level = program.unread.level();
+        if (std::mem::replace(&mut program.watched, level.behind) || level.behind)
+            && self.world.hosts[self.host].is_capable()
+        {
+            let id = self.world.clients[client].id;
+            let urgent = self.flow().is_some_and(|mut flow| flow.report(id, level).urgent);
+            self.world.drain(self.host);
+            self.wake_at(now + if urgent { POLL_URGENT } else { POLL });
+        }
+        if end == Some(End::Leave) && self.world.clients[client].state == State::Member {
+            self.world.leave(client);
+        }
+    }
+
+    /// Sends the program's next message if it is due and the node accepts it.
+    fn offer(&mut self, index: usize) -> Option<()> {
+        let (client, now) = (self.connection(index)?, self.world.now);
+        let program = &mut self.world.workload.programs[index];
+        program.wait = None;
+        let sends = self.world.clients[client].state == State::Member && !self.world.quiet && !program.evicted;
+        let (due, spec) = (program.due().filter(|_| sends)?, program.spec);
         if due > now {
             self.wake_at(due);
-            return false;
+            return None;
         }
         program.offered.get_or_insert(now);
-        if !daemon.node.has_room() && program.spec.rate.saturating_mul(program.spec.size.into()) > 20_000 {
-            return false;
+        let (host, id) = (&self.world.hosts[self.host], self.world.clients[client].id);
+        let wait = if host.is_capable() {
+            match self.flow()?.admit(id, &spec.request(Payload::Caller { key: 0, len: spec.size }), || false) {
+                Admission::Accept => None,
+                Admission::Wait(wait) => Some(wait),
+                Admission::Refuse => panic!("a message that the library has accepted was refused"),
+            }
+        } else {
+            (!host.daemon.as_ref()?.node.has_room()).then_some(Wait::Turn)
+        };
+        if let Some(wait) = wait {
+            self.world.workload.programs[index].waits(wait);
+            if wait != Wait::Turn {
+                self.wake_at(now + POLL);
+            }
+            return None;
         }
-        let (offered, spec, guarantee) = (program.accepted(now), program.spec, Guarantee::Agreed);
-        world.workload.origins.resize(world.checker.messages.len(), None);
-        world.workload.origins.push(Some((index, offered)));
-        world.put(client, spec.size, world.clients[client].groups, false, |payload| match spec.evs {
-            true => Request::EvsMcastJoined { guarantee, payload },
-            false => Request::CpgMcast { guarantee, payload },
-        });
-        true
+        self.world.workload.accept(index, self.world.checker.messages.len(), now);
+        let groups = self.world.clients[client].groups;
+        self.world.put(client, spec.size, groups, spec.safe, |payload| spec.request(payload));
+        Some(())
     }
 }

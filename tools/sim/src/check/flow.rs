@@ -1,0 +1,181 @@
+//! Flow control, judged from what the programs of the workload experience.
+
+use evensong_core::config::ReaderLimits;
+use evensong_core::flow::Wait;
+
+use super::{wrong, Checked, Property};
+use crate::clients::State;
+use crate::options::Options;
+use crate::workload::Program;
+use crate::world::World;
+
+/// Nanoseconds between two audits.
+pub const AUDIT_EVERY: u64 = 10_000_000;
+
+/// The history of one sender.
+#[derive(Clone, Copy, Debug, Default)]
+struct Watch {
+    /// When it last had nothing to send, or a valid reason to wait.
+    excused: u64,
+    /// When a reader of its group was last over the soft limit.
+    pressed: u64,
+    /// Its count of messages when it was first seen blocked, and the bytes that it had received by then.
+    blocked_at: Option<(u64, u64)>,
+}
+
+/// Audits a run periodically.
+#[derive(Debug, Default)]
+pub struct Auditor {
+    /// The number of configurations when all nodes first shared a ring.
+    formed: Option<usize>,
+    /// How long a sender may go without progress or a reason.
+    patience: u64,
+    watches: Vec<Watch>,
+}
+
+impl Auditor {
+    /// A sender's patience is one second plus two turns of every sender on the slowest link.
+    pub fn new(options: &Options) -> Auditor {
+        let sizes = || options.programs.iter().filter(|spec| spec.rate > 0).map(|spec| u64::from(spec.size));
+        let bytes = 2 * sizes().count() as u64 * sizes().max().unwrap_or(0);
+        let nodes = options.ids.len() as u64;
+        let on_link = options.shapes.iter().map(|reshape| reshape.shape.time_for(bytes * (nodes - 1))).max();
+        let frames = bytes / u64::from(options.frame_size);
+        let rotations = frames / u64::from(options.totem.max_messages.unwrap_or(17).min(17));
+        let on_ring = frames * options.slow + rotations * nodes * (options.link.delay + options.link.jitter);
+        let patience = 1_000_000_000 + on_link.unwrap_or(0) + on_ring;
+        Auditor { formed: None, patience, watches: vec![Watch::default(); options.programs.len()] }
+    }
+
+    /// Checks the membership, all backlogs and all senders.
+    pub fn audit(&mut self, world: &World) -> Checked {
+        let (missing, configs) = (world.missing_ring(), world.checker.configs.len());
+        if world.options.steady && self.formed.is_some_and(|formed| formed != configs || missing.is_some()) {
+            let text = missing.unwrap_or_else(|| "a new ring has formed".to_owned());
+            return wrong(Property::StableMembership, format!("under load alone, {text}"));
+        }
+        if missing.is_none() {
+            self.formed = Some(configs);
+        }
+        let disturbed = missing.is_some()
+            || !world.network.is_whole()
+            || world.hosts.iter().any(|host| host.busy_until > world.now + host.slow)
+            || may_hold_token(world);
+        for (program, watch) in world.workload.programs.iter().zip(&mut self.watches) {
+            check_backlog(world, program)?;
+            let level = program.unread.level();
+            let must_read = level.own > 0 && level.backlog + level.in_flight >= world.options.readers.hard;
+            if must_read || !is_member(world, program) {
+                *watch = Watch { excused: world.now, pressed: world.now, blocked_at: None };
+                continue;
+            }
+            if disturbed {
+                (watch.excused, watch.pressed) = (world.now, world.now);
+            }
+            watch.check_progress(world, program, self.patience)?;
+            watch.check_overtaking(world, program)?;
+        }
+        Ok(())
+    }
+}
+
+impl Watch {
+    fn check_progress(&mut self, world: &World, sender: &Program, patience: u64) -> Checked {
+        for reader in group_of(world, sender).filter(|reader| world.hosts[reader.spec.host].is_capable()) {
+            if is_member(world, reader) && world.now - reader.over_at <= AUDIT_EVERY {
+                self.pressed = world.now;
+                self.excused = self.excused.max(reader.read_at).max(reader.under_at);
+            }
+        }
+        if sender.wait.is_none() && sender.unread.level().in_flight == 0 {
+            self.excused = world.now;
+        }
+        if sender.wait == Some(Wait::Blocked) && world.now - self.pressed > patience {
+            return wrong(Property::Backpressure, format!("{sender} is blocked, but no reader is over its limit"));
+        }
+        let since = self.excused.max(sender.returned_at);
+        // A reader that does not read may block it for the timeout, which starts and ends with a message each.
+        let stalled = if self.pressed > since { world.options.readers.timeout.0 + patience } else { 0 };
+        if world.now - since > patience + stalled {
+            let (ms, wait) = ((world.now - since) / 1_000_000, sender.wait);
+            return wrong(Property::Starvation, format!("{sender} has made no progress for {ms} ms ({wait:?})"));
+        }
+        Ok(())
+    }
+
+    /// A slow reader must not block one sender while others go on.
+    fn check_overtaking(&mut self, world: &World, sender: &Program) -> Checked {
+        let (stats, limits) = (&sender.stats, &world.options.readers);
+        self.blocked_at.take_if(|(sent, _)| *sent != stats.sent);
+        if sender.wait != Some(Wait::Blocked) {
+            return Ok(());
+        }
+        let passed = stats.received - self.blocked_at.get_or_insert((stats.sent, stats.received)).1;
+        if passed > limits.hard + 3 * limits.slack {
+            return wrong(Property::Starvation, format!("{sender} was blocked while its group carried {passed} bytes"));
+        }
+        Ok(())
+    }
+}
+
+fn is_member(world: &World, program: &Program) -> bool {
+    program.connection(world).is_some_and(|client| world.clients[client].state == State::Member)
+}
+
+fn group_of<'a>(world: &'a World, program: &Program) -> impl Iterator<Item = &'a Program> {
+    let group = (program.spec.group, program.spec.evs);
+    world.workload.programs.iter().filter(move |other| (other.spec.group, other.spec.evs) == group)
+}
+
+/// Whether a reader is near the hard limit in a ring where not every sender can be told.
+fn may_hold_token(world: &World) -> bool {
+    let near =
+        |program: &Program| is_member(world, program) && program.unread.foreign() > world.options.readers.hard / 2;
+    world.hosts.iter().any(|host| !host.is_capable()) && world.workload.programs.iter().any(near)
+}
+
+/// Backpressure stops a backlog near the soft limit. That of a client that also sends may approach the hard limit.
+fn check_backlog(world: &World, reader: &Program) -> Checked {
+    let capable = |program: &Program| world.hosts[program.spec.host].is_capable();
+    let ReaderLimits { soft, hard, slack, .. } = world.options.readers;
+    // After a merge, senders learn of a hold only with the new ring's first messages.
+    let told = world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
+    let limit = match (told, reader.spec.rate) {
+        (true, 0) => soft + slack,
+        (true, _) => hard / 4 * 3 + slack,
+        (false, _) => hard + 2 * slack,
+    };
+    let (foreign, own) = (reader.stats.peak_backlog, reader.unread.level().own);
+    if capable(reader) && (foreign > limit || own > hard + slack) {
+        let text = format!("the backlog of {reader} reached {foreign} bytes of {limit}, and {own} of its own");
+        return wrong(Property::BoundedBacklog, text);
+    }
+    Ok(())
+}
+
+/// The backlog from which a reader may be blocking senders: the soft limit less its hysteresis.
+pub fn blocking_backlog(limits: &ReaderLimits) -> u64 {
+    limits.soft - limits.soft / 16
+}
+
+/// A node disconnects a client. Clients that are not programs read at once.
+pub fn check_disconnect(program: Option<&Program>, limits: &ReaderLimits, now: u64, reason: &str) -> Checked {
+    let Some(program) = program else {
+        return wrong(Property::Disconnect, format!("a client without unread events was disconnected: {reason}"));
+    };
+    let (backlog, stalled) = (program.unread.foreign(), now - program.read_at.max(program.under_at));
+    if backlog > limits.hard || (backlog > blocking_backlog(limits) && stalled >= limits.timeout.0) {
+        return Ok(());
+    }
+    let ms = stalled / 1_000_000;
+    let text = format!("{program} was disconnected with a backlog of {backlog} bytes after {ms} ms: {reason}");
+    wrong(Property::Disconnect, text)
+}
+
+/// Once every reader has caught up or is gone, no node may know of a hold.
+pub fn check_released(world: &World) -> Checked {
+    match world.hosts.iter().find(|host| host.daemon.as_ref().is_some_and(|daemon| daemon.node.has_holds())) {
+        Some(host) => wrong(Property::Backpressure, format!("a hold on node {} has outlived its reader", host.id.0)),
+        None => Ok(()),
+    }
+}

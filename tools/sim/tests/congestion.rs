@@ -1,0 +1,97 @@
+//! Load on slow links. In every test the auditor also requires an unchanged membership and progress of all senders.
+
+use evensong_sim::measure::Totals;
+use evensong_sim::options::{Options, Reshape};
+use evensong_sim::scenario::Scenario;
+use evensong_sim::shaper::{Shape, Side};
+use evensong_sim::workload::{Spec, FLOOD};
+
+const DEEP_KB: u64 = 20_000;
+
+fn all_links(side: Side, mbit: u64, queue_kb: u64) -> Reshape {
+    Reshape { at: 0, host: None, side, shape: Shape { mbit, queue: queue_kb << 10, burst: 32 << 10 } }
+}
+
+fn shaped(nodes: usize, programs: Vec<Spec>, links: Reshape) -> Options {
+    Options { shapes: vec![links], ..Options::with_programs(nodes, programs) }
+}
+
+#[test]
+fn a_burst_on_slow_links_keeps_the_ring() {
+    for (nodes, mbit, token, plain_hosts) in [(5, 10, 3000, 0), (5, 10, 1000, 0), (5, 100, 1000, 0), (3, 10, 1000, 1)] {
+        let programs = (0..nodes).map(|host| Spec { count: 1, ..Spec::sender(host, 1, 1, 1_000_000) }).collect();
+        let mut options = Options { plain_hosts, ..shaped(nodes, programs, all_links(Side::Uplink, mbit, DEEP_KB)) };
+        options.totem.token = Some(token);
+        let scenario = Scenario::loaded(options, 250_000 / mbit);
+        assert_eq!(Totals::of(&scenario.world).token_losses, 0);
+        (0..nodes).for_each(|host| assert_eq!(scenario.program(host).stats.received, nodes as u64 * 1_000_000));
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_shallow_switch_queue_is_not_overrun() {
+    for (mbit, queue_kb, size) in [(100, 128, 60_000), (10, 64, 1000), (1000, 256, 20_000)] {
+        let programs = vec![Spec::sender(0, 1, FLOOD, size), Spec::reader(2, 1), Spec::sender(2, 2, 20, 100)];
+        let mut options = shaped(3, programs, all_links(Side::Port, mbit, queue_kb));
+        let adaptive = Scenario::loaded(options.clone(), 150_000 / mbit);
+        (options.totem.window_size, options.totem.max_messages) = (Some(50), Some(17));
+        let fixed = Scenario::loaded(options, 150_000 / mbit);
+        let totals = Totals::of(&adaptive.world);
+        assert!(totals.dropped * 10 < totals.frames, "{mbit} Mbit/s: {totals:?}");
+        let [bytes, corosync] = [&adaptive, &fixed].map(|scenario| scenario.program(1).stats.received);
+        assert!(bytes * 100 > corosync * 95, "{mbit} Mbit/s: {bytes} bytes, {corosync} with corosync's window");
+        let latency = adaptive.program(2).stats.latency_ms(99);
+        assert!(latency < 100.0, "{mbit} Mbit/s: the other group waits {latency} ms");
+        adaptive.end();
+    }
+}
+
+#[test]
+fn a_link_that_suddenly_slows_down_keeps_the_ring() {
+    for side in [Side::Uplink, Side::Port] {
+        let programs = (0..3).map(|host| Spec::sender(host, 1, FLOOD, 10_000)).collect();
+        let mut options = shaped(3, programs, all_links(side, 1000, DEEP_KB));
+        options.shapes.push(Reshape { at: Spec::START + 200_000_000, ..all_links(side, 10, DEEP_KB) });
+        let scenario = Scenario::loaded(options, 4000);
+        assert_eq!(Totals::of(&scenario.world).token_losses, 0);
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_small_receive_buffer_is_not_overrun() {
+    let mut options = Options::with_programs(3, vec![Spec::sender(2, 1, FLOOD, 1000), Spec::reader(0, 1)]);
+    (options.slow_hosts, options.slow, options.socket_buffer) = (2, 5000, 128 << 10);
+    let scenario = Scenario::loaded(options, 200);
+    let totals = Totals::of(&scenario.world);
+    assert!(totals.frames > 20_000 && totals.dropped == 0, "{totals:?}");
+    scenario.end();
+}
+
+#[test]
+fn a_busy_sender_does_not_starve_its_node() {
+    for (max_messages, plain_hosts, evs) in [(Some(20), 0, false), (None, 1, false), (None, 0, true)] {
+        let pair = |host| [Spec::sender(host, 1, 1000, 20_000), Spec { evs, ..Spec::sender(host, 2, 20, 100) }];
+        let mut options = shaped(2, (0..2).flat_map(pair).collect(), all_links(Side::Uplink, 100, DEEP_KB));
+        (options.totem.max_messages, options.plain_hosts) = (max_messages, plain_hosts);
+        let scenario = Scenario::loaded(options, 1990);
+        for light in [1, 3].map(|index| &scenario.program(index).stats) {
+            assert_eq!(light.sent, 40);
+            assert!(light.latency_ms(100) < 50.0, "{} ms", light.latency_ms(100));
+        }
+        scenario.end();
+    }
+}
+
+#[test]
+fn flooding_clients_and_nodes_share_the_link() {
+    for hosts in [[0, 0, 0], [0, 1, 2]] {
+        let sizes = [100_000, 20_000, 3000];
+        let programs = (0..3).map(|at| Spec::sender(hosts[at], at + 1, FLOOD, sizes[at])).collect();
+        let scenario = Scenario::loaded(shaped(3, programs, all_links(Side::Port, 100, DEEP_KB)), 1000);
+        let bytes = [0, 1, 2].map(|index| scenario.program(index).stats.received);
+        assert!(bytes.iter().all(|share| share * 4 > bytes.iter().sum()), "hosts {hosts:?}: {bytes:?}");
+        scenario.end();
+    }
+}

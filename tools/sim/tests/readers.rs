@@ -1,0 +1,159 @@
+//! Slow and stalled readers. In every test the auditor also bounds the backlogs and judges each disconnect.
+
+use evensong_core::config::ReaderLimits;
+use evensong_core::time::Span;
+use evensong_sim::options::Options;
+use evensong_sim::scenario::Scenario;
+use evensong_sim::workload::{End, Spec, FLOOD};
+
+const MILLI: u64 = 1_000_000;
+const SMALL: ReaderLimits =
+    ReaderLimits { soft: 1 << 20, hard: 4 << 20, slack: 1 << 20, timeout: Span::from_millis(1000) };
+
+fn with_defaults(programs: &[Spec]) -> Options {
+    let mut options = Options::with_programs(3, programs.to_vec());
+    options.link.delay = MILLI / 4;
+    options
+}
+
+fn with_small_limits(programs: &[Spec]) -> Options {
+    Options { readers: SMALL, ..with_defaults(programs) }
+}
+
+/// A reader on host 1 that does not read for the first `ms` of the load.
+fn stalled(ms: u64) -> Spec {
+    Spec { stall: (Spec::START, Spec::START + ms * MILLI), ..Spec::reader(1, 1) }
+}
+
+/// A reader on host 1 that takes 200 messages per second.
+fn slow() -> Spec {
+    Spec { read_time: 5 * MILLI, ..Spec::reader(1, 1) }
+}
+
+fn has_holds(scenario: &Scenario, host: usize) -> bool {
+    scenario.world.hosts[host].daemon.as_ref().is_some_and(|daemon| daemon.node.has_holds())
+}
+
+#[test]
+fn nobody_waits_for_a_stalled_reader_below_the_soft_limit() {
+    for (host, incapable) in [(1, None), (0, None), (0, Some(0))] {
+        let programs = [stalled(15_000), Spec { count: 3000, ..Spec::sender(host, 1, 200, 10_000) }];
+        let scenario = Scenario::loaded(Options { incapable, ..with_defaults(&programs) }, 15_100);
+        let (reader, sender) = (scenario.program(0), &scenario.program(1).stats);
+        assert!(reader.stats.peak_backlog > 20_000_000);
+        assert_eq!(reader.unread.level().read, 30_000_000);
+        assert!(!sender.blocked && sender.latency_ms(100) < 5.0, "{} ms", sender.latency_ms(100));
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_slow_reader_does_not_delay_other_groups() {
+    let default = ReaderLimits::default();
+    for (readers, incapable) in [(default, None), (default, Some(0)), (SMALL, None), (SMALL, Some(2))] {
+        let programs = [slow(), Spec::sender(0, 1, 500, 10_000), Spec::sender(2, 2, 20, 100)];
+        let scenario = Scenario::loaded(Options { readers, incapable, ..with_defaults(&programs) }, 4990);
+        assert!(scenario.program(0).unread.level().read > 9_900_000, "the reader is kept busy");
+        assert_eq!(scenario.program(1).stats.blocked, readers == SMALL);
+        let light = &scenario.program(2).stats;
+        assert!(light.sent == 100 && light.latency_ms(100) < 5.0, "{} ms", light.latency_ms(100));
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_blocking_reader_is_disconnected_only_after_the_timeout() {
+    for (host, evs) in [(0, false), (1, false), (0, true)] {
+        for (ms, evicted) in [(1000, false), (1500, true)] {
+            let programs = [stalled(ms), Spec { count: 1000, ..Spec::sender(host, 1, 1000, 10_000) }];
+            let scenario = Scenario::loaded(with_small_limits(&programs.map(|spec| Spec { evs, ..spec })), 2000);
+            let sender = &scenario.program(1).stats;
+            assert_eq!((scenario.program(0).evicted, sender.blocked, sender.sent), (evicted, true, 1000));
+            scenario.end();
+        }
+    }
+}
+
+#[test]
+fn a_fast_reader_paces_a_flood() {
+    let programs = [Spec { read_time: MILLI / 10, ..Spec::reader(0, 1) }, Spec::sender(0, 1, FLOOD, 10_000)];
+    let scenario = Scenario::loaded(Options::with_programs(1, programs.to_vec()), 300);
+    let (reader, sender) = (scenario.program(0), &scenario.program(1).stats);
+    assert!(sender.paced && !sender.blocked);
+    assert!(reader.unread.level().read > 29_000_000 && reader.stats.peak_backlog < 8 << 20);
+    scenario.end();
+}
+
+#[test]
+fn clients_send_from_their_callbacks_up_to_the_hard_limit() {
+    for (senders, count, sent) in [(1, 400, 400..=400), (2, 200, 200..=200), (1, 1000, 420..=430)] {
+        let sender = |host| Spec { in_callback: true, count, ..Spec::sender(host, 1, 1000, 10_000) };
+        let scenario = Scenario::loaded(with_small_limits(&(0..senders).map(sender).collect::<Vec<_>>()), 3000);
+        for program in &scenario.world.workload.programs {
+            assert!(!program.evicted && sent.contains(&program.stats.sent), "{} of {count}", program.stats.sent);
+        }
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_sender_that_cannot_be_told_neither_evicts_a_slow_reader_nor_starves_its_group() {
+    for size in [10_000, 300_000] {
+        let reader = Spec { read_time: 500 * u64::from(size), ..slow() };
+        let programs = [reader, Spec::sender(0, 1, 10_000_000 / u64::from(size), size), Spec::sender(2, 1, 20, 100)];
+        let scenario = Scenario::loaded(Options { incapable: Some(0), ..with_small_limits(&programs) }, 8000);
+        let (reader, light) = (scenario.program(0), &scenario.program(2).stats);
+        assert!(!reader.evicted && reader.stats.peak_backlog > SMALL.hard / 2, "{size} bytes");
+        assert!(light.sent > 140, "{} of 160 messages", light.sent);
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_hold_ends_when_its_reader_exits_or_leaves() {
+    for end in [End::Exit, End::Leave] {
+        let reader = Spec { end: Some((Spec::START + 400 * MILLI, end)), ..stalled(60_000) };
+        let mut scenario = Scenario::loaded(with_small_limits(&[reader, Spec::sender(0, 1, 500, 10_000)]), 390);
+        assert!(has_holds(&scenario, 0));
+        scenario.run(300);
+        assert!(!has_holds(&scenario, 0) && !scenario.program(0).evicted, "{end:?}");
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_hold_ends_with_a_partition_and_returns_with_the_merge() {
+    let mut options = with_small_limits(&[stalled(60_000), Spec::sender(0, 1, 200, 10_000)]);
+    (options.steady, options.readers.timeout) = (false, Span::from_millis(60_000));
+    let mut scenario = Scenario::loaded(options, 1000);
+    assert!(has_holds(&scenario, 0));
+    scenario.part(&[&[0, 2], &[1]]);
+    scenario.run(3000);
+    assert!(!has_holds(&scenario, 0));
+    scenario.heal();
+    scenario.wait_for_one_ring(scenario.settle_ms());
+    scenario.run(10);
+    assert!(has_holds(&scenario, 0));
+    scenario.end();
+}
+
+/// Behind a safe message, the hold is delivered in the transitional configuration that its node has already left.
+#[test]
+fn a_hold_does_not_survive_a_quick_restart_of_its_node() {
+    for delay in (0..12).map(|step| step * MILLI / 4) {
+        let programs = [
+            stalled(60_000),
+            Spec { count: 120, ..Spec::sender(0, 1, 2000, 10_000) },
+            Spec { safe: true, count: 500, ..Spec::sender(2, 2, 5000, 100) },
+        ];
+        let mut scenario = Scenario::loaded(Options { steady: false, ..with_small_limits(&programs) }, 50);
+        while scenario.program(0).unread.foreign() <= SMALL.soft {
+            assert!(scenario.world.now < 2 * Spec::START, "the backlog passes the soft limit");
+            scenario.run(1);
+        }
+        scenario.world.run_until(scenario.world.now + delay);
+        scenario.kill(1);
+        scenario.start(1);
+        scenario.end();
+    }
+}
