@@ -16,6 +16,12 @@ const RESIDENT_MAX: u64 = 200 << 10;
 /// What it may keep more than at its start once all are gone.
 const LEFT_MAX: u64 = 16 << 10;
 
+/// A daemon that blocks senders after 2 MiB of backlog.
+fn with_small_backlogs(timeout_ms: u32) -> Daemon {
+    let limits = format!("reader_timeout_ms: {timeout_ms}; reader_backlog_soft: 2M; reader_backlog_max: 32M");
+    Setup::default().config(&config(&limits)).start()
+}
+
 /// Watches the daemon's memory until something holds; returns the most that was seen.
 fn most_resident(daemon: &Daemon, patience: Duration, mut holds: impl FnMut() -> bool) -> u64 {
     let mut most = 0;
@@ -73,18 +79,20 @@ fn case_b09_one_who_sleeps_too_long_finds_its_stream_without_a_gap_and_then_an_e
 
 #[test]
 fn one_who_does_not_read_what_it_sends_itself_is_told_to_try_again_and_stays() {
-    let daemon = Setup::default().config(&config("reader_timeout_ms: 500")).start();
+    let daemon = with_small_backlogs(500);
     let watcher = member(&daemon, &["other", "quiet=1"]);
     let deaf = member(&daemon, &["own", "deaf=1", "send=10000"]);
     std::thread::sleep(Duration::from_secs(2)); // four times as long as others would have to wait
     assert!(daemon.resident_kib() < RESIDENT_MAX, "{} KiB", daemon.resident_kib());
+    logged(&daemon, &format!("process {} cannot send until it has read its own backlog", deaf.pid()));
+    assert!(!daemon.log().contains("closed:"), "{}", daemon.log());
     drop(deaf);
     assert_eq!(watcher.finish().code(), Some(0));
 }
 
 #[test]
 fn a_daemon_that_nobody_waits_for_any_more_is_idle() {
-    let daemon = Setup::default().config(&config("reader_timeout_ms: 500")).start();
+    let daemon = with_small_backlogs(500);
     let _deaf = member(&daemon, &["held", "deaf=1"]);
     let mut sender = member(&daemon, &["held", "send=10000", "quiet=1"]);
     std::thread::sleep(Duration::from_millis(200)); // it is held back by now
@@ -104,7 +112,7 @@ fn a_daemon_that_nobody_waits_for_any_more_is_idle() {
 
 #[test]
 fn many_who_do_not_read_do_not_make_it_worse() {
-    let daemon = Setup::default().config(&config("reader_timeout_ms: 500")).start();
+    let daemon = with_small_backlogs(500);
     let at_start = daemon.resident_kib();
     let deaf: Vec<_> = (0..10).map(|_| member(&daemon, &["held", "deaf=1"])).collect();
     let healthy = member(&daemon, &["held", "quiet=1"]);
@@ -127,7 +135,7 @@ fn many_who_do_not_read_do_not_make_it_worse() {
 
 #[test]
 fn other_groups_keep_going_while_one_is_held_back() {
-    let daemon = Setup::default().config(&config("reader_timeout_ms: 3000")).start();
+    let daemon = with_small_backlogs(3000);
     let rate = |seconds: u64| {
         let free = member(&daemon, &["free", "send=1000", "quiet=1"]);
         std::thread::sleep(Duration::from_secs(seconds));
@@ -150,7 +158,7 @@ fn other_groups_keep_going_while_one_is_held_back() {
 #[test]
 fn what_a_sender_left_behind_is_delivered_when_the_one_it_waited_for_is_gone() {
     const COUNT: u64 = 1000; // of 10 kB: more than the deaf one's ring holds, less than both rings do
-    let daemon = Setup::default().config(&config("reader_timeout_ms: 3000")).start();
+    let daemon = with_small_backlogs(3000);
     let healthy = member(&daemon, &["held", "quiet=1"]);
     let deaf = member(&daemon, &["held", "deaf=1"]);
     let mut sender = member(&daemon, &["held", "send=10000", "count=1000", "deaf=1", "quiet=1"]);
