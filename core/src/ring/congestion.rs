@@ -62,8 +62,8 @@ pub(super) struct Congestion {
     window: u64,
     /// Duration of a rotation without load.
     base: Option<Span>,
-    /// The previous rotation exceeded the delay target.
-    late: bool,
+    /// The windows that would have met the delay target in the last full rotations.
+    fitting: [u64; 4],
     /// When the load last came close to the window.
     validated: Instant,
     /// The last message of a light sender, and until when the next is expected.
@@ -113,7 +113,7 @@ impl Congestion {
             bounds,
             window: bounds.initial(),
             base: None,
-            late: false,
+            fitting: [u64::MAX; 4],
             validated: Instant(0),
             light_at: None,
             shared_until: Instant(0),
@@ -208,14 +208,18 @@ impl Congestion {
         // Delay takes the window below corosync's only when the token timeout is at risk.
         let floor = if filled { scale(used, timeout.0 / 4, delay) } else { self.window };
         let fitting = scale(used, target, delay).max(floor.min(self.bounds.initial()));
-        let late = delay > target;
+        if filled {
+            self.fitting.rotate_right(1);
+            self.fitting[0] = fitting;
+        }
         if fitting >= self.window {
             self.window = self.window.max(fitting.min(used + used / 2));
-        } else if late && (self.late || delay > 8 * target.max(DELAY_TARGET.0) || delay > timeout.0 / 4) {
-            // A single, moderately late rotation is usually a scheduling delay or a retransmitted token.
+        } else if delay > (8 * target.max(DELAY_TARGET.0)).min(timeout.0 / 4) {
             self.window = fitting;
+        } else if filled {
+            // A slow link delays every rotation; a busy CPU or a lost token only some.
+            self.window = self.window.min(self.fitting.into_iter().fold(0, u64::max));
         }
-        self.late = late;
         self.window = self.window.clamp(WINDOW_MIN * frame, self.limit.max(WINDOW_MIN * frame));
     }
 

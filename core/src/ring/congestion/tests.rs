@@ -142,8 +142,8 @@ fn a_light_sender_shortens_rotations_for_a_while() {
     let mut link = Link::lan(20_000);
     link.flood(50);
     link.congestion.on_light_sender(link.now);
-    link.flood(2);
-    assert!(link.flood(40).0 <= link.base.0 + DELAY_TARGET_SHARED.0);
+    link.flood(4);
+    assert!(link.flood(30).0 <= link.base.0 + DELAY_TARGET_SHARED.0);
     link.flood(1000);
     assert_eq!(link.visit(), 1000);
 }
