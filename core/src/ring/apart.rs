@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use evensong_proto::ids::{NodeId, RingId};
 
+use super::backoff::Announce;
 use super::forming::Forming;
 use super::timers::Timer;
 use super::{Outputs, Ring};
@@ -134,6 +135,11 @@ impl<M> Ring<M> {
         if !self.apart.own.is_empty() || !self.apart.others.is_empty() {
             Surroundings { strangers: self.apart.heard(now), members: self.members.clone() }.encode(&mut out);
             self.apart.said_at = Some(now);
+        }
+        match self.backoff.announce(now) {
+            Announce::Normal => {}
+            Announce::Probe => out.resize(out.len().max(self.full_frame()), 0),
+            Announce::Silent => return,
         }
         Self::send(outputs, NodeId(0), Bytes::from(out));
     }

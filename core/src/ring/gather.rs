@@ -42,7 +42,7 @@ impl<M> Ring<M> {
 
     /// The same, without a word yet.
     fn begin_gather(&mut self, now: Instant) {
-        for timer in [Timer::Token, Timer::TokenRetransmit, Timer::Hold, Timer::Heartbeat] {
+        for timer in [Timer::Token, Timer::TokenRetransmit, Timer::Hold, Timer::Pace, Timer::Heartbeat] {
             self.timers.stop(timer);
         }
         self.timers.stop(Timer::MergeDetect);
@@ -50,6 +50,10 @@ impl<M> Ring<M> {
         self.counters.gathered += 1;
         self.counters.gathered_in_vain += 1;
         self.flow.held = None;
+        if let Some(member) = self.stall.end() {
+            let peers = if member == self.me { self.ring_members().to_vec() } else { vec![member] };
+            self.backoff.stalled(peers.into_iter().filter(|node| *node != self.me), now);
+        }
         match self.state {
             State::Commit(_) | State::Recovery(_) => self.forming.again(now),
             _ => self.forming.begin(self.me, &self.members, now),
@@ -198,6 +202,7 @@ impl<M> Ring<M> {
         self.seen_seq = number::follow(self.seen_seq, join.ring_seq);
         let is_current = |members: &[NodeId]| members.contains(&join.from) && join.ring_seq >= self.ring.seq;
         let counts = match &self.state {
+            State::Operational if self.backoff.ignores_join(join, self.me, now) => false,
             // A node of the original joins for any sign of life of a ring that it cannot be on.
             State::Operational if hearing.is_none() && self.apart.says_nothing(join, self.me) => false,
             State::Operational => self.is_worth_a_new_ring(join, now),

@@ -38,6 +38,7 @@ impl<M> Ring<M> {
         let together: Vec<NodeId> = self.members.iter().copied().filter(|node| *node == self.me).collect();
         let delivered = self.window.delivered();
         self.flow = Flow::new(self.rules.start());
+        self.backoff.installed(&[self.me], now);
         self.set_apart(&[self.me], now, outputs);
         self.change_over(vec![self.me], &together, delivered, outputs);
         self.window = Window::behind(self.rules.start());
@@ -51,6 +52,7 @@ impl<M> Ring<M> {
     pub(super) fn install(&mut self, recovery: Recovery<M>, now: Instant, outputs: &mut Outputs) {
         let Recovery { members, together, delivered, mut window, .. } = recovery;
         self.unwrap_copies(&mut window);
+        self.backoff.installed(&members, now);
         self.set_apart(&members, now, outputs);
         self.change_over(members, &together, delivered, outputs);
         self.window = window;

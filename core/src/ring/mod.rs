@@ -12,6 +12,7 @@
 //! messages, in their place in the order.
 
 mod apart;
+mod backoff;
 mod commit;
 mod confchg;
 mod congestion;
@@ -27,6 +28,7 @@ mod queue;
 mod recovery;
 mod settings;
 mod sound;
+mod stall;
 mod timers;
 mod visit;
 mod window;
@@ -40,6 +42,7 @@ use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
 use self::apart::Apart;
+use self::backoff::Backoff;
 use self::congestion::{Bounds, Congestion};
 use self::flow::Flow;
 use self::forming::Forming;
@@ -48,6 +51,7 @@ use self::notices::{Leaves, RetransmitLog};
 use self::operational::Content;
 use self::queue::Queue;
 use self::recovery::Recovery;
+use self::stall::Stall;
 use self::timers::{Timer, Timers};
 use self::window::{Entry, Window};
 use crate::config::{payload_limit, NodeConfig, TotemConfig};
@@ -57,7 +61,7 @@ use crate::run::Run;
 use crate::seq::Seq;
 pub use crate::stats::RingCounters;
 use crate::time::Instant;
-use crate::wire::frame::{FrameHeader, FrameType};
+use crate::wire::frame::{FrameHeader, FrameType, MCAST_HEADER};
 
 /// What the outputs of the ring go into.
 type Outputs = VecDeque<Output>;
@@ -147,6 +151,8 @@ pub struct Ring<M> {
     member_ring: RingId,
     forming: Forming,
     apart: Apart,
+    stall: Stall,
+    backoff: Backoff,
     /// When this node last sent a join.
     said_at: Instant,
     flow: Flow,
@@ -207,6 +213,8 @@ impl<M> Ring<M> {
             member_ring: ring,
             forming: Forming::default(),
             apart: Apart::default(),
+            stall: Stall::default(),
+            backoff: Backoff::default(),
             said_at: Instant(0),
             flow: Flow::new(Seq(0)),
             window: Window::default(),
@@ -291,11 +299,18 @@ impl<M> Ring<M> {
             FrameType::CommitToken => self.on_commit(CommitToken::decode(frame, order).ok()?, now, outputs),
             FrameType::MergeDetect => {
                 let found = frame::decode_merge_detect(frame, order).ok()?;
-                self.on_merge_detect(found, Surroundings::decode(frame, order).as_ref(), now, outputs);
+                if !self.backoff.ignores(found.0, frame.len() >= self.full_frame(), now) {
+                    self.on_merge_detect(found, Surroundings::decode(frame, order).as_ref(), now, outputs);
+                }
             }
             FrameType::HoldCancel => self.on_hold_cancel(frame::decode_hold_cancel(frame, order).ok()?, now, outputs),
         }
         Some(())
+    }
+
+    /// Size of a full data frame.
+    fn full_frame(&self) -> usize {
+        self.regular.limit() + MCAST_HEADER
     }
 
     /// Time has passed.
@@ -307,6 +322,11 @@ impl<M> Ring<M> {
                 Timer::Heartbeat => self.on_token_loss("heartbeat timeout", now, outputs),
                 Timer::TokenRetransmit => self.resend_token(now, outputs),
                 Timer::Hold => self.release_token(now, outputs),
+                Timer::Pace => {
+                    if let Some(token) = self.stall.deferred.take() {
+                        self.on_token(token, now, outputs);
+                    }
+                }
                 Timer::MergeDetect => self.look_for_others(now, outputs),
                 Timer::Probe => self.probe(now, outputs),
                 Timer::Join => self.on_join_timer(now, outputs),

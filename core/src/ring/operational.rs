@@ -97,7 +97,7 @@ impl<M> Ring<M> {
             State::Operational | State::Gather => {
                 let stale = self.members.contains(&mcast.from) && mcast.ring.seq < self.ring.seq;
                 self.counters.foreign += 1;
-                if !stale && !self.is_apart(mcast.from, now) {
+                if !stale && !self.is_apart(mcast.from, now) && !self.backoff.ignores(mcast.from, false, now) {
                     self.on_stranger(mcast.from, now, outputs);
                 }
                 return Some(());

@@ -12,6 +12,8 @@ pub enum Timer {
     TokenRetransmit,
     /// The token of an idle ring was held long enough.
     Hold,
+    /// The deferred token of a stalled ring is due.
+    Pace,
     /// The representative of an idle ring looks for other rings.
     MergeDetect,
     /// A node that is apart from another looks for it.
@@ -24,10 +26,11 @@ pub enum Timer {
     Heartbeat,
 }
 
-const ALL: [Timer; 8] = [
+const ALL: [Timer; 9] = [
     Timer::Token,
     Timer::TokenRetransmit,
     Timer::Hold,
+    Timer::Pace,
     Timer::MergeDetect,
     Timer::Probe,
     Timer::Join,

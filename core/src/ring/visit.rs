@@ -9,6 +9,7 @@ use super::commit::next_of;
 use super::congestion::Rotation;
 use super::mutation::Mutation;
 use super::operational::{guarantee, Content};
+use super::stall::Evidence;
 use super::timers::Timer;
 use super::window::{live, Entry, WINDOW};
 use super::{Outputs, Ring, State};
@@ -50,6 +51,12 @@ impl<M> Ring<M> {
         }
         if token.rtr.len() > RTR_MAX || !self.is_sound(&token) {
             self.counters.bad_frames += 1;
+            return;
+        }
+        if let Some(due) = self.stall.defers_until(now) {
+            self.stall.deferred = Some(token);
+            self.timers.stop(Timer::TokenRetransmit);
+            self.timers.set(Timer::Pace, due);
             return;
         }
         if !token.rtr.is_empty() {
@@ -104,6 +111,7 @@ impl<M> Ring<M> {
             self.give_up_self(now, outputs);
             return;
         }
+        self.watch_for_stall(&token, sent, now, outputs);
         self.flow.token_seq = token.token_seq;
         self.flow.asks = false;
         self.flow.rests_elsewhere = false;
@@ -370,7 +378,7 @@ impl<M> Ring<M> {
             return false;
         }
         self.flow.stuck += 1;
-        self.flow.stuck > self.config.fail_recv_const
+        self.stall.unpaced_visits(self.flow.stuck, now) > self.config.fail_recv_const
             && token.aru_addr == self.me
             && now.since(self.flow.stuck_since) > self.config.fail_recv_time
     }
@@ -380,6 +388,16 @@ impl<M> Ring<M> {
         if token.aru_addr == self.me || token.aru_addr == NodeId(0) {
             token.aru = my_aru;
             token.aru_addr = if token.aru == token.seq { NodeId(0) } else { self.me };
+        }
+    }
+
+    fn watch_for_stall(&mut self, token: &Token, sent: u32, now: Instant, outputs: &mut Outputs) {
+        let packets = u64::from(sent) * (self.ring_members().len() as u64 - 1);
+        if self.stall.visit(self.flow.stuck, token.aru_addr, packets, &self.config, now) {
+            let evidence = Evidence::collect(live!(self), token.aru.next(), token.aru_addr, self.me);
+            if let Some(line) = evidence.diagnosis(self.full_frame()) {
+                Self::log(outputs, LogLevel::Warning, line);
+            }
         }
     }
 
