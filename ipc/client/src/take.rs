@@ -276,7 +276,8 @@ impl Connection {
         if let Some(loan) = taker.settle(ticket) {
             self.give_loan_back(loan);
         }
-        if taker.free.abs_diff(taker.told) >= GIVE_BACK_EVERY {
+        // With a backlog every event is reported, or the daemon would take a slow reader for a stalled one.
+        if taker.free.abs_diff(taker.told) >= GIVE_BACK_EVERY || self.more_follows() {
             self.give_back(taker);
         }
     }
