@@ -55,7 +55,7 @@ use network::Network;
 const TURNS_PER_LOOK: u32 = 64;
 /// Turns without a request after which a client is no longer looked at every turn.
 const IDLE_TURNS: u32 = 512;
-/// Longest sleep while a request waits for a reader or for synchronization.
+/// Longest sleep while a request waits for a reader, for synchronization or for the token.
 const RETRY: Duration = Duration::from_millis(25);
 /// Longest sleep in which busy clients need not ring, as others have the token: it comes before, as a rule, and
 /// nothing of theirs can go out until then. A bell for each message would cost both sides more than the message.
@@ -379,7 +379,7 @@ impl<S: Surroundings> EventLoop<S> {
                 self.active.swap_remove(at);
             } else {
                 awake |= wait.is_none();
-                retry |= wait.is_some_and(|wait| wait != Wait::Turn);
+                retry |= wait.is_some();
                 at += 1;
             }
         }

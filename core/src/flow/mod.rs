@@ -49,7 +49,7 @@ const LOG_EVERY: Span = Span::from_millis(1000);
 /// What a request waits for. The caller asks again after each input, and every few milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// Its turn in the queue in front of the token. Only an input or [`Flow::end_pass`] changes that.
+    /// Its turn in the queue in front of the token. That comes with an input or [`Flow::end_pass`].
     Turn,
     /// The end of service synchronization.
     Sync,
@@ -226,6 +226,11 @@ impl Flow<'_> {
         let space = node.ring.has_room();
         let fair = node.ring.obeys(Mutation::FairScheduling);
         if !(if fair { state.scheduler.admit(&mut client.sender.account, cost, space) } else { space }) {
+            // Refusing a later fragment would waste those that were sent.
+            let begun = request.payload().is_some() && !starts_message(request);
+            if !space && !begun && client.sender.misses_token(node.ring.last_visit(), node.now) {
+                return self.obstructed(id, request, Wait::Turn, in_call());
+            }
             return Admission::Wait(Wait::Turn);
         }
         client.sender.sent(cost, state.contention, node.now);
@@ -310,10 +315,12 @@ impl Flow<'_> {
         if !sender.is_overdue(self.node.now) {
             return Admission::Wait(wait);
         }
+        let ring = &self.node.ring;
+        let room_soon = !ring.has_room() && !sender.misses_token(ring.last_visit(), self.node.now);
         match request.payload().filter(|_| !matches!(request, Request::CpgPartialMcast { .. })) {
             None => Admission::Refuse,
             Some(_) if !in_call || !self.node.ring.is_started() => Admission::Wait(wait),
-            Some(_) if wait == Wait::Blocked && !self.node.ring.has_room() => Admission::Wait(wait),
+            Some(_) if wait == Wait::Blocked && room_soon => Admission::Wait(wait),
             Some(_) if sender.overdraw(self.node.cost(id, request), self.state.limits.slack) => Admission::Accept,
             Some(_) => Admission::Wait(wait),
         }

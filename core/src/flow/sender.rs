@@ -4,10 +4,13 @@ use super::holds::Blocker;
 use super::meter::{Meter, Rate};
 use super::reader::Pressure;
 use super::scheduler::Account;
+use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
 /// Longest wait of a call for synchronization or a reader. Most membership changes are over sooner.
 const CALL_WAIT: Span = Span::from_millis(100);
+/// The token counts as missing after this long, which is more than a rotation takes on a saturated slow link.
+const TOKEN_WAIT: Span = Span::from_millis(500);
 /// A sender floods from 10 MB/s.
 const FLOOD_NS_PER_BYTE: u64 = 100;
 /// Bytes that each waiting sender may send when a reader releases its hold, even if it blocks again at once.
@@ -25,6 +28,8 @@ pub struct Sender {
     speed: Meter,
     /// Since when its requests have met an obstacle.
     waiting_since: Option<Instant>,
+    /// The latest token visit after which it found the queue full, and when it first did.
+    queue_full: Option<(Seq, Instant)>,
     /// The serial number of the hold that it waits for.
     blocked_by: Option<u64>,
     /// What is left of its [`GRANT`].
@@ -53,6 +58,12 @@ impl Sender {
         now.since(*self.waiting_since.get_or_insert(now)) >= CALL_WAIT
     }
 
+    /// Its request finds the queue full after the token visit `visit`. True once the next visit is overdue.
+    pub fn misses_token(&mut self, visit: Seq, now: Instant) -> bool {
+        self.queue_full.take_if(|(before, _)| *before != visit);
+        now.since(self.queue_full.get_or_insert((visit, now)).1) >= TOKEN_WAIT
+    }
+
     /// Whether its latest request met an obstacle.
     pub fn is_waiting(&self) -> bool {
         self.waiting_since.is_some()
@@ -69,7 +80,7 @@ impl Sender {
     #[inline]
     pub fn sent(&mut self, bytes: u64, contention: u64, now: Instant) {
         self.speed.record(bytes, now, now, Rate { ns_per_byte: FLOOD_NS_PER_BYTE, contention });
-        (self.waiting_since, self.blocked_by) = (None, None);
+        (self.waiting_since, self.queue_full, self.blocked_by) = (None, None, None);
         self.grant = self.grant.saturating_sub(bytes);
         self.overdraft = self.overdraft.saturating_sub(bytes);
     }
@@ -114,6 +125,14 @@ mod tests {
         );
         sender.sent(GRANT, 1, now);
         assert!(sender.is_stopped_by(&blocker(Pressure::Block, 2), now));
+    }
+
+    #[test]
+    fn the_token_is_missed_only_while_it_does_not_visit() {
+        let mut sender = Sender::default();
+        let missed = [(1, 0), (2, 400), (2, 800), (2, 900), (3, 901)]
+            .map(|(visit, ms)| sender.misses_token(Seq(visit), Instant(ms * 1_000_000)));
+        assert_eq!(missed, [false, false, false, true, false]);
     }
 
     #[test]
