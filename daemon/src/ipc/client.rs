@@ -59,9 +59,14 @@ impl Client {
         }
     }
 
+    /// Whether its messages are under backpressure. If it must read, the library refuses them and none may be waiting.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.must_read || self.wait == Some(Wait::Blocked)
+    }
+
     /// Its statistics.
     pub fn stats(&self) -> ClientStats {
-        let (queued, blocked) = (self.backlog.len(), self.wait == Some(Wait::Blocked));
+        let (queued, blocked) = (self.backlog.len(), self.is_blocked());
         ClientStats { service: self.service, pid: self.peer_pid, queued, blocked, counters: self.counters }
     }
 

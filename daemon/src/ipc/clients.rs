@@ -78,6 +78,20 @@ impl Clients {
         action(client).map_err(|fault| self.close(id, fault)).ok()
     }
 
+    /// Applies a change that may block or unblock a client, and updates its flow-control state.
+    #[inline]
+    pub(super) fn update_flow(&mut self, id: ClientId, change: impl FnOnce(&mut Client)) {
+        let Some(client) = self.get(id) else { return };
+        let before = client.is_blocked();
+        change(client);
+        let blocked = client.is_blocked();
+        if blocked != before {
+            client.connection.set_flow_control(blocked);
+            client.counters.blocked += u64::from(blocked);
+            self.stats.blocked += u64::from(blocked);
+        }
+    }
+
     /// Bytes that all connections may occupy.
     pub(super) fn memory(&self) -> u64 {
         self.memory

@@ -75,9 +75,7 @@ impl Monitor {
             // A client that has hung up counts as caught up.
             let level = clients.with(id, |client| measure(client, full, multi_node)).unwrap_or_default();
             let state = flow.report(id, ReaderLevel { free, ..level });
-            if let Some(client) = clients.get(id) {
-                client.must_read = state.must_read;
-            }
+            clients.update_flow(id, |client| client.must_read = state.must_read);
             match (self.watched.binary_search_by_key(&id, |(id, _)| *id), level.behind) {
                 (Ok(at), true) => self.watched[at].1 = state.urgent,
                 (Ok(at), false) => drop(self.watched.remove(at)),

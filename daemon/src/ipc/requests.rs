@@ -82,12 +82,7 @@ impl Requests {
         if served.requests > 0 {
             client.connection.end_batch();
         }
-        let blocked = served.wait == Some(Wait::Blocked);
-        if blocked != (std::mem::replace(&mut client.wait, served.wait) == Some(Wait::Blocked)) {
-            client.connection.set_flow_control(blocked);
-            client.counters.blocked += u64::from(blocked);
-            server.clients.stats.blocked += u64::from(blocked);
-        }
+        server.clients.update_flow(id, |client| client.wait = served.wait);
         if served.requests > 0 {
             // Consuming a request may have added to the backlog.
             server.poll_reader(id);
