@@ -28,7 +28,7 @@ pub fn problems(picture: &Picture) -> Vec<Problem> {
     problems.extend(versions(picture));
     problems.extend(device(picture));
     problems.extend(loss(picture));
-    problems.extend(slow(picture).or_else(|| stuck(picture)));
+    problems.extend(blocked(picture).or_else(|| backlog(picture)));
     problems.extend(picture.held_up.filter(|late| late.ago_seconds < RECENT_SECONDS).map(|late| {
         warning(
             format!("The daemon was not scheduled for {} ms, {} ago", late.milliseconds, ago(late.ago_seconds)),
@@ -184,35 +184,51 @@ fn loss(picture: &Picture) -> Option<Problem> {
     })
 }
 
-/// Programs that do not keep up.
-fn slow(picture: &Picture) -> Option<Problem> {
-    let slowest = picture.clients.iter().filter(|client| client.waiting > 0).max_by_key(|client| client.waiting)?;
-    let (program, pid, waiting) = (&slowest.program, slowest.pid, slowest.waiting);
-    let what = format!("{program} (process {pid}) is not reading: {waiting} events queued");
-    Some(warning(what, "This slows down its groups. Restart the client if it is stopped or hung"))
+fn title(client: &Client) -> String {
+    format!("{} (process {})", client.program, client.pid)
 }
 
-/// Programs that cannot send because others do not read.
-fn stuck(picture: &Picture) -> Option<Problem> {
-    let stuck = picture.clients.iter().find(|client| client.held_back && client.requests_per_second < 1.0)?;
-    picture.rates.as_ref()?;
-    let is_member =
-        |group: &&Group, pid: u32| group.members.iter().any(|member| (member.node, member.pid) == (picture.node, pid));
-    let groups: Vec<&Group> = picture.groups.iter().filter(|group| is_member(group, stuck.pid)).collect();
-    let is_silent = |client: &&Client| {
-        let shares = groups.iter().any(|group| is_member(group, client.pid));
-        client.pid != stuck.pid && client.events_per_second < 1.0 && shares
-    };
-    let silent = picture.clients.iter().find(is_silent);
-    let silent = silent.map_or_else(
-        || "a member of its group".to_owned(),
-        |client| format!("{} (process {})", client.program, client.pid),
-    );
-    let what = format!("{} (process {}) is blocked by flow control: {silent} is not reading", stuck.program, stuck.pid);
+fn furthest_behind<'a>(clients: impl Iterator<Item = &'a Client>) -> Option<&'a Client> {
+    clients.filter(|client| client.waiting > 0).max_by_key(|client| client.waiting)
+}
+
+/// The client with the longest backlog. Statistics do not tell a hung client from a busy one.
+fn backlog(picture: &Picture) -> Option<Problem> {
+    let reader = furthest_behind(picture.clients.iter())?;
     Some(warning(
-        what,
-        "Check whether the reader is stopped or hung. The daemon disconnects it after reader_timeout_ms",
+        format!("{} is behind: {} events queued", title(reader), reader.waiting),
+        "No action is needed if it catches up. Above evensong.reader_backlog_soft it blocks its groups' senders",
     ))
+}
+
+/// A sender under backpressure, and the local backlog that may cause it. Only the daemon's log is certain of the cause.
+fn blocked(picture: &Picture) -> Option<Problem> {
+    let sender = picture.clients.iter().find(|client| client.held_back)?;
+    let is_member = |group: &Group, client: &Client| {
+        group.members.iter().any(|member| (member.node, member.pid) == (picture.node, client.pid))
+    };
+    let may_receive = |reader: &&Client| {
+        // evs groups cannot be listed.
+        [sender, reader].iter().all(|client| client.services.contains(&"evs"))
+            || reader.pid == sender.pid
+            || picture.groups.iter().any(|group| is_member(group, sender) && is_member(group, reader))
+    };
+    let (cause, advice) = match furthest_behind(picture.clients.iter().filter(may_receive)) {
+        Some(reader) if reader.pid == sender.pid => (
+            format!("it is behind by {} events", reader.waiting),
+            "If the daemon's log names its own backlog, it must dispatch, or needs a higher evensong.reader_backlog_max",
+        ),
+        Some(reader) => (
+            format!("{} is behind by {} events", title(reader), reader.waiting),
+            "The daemon's log names the reader that blocks it. One that stops reading is disconnected after \
+             evensong.reader_timeout_ms",
+        ),
+        None => (
+            "a reader on another node is behind".to_owned(),
+            "The daemon's log names the reader and its node (\"Backpressure\"); run evensong status there",
+        ),
+    };
+    Some(warning(format!("{} is blocked by flow control: {cause}", title(sender)), advice))
 }
 
 #[cfg(test)]
@@ -337,15 +353,22 @@ pub mod tests {
                 rates.packets_resent = 40.0;
             }
         });
-        find("pacemaker-attrd (process 81) is not reading: 7 events", &|picture| picture.clients[0].waiting = 7);
-        find(
-            "pacemaker-attrd (process 81) is blocked by flow control: pacemaker-based (process 82) is not reading",
-            &|picture| {
-                (picture.clients[0].held_back, picture.clients[0].requests_per_second) = (true, 0.0);
-                picture.clients[1].events_per_second = 0.0;
-                picture.groups[0].members.push(Process { node: 1, pid: 82 });
-            },
-        );
+        find("pacemaker-attrd (process 81) is behind: 7 events", &|picture| picture.clients[0].waiting = 7);
+        let block = |picture: &mut Picture, behind: usize| {
+            picture.clients[0].held_back = true;
+            picture.clients[behind].waiting = 7;
+        };
+        find("(process 81) is blocked by flow control: it is behind by 7 events", &|picture| block(picture, 0));
+        find("(process 81) is blocked by flow control: a reader on another node", &|picture| block(picture, 1));
+        let local = "(process 81) is blocked by flow control: pacemaker-based (process 82) is behind by 7 events";
+        find(local, &|picture| {
+            block(picture, 1);
+            picture.groups[0].members.push(Process { node: 1, pid: 82 });
+        });
+        find(local, &|picture| {
+            block(picture, 1);
+            picture.clients.iter_mut().for_each(|client| client.services = vec!["evs"]);
+        });
         let late = |ago_seconds| Some(HeldUp { ago_seconds, milliseconds: 900 });
         find("for 900 ms, 2 min ago", &|picture| picture.held_up = late(150));
         let mut long_ago = healthy();

@@ -67,8 +67,8 @@ pub fn nodes(picture: &Picture) -> Table {
 pub fn clients<'a>(clients: impl IntoIterator<Item = &'a Client>) -> Table {
     let row = |client: &Client| {
         let state = match client {
-            Client { waiting: 1.., .. } => "not reading",
             Client { held_back: true, .. } => "blocked",
+            Client { waiting: 1.., .. } => "behind",
             _ => "",
         };
         let rates = [client.requests_per_second, client.events_per_second].map(rate);
