@@ -158,8 +158,13 @@ impl Node {
 
     /// As `launch`, with another build of that daemon.
     pub fn launch_executable(&self, engine: Engine, executable: &Path) {
+        self.launch_program(engine, self.program(executable));
+    }
+
+    /// As `launch`, with a daemon that the caller has prepared with `program`.
+    pub fn launch_program(&self, engine: Engine, program: Program) {
         self.kill();
-        let running = self.program(executable).arg("-f").env_remove("LD_LIBRARY_PATH").timeout(ALWAYS).spawn();
+        let running = program.arg("-f").env_remove("LD_LIBRARY_PATH").timeout(ALWAYS).spawn();
         let mut state = self.state();
         (state.engine, state.running) = (Some(engine), Some(running));
     }

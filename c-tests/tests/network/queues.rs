@@ -1,0 +1,69 @@
+//! The window stays within what switch queues and socket buffers hold.
+
+use c_tests::compile::{compile_as, source};
+use c_tests::lab::Engine::{self, Corosync, Evensong};
+use c_tests::lab::{Config, Lab, Node, SHALLOW_QUEUE};
+
+use crate::Cluster;
+
+fn behind_a_switch(engines: &[Engine], (mbit, queue_kb): (u32, u32), senders: &[usize], count: u64, size: usize) {
+    let Some(mut cluster) = Cluster::form(engines, Config::default().token(3000)) else { return };
+    cluster.lab.single();
+    let ports: Vec<_> = cluster.nodes().iter().map(|node| cluster.lab.switch_port(*node)).collect();
+    ports.iter().for_each(|port| port.shape(mbit, queue_kb));
+    cluster.burst(senders, count, size);
+    cluster.assert_undisturbed();
+    let stats: Vec<_> = ports.iter().map(|port| port.stats()).collect();
+    assert!(stats.iter().all(|port| port.sent > 0 && port.dropped_percent() < 10.0), "{stats:?}");
+}
+
+#[test]
+fn case_p2_one_sender() {
+    behind_a_switch(&[Evensong; 3], (100, SHALLOW_QUEUE), &[1], 250, 60_000);
+}
+
+#[test]
+fn case_p2_four_senders_on_slower_ports() {
+    behind_a_switch(&[Evensong; 4], (30, SHALLOW_QUEUE), &[1, 2, 3, 4], 150, 8000);
+}
+
+#[test]
+fn case_p2_with_corosync() {
+    behind_a_switch(&[Corosync, Evensong, Evensong], (100, SHALLOW_QUEUE), &[1, 2], 80, 60_000);
+}
+
+#[test]
+fn case_a06b_small_messages() {
+    behind_a_switch(&[Evensong; 3], (100, 256), &[1], 15_000, 1000);
+}
+
+/// One of the kernel's UDP counters on a node.
+fn udp_counter(node: &Node, name: &str) -> u64 {
+    let text = node.shell("grep ^Udp: /proc/net/snmp");
+    let (names, values) = text.split_once('\n').expect("two lines");
+    let found = names.split_whitespace().zip(values.split_whitespace()).find(|(key, _)| *key == name);
+    found.expect("the counter").1.parse().expect("a number")
+}
+
+/// Only the receivers' buffers are capped, so the sender has to learn of them.
+#[test]
+fn case_a06c_capped_socket_buffers() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(Config::default().token(3000));
+    lab.single();
+    let shim = compile_as(&source("lab/small_buffers.c"), "preload", |cc| _ = cc.args(["-shared", "-fPIC", "-ldl"]));
+    lab.node(1).start(Evensong);
+    for node in &lab.nodes()[1..] {
+        node.launch_program(Evensong, node.program(Evensong.path()).env("LD_PRELOAD", &shim));
+        node.ready();
+    }
+    let mut cluster = Cluster::join(lab);
+    cluster.burst(&[1], 40_000, 1000);
+    cluster.assert_undisturbed();
+    for node in &cluster.lab.nodes()[1..] {
+        let (dropped, received) = (udp_counter(node, "RcvbufErrors"), udp_counter(node, "InDatagrams"));
+        assert!(dropped * 100 < received, "node {}: {dropped} dropped, {received} received", node.number());
+        assert!(node.log().contains("rmem_max"), "{}", node.log());
+    }
+    assert!(!cluster.lab.node(1).log().contains("rmem_max"), "{}", cluster.logs());
+}

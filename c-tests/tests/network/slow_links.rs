@@ -1,0 +1,52 @@
+//! Load alone never breaks a ring, although the token waits behind the data.
+
+use c_tests::lab::Engine::{self, Corosync, Evensong};
+use c_tests::lab::{Config, DEEP_QUEUE};
+
+use crate::Cluster;
+
+/// A token timeout of 1.5 s for any number of nodes. Each burst takes longer than that.
+fn cluster(engines: &[Engine], transport: &str) -> Option<Cluster> {
+    Cluster::form(engines, Config::default().transport(transport).token(1500).totem("token_coefficient: 0"))
+}
+
+fn shape(cluster: &Cluster, mbit: u32, queue_kb: u32) {
+    cluster.nodes().iter().for_each(|node| cluster.lab.uplink(*node).shape(mbit, queue_kb));
+}
+
+fn all_send(engines: &[Engine], transport: &str, (mbit, queue_kb): (u32, u32), count: u64, size: usize) {
+    let Some(mut cluster) = cluster(engines, transport) else { return };
+    shape(&cluster, mbit, queue_kb);
+    cluster.burst(&cluster.nodes(), count, size);
+    cluster.assert_undisturbed();
+}
+
+#[test]
+fn case_p1_five_nodes_send_one_megabyte_each() {
+    all_send(&[Evensong; 5], "udpu", (30, DEEP_QUEUE), 1, 1_000_000);
+}
+
+#[test]
+fn case_p1_multicast_on_two_megabits() {
+    all_send(&[Evensong; 2], "udp", (2, DEEP_QUEUE), 6, 50_000);
+}
+
+#[test]
+fn case_p1_with_corosync() {
+    all_send(&[Evensong, Corosync, Evensong], "udpu", (10, DEEP_QUEUE), 2, 200_000);
+}
+
+#[test]
+fn case_a06a_three_nodes_send_small_messages() {
+    all_send(&[Evensong; 3], "udpu", (10, 1500), 700, 1000);
+}
+
+/// The window has grown on a fast link, and the next visit meets a slow one.
+#[test]
+fn a_link_suddenly_gets_slower() {
+    let Some(mut cluster) = cluster(&[Evensong; 3], "udpu") else { return };
+    cluster.burst(&[1], 500, 100_000);
+    shape(&cluster, 10, DEEP_QUEUE);
+    cluster.burst(&[1], 2, 1_000_000);
+    cluster.assert_undisturbed();
+}
