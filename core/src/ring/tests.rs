@@ -1,4 +1,4 @@
-//! A ring of one: its first configuration, numbers with and without frames, order.
+//! A ring of one: its first configuration, numbers with and without frames, order, and merging after a stall.
 
 use super::*;
 use crate::frames::Found;
@@ -72,6 +72,46 @@ fn a_node_with_peers_looks_for_them() {
     assert!(matches!(&outputs[0], Output::Send { to: NodeId(0), .. }));
     ring.stop(&mut outputs);
     assert_eq!(ring.next_deadline(), None);
+}
+
+/// Two nodes that send a large message on every common ring, over a path that drops such frames for 70 s.
+#[test]
+fn merges_back_off_and_resume_when_the_path_heals() {
+    const HEALS_MS: u64 = 70_000;
+    // Which nodes lose large packets, the most attempts, and the longest recovery.
+    for (victims, attempts, recovery_ms) in [([true, true], 5, 500), ([false, true], 9, 8500)] {
+        let nodes = [NodeId(7), NodeId(9)];
+        let mut rings = nodes.map(|node| started(&NodeConfig { node, nodes: nodes.to_vec(), ..config(false) }));
+        let mut outputs = [VecDeque::new(), VecDeque::new()];
+        let (mut merges, mut delivered) = (0, false);
+        for ms in 0..HEALS_MS + recovery_ms {
+            let now = Instant(ms * 1_000_000);
+            for (at, ring) in rings.iter_mut().enumerate() {
+                for output in std::mem::take(&mut outputs[1 - at]) {
+                    let Output::Send { frames, .. } = output else { continue };
+                    if frames.frame(0).len() <= 400 || !victims[at] || ms >= HEALS_MS {
+                        ring.packets(&frames, now, &mut outputs[at]);
+                    }
+                }
+                ring.tick(now, &mut outputs[at]);
+                while let Some(event) = ring.poll_event() {
+                    match event {
+                        Event::Config(change) if !change.transitional => {
+                            ring.sync_done();
+                            if at == 0 && change.members == nodes {
+                                merges += u32::from(ms < HEALS_MS);
+                                ring.mcast(&[&[0; 1000]], false, now, &mut outputs[at]);
+                            }
+                        }
+                        Event::Delivery(_) => delivered |= at == 1,
+                        _ => {}
+                    }
+                }
+            }
+        }
+        assert!((3..=attempts).contains(&merges), "{victims:?}: {merges} merges");
+        assert!(delivered && rings.iter().all(|ring| ring.members() == nodes), "{victims:?}: no recovery");
+    }
 }
 
 proptest! {
