@@ -18,6 +18,7 @@ SIM_ARGS   ?=
 FUZZ_SECONDS ?= 120
 SOAK_SECONDS ?= 14400
 STORM_SECONDS ?= 1800
+LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
 COROSYNC   ?= $(ORIGINAL)
@@ -107,16 +108,23 @@ sim-check:
 	$(CARGO) test --profile plain -p evensong-sim --tests
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed 1 --seeds 200 --keep-going
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(git rev-parse HEAD)" --seeds 200 --time 60 --keep-going
+	for profile in $(LOAD_PROFILES); do \
+	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seeds 40 --time 8 --keep-going || exit; \
+	done
 
-# daemons in labs first, restarts and partitions side by side; then the simulator: two thirds of the time for
-# ordinary runs, the rest for half an hour of faults each, without a break
+# daemons in labs first, restarts and partitions side by side; then the simulator: half of the time for
+# ordinary runs, a quarter for flow control, the rest for half an hour of faults each, without a break
 soak: need stage
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
 	    $(CARGO) test -p c-tests --test storm -- --nocapture
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(date +%s)000000" --seeds 1000000000 \
-	    --time $$(($(SOAK_SECONDS) * 2 / 3)) --keep-going
+	    --time $$(($(SOAK_SECONDS) / 2)) --keep-going
+	for profile in $(LOAD_PROFILES); do \
+	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seed "$$(date +%s)000000" \
+	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 12)) --keep-going || exit; \
+	done
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile storm --seed "$$(date +%s)" --seeds 1000000000 \
-	    --time $$(($(SOAK_SECONDS) / 3)) --keep-going
+	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
 
 # rules that can be switched off are a feature of the core, so it has a target folder of its own
 mutations:
