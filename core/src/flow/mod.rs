@@ -219,8 +219,12 @@ impl Flow<'_> {
                 if blocker.pressure == Pressure::Pace {
                     return Admission::Wait(Wait::Paced);
                 }
-                self.on_blocked(id, Some(blocker));
-                return self.obstructed(id, request, Wait::Blocked, in_call());
+                if !client.reader.claim_exemption(&state.limits, node.now) {
+                    self.on_blocked(id, Some(blocker));
+                    return self.obstructed(id, request, Wait::Blocked, in_call());
+                }
+                // About what its request queue holds.
+                client.sender.grant(state.limits.slack / 8);
             }
         }
         let space = node.ring.has_room();

@@ -15,8 +15,9 @@ use crate::time::{Instant, Span};
 const FAST_NS_PER_BYTE: u64 = 20;
 /// Most that a backlog must fall below its limit before senders resume.
 const HYSTERESIS_MAX: u64 = 1 << 20;
-/// A client that is itself waiting for the daemon and has not read for this long is assumed unable to read.
-const UNABLE_AFTER: Span = Span::from_millis(50);
+/// A client that blocks senders for this long without reading, while it has requests of its own, is assumed unable
+/// to read until they are served.
+const UNABLE_AFTER: Span = Span::from_millis(250);
 /// Waiting senders report more often than this. Of a longer gap, such as a pause of the host, no more is counted.
 const DEMAND_GAP_MAX: Span = Span::from_millis(500);
 
@@ -54,13 +55,14 @@ pub enum Pressure {
 #[derive(Debug, Default)]
 pub struct Reader {
     level: ReaderLevel,
-    /// When `level` was reported, and when the client last read or fell behind.
+    /// When `level` was reported, and when the client last read or did not block senders.
     reported: Instant,
     progressed: Instant,
     speed: Meter,
     pressure: Option<Pressure>,
-    /// It may be unable to read until its own requests are served, so it blocks senders only near the hard limit.
-    /// Two clients that send from their callbacks would otherwise wait for each other.
+    /// Its messages have passed a hold since it last read.
+    exempted: bool,
+    /// It stays unable to read, as in a long state transfer, so it blocks senders only near the hard limit.
     extended: bool,
     /// How long senders have waited since it last read, and when they last said so.
     stalled: Span,
@@ -77,11 +79,14 @@ impl Reader {
         let read = if self.level.behind { level.read.saturating_sub(self.level.read) } else { u64::MAX };
         self.speed.record(read, self.reported, now, Rate { ns_per_byte: FAST_NS_PER_BYTE, contention });
         if read > 0 {
-            (self.progressed, self.stalled, self.demanded) = (now, Span(0), None);
+            (self.exempted, self.stalled, self.demanded) = (false, Span(0), None);
+        }
+        if read > 0 || self.pressure != Some(Pressure::Block) {
+            self.progressed = now;
         }
         (self.level, self.reported) = (level, now);
         let soft = limits.soft.min(self.budget() / 2);
-        let unable = level.waiting && now.since(self.progressed) >= UNABLE_AFTER;
+        let unable = (level.waiting || self.exempted) && now.since(self.progressed).0 >= 4 * unable_after(limits).0;
         self.extended = self.foreign() > soft / 2 && (self.extended || unable);
         let mut limit = if self.extended { self.near_hard(limits).max(soft) } else { soft };
         if self.pressure == Some(Pressure::Block) {
@@ -92,6 +97,14 @@ impl Reader {
         } else {
             (level.behind && self.speed.exceeds(now)).then_some(Pressure::Pace)
         };
+    }
+
+    /// A hold stops the client's message. True if it must pass: a client that sends from its callback cannot read
+    /// before, so it would wait for its own hold, or two such clients for each other's, until the timeout.
+    pub fn claim_exemption(&mut self, limits: &ReaderLimits, now: Instant) -> bool {
+        let unable = self.pressure == Some(Pressure::Block) && now.since(self.progressed) >= unable_after(limits);
+        self.exempted |= unable;
+        unable
     }
 
     /// Whether senders that ignore its hold keep the backlog from draining, which would block the others forever. True
@@ -154,6 +167,10 @@ impl Reader {
     }
 }
 
+fn unable_after(limits: &ReaderLimits) -> Span {
+    UNABLE_AFTER.min(Span(limits.timeout.0 / 16))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -207,9 +224,17 @@ mod tests {
     #[test]
     fn a_client_that_cannot_read_blocks_senders_later() {
         let waiting = ReaderLevel { waiting: true, ..unread(65) };
-        assert_eq!(after(&[waiting, unread(192)]).pressure(), None);
-        assert_eq!(after(&[waiting, unread(193)]).pressure(), Some(Pressure::Block));
-        assert_eq!(after(&[ReaderLevel { read: 1, ..waiting }]).pressure(), Some(Pressure::Block), "it reads");
+        let pressure = |steps, last| after(&[vec![waiting; steps], vec![last]].concat()).pressure();
+        assert_eq!(pressure(9, waiting), Some(Pressure::Block));
+        assert_eq!(pressure(11, unread(192)), None);
+        assert_eq!(pressure(11, unread(193)), Some(Pressure::Block));
+        assert_eq!(pressure(10, ReaderLevel { read: 1, ..waiting }), Some(Pressure::Block), "it reads");
+    }
+
+    #[test]
+    fn only_a_client_that_blocks_without_reading_passes_holds() {
+        let exempt = |(mib, ms)| after(&[unread(mib)]).claim_exemption(&ReaderLimits::default(), at(ms));
+        assert_eq!([(65, 349), (65, 350), (64, 9000)].map(exempt), [false, true, false]);
     }
 
     #[test]

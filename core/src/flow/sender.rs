@@ -53,6 +53,11 @@ impl Sender {
         self.grant == 0
     }
 
+    /// Lets `bytes` of its messages pass all blocking holds.
+    pub fn grant(&mut self, bytes: u64) {
+        self.grant = bytes;
+    }
+
     /// Its request meets an obstacle. True once that has lasted for [`CALL_WAIT`].
     pub fn is_overdue(&mut self, now: Instant) -> bool {
         now.since(*self.waiting_since.get_or_insert(now)) >= CALL_WAIT
