@@ -1,0 +1,96 @@
+//! Above the soft limit the senders of the reader's group are blocked, on all nodes, until the hold ends.
+
+use c_tests::lab::Engine::{Corosync, Evensong};
+use c_tests::lab::{Config, Lab};
+
+use crate::client::{group, Api, Client, CS_OK};
+use crate::{assert_undisturbed, bulk, defaults, limits, ring, status, MIB, NEVER};
+
+/// More than the hard limit, its allowance and all ring buffers together.
+const VOLUME: u64 = 64 * MIB;
+
+fn config() -> Config {
+    defaults().section(&limits(2, 16, NEVER))
+}
+
+/// A sender that is blocked by a stalled reader, on these nodes.
+fn blocked<'a>(lab: &'a Lab, api: Api, name: &str, nodes: [usize; 2], size: u64) -> [Client<'a>; 2] {
+    let [mut sender, mut reader] = group(lab, api, name, nodes);
+    let (reader_pid, sender_pid) = (reader.run("stall").pid, sender.state().pid);
+    sender.flood(VOLUME / size, size);
+    let line = lab.node(nodes[0]).wait_for_log(&format!("Backpressure: process {sender_pid} "));
+    assert!(line.contains(&format!("process {reader_pid} on node {}", nodes[1])), "{line}");
+    assert!(line.contains("evensong.reader_backlog_soft"), "{line}");
+    sender.is_refused();
+    // A fragmented message is refused outright. Nothing stays queued, so the state stays disabled.
+    if api == Api::Cpg && size < MIB {
+        sender.until("flow control is enabled", |state| state.flow_control);
+    }
+    [sender, reader]
+}
+
+#[test]
+fn a_reader_blocks_only_the_senders_of_its_group() {
+    for (engines, api, size) in [
+        (&[Evensong; 4][..], Api::Cpg, 2000),
+        (&[Evensong; 2], Api::Evs, 50_000),
+        (&[Evensong; 2], Api::Cpg, 3_000_000),
+        (&[Evensong, Evensong, Corosync], Api::Cpg, 900_000),
+    ] {
+        let Some(lab) = ring(engines, bulk(engines).section(&limits(2, 16, NEVER))) else { return };
+        let [mut sender, mut reader] = blocked(&lab, api, "held", [1, 2], size);
+        let [mut other, mut listener] = group(&lab, api, "free", [1, 2]);
+        other.pings(200, 10_000);
+        listener.receives(200);
+        assert_eq!(reader.run("read 0").received, 0);
+        reader.receives(VOLUME / size);
+        sender.until("flow control is disabled", |state| !state.flow_control);
+        assert_undisturbed(&lab);
+    }
+}
+
+#[test]
+fn status_tells_a_local_reader_from_a_remote_one() {
+    let Some(lab) = ring(&[Evensong; 2], config()) else { return };
+    for node in [1, 2] {
+        let [mut sender, mut reader] = blocked(&lab, Api::Cpg, &format!("to{node}"), [1, node], 10_000);
+        let local = format!("flow (process {}) is behind", reader.state().pid);
+        let cause = if node == 1 { &local } else { "a reader on another node is behind" };
+        let shown = status(&lab, 1);
+        assert!(shown.contains(&format!("{}) is blocked by flow control: {cause}", sender.state().pid)), "{shown}");
+    }
+}
+
+#[test]
+fn a_hold_ends_when_the_reader_dies_or_leaves_the_group() {
+    let Some(lab) = ring(&[Evensong; 3], config()) else { return };
+    let [mut sender, reader] = blocked(&lab, Api::Cpg, "dies", [1, 2], MIB / 16);
+    drop(reader);
+    sender.receives(1024);
+    for (api, nodes) in [(Api::Cpg, [2, 3]), (Api::Evs, [3, 1])] {
+        let [mut sender, mut reader] = blocked(&lab, api, "leaves", nodes, MIB / 16);
+        assert_eq!(reader.run("leave").result, CS_OK);
+        sender.receives(1024);
+    }
+    assert_undisturbed(&lab);
+}
+
+#[test]
+fn a_hold_reaches_a_new_node_and_ends_with_the_node_of_its_reader() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config().token(1000));
+    lab.form(&[Evensong; 2]);
+    let [mut sender, _reader] = blocked(&lab, Api::Evs, "held", [1, 2], MIB / 16);
+    lab.node(3).start(Evensong);
+    lab.wait_for_ring(&[1, 2, 3]);
+    // It misses the start of the other sender's messages, so it does not read.
+    let mut late = Client::connect(&lab, Api::Evs, "held", 3, 2);
+    late.run("stall");
+    assert_eq!(late.run("join").result, CS_OK);
+    late.flood(1024, MIB / 16);
+    lab.node(3).wait_for_log("on node 2 has read its backlog");
+    drop(late);
+    assert!(sender.is_refused().sent < 1024);
+    lab.node(2).kill();
+    sender.until("it sends the rest", |state| state.sent == 1024);
+}

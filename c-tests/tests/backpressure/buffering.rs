@@ -1,0 +1,87 @@
+//! Below the soft limit, with default settings, nobody waits for a reader.
+
+use std::time::Duration;
+
+use c_tests::lab::Engine::{Corosync, Evensong};
+
+use crate::client::{group, Api};
+use crate::{assert_undisturbed, bulk, defaults, logs, ring, status, until, MIB};
+
+#[test]
+fn case_p3_a_stalled_reader_delays_nobody_and_catches_up() {
+    let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
+    let mut stalled = Vec::new();
+    for (api, name, size) in [(Api::Cpg, "medium", 10_000), (Api::Cpg, "large", 3_000_000), (Api::Evs, "small", 1000)] {
+        let [mut sender, mut healthy, mut local, mut remote] = group(&lab, api, name, [1, 2, 1, 2]);
+        let count = 60_000_000 / size;
+        local.run("stall");
+        remote.run("stall");
+        sender.flood(count, size);
+        healthy.receives(count);
+        stalled.extend([(local, count), (remote, count)]);
+    }
+    let shown = status(&lab, 1);
+    // The stall outlasts the default reader timeout.
+    std::thread::sleep(Duration::from_millis(4100));
+    for (mut reader, count) in stalled {
+        reader.run("read 0");
+        reader.receives(count);
+    }
+    assert_undisturbed(&lab);
+    assert!(!logs(&lab).contains("Backpressure"), "{}", logs(&lab));
+    assert!(shown.contains("is behind") && !shown.to_lowercase().contains("restart"), "{shown}");
+}
+
+#[test]
+fn case_p4_a_slow_reader_does_not_delay_other_groups() {
+    for engines in [[Evensong; 3], [Corosync, Evensong, Evensong]] {
+        let Some(lab) = ring(&engines, bulk(&engines)) else { return };
+        let [mut sender, mut slow] = group(&lab, Api::Cpg, "bulk", [1, 2]);
+        let [mut light] = group(&lab, Api::Cpg, "light", [3]);
+        slow.run("stall");
+        sender.flood(2000, 10_000);
+        sender.receives(2000);
+        slow.run("read 10000");
+        // The backlog keeps growing. Within the test's patience, the round trips must average under 50 ms.
+        sender.run("send 5000 10000 6000");
+        light.pings(600, 100);
+        let sent = sender.run("send 0 0 0").sent;
+        assert!(slow.run("read 0").received + 500 < sent, "the reader was not behind");
+        slow.receives(sent);
+        assert_undisturbed(&lab);
+    }
+}
+
+#[test]
+fn case_a02_a_reader_that_pauses_during_a_burst_gets_all_of_it() {
+    for (engines, size) in [(&[Evensong; 3][..], 16_384), (&[Corosync, Evensong], 262_144)] {
+        let Some(lab) = ring(engines, bulk(engines)) else { return };
+        let [mut sender, mut reader] = group(&lab, Api::Cpg, "burst", [1, 2]);
+        let count = 64 * MIB / size;
+        reader.run("stall");
+        sender.flood(count, size);
+        sender.receives(count);
+        reader.run("read 0");
+        reader.receives(count);
+        assert_undisturbed(&lab);
+    }
+}
+
+#[test]
+fn memory_returns_when_a_backlog_drains_or_its_reader_exits() {
+    let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
+    let [mut sender, mut reader, mut exiting] = group(&lab, Api::Cpg, "bulk", [1, 2, 2]);
+    let before = lab.node(2).private_kib();
+    let grown_mib = || lab.node(2).private_kib().saturating_sub(before) >> 10;
+    reader.run("stall");
+    exiting.run("stall");
+    sender.flood(1000, 60_000);
+    until(&lab, "both backlogs are in memory", || grown_mib() > 90);
+    sender.receives(1000);
+    assert!(grown_mib() < 150, "{} MiB for two backlogs of 60 MB", grown_mib());
+    drop(exiting);
+    reader.run("read 0");
+    reader.receives(1000);
+    // Less than the cache of free chunks, which an idle daemon must release too.
+    until(&lab, "the memory returns", || grown_mib() < 14);
+}

@@ -1,0 +1,138 @@
+//! Drives `c/lab/flow.c`, which lists the commands.
+
+use std::time::{Duration, Instant};
+
+use c_tests::compile::{compile_as, source};
+use c_tests::lab::Lab;
+use c_tests::{compile, stage, Against, Running};
+
+use crate::PATIENCE;
+
+pub const CS_OK: u64 = 1;
+pub const CS_ERR_LIBRARY: u64 = 2;
+pub const CS_ERR_TRY_AGAIN: u64 = 6;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Api {
+    Cpg,
+    Evs,
+}
+
+/// A client's counters.
+#[derive(Clone, Copy, Debug)]
+pub struct State {
+    /// Its process id on its node.
+    pub pid: u64,
+    pub sent: u64,
+    pub received: u64,
+    /// Messages refused with `CS_ERR_TRY_AGAIN`.
+    pub refused: u64,
+    pub members: u64,
+    /// The result of its latest call.
+    pub result: u64,
+    /// The error that ended its connection, or 0.
+    pub failure: u64,
+    pub flow_control: bool,
+}
+
+pub struct Client<'a> {
+    lab: &'a Lab,
+    process: Running,
+}
+
+/// A group with one member on each of these nodes.
+pub fn group<'a, const N: usize>(lab: &'a Lab, api: Api, name: &str, nodes: [usize; N]) -> [Client<'a>; N] {
+    let mut clients = std::array::from_fn(|id| Client::connect(lab, api, name, nodes[id], id));
+    for client in &mut clients {
+        crate::until(lab, "the join succeeds", || client.run("join").result == CS_OK);
+    }
+    // An evs join is local and takes effect at once.
+    for client in clients.iter_mut().filter(|_| api == Api::Cpg) {
+        client.until("all have joined", |state| state.members == N as u64);
+    }
+    clients
+}
+
+impl<'a> Client<'a> {
+    /// A client that has not joined yet. `id` is unique in its group.
+    pub fn connect(lab: &'a Lab, api: Api, group: &str, node: usize, id: usize) -> Client<'a> {
+        let source = source("lab/flow.c");
+        let program = match api {
+            Api::Cpg => compile(&source, Against::Staged),
+            Api::Evs => {
+                compile_as(&source, "staged-evs", |cc| Against::Staged.arguments(&stage::usr(), cc.arg("-DEVS")))
+            }
+        };
+        let process = lab.node(node).client(program).args([group, &id.to_string()]).timeout(PATIENCE * 4).spawn();
+        Client { lab, process }
+    }
+
+    /// Runs a command. Panics if the client has ever seen a gap or a damaged message.
+    #[track_caller]
+    pub fn run(&mut self, command: &str) -> State {
+        self.process.forget();
+        self.process.say(command);
+        let line = self.process.line_within(PATIENCE).unwrap_or_default();
+        let numbers: Vec<u64> = line.split(' ').filter_map(|word| word.parse().ok()).collect();
+        let [pid, sent, received, refused, damaged, members, result, failure, flow_control] = numbers[..] else {
+            panic!("no answer to {command:?}: {}\n{}", self.process.complaints(), crate::logs(self.lab));
+        };
+        assert_eq!(damaged, 0, "messages are missing or damaged\n{}", crate::logs(self.lab));
+        State { pid, sent, received, refused, members, result, failure, flow_control: flow_control != 0 }
+    }
+
+    #[track_caller]
+    pub fn state(&mut self) -> State {
+        self.run("state")
+    }
+
+    /// Starts to send as fast as possible.
+    pub fn flood(&mut self, count: u64, size: u64) {
+        self.run(&format!("send {count} {size} 0"));
+    }
+
+    /// Waits for a state. Panics if the client is disconnected first.
+    #[track_caller]
+    pub fn until(&mut self, what: &str, mut holds: impl FnMut(State) -> bool) -> State {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let state = self.state();
+            if holds(state) {
+                return state;
+            }
+            let possible = state.failure == 0 && Instant::now() < deadline;
+            assert!(possible, "expected that {what}: {state:?}\n{}", crate::logs(self.lab));
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    }
+
+    /// Waits until it has received exactly `count` messages and is still connected. Any progress extends the wait.
+    #[track_caller]
+    pub fn receives(&mut self, count: u64) {
+        let mut state = self.state();
+        while state.received < count {
+            state = self.until(&format!("{count} messages arrive"), |later| later.received > state.received);
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        assert_eq!((state.received, state.failure), (count, 0), "{}", crate::logs(self.lab));
+    }
+
+    /// Waits until its messages have been refused for a while.
+    #[track_caller]
+    pub fn is_refused(&mut self) -> State {
+        let (mut first, mut since) = (self.state(), Instant::now());
+        self.until("its messages are refused", |state| {
+            if state.sent != first.sent {
+                (first, since) = (state, Instant::now());
+            }
+            state.refused > first.refused && since.elapsed() > Duration::from_millis(200)
+        })
+    }
+
+    /// Completes round trips one after the other, all within one wait. It must be the only sender of its group.
+    #[track_caller]
+    pub fn pings(&mut self, count: u64, size: u64) {
+        let before = self.run(&format!("ping {count} {size}"));
+        self.until("the round trips complete", |state| state.received == before.sent + count);
+    }
+}

@@ -1,0 +1,122 @@
+//! A reader is disconnected only by the timeout or the hard limit, and never sees a gap.
+
+use std::time::{Duration, Instant};
+
+use c_tests::lab::Engine::{Corosync, Evensong};
+use c_tests::lab::Lab;
+use c_tests::Setup;
+
+use crate::client::{group, Api, Client, CS_ERR_LIBRARY};
+use crate::{assert_undisturbed, bulk, defaults, limits, ring, until, MIB, NEVER};
+
+/// The daemon disconnects a stalled reader because of `setting`. The reader gets an intact prefix, then an error.
+fn assert_disconnected(lab: &Lab, node: usize, reader: &mut Client, setting: &str) {
+    let line = lab.node(node).wait_for_log(&format!("Connection of process {} closed", reader.state().pid));
+    assert!(line.contains(setting), "{line}");
+    reader.run("read 0");
+    reader.until("it is disconnected", |state| state.failure == CS_ERR_LIBRARY);
+}
+
+#[test]
+fn a_reader_that_blocks_senders_is_disconnected_after_the_timeout() {
+    let Some(lab) = ring(&[Evensong; 2], defaults().section(&limits(2, 16, 1000))) else { return };
+    for (api, node) in [(Api::Cpg, 2), (Api::Evs, 1)] {
+        let [mut sender, mut healthy, mut reader] = group(&lab, api, "held", [1, 2, node]);
+        reader.run("stall");
+        let began = Instant::now();
+        sender.flood(2000, 20_000);
+        assert_disconnected(&lab, node, &mut reader, "evensong.reader_timeout_ms");
+        assert!(began.elapsed() >= Duration::from_secs(1));
+        healthy.receives(2000);
+    }
+}
+
+#[test]
+fn a_reader_that_makes_any_progress_outlasts_the_timeout() {
+    let Some(lab) = ring(&[Evensong; 2], defaults().section(&limits(2, 16, 1500))) else { return };
+    let [mut sender, mut reader] = group(&lab, Api::Cpg, "slow", [1, 2]);
+    reader.run("read 100000");
+    sender.flood(60_000, 400);
+    lab.node(1).wait_for_log("Backpressure");
+    let before = reader.state().received;
+    reader.until("it reads for longer than the timeout", |state| state.received > before + 25);
+    reader.run("read 0");
+    reader.receives(60_000);
+    assert_undisturbed(&lab);
+}
+
+/// What a client has sent before it exits cannot be refused, so short-lived senders get past a hold.
+#[test]
+fn a_reader_is_disconnected_at_the_hard_limit() {
+    let Some(lab) = ring(&[Evensong], defaults().section(&limits(2, 8, NEVER))) else { return };
+    let [mut reader] = group(&lab, Api::Evs, "held", [1]);
+    reader.run("stall");
+    let mut senders = 0;
+    until(&lab, "the reader is disconnected", || {
+        senders += 1;
+        let mut sender = Client::connect(&lab, Api::Evs, "held", 1, senders);
+        sender.run("stall");
+        sender.run("join");
+        sender.flood(1, 1_000_000);
+        sender.until("it has sent", |state| state.sent == 1);
+        lab.node(1).log().contains(" closed: ")
+    });
+    assert!(senders > 16, "{senders} MB fit into the ring buffer and the backlog");
+    assert_disconnected(&lab, 1, &mut reader, "evensong.reader_backlog_max");
+}
+
+#[test]
+fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
+    let config = bulk(&[Corosync]).token(3000).section(&limits(2, 8, NEVER));
+    let Some(lab) = ring(&[Corosync, Evensong, Evensong], config) else { return };
+    let formed = lab.wait_for_ring(&[1, 2, 3]);
+    let [mut sender, mut second, mut third] = group(&lab, Api::Cpg, "bulk", [1, 2, 3]);
+    let per_mib = 32;
+    // Both nodes hold the token for as long as they may.
+    second.run("read 1000000");
+    third.run("read 1000000");
+    sender.flood(48 * per_mib, MIB / per_mib);
+    sender.until("the backlogs are near the limit", |state| state.received >= 13 * per_mib);
+    let before = second.state().received;
+    second.until("a token timeout has passed", |state| state.received >= before + 3);
+    let ahead = sender.state().received - second.run("read 1000").received;
+    assert!(ahead <= 16 * per_mib, "{ahead} messages exceed the ring buffer and the hard limit");
+    third.run("read 0");
+    second.receives(48 * per_mib);
+    third.receives(48 * per_mib);
+    assert_eq!(lab.wait_for_ring(&[1, 2, 3]), formed);
+    assert_undisturbed(&lab);
+}
+
+#[test]
+fn a_reader_for_which_the_token_is_held_is_disconnected_after_the_timeout() {
+    let Some(lab) = ring(&[Corosync, Evensong], bulk(&[Corosync]).section(&limits(2, 8, 1000))) else { return };
+    let formed = lab.wait_for_ring(&[1, 2]);
+    let [mut sender, mut reader] = group(&lab, Api::Cpg, "bulk", [1, 2]);
+    reader.run("stall");
+    sender.flood(200, 100_000);
+    assert_disconnected(&lab, 2, &mut reader, "evensong.reader_timeout_ms");
+    sender.receives(200);
+    assert_eq!(lab.wait_for_ring(&[1, 2]), formed);
+}
+
+#[test]
+fn the_configuration_check_validates_the_soft_limit() {
+    for (settings, valid) in [
+        ("reader_backlog_soft: 192M", true),
+        ("reader_backlog_soft: 1G\nreader_backlog_max: 2G", true),
+        // The default follows a hard limit that is below it.
+        ("reader_backlog_max: 2M", true),
+        ("reader_backlog_soft: 193M", false),
+        ("reader_backlog_soft: 32M\nreader_backlog_max: 32M", false),
+        ("reader_backlog_soft: 0", false),
+        ("reader_backlog_soft: plenty", false),
+    ] {
+        let text = format!("{}evensong {{\n{settings}\n}}\n", c_tests::daemon::CONFIG);
+        let daemon = Setup::default().config(&text).prepare();
+        let done = daemon.program_line().arg("-t").run();
+        let output = format!("{}{}", done.stdout, done.stderr);
+        assert_eq!(done.code() == Some(0), valid, "{settings}: {output}");
+        assert_eq!(output.contains("evensong.reader_backlog_soft"), !valid, "{settings}: {output}");
+    }
+}

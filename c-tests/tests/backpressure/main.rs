@@ -1,0 +1,76 @@
+//! Flow control of clients, with real daemons and C clients: buffering, backpressure, disconnects and fairness.
+//!
+//! Tests wait for counts and states. Where an operation must not wait for something, that lasts longer than the test.
+
+mod blocking;
+mod buffering;
+mod callbacks;
+mod client;
+mod limits;
+mod scheduling;
+
+use std::time::{Duration, Instant};
+
+use c_tests::lab::{Config, Engine, Lab};
+use c_tests::stage;
+
+/// Longest wait for any one condition.
+const PATIENCE: Duration = Duration::from_secs(30);
+const MIB: u64 = 1 << 20;
+
+/// Default limits, and a token timeout that a loaded machine meets.
+fn defaults() -> Config {
+    Config::default().token(5000)
+}
+
+/// The same with a larger window for corosync, whose default makes bulk transfers slow on a loaded machine.
+fn bulk(engines: &[Engine]) -> Config {
+    match engines.contains(&Engine::Corosync) {
+        true => defaults().totem("window_size: 300").totem("max_messages: 100"),
+        false => defaults(),
+    }
+}
+
+/// The `evensong` section with these limits on unread events.
+fn limits(soft_mib: u64, max_mib: u64, timeout_ms: u64) -> String {
+    format!(
+        "evensong {{\n  reader_backlog_soft: {soft_mib}M\n  reader_backlog_max: {max_mib}M\n  \
+         reader_timeout_ms: {timeout_ms}\n}}"
+    )
+}
+
+/// A reader timeout that no test reaches.
+const NEVER: u64 = 600_000;
+
+/// A running ring; `None`, reported as a skip, if this machine cannot run it.
+fn ring(engines: &[Engine], config: Config) -> Option<Lab> {
+    let lab = engines.iter().all(|engine| engine.is_here()).then(|| Lab::new(engines.len()))??;
+    lab.configure(config);
+    lab.form(engines);
+    Some(lab)
+}
+
+fn logs(lab: &Lab) -> String {
+    lab.nodes().iter().map(|node| format!("node {}:\n{}", node.number(), node.log())).collect()
+}
+
+#[track_caller]
+fn until(lab: &Lab, what: &str, mut holds: impl FnMut() -> bool) {
+    let deadline = Instant::now() + PATIENCE;
+    while !holds() {
+        assert!(Instant::now() < deadline, "expected that {what}\n{}", logs(lab));
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// No token was lost and no client was disconnected.
+#[track_caller]
+fn assert_undisturbed(lab: &Lab) {
+    let logs = logs(lab);
+    assert!(!logs.contains("A processor failed") && !logs.contains(" closed: "), "{logs}");
+}
+
+/// What `evensong status` prints on a node.
+fn status(lab: &Lab, node: usize) -> String {
+    lab.node(node).client(stage::usr().join("bin/evensong")).arg("status").run().stdout
+}
