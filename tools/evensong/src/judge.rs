@@ -269,6 +269,7 @@ pub mod tests {
                 token_timeout_ms: 1650,
                 port: 5405,
                 packet_bytes: 1500,
+                window_bytes: 75_000,
             },
             quorum: Quorum {
                 provider: Some("corosync_votequorum".to_owned()),

@@ -105,7 +105,7 @@ mod tests {
 Cluster lab: healthy; 3 of 3 nodes online
 
 Quorum    yes: 3 of 3 votes, 2 needed
-Ring      1.1c, udpu, token timeout 1650 ms
+Ring      1.1c, udpu, token timeout 1650 ms, window 75 kB
 Messages  1200/s sent, 3600/s delivered
 Packets   400/s sent, 800/s received, 0/s retransmits
 

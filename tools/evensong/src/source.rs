@@ -118,6 +118,7 @@ impl Source {
                 token_timeout_ms: timeout.unwrap_or_default(),
                 port: port.unwrap_or(DEFAULT_PORT),
                 packet_bytes: size.filter(|size| *size != 0).map_or(DEFAULT_PACKET, |size| size + longer),
+                window_bytes: number(&figures, "stats.window.bytes"),
             },
             quorum: self.quorum(own, partition.quorate),
             nodes,

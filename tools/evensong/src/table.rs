@@ -128,12 +128,16 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
         ),
         None => "no provider: every partition is quorate".to_owned(),
     };
+    let window = match ring.window_bytes {
+        0 => String::new(),
+        bytes => format!(", window {} kB", bytes.div_ceil(1000)),
+    };
     let mut lines = vec![("Quorum", votes)];
     lines.push((
         "Ring",
         match picture.nodes.len() {
             0 | 1 => format!("{}, single node", ring.id),
-            _ => format!("{}, {}, token timeout {} ms", ring.id, ring.transport, ring.token_timeout_ms),
+            _ => format!("{}, {}, token timeout {} ms{window}", ring.id, ring.transport, ring.token_timeout_ms),
         },
     ));
     if let Some(rates) = &picture.rates {

@@ -54,6 +54,8 @@ pub struct Ring {
     pub port: u64,
     /// Maximum packet size, including all headers.
     pub packet_bytes: u64,
+    /// Congestion window: the bytes that all nodes may send in one token rotation. 0 if the daemon reports none.
+    pub window_bytes: u64,
 }
 
 /// Quorum state.
