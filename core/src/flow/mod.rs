@@ -241,8 +241,8 @@ impl Flow<'_> {
         if node.ring.members().len() > 1 {
             let heavy_until = client.weight.add(cost, node.ring.last_visit(), node.now);
             state.heavy_until = state.heavy_until.max(heavy_until);
-            if heavy_until <= node.now && node.now < state.heavy_until {
-                node.ring.on_shared_queue(node.now);
+            if heavy_until <= node.now {
+                node.ring.on_light_message(node.now < state.heavy_until, node.now);
             }
         }
         Admission::Accept

@@ -123,16 +123,22 @@ impl Node {
                     self.send_change(&message);
                 }
             }
-            capability::SERVICE => {
-                let (window, max_messages) = (self.ring.receive_window(), 0);
-                let version = capability::VERSION;
-                let flags = capability::BACKPRESSURE | capability::CONGESTION_CONTROL;
-                Capability { version, flags, ring: self.peers.ring, window, max_messages }.encode(&mut out);
-            }
+            capability::SERVICE => self.capability().encode(&mut out),
             _ => self.control(|control, context| control.process(service, context)),
         }
         if !out.is_empty() {
             self.send_change(&out);
+        }
+    }
+
+    /// What this node announces for the current ring.
+    pub(super) fn capability(&self) -> Capability {
+        Capability {
+            version: capability::VERSION,
+            flags: capability::BACKPRESSURE | capability::CONGESTION_CONTROL,
+            ring: self.peers.ring,
+            window: self.ring.receive_window(),
+            max_messages: 0,
         }
     }
 
@@ -192,10 +198,7 @@ impl Node {
         self.flow.on_capabilities(members.len() - 1, capable.count());
         self.ring.set_all_ours(all_ours);
         let members = self.ring.members();
-        let takes = |node: &NodeId| told.get(node).filter(|told| told.flags & capability::CONGESTION_CONTROL != 0);
-        let all: Option<Vec<&Capability>> = members.iter().map(takes).collect();
-        if let Some(all) = all.filter(|all| !all.is_empty()) {
-            let window = all.iter().map(|told| told.window).min().unwrap_or(0);
+        if let Some(window) = capability::adaptive_window(members.iter().map(|node| told.get(node))) {
             self.ring.set_adaptive(window);
         }
     }

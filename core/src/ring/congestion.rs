@@ -5,12 +5,12 @@
 //! window. Only the receiver observes loss; its limit travels in the token. Every frame is charged at full size,
 //! since switch queues and socket buffers charge a short packet almost as much as a long one.
 
+mod load;
 mod overflow;
-mod senders;
 
+pub(super) use self::load::Load;
 pub(super) use self::overflow::Loss;
 use self::overflow::Overflow;
-pub(super) use self::senders::{Load, Senders};
 use crate::config::{NodeConfig, MAX_MESSAGES, WINDOW_SIZE};
 use crate::time::{Instant, Span};
 
@@ -181,7 +181,7 @@ impl Congestion {
         }
     }
 
-    /// Adjusts the window when the token arrives.
+    /// Adjusts the window when the token arrives. [`Congestion::set_limit`] must follow.
     pub fn on_rotation(&mut self, rotation: Rotation, now: Instant) {
         let Rotation { took, load, loss, .. } = rotation;
         let Bounds { frame, timeout, .. } = self.bounds;
@@ -191,11 +191,12 @@ impl Congestion {
         if filled {
             self.validated = now;
         }
-        if load.light {
-            self.on_light_sender(now);
-        }
         self.expire(now);
         self.overflow.on_rotation(used, load.frames - load.own, loss, &self.bounds);
+        if load.frames == 0 {
+            // Whatever pushed the window below corosync's, the next burst gets a fresh start.
+            self.window = self.window.max(self.bounds.initial());
+        }
 
         let base = self.track_base(&rotation);
         let delay = took.0.saturating_sub(base).max(1);
@@ -220,7 +221,7 @@ impl Congestion {
             // A slow link delays every rotation; a busy CPU or a lost token only some.
             self.window = self.window.min(self.fitting.into_iter().fold(0, u64::max));
         }
-        self.window = self.window.clamp(WINDOW_MIN * frame, self.limit.max(WINDOW_MIN * frame));
+        self.window = self.window.max(WINDOW_MIN * frame);
     }
 
     /// The base falls at once, but rises only slowly and only without load, so queues never become part of it.

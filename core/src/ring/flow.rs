@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use evensong_proto::ids::NodeId;
 
-use super::congestion::{Load, Loss, Senders};
+use super::congestion::{Load, Loss};
 use super::mutation::Mutation;
 use super::window::{live, Window};
 use super::{Outputs, Ring, State};
@@ -23,6 +23,8 @@ const QUICK_START: Span = Span::from_millis(100);
 
 /// Frames from which a rotation counts as loaded.
 const LOADED: u32 = 8;
+/// Gaps in a flood that are shorter than this do not end it.
+const CONTENDED_FOR: Span = Span::from_millis(100);
 
 /// Most missing frames that are counted; more come when these are here.
 const MISSING_MAX: usize = 1024;
@@ -50,9 +52,14 @@ pub(super) struct Flow {
     loaded: [Span; 3],
     /// The token's highest number when it last arrived.
     pub arrived_seq: Seq,
-    /// The load of the last rotation, and its senders.
+    /// The load of the last rotation.
     pub load: Load,
-    pub senders: Senders,
+    /// Until then, other nodes count as sending heavily.
+    pub contended_until: Instant,
+    /// A light local sender has queued a message beside a heavy sender since the last visit.
+    pub light_waits: bool,
+    /// Frames that extended visits sent beyond this node's share.
+    pub debt: u32,
     /// Until then, light local senders are expected to queue behind heavy ones.
     pub shared_queue_until: Instant,
     /// How often the token that was sent last was sent again.
@@ -93,7 +100,9 @@ impl Flow {
             loaded: [Span(0); 3],
             arrived_seq: start,
             load: Load::default(),
-            senders: Senders::default(),
+            contended_until: Instant(0),
+            light_waits: false,
+            debt: 0,
             shared_queue_until: Instant(0),
             resends: 0,
             resent: Vec::new(),
@@ -150,7 +159,10 @@ impl Flow {
     }
 
     /// Records the load of the rotation that just ended. `lossless`: no member misses earlier frames.
-    pub fn carried(&mut self, load: Load, took: Span, lossless: bool) {
+    pub fn carried(&mut self, load: Load, took: Span, lossless: bool, now: Instant) {
+        if load.frames - load.own >= LOADED {
+            self.contended_until = now.after(CONTENDED_FOR);
+        }
         self.load = load;
         if load.frames >= LOADED {
             self.loaded = [self.loaded[1], self.loaded[2], if lossless && !self.idle { took } else { Span(0) }];
@@ -282,9 +294,9 @@ mod tests {
         flow.visited(Instant(0));
         flow.visited(Instant(100_000));
         let load = Load { frames: 50, ..Load::default() };
-        (0..3).for_each(|_| flow.carried(load, took, true));
+        (0..3).for_each(|_| flow.carried(load, took, true, Instant(0)));
         assert_eq!(flow.resend_after(full), Span::from_millis(120));
-        flow.carried(load, took, false);
+        flow.carried(load, took, false, Instant(0));
         assert_eq!(flow.resend_after(full), QUICK_MIN);
     }
 

@@ -174,6 +174,7 @@ impl<M> Ring<M> {
             retrans: u32::from(has_copies),
             rtr: Vec::new(),
             limit: None,
+            light: NodeId(0),
         };
         self.timers.set(Timer::Token, now.after(self.config.token));
         self.pass_token(token, now, outputs);

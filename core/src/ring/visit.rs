@@ -6,7 +6,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::commit::next_of;
-use super::congestion::Rotation;
+use super::congestion::{Load, Rotation};
 use super::mutation::Mutation;
 use super::operational::{guarantee, Content};
 use super::stall::Evidence;
@@ -71,7 +71,8 @@ impl<M> Ring<M> {
         let took = self.flow.visited(now);
         self.warn_of_late_token(took, outputs);
         self.correct(&mut token);
-        self.observe_rotation(&mut token, took, now);
+        self.observe_rotation(&token, took, now);
+        self.exchange_feedback(&mut token, now);
         self.note_idleness(&token, now);
         // A frame that cannot leave in this visit may still fill up.
         if self.regular.len() < 2 * self.share() as usize {
@@ -96,7 +97,7 @@ impl<M> Ring<M> {
             _ => self.window.set_stable(stable),
         }
         let waits = self.backlog();
-        let mut allowed = self.allowance(&token, waits, now);
+        let mut allowed = self.allowance(&token, waits);
         let resent = self.send_again(&mut token, allowed, outputs);
         self.ask_for_missing(&mut token);
         let urgent = self.config.cancel_hold_on_retransmit && (resent > 0 || !token.rtr.is_empty());
@@ -106,6 +107,7 @@ impl<M> Ring<M> {
         self.count_sent(&mut token, sent);
         token.backlog = token.backlog.wrapping_add(waits).wrapping_sub(self.flow.waited);
         self.flow.waited = waits;
+        self.plan_next_visit(sent, now);
         if self.tell_aru(&mut token, last_aru, now) {
             Self::log(outputs, LogLevel::Error, self.cannot_receive_text());
             self.give_up_self(now, outputs);
@@ -179,17 +181,26 @@ impl<M> Ring<M> {
         }
     }
 
-    /// Feeds the rotation that just ended to congestion control, and exchanges overflow limits through the token.
-    fn observe_rotation(&mut self, token: &mut Token, took: Option<Span>, now: Instant) {
+    /// Feeds the rotation that just ended to congestion control.
+    fn observe_rotation(&mut self, token: &Token, took: Option<Span>, now: Instant) {
         let (window, share) = (live!(self), self.share());
         let since = std::mem::replace(&mut self.flow.arrived_seq, token.seq);
         let loss = self.flow.count_missing(window, token.seq);
         let runs = window.entries().rev().take_while(|entry| since.is_before(entry.first));
         let runs = runs.map(|entry| (entry.origin, entry.frames));
-        let load = self.flow.senders.load(self.me, token.seq.distance_from(since).min(WINDOW), runs, share, now);
+        let load = Load::of(self.me, token.seq.distance_from(since).min(WINDOW), runs, share);
         if let Some(took) = took {
-            self.flow.carried(load, took, since.is_up_to(token.aru));
+            self.flow.carried(load, took, since.is_up_to(token.aru), now);
             self.congestion.on_rotation(Rotation { took, idle: self.flow.idle, load, loss }, now);
+        }
+    }
+
+    /// Applies the other members' feedback in the token, and replaces this node's.
+    fn exchange_feedback(&mut self, token: &mut Token, now: Instant) {
+        if token.light != self.me && self.ring_members().contains(&token.light) {
+            self.congestion.on_light_sender(now);
+        } else {
+            token.light = if self.flow.light_waits && self.adaptive.is_some() { self.me } else { NodeId(0) };
         }
         let own = self.congestion.overflow_limit().and_then(|bytes| u32::try_from(bytes).ok());
         let other = token.limit.filter(|limit| limit.node != self.me && self.ring_members().contains(&limit.node));
@@ -197,8 +208,14 @@ impl<M> Ring<M> {
             own.map(|bytes| Limit { node: self.me, bytes }).into_iter().chain(other).min_by_key(|limit| limit.bytes);
         self.congestion.set_limit(lowest.map(|limit| limit.bytes.into()));
         token.limit = lowest.filter(|_| self.adaptive.is_some());
+    }
 
-        let mut target = self.share();
+    /// Sizes the queue for the next visit, after this one sent `sent` frames.
+    fn plan_next_visit(&mut self, sent: u32, now: Instant) {
+        let share = self.share();
+        self.flow.light_waits = false;
+        self.flow.debt = (self.flow.debt + sent).saturating_sub(share).min(share.saturating_sub(1));
+        let mut target = share - self.flow.debt;
         if now < self.flow.shared_queue_until {
             let extended = self.congestion.extended_share(self.flow.load.competitors + 1);
             target = target.min(extended - LIGHT_RESERVE.min(extended / 4));
@@ -229,9 +246,15 @@ impl<M> Ring<M> {
         WindowStats { bytes: u64::from(frames) * self.congestion.bounds().frame, frames, visit_frames }
     }
 
-    /// A light local sender has queued a message behind those of a heavy one.
-    pub fn on_shared_queue(&mut self, now: Instant) {
-        self.flow.shared_queue_until = self.congestion.on_light_sender(now);
+    /// A light local sender has queued a message. `shared_queue`: a heavy local sender is active too.
+    pub fn on_light_message(&mut self, shared_queue: bool, now: Instant) {
+        if shared_queue || now < self.flow.contended_until {
+            self.flow.light_waits = true;
+            let until = self.congestion.on_light_sender(now);
+            if shared_queue {
+                self.flow.shared_queue_until = until;
+            }
+        }
     }
 
     /// Identifies the last visit of the token.
@@ -256,15 +279,14 @@ impl<M> Ring<M> {
     }
 
     /// Frames that this visit may send, retransmissions included.
-    fn allowance(&self, token: &Token, waits: u32, now: Instant) -> u32 {
+    fn allowance(&self, token: &Token, waits: u32) -> u32 {
         let mut allowed = self.share();
         let unused = self.config.window_size.saturating_sub(token.fcc);
         if self.rules.has_fixed_window() {
             return allowed.min(unused);
         }
         // A light sender's message is at the end of the queue.
-        if now < self.flow.shared_queue_until && waits <= self.congestion.extended_share(self.flow.load.competitors + 1)
-        {
+        if self.flow.light_waits && waits <= self.congestion.extended_share(self.flow.load.competitors + 1) {
             allowed = allowed.max(waits);
         }
         if self.adaptive.is_some() {
@@ -491,7 +513,7 @@ impl<M> Ring<M> {
         self.regular.flush();
         self.change.flush();
         self.congestion.expire(now);
-        let allowed = self.allowance(token, self.backlog(), now).saturating_sub(self.flow.sent);
+        let allowed = self.allowance(token, self.backlog()).saturating_sub(self.flow.sent);
         let allowed = self.within_window(allowed, token.seq);
         let mut late = Vec::new();
         let sent = self.send_new(token, allowed, &mut late, outputs);

@@ -86,7 +86,7 @@ fn token() -> impl Strategy<Value = Token> {
     let numbers = (seq(), seq(), seq(), node(), ring(), any::<[u32; 3]>());
     (numbers, vec((ring(), seq()), 0..=RTR_MAX)).prop_map(|((seq, token_seq, aru, aru_addr, ring, rest), rtr)| {
         let [backlog, fcc, retrans] = rest;
-        Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit: None }
+        Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit: None, light: NodeId(0) }
     })
 }
 

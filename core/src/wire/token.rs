@@ -14,8 +14,8 @@
 //! | 53 | 4 | number of retransmit requests, at most 30 |
 //! | 57 | 16 each | requests: ring id, seq |
 //!
-//! On a ring whose members all announce congestion control, a [`Limit`] may follow: the tag 0x45564c31, a
-//! node id and a byte count, 4 bytes each.
+//! On a ring whose members all announce congestion control, 16 bytes of feedback may follow: the tag 0x45564c31,
+//! the node (0: none) and bytes of a [`Limit`], and the node with a light sender (0: none).
 //!
 //! Other bytes behind the requests are passed over, as the original does; a frame above 1500 bytes is
 //! refused, as its later versions do.
@@ -36,7 +36,7 @@ pub const RTR_ENTRY: usize = RING_ID + 4;
 pub const TOKEN_FRAME_MAX: usize = 1500;
 const _: () = assert!(HEADER + RING_ID + 8 * 4 == TOKEN && TOKEN + RTR_MAX * RTR_ENTRY <= TOKEN_FRAME_MAX);
 
-const LIMIT_TAG: u32 = 0x4556_4c31;
+const FEEDBACK_TAG: u32 = 0x4556_4c31;
 
 /// The lowest window that a member asks for because a queue on the way to it overflows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,12 +47,11 @@ pub struct Limit {
     pub bytes: u32,
 }
 
-impl Limit {
-    fn read(reader: &mut Reader<'_>) -> Option<Limit> {
-        let mut field = || reader.u32("limit").ok();
-        field().filter(|tag| *tag == LIMIT_TAG)?;
-        Some(Limit { node: NodeId(field()?), bytes: field()? })
-    }
+fn read_feedback(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId)> {
+    let mut field = || reader.u32("feedback").ok();
+    field().filter(|tag| *tag == FEEDBACK_TAG)?;
+    let limit = Limit { node: NodeId(field()?), bytes: field()? };
+    Some(((limit.node != NodeId(0)).then_some(limit), NodeId(field()?)))
 }
 
 /// The circulating right to send.
@@ -78,6 +77,8 @@ pub struct Token {
     pub rtr: Vec<(RingId, Seq)>,
     /// An extension that corosync never receives.
     pub limit: Option<Limit>,
+    /// Likewise: the member whose light sender asks for short rotations; 0 for none.
+    pub light: NodeId,
 }
 
 impl Token {
@@ -100,10 +101,12 @@ impl Token {
             write_ring(&mut writer, *ring);
             writer.u32(seq.0);
         }
-        if let Some(limit) = self.limit {
-            writer.u32(LIMIT_TAG);
+        if self.limit.is_some() || self.light != NodeId(0) {
+            let limit = self.limit.unwrap_or(Limit { node: NodeId(0), bytes: 0 });
+            writer.u32(FEEDBACK_TAG);
             writer.u32(limit.node.0);
             writer.u32(limit.bytes);
+            writer.u32(self.light.0);
         }
     }
 
@@ -127,7 +130,7 @@ impl Token {
         for _ in 0..count {
             rtr.push((read_ring(&mut reader)?, Seq(reader.u32("rtr_list.seq")?)));
         }
-        let limit = Limit::read(&mut reader);
-        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit })
+        let (limit, light) = read_feedback(&mut reader).unwrap_or((None, NodeId(0)));
+        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit, light })
     }
 }

@@ -18,6 +18,7 @@ mod lies;
 mod logs;
 mod programs;
 mod registry;
+mod window;
 
 /// Nodes and what is under way between them; a frame takes a tenth of a millisecond.
 struct Cluster {

@@ -41,15 +41,21 @@ impl Overflow {
 
     /// `used` and `expected` describe the rotation that just ended, `loss` the one before.
     pub fn on_rotation(&mut self, used: u64, expected: u32, loss: Loss, bounds: &Bounds) {
+        if used == 0 && self.previous.0 == 0 {
+            // A limit below corosync's window lasts only as long as the load.
+            self.limit = self.limit.map(|limit| limit.max(bounds.initial()));
+        }
         let (used, expected) = std::mem::replace(&mut self.previous, (used, expected));
         let lost = loss.frames.min(expected);
         let burst = loss.burst.min(lost) >= BURST;
-        if burst || lost > expected / 8 && used > bounds.initial() {
+        // Heavy random loss has bursts too. Below corosync's window only a single gap counts.
+        let gap = burst && loss.burst == loss.frames;
+        if gap || (burst || lost > expected / 8) && used > bounds.initial() {
             self.arrived = scale(used, (expected - lost).into(), expected.into());
             let massive = lost > expected / 2 && u64::from(lost) * bounds.frame > 2 * MERGED_MAX;
             self.score += if massive { SCORE_MAX } else { 2 };
             if self.score >= SCORE_MAX {
-                let floor = if burst { WINDOW_MIN * bounds.frame } else { bounds.initial() };
+                let floor = if gap { WINDOW_MIN * bounds.frame } else { bounds.initial() };
                 let limit = (self.arrived / 4 * 3).max(used / 8).max(floor);
                 self.limit = Some(limit.min(self.limit.unwrap_or(u64::MAX)));
                 (self.score, self.hold) = (0, HOLD);

@@ -163,14 +163,30 @@ fn bounds_hold_and_every_sender_gets_a_share() {
 }
 
 #[test]
-fn a_gap_in_a_flood_is_not_a_light_sender() {
-    let mut senders = Senders::default();
-    let mut load = |frames, runs: &[(u32, u32)]| {
-        senders.load(NodeId(1), frames, runs.iter().map(|(node, run)| (NodeId(*node), *run)), 100, Instant(1))
-    };
-    assert!(!load(1, &[(3, 1)]).light, "no node is heavy");
-    let lossy = load(190, &[(1, 40), (2, 64), (2, 36)]);
-    assert_eq!(lossy, Load { frames: 190, own: 40, largest: 150, competitors: 1, light: false });
-    assert!(!load(101, &[(1, 100), (2, 1)]).light);
-    assert!(load(101, &[(1, 100), (3, 1)]).light);
+fn a_window_below_the_default_ends_with_the_load() {
+    let mut link = Link { queue: 0, ..Link::lan(1000) };
+    link.flood(20);
+    assert_eq!(link.visit(), 2);
+    link.rotate(0, Span(0));
+    link.rotate(0, Span(0));
+    assert_eq!(link.visit(), 17);
+}
+
+#[test]
+fn heavy_random_loss_keeps_the_default() {
+    let mut link = Link::lan(1000);
+    for _ in 0..1000 {
+        link.loss = Loss { frames: link.visit() / 3, burst: 3 };
+        link.flood(1);
+        assert!(link.visit() >= 17);
+    }
+}
+
+#[test]
+fn load_includes_lost_frames_and_light_nodes_do_not_compete() {
+    let runs = [(1, 40), (2, 64), (2, 36), (3, 1)].map(|(node, run)| (NodeId(node), run));
+    assert_eq!(
+        Load::of(NodeId(1), 191, runs.into_iter(), 100),
+        Load { frames: 191, own: 40, largest: 150, competitors: 1 }
+    );
 }

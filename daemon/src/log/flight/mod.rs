@@ -194,8 +194,19 @@ mod tests {
         traffic.note(Way::In, &merge_detect(NodeId(2), ring));
         let (seq, token_seq) = (Seq(9), Seq(77));
         let (backlog, fcc, retrans, rtr) = (0, 0, 0, Vec::new());
-        let token =
-            Frame { seq, token_seq, aru: seq, aru_addr: NodeId(0), ring, backlog, fcc, retrans, rtr, limit: None };
+        let token = Frame {
+            seq,
+            token_seq,
+            aru: seq,
+            aru_addr: NodeId(0),
+            ring,
+            backlog,
+            fcc,
+            retrans,
+            rtr,
+            limit: None,
+            light: NodeId(0),
+        };
         let mut frame = Vec::new();
         token.encode(NodeId(1), NodeId(2), Order::NATIVE, &mut frame);
         let mut message = frame.clone();

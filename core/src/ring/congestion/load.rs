@@ -1,15 +1,6 @@
-//! Which nodes sent how much in a rotation.
-
-use std::collections::BTreeMap;
+//! How much the nodes sent in a rotation.
 
 use evensong_proto::ids::NodeId;
-
-use crate::time::{Instant, Span};
-
-/// The most frames in a visit of a light sender.
-const LIGHT_FRAMES: u32 = 2;
-/// A short visit this soon after a long one is a gap in a flood, not a light sender.
-const HEAVY_FOR: Span = Span::from_millis(100);
 
 /// The new frames of one rotation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,27 +13,12 @@ pub struct Load {
     pub largest: u32,
     /// Other nodes that compete for the window.
     pub competitors: u32,
-    /// A light sender was active while another node was heavy.
-    pub light: bool,
 }
 
-/// Classifies the members of one ring as light or heavy senders.
-#[derive(Debug, Default)]
-pub struct Senders {
-    heavy_until: BTreeMap<NodeId, Instant>,
-}
-
-impl Senders {
+impl Load {
     /// Sums up a rotation of `frames` frames; `received` lists the origin and length of the runs that arrived,
     /// in ring order or its reverse. `share` is this node's allowance per visit.
-    pub fn load(
-        &mut self,
-        me: NodeId,
-        frames: u32,
-        received: impl Iterator<Item = (NodeId, u32)>,
-        share: u32,
-        now: Instant,
-    ) -> Load {
+    pub fn of(me: NodeId, frames: u32, received: impl Iterator<Item = (NodeId, u32)>, share: u32) -> Load {
         let (mut load, mut seen) = (Load::default(), 0);
         let mut runs = received.peekable();
         while let Some((origin, mut visit)) = runs.next() {
@@ -56,13 +32,7 @@ impl Senders {
             } else if visit > share / 4 {
                 load.competitors += 1;
             }
-            if visit > LIGHT_FRAMES {
-                self.heavy_until.insert(origin, now.after(HEAVY_FOR));
-            } else {
-                load.light |= self.heavy_until.get(&origin).is_none_or(|until| *until < now);
-            }
         }
-        load.light = load.light && self.heavy_until.values().any(|until| *until >= now);
         load.frames = frames.max(seen);
         // The origin of lost frames is unknown.
         load.largest += (load.frames - seen) / load.competitors.max(1);

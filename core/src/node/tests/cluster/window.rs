@@ -1,0 +1,73 @@
+//! The congestion window across nodes.
+
+use super::*;
+use crate::service::capability::{self, Capability};
+use crate::wire::frame::FrameHeader;
+use crate::wire::token::{Limit, Token};
+
+/// Floods from node 1 and returns its largest allowance per visit.
+fn flood(cluster: &mut Cluster) -> u32 {
+    cluster.run(500);
+    cluster.join(1);
+    cluster.run(10);
+    cluster.mcast(1, &vec![7; 1_000_000], Guarantee::Agreed);
+    let visits = (0..10).map(|_| {
+        cluster.run(1);
+        cluster.nodes[&1].stats().window.visit_frames
+    });
+    visits.max().expect("ten samples")
+}
+
+#[test]
+fn the_smallest_receive_buffer_bounds_every_sender() {
+    assert!(flood(&mut Cluster::new(&[1, 2, 3])) > 200);
+    let mut cluster = Cluster::new(&[1, 2, 3]);
+    cluster.feed(3, Input::SocketBuffers { receive: 212_992, send: 212_992 });
+    assert_eq!(flood(&mut cluster), 70);
+}
+
+/// Release 0.1.0 uses an announced window as a fixed one unless `max_messages` is 0, and sets no flag itself.
+#[test]
+fn a_member_without_congestion_control_keeps_corosyncs_window() {
+    let mut cluster = Cluster::new(&[1, 2]);
+    cluster.run(500);
+    let node = &cluster.nodes[&1];
+    let own = node.capability();
+    assert_eq!((own.window, own.max_messages), (3000, 0));
+    let old = Capability { flags: 0, max_messages: 1000, ..own };
+    assert_eq!(capability::adaptive_window([Some(&own), Some(&Capability { window: 70, ..own })]), Some(70));
+    assert_eq!(capability::adaptive_window([Some(&own), Some(&old)]), None);
+    assert_eq!(capability::adaptive_window([Some(&own), None]), None);
+}
+
+#[test]
+fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
+    for node in [2, 9].map(NodeId) {
+        let mut cluster = Cluster::new(&[1, 2]);
+        flood(&mut cluster);
+        cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
+        let decode = |bytes: &Bytes| {
+            let header = FrameHeader::decode(bytes).ok().filter(|header| header.kind == FrameType::Token)?;
+            Token::decode(bytes, header.order).ok().map(|token| (token, header.order))
+        };
+        let (token, order) = loop {
+            let (_, to, bytes) = cluster.wire.pop_front().expect("the token circulates");
+            match decode(&bytes) {
+                Some(found) if to == 1 => break found,
+                _ => cluster.feed(to, Input::Packet { bytes }),
+            }
+        };
+        let mut bytes = Vec::new();
+        Token { limit: Some(Limit { node, bytes: 30_000 }), light: node, ..token }.encode(
+            NodeId(2),
+            NodeId(1),
+            order,
+            &mut bytes,
+        );
+        cluster.feed(1, Input::Packet { bytes: bytes.into() });
+        assert_eq!(cluster.nodes[&1].stats().window.bytes == 30_000, node == NodeId(2), "only members set limits");
+        cluster.run(2);
+        let (token, _) = cluster.wire.iter().find_map(|(_, _, bytes)| decode(bytes)).expect("the token circulates");
+        assert_eq!((token.limit, token.light), (None, NodeId(0)));
+    }
+}
