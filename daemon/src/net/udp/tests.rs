@@ -493,6 +493,14 @@ fn nodes_that_are_off_do_not_hold_up_the_others() {
 }
 
 #[test]
+fn capped_socket_buffers_are_reported_with_the_remedy() {
+    let warning = |receive, send| crate::net::port::capped_buffers(SocketBuffers { receive, send });
+    assert_eq!(warning(4_358_144, 4_358_144), None);
+    let text = warning(425_984, 4_358_144).expect("the receive buffer is capped");
+    assert!(text.contains("212992 bytes (receive)") && text.contains("wmem_max to 2179072"), "{text}");
+}
+
+#[test]
 fn socket_buffers_are_those_that_the_kernel_granted() {
     let (one, _two, port) = pair(|_| ());
     let socket = socket2::SockRef::from(one.ports.as_ref().expect("it is bound").hearing());
