@@ -172,7 +172,7 @@ impl Network {
             self.counters.damaged += 1;
             frame = damaged(&frame, rng);
         }
-        if rng.chance(link.flip) {
+        if rng.chance(link.flip) && !frame.is_empty() {
             self.counters.damaged += 1;
             frame = flipped(&frame, rng);
         }
@@ -290,6 +290,15 @@ mod tests {
         assert!((60..140).contains(&lost), "{lost}");
         let doubled = arrivals(Link { duplicate: 500_000, ..Link::default() }, 200).len();
         assert!((260..340).contains(&doubled), "{doubled}");
+    }
+
+    #[test]
+    fn a_frame_that_was_truncated_to_nothing_has_no_bit_to_flip() {
+        let link = Link { damage: 1_000_000, flip: 1_000_000, ..Link::default() };
+        let (mut queue, mut network) = (Queue::default(), Network::new(2, link, Rng::new(1, 1)));
+        (0..200).for_each(|_| network.send(&mut queue, 0, 0, 1, &Bytes::from_static(b"four")));
+        let mut events = std::iter::from_fn(|| queue.pop(0));
+        assert!(events.any(|(_, event)| matches!(event, Event::Packet { frame, .. } if frame.is_empty())));
     }
 
     #[test]
