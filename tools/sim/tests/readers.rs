@@ -97,6 +97,15 @@ fn clients_send_from_their_callbacks_up_to_the_hard_limit() {
 }
 
 #[test]
+fn senders_that_pass_a_hold_from_their_callbacks_do_not_evict_its_reader() {
+    let sender = |host| Spec { in_callback: true, count: 1000, ..Spec::sender(host, 1, 5000, 10_000) };
+    let scenario = Scenario::loaded(with_small_limits(&[slow(), sender(0), sender(2)]), 3000);
+    let reader = scenario.program(0);
+    assert!(!reader.evicted && reader.stats.peak_backlog > SMALL.soft + SMALL.slack, "{}", reader.stats.peak_backlog);
+    scenario.end();
+}
+
+#[test]
 fn a_sender_that_cannot_be_told_neither_evicts_a_slow_reader_nor_starves_its_group() {
     for size in [10_000, 300_000] {
         let reader = Spec { read_time: 500 * u64::from(size), ..slow() };

@@ -134,16 +134,18 @@ fn may_hold_token(world: &World) -> bool {
     world.hosts.iter().any(|host| !host.is_capable()) && world.workload.programs.iter().any(near)
 }
 
-/// Backpressure stops a backlog near the soft limit. That of a client that also sends may approach the hard limit.
+/// Backpressure stops a backlog near the soft limit.
 fn check_backlog(world: &World, reader: &Program) -> Checked {
     let capable = |program: &Program| world.hosts[program.spec.host].is_capable();
     let ReaderLimits { soft, hard, slack, .. } = world.options.readers;
     // After a merge, senders learn of a hold only with the new ring's first messages.
     let told = world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
-    let limit = match (told, reader.spec.rate) {
-        (true, 0) => soft + slack,
-        (true, _) => hard / 4 * 3 + slack,
-        (false, _) => hard + 2 * slack,
+    // A sender that is over the soft limit and does not read passes holds, until its own backlog stops it.
+    let exempt = |other: &Program| other.spec.rate > 0 && other.stats.peak_backlog > soft;
+    let limit = match told {
+        true if group_of(world, reader).any(exempt) => hard + slack,
+        true => soft + slack,
+        false => hard + 2 * slack,
     };
     let (foreign, own) = (reader.stats.peak_backlog, reader.unread.level().own);
     if capable(reader) && (foreign > limit || own > hard + slack) {
