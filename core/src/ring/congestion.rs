@@ -17,7 +17,7 @@ use crate::time::{Instant, Span};
 /// Time that the load may add to a rotation.
 const DELAY_TARGET: Span = Span::from_millis(5);
 /// The same while a light sender shares the ring with a heavy one.
-const DELAY_TARGET_SHARED: Span = Span(250_000);
+const DELAY_TARGET_SHARED: Span = Span(150_000);
 /// The tighter target outlasts a light sender's message by twice the interval of its messages, within these bounds.
 const SHARED_MIN: Span = Span::from_millis(20);
 const SHARED_MAX: Span = Span::from_millis(500);
@@ -224,12 +224,12 @@ impl Congestion {
         self.window = self.window.max(WINDOW_MIN * frame);
     }
 
-    /// The base falls at once, but rises only slowly and only without load, so queues never become part of it.
+    /// The base falls at once, but rises gradually and only without load, so queues never become part of it.
     fn track_base(&mut self, rotation: &Rotation) -> u64 {
         let took = rotation.took;
         let unloaded = rotation.load.frames == 0 && !rotation.idle;
         self.base = match self.base {
-            Some(base) if unloaded => Some(took.min(Span(base.0.saturating_add(base.0 / 16 + 1)))),
+            Some(base) if unloaded => Some(took.min(Span(base.0.saturating_add(base.0 / 4 + 1)))),
             Some(base) => Some(took.min(base)),
             None => unloaded.then_some(took),
         };

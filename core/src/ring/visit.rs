@@ -257,10 +257,10 @@ impl<M> Ring<M> {
         }
     }
 
-    /// Identifies the last visit of the token.
+    /// Identifies the last visit that sent frames. Each message sent with a resting token counts as a visit.
     #[inline]
     pub fn last_visit(&self) -> Seq {
-        self.flow.token_seq
+        Seq(self.sent)
     }
 
     /// Whether less waits than goes out in one visit of the token.

@@ -190,3 +190,15 @@ fn load_includes_lost_frames_and_light_nodes_do_not_compete() {
         Load { frames: 191, own: 40, largest: 150, competitors: 1 }
     );
 }
+
+#[test]
+fn a_longer_route_is_learned_from_unloaded_rotations() {
+    let mut link = Link { base: Span::from_millis(20), ..Link::lan(1000) };
+    link.flood(20);
+    assert_eq!(link.visit(), 17);
+    for _ in 0..30 {
+        link.rotate(0, Span(0));
+    }
+    link.flood(15);
+    assert_eq!(link.visit(), 1000);
+}
