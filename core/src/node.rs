@@ -241,13 +241,19 @@ impl Node {
     }
 
     /// The next output, in order.
-    #[inline]
+    #[inline(always)]
     pub fn poll_output(&mut self) -> Option<Output> {
-        let output = self.outputs.pop_front();
-        if let Some(Output::Send { frames, .. }) = &output {
+        if matches!(self.outputs.front()?, Output::Send { .. }) {
+            self.count_next_send();
+        }
+        self.outputs.pop_front()
+    }
+
+    #[inline(never)]
+    fn count_next_send(&mut self) {
+        if let Some(Output::Send { frames, .. }) = self.outputs.front() {
             frames.frames().for_each(|frame| self.meter.sent(frame, self.now));
         }
-        output
     }
 
     /// When [`Input::Tick`] is due.
@@ -408,7 +414,7 @@ impl Node {
     }
 
     /// Gives a message to the ring, in frames if anyone else may need it.
-    #[inline]
+    #[inline(always)]
     fn send(&mut self, message: Message, safe: bool) {
         self.traffic.sent(traffic::route_of(&message));
         if !self.ring.builds_frames() {
@@ -449,7 +455,7 @@ impl Node {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn deliver(&mut self, origin: NodeId, message: Message) {
         let outputs = &mut self.outputs;
         match message {

@@ -1,6 +1,8 @@
 //! The local clients of a service, sorted by number. Few and looked up often, so numbers and
 //! states lie in two flat lists.
 
+use std::cell::Cell;
+
 use evensong_proto::ids::ClientId;
 
 /// Clients with a state of type `T` each.
@@ -8,11 +10,13 @@ use evensong_proto::ids::ClientId;
 pub struct Clients<T> {
     ids: Vec<ClientId>,
     states: Vec<T>,
+    /// The position that was found last. Requests come in batches of one client.
+    recent: Cell<usize>,
 }
 
 impl<T> Default for Clients<T> {
     fn default() -> Clients<T> {
-        Clients { ids: Vec::new(), states: Vec::new() }
+        Clients { ids: Vec::new(), states: Vec::new(), recent: Cell::new(0) }
     }
 }
 
@@ -35,13 +39,22 @@ impl<T> Clients<T> {
     /// State of a client.
     #[inline]
     pub fn get(&self, client: ClientId) -> Option<&T> {
-        self.states.get(self.ids.binary_search(&client).ok()?)
+        self.states.get(self.position(client)?)
     }
 
     /// State of a client.
     #[inline]
     pub fn get_mut(&mut self, client: ClientId) -> Option<&mut T> {
-        self.states.get_mut(self.ids.binary_search(&client).ok()?)
+        let at = self.position(client)?;
+        self.states.get_mut(at)
+    }
+
+    #[inline]
+    fn position(&self, client: ClientId) -> Option<usize> {
+        if self.ids.get(self.recent.get()) != Some(&client) {
+            self.recent.set(self.ids.binary_search(&client).ok()?);
+        }
+        Some(self.recent.get())
     }
 
     /// All clients.

@@ -31,7 +31,13 @@ impl Outputs {
         mut send: impl FnMut(&mut Effects),
     ) {
         let effects = &mut self.effects;
-        while let Some(output) = node.poll_output().or_else(|| server.end_outputs(node).then(|| node.poll_output())?) {
+        loop {
+            let Some(output) = node.poll_output() else {
+                if server.end_outputs(node) {
+                    continue;
+                }
+                return;
+            };
             let copies = matches!(output, Output::CpgDeliver { .. } | Output::CpgPartialDeliver { .. });
             if copies && !effects.outbox.is_empty() {
                 send(effects);

@@ -7,6 +7,7 @@ use evensong_proto::ids::ClientId;
 
 use super::client::Client;
 use super::fault::{Fault, FaultKind};
+use super::reassembly::Reassembly;
 use super::stats::{Counters, Stats};
 
 /// How long a wake-up stays deferred for a client that does not read.
@@ -116,7 +117,7 @@ impl Clients {
         let Some(client) = self.get(id).filter(|client| !client.closing) else { return };
         client.closing = true;
         client.backlog.clear();
-        client.reassembly = Box::default();
+        *client.reassembly = Reassembly::default();
         match fault.kind() {
             FaultKind::Slow => self.stats.closed_slow += 1,
             FaultKind::Invalid => self.stats.closed_invalid += 1,

@@ -101,9 +101,12 @@ impl Requests {
     ) -> Result<(), Fault> {
         while served.requests < BATCH_REQUESTS && served.bytes < BATCH_BYTES {
             let Some(client) = server.clients.get(id).filter(|client| !client.closing) else { break };
-            let Some(incoming) = client.connection.peek()? else { break };
+            // Used in place: copying a value that was just written field by field stalls the CPU.
+            let mut peeked = client.connection.peek();
+            let Ok(Some(incoming)) = &mut peeked else { return peeked.map(drop) };
             let size = incoming.size;
             served.wait = self.execute(id, incoming, server, node, router, now)?;
+            drop(peeked);
             let Some(client) = server.clients.get(id).filter(|_| served.wait.is_none()) else { break };
             served.requests += 1;
             served.bytes += size + REQUEST_OVERHEAD;
@@ -118,7 +121,7 @@ impl Requests {
     fn execute(
         &mut self,
         id: ClientId,
-        incoming: Incoming,
+        incoming: &mut Incoming,
         server: &mut Server,
         node: &mut Node,
         router: &mut impl Router,
@@ -127,7 +130,7 @@ impl Requests {
         let Incoming { request, buffer, at, .. } = incoming;
         // A client that has hung up or is being closed is in a hurry too.
         let in_call = || server.clients.with(id, |client| Ok(client.connection.level()?.in_call)) != Some(false);
-        match node.flow(now).admit(id, &request, in_call) {
+        match node.flow(now).admit(id, request, in_call) {
             Admission::Accept => {}
             Admission::Wait(wait) => return Ok(Some(wait)),
             Admission::Refuse => {
@@ -138,18 +141,18 @@ impl Requests {
         }
         let Some(payload) = request.payload() else {
             begin(id, server, false)?;
-            if let Some(prefix) = node.reads_figures(id, &request) {
+            if let Some(prefix) = node.reads_figures(id, request) {
                 node.handle(router.refresh_stats(prefix, server), now);
             }
-            node.handle(Input::Request { client: id, request }, now);
+            node.handle(Input::Request { client: id, request: take(request) }, now);
             router.route(node, server, Body::of_slice(&[]));
             return Ok(None);
         };
         self.recipients.clear();
-        node.recipients(id, &request, &mut self.recipients);
+        node.recipients(id, request, &mut self.recipients);
         let local = node.placement() == Placement::Caller;
         let loopback = local && self.recipients == [id];
-        let fragment = match request {
+        let fragment = match *request {
             // The node refuses a sender that is in no group.
             Request::CpgPartialMcast { part, total, .. } => {
                 node.sending_process(id).map(|pid| Fragment { from: (node.id(), pid), part, total, payload })
@@ -168,16 +171,22 @@ impl Requests {
                 Some(_) => {}
             }
         }
-        let mut body = buffer.body(at, payload.len());
+        let mut body = buffer.body(*at, payload.len());
         if local && self.recipients.len() > 1 && fragment.is_none() {
             self.message.clear();
             body.append_to(&mut self.message);
             body = Body::of_slice(&self.message);
         }
-        multicast(id, request, body, node, now);
+        multicast(id, take(request), body, node, now);
         router.route(node, server, body);
         Ok(None)
     }
+}
+
+/// Moves a request out of its [`Incoming`], which is not used afterwards.
+#[inline]
+fn take(request: &mut Request) -> Request {
+    std::mem::replace(request, Request::CpgLocalGet)
 }
 
 #[inline]

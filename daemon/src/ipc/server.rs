@@ -147,7 +147,7 @@ impl Server {
     }
 
     /// Delivers an event.
-    #[inline]
+    #[inline(always)]
     pub fn deliver(&mut self, to: ClientId, event: &Event<'_>) {
         let (origin, len) = match *event {
             Event::CpgDeliver { node, payload, .. } => (Some(node), payload.len()),
@@ -229,15 +229,18 @@ impl Server {
     /// node. True: the node may have new outputs.
     #[inline]
     pub fn end_outputs(&mut self, node: &mut Node) -> bool {
-        if self.fragment.is_some() {
-            self.fragment = None;
-        }
-        let due = self.monitor.is_due();
+        let due = self.fragment.is_some() || self.monitor.is_due();
         if due {
-            let free = self.pool_target().saturating_sub(self.pool.used());
-            self.monitor.report(&mut self.clients, &mut node.flow(self.now.core), free, self.load.multi_node);
+            self.report(node);
         }
         due
+    }
+
+    #[inline(never)]
+    fn report(&mut self, node: &mut Node) {
+        self.fragment = None;
+        let free = self.pool_target().saturating_sub(self.pool.used());
+        self.monitor.report(&mut self.clients, &mut node.flow(self.now.core), free, self.load.multi_node);
     }
 
     /// Whether the levels of readers wait to be reported.

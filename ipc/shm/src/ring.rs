@@ -211,6 +211,7 @@ impl Producer {
 
     /// Writes a record made of `parts`; `Ok(false)` when there is no room. Not visible to the
     /// consumer before the tail is published.
+    #[inline]
     pub fn push(
         &mut self,
         memory: &Memory,
