@@ -136,7 +136,7 @@ impl<C> Window<C> {
 
     /// Takes an entry in; one that is there already, or was, is dropped. An entry of this node
     /// may be longer than the window: its frames exist in numbers only.
-    #[inline]
+    #[inline(always)]
     pub fn insert(&mut self, entry: Entry<C>) -> bool {
         debug_assert!(entry.frames > 0);
         if !self.my_aru.is_before(entry.first) {

@@ -73,7 +73,7 @@ impl Clients {
     }
 
     /// Runs `action` on a client that still receives events, and marks it for disconnection on a fault.
-    #[inline]
+    #[inline(always)]
     pub fn with<T>(&mut self, id: ClientId, action: impl FnOnce(&mut Client) -> Result<T, Fault>) -> Option<T> {
         let client = self.get(id).filter(|client| !client.closing && !client.gone)?;
         action(client).map_err(|fault| self.close(id, fault)).ok()

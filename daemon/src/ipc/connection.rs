@@ -145,7 +145,7 @@ pub trait Connection: Debug {
     /// Moves an entry of the backlog into the event queue; false if it does not fit yet.
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault>;
 
-    /// Whether a message of `len` bytes fits into the event queue's quota. Called after each event.
+    /// Whether a message of `len` bytes fits into the event queue's quota.
     fn fits(&mut self, len: u32) -> Result<bool, Fault>;
 
     /// How full the event queue is.

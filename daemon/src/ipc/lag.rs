@@ -4,9 +4,12 @@ use evensong_proto::ids::NodeId;
 
 use super::connection::QueueLevel;
 
-/// With several nodes, a reader is behind from this many unread bytes, beyond which events leave the CPU cache. It
-/// has caught up at half of it, which lasts until the next messages arrive.
-const BEHIND: u32 = 2_000_000;
+/// With several nodes, a reader is behind from this many unread bytes, beyond which events leave the CPU cache.
+const BEHIND: u32 = 3_000_000;
+/// It has caught up below this many, which must last until the release has gone around the ring.
+const CAUGHT_UP: u32 = 2_500_000;
+/// Delivered bytes between two checks for space in the event queue.
+const PROBE: u32 = 4096;
 /// Delivered bytes between two measurements of a reader.
 const SAMPLE: u32 = 128 * 1024;
 /// Counted for each event in addition to its payload.
@@ -32,6 +35,12 @@ impl Lag {
         self.behind
     }
 
+    /// The space to check for after an event of `len` bytes, if a check is due. Precedes [`Lag::delivered`].
+    #[inline]
+    pub fn probe(&self, len: u32) -> Option<u32> {
+        (!self.behind && self.unmeasured % PROBE + len + EVENT_OVERHEAD >= PROBE).then_some(len + PROBE)
+    }
+
     /// Counts a delivered event; true if a measurement is due.
     #[inline]
     pub fn delivered(&mut self, len: u32) -> bool {
@@ -47,7 +56,7 @@ impl Lag {
             || match (multi_node, self.behind) {
                 (false, behind) => behind && level.occupied > level.quota / 2,
                 (true, false) => level.unread >= BEHIND,
-                (true, true) => level.unread >= BEHIND.min(level.quota) / 2,
+                (true, true) => level.unread >= CAUGHT_UP.min(level.quota / 2),
             };
     }
 
@@ -78,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reader_stays_behind_until_half_is_read() {
+    fn a_reader_stays_behind_until_it_has_caught_up() {
         let mut lag = Lag::default();
         let mut measure = |(unread, full, multi_node)| {
             lag.measure(
@@ -90,7 +99,7 @@ mod tests {
         };
         let alone = [(7_000_000, false), (8_000_000, true), (4_000_001, false), (4_000_000, false)];
         assert_eq!(alone.map(|(unread, full)| measure((unread, full, false))), [false, true, true, false]);
-        let shared = [BEHIND - 1, BEHIND, BEHIND / 2, BEHIND / 2 - 1];
+        let shared = [BEHIND - 1, BEHIND, CAUGHT_UP, CAUGHT_UP - 1];
         assert_eq!(shared.map(|unread| measure((unread, false, true))), [false, true, true, false]);
     }
 

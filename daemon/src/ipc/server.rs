@@ -163,7 +163,7 @@ impl Server {
                 client.backlog.mark_own(queued);
             }
             // Pacing starts before the next message has to take the detour through the backlog.
-            let full = !client.lag.is_behind() && !client.connection.fits(len)?;
+            let full = !client.lag.probe(len).map_or(Ok(true), |len| client.connection.fits(len))?;
             if client.lag.delivered(len) || full || (before == 0 && queued > 0) {
                 self.monitor.schedule(to, full);
             }

@@ -36,18 +36,32 @@ pub(crate) unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
     unsafe { std::ptr::copy_nonoverlapping(from.add(done), to.add(done), len - done) }
 }
 
-/// Asks for the lines that will be read and written soon. No address is wrong here: nothing is read.
+/// Bytes by which a ring buffer's ends prefetch ahead of short records, whose lines the peer's CPU owns.
+pub(crate) const RECORDS_AHEAD: u32 = 512;
+
+/// Prefetches two lines for writing or for reading. Any address is allowed.
 #[inline]
-fn ask_for(from: *const u8, to: *mut u8) {
+pub(crate) fn prefetch(at: *const u8, write: bool) {
     #[cfg(all(target_arch = "x86_64", not(miri)))]
-    for line in (AHEAD..AHEAD + STEP).step_by(LINE) {
-        let (from, to) = (from.wrapping_add(line), to.wrapping_add(line));
-        // SAFETY: both are hints. Processors that do not know the one for writing pass over it.
+    for line in [at, at.wrapping_add(LINE)] {
+        // SAFETY: both instructions are hints that access no memory.
         unsafe {
-            std::arch::x86_64::_mm_prefetch::<{ std::arch::x86_64::_MM_HINT_T0 }>(from.cast());
-            std::arch::asm!("prefetchw [{}]", in(reg) to, options(nostack, preserves_flags, readonly));
+            if write {
+                std::arch::asm!("prefetchw [{}]", in(reg) line, options(nostack, preserves_flags, readonly));
+            } else {
+                std::arch::x86_64::_mm_prefetch::<{ std::arch::x86_64::_MM_HINT_T0 }>(line.cast());
+            }
         }
     }
     #[cfg(not(all(target_arch = "x86_64", not(miri))))]
-    let _not_needed = (from, to, AHEAD, LINE);
+    let _not_needed = (at, write);
+}
+
+/// Asks for the lines that will be read and written soon. No address is wrong here: nothing is read.
+#[inline]
+fn ask_for(from: *const u8, to: *mut u8) {
+    for line in (AHEAD..AHEAD + STEP).step_by(2 * LINE) {
+        prefetch(from.wrapping_add(line), false);
+        prefetch(to.wrapping_add(line), true);
+    }
 }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use evensong_proto::{RecordHeader, KIND_JUMP, RECORD_HEADER};
 
-use crate::copy::copy;
+use crate::copy::{copy, prefetch, RECORDS_AHEAD};
 use crate::memory::{Area, Memory};
 use crate::plan::{place, record_size, Place, Return};
 
@@ -238,6 +238,7 @@ impl Producer {
             (self.end, self.tail) = (self.tail, 0);
         }
         let mut target = memory.pointer(self.area, self.tail, need);
+        prefetch(target.as_ptr().wrapping_add(RECORDS_AHEAD as usize), true);
         let bytes = header.to_bytes();
         let mut room = header.len;
         // SAFETY: `pointer` checked that `need` bytes lie inside; the parts together are no
@@ -298,6 +299,7 @@ impl Consumer {
     }
 
     /// Looks at the next record without taking it.
+    #[inline]
     pub fn peek(&mut self, memory: &Memory, tail: &AtomicU32) -> Result<Option<Record>, Corrupt> {
         if self.is_empty(tail) {
             return Ok(None);
@@ -318,6 +320,10 @@ impl Consumer {
         let end = end.next_multiple_of(u64::from(RECORD_HEADER));
         if header.kind == KIND_JUMP || end > u64::from(limit) {
             return Err(Corrupt);
+        }
+        // Not near the tail, where the producer is writing.
+        if limit - self.head > 2 * RECORDS_AHEAD {
+            prefetch(memory.pointer(self.area, self.head + RECORDS_AHEAD, 0).as_ptr(), false);
         }
         Ok(Some(Record { header, at: self.head + RECORD_HEADER, end: end as u32 }))
     }

@@ -87,7 +87,7 @@ impl Cpg {
     }
 
     /// A message: to all listeners of its group, unless its sender's node has no process there.
-    #[inline]
+    #[inline(always)]
     pub fn on_mcast(
         &mut self,
         origin: NodeId,

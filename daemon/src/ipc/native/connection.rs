@@ -155,7 +155,7 @@ impl Connection for NativeConnection {
 
     fn fits(&mut self, len: u32) -> Result<bool, Fault> {
         // With zero-copy buffers a long message takes no space.
-        self.events.fits(&self.memory, if self.zero_copy_enabled { len.min(LOAN_LEAST) } else { len })
+        self.events.fits(&self.memory, if self.zero_copy_enabled { len.min(2 * LOAN_LEAST) } else { len })
     }
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {

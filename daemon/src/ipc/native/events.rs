@@ -13,8 +13,8 @@ use crate::ipc::reassembly::Fragment;
 
 /// The part of the ring buffer that is reused while the client keeps up, so that it stays in the cache.
 const WARM: Return = Return::within(256 * 1024);
-/// The same with several nodes: events arrive a token visit at a time, while the client reads the previous visit.
-const WARM_MULTI_NODE: Return = Return { free: 2_000_000, unread: 2_000_000 };
+/// The same with several nodes: further token visits arrive before pacing takes effect, and must still fit.
+const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
 
 /// Events of one client.
 #[derive(Debug)]
