@@ -206,6 +206,7 @@ impl Run {
                     event.write_fields(&mut Writer::new(&mut encoded, Order::NATIVE));
                     to
                 }
+                Output::Disconnect { .. } => panic!("no reader was reported behind"),
                 Output::Send { .. } => panic!("one node has nobody to send to"),
                 Output::StoreRingSeq { .. }
                 | Output::StoreExpectedVotes { .. }

@@ -71,6 +71,8 @@ pub struct Holds {
     by_node: BTreeMap<NodeId, BTreeMap<Hold, u64>>,
     /// The first blocker of each group.
     by_group: BTreeMap<GroupKey, Blocker>,
+    /// Bytes that have passed the first blocker of a group, by group and serial number.
+    overdrawn: BTreeMap<(GroupKey, u64), u64>,
     serial: u64,
 }
 
@@ -84,6 +86,12 @@ impl Holds {
     /// The first blocker of any of these groups.
     pub fn find(&self, groups: impl IntoIterator<Item = GroupKey>) -> Option<Blocker> {
         groups.into_iter().filter_map(|group| self.by_group.get(&group)).min().copied()
+    }
+
+    /// The bytes that all local senders together have sent in spite of a blocker. A limit for each sender would not
+    /// bound a series of short-lived ones.
+    pub fn overdrawn(&mut self, blocker: &Blocker) -> &mut u64 {
+        self.overdrawn.entry((blocker.group, blocker.serial)).or_default()
     }
 
     /// The holds of a node.
@@ -122,6 +130,8 @@ impl Holds {
                 *first = blocker.min(*first);
             }
         }
+        self.overdrawn
+            .retain(|(group, serial), _| self.by_group.get(group).is_some_and(|first| first.serial == *serial));
     }
 }
 

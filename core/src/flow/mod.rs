@@ -67,7 +67,7 @@ pub enum Admission {
     /// Leave it with the client.
     Wait(Wait),
     /// Answer the call with `CS_ERR_TRY_AGAIN`.
-    Refuse,
+    Refuse(Wait),
 }
 
 /// What the caller must do about a reader.
@@ -221,7 +221,12 @@ impl Flow<'_> {
                 }
                 if !client.reader.claim_exemption(&state.limits, node.now) {
                     self.on_blocked(id, Some(blocker));
-                    return self.obstructed(id, request, Wait::Blocked, in_call());
+                    let may_pass = *self.state.holds.overdrawn(&blocker) < self.state.limits.slack && in_call();
+                    let admission = self.obstructed(id, request, Wait::Blocked, may_pass);
+                    if admission == Admission::Accept {
+                        *self.state.holds.overdrawn(&blocker) += cost;
+                    }
+                    return admission;
                 }
                 // About what its request queue holds.
                 client.sender.grant(state.limits.slack / 8);
@@ -322,7 +327,7 @@ impl Flow<'_> {
         let ring = &self.node.ring;
         let room_soon = !ring.has_room() && !sender.misses_token(ring.last_visit(), self.node.now);
         match request.payload().filter(|_| !matches!(request, Request::CpgPartialMcast { .. })) {
-            None => Admission::Refuse,
+            None => Admission::Refuse(wait),
             Some(_) if !in_call || !self.node.ring.is_started() => Admission::Wait(wait),
             Some(_) if wait == Wait::Blocked && room_soon => Admission::Wait(wait),
             Some(_) if sender.overdraw(self.node.cost(id, request), self.state.limits.slack) => Admission::Accept,

@@ -1,6 +1,7 @@
 //! One client: its connection and the state that the server keeps for it in every dialect.
 
 use evensong_core::flow::Wait;
+use evensong_core::time::Instant;
 use evensong_proto::Service;
 
 use super::backlog::Backlog;
@@ -33,6 +34,8 @@ pub struct Client {
     pub(super) backlog: Backlog,
     /// Its backlog is so large that it must read before it sends.
     pub(super) must_read: bool,
+    /// Until when it counts as blocked because a call was refused.
+    pub(super) refused_until: Option<Instant>,
     pub(super) lag: Lag,
     pub(super) reassembly: Box<Reassembly>,
     pub(super) counters: Counters,
@@ -52,6 +55,7 @@ impl Client {
             backlog: Backlog::new(pool),
 
             must_read: false,
+            refused_until: None,
             lag: Lag::default(),
             reassembly: Box::default(),
 

@@ -8,7 +8,7 @@ use std::time::Instant;
 use evensong_core::flow::{Admission, Wait};
 use evensong_core::input::{Input, Placement};
 use evensong_core::node::Node;
-use evensong_core::time::Instant as CoreInstant;
+use evensong_core::time::{Instant as CoreInstant, Span};
 use evensong_proto::ids::ClientId;
 use evensong_proto::{Part, Reply, Request, Status};
 use evensong_shm::Body;
@@ -22,6 +22,8 @@ use super::server::Server;
 const BATCH_REQUESTS: u32 = 128;
 /// A batch ends with the request that reaches this many bytes.
 const BATCH_BYTES: u32 = 128 * 1024;
+/// A client whose call was refused under backpressure stays in flow control for this long, which spans its retries.
+const REFUSED_FOR: Span = Span::from_millis(50);
 /// Counted for each request in addition to its size.
 const REQUEST_OVERHEAD: u32 = 8;
 
@@ -82,6 +84,9 @@ impl Requests {
         if served.requests > 0 {
             client.connection.end_batch();
         }
+        if client.refused_until.is_some_and(|until| now.core < until) {
+            served.wait.get_or_insert(Wait::Blocked);
+        }
         server.clients.update_flow(id, |client| client.wait = served.wait);
         if served.requests > 0 {
             // Consuming a request may have added to the backlog.
@@ -133,7 +138,10 @@ impl Requests {
         match node.flow(now).admit(id, request, in_call) {
             Admission::Accept => {}
             Admission::Wait(wait) => return Ok(Some(wait)),
-            Admission::Refuse => {
+            Admission::Refuse(wait) => {
+                if let Some(client) = server.clients.get(id).filter(|_| wait == Wait::Blocked) {
+                    client.refused_until = Some(now.after(REFUSED_FOR));
+                }
                 begin(id, server, false)?;
                 server.reply(id, &Reply::from(Err(Status::TryAgain)));
                 return Ok(None);

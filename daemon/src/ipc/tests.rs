@@ -274,6 +274,31 @@ fn a_call_is_not_stuck_behind_blocked_messages() {
 }
 
 #[test]
+fn many_senders_in_calls_cannot_drive_a_reader_to_its_hard_limit() {
+    let mut rig = Rig::new(Limits::default(), &["a"; 6]);
+    for sender in 1..6 {
+        rig.send(sender, 150, 100_000);
+        rig.wires[sender].borrow_mut().level.in_call = true;
+    }
+    rig.run(SECOND, &[1, 2, 3, 4, 5]);
+    assert_eq!(rig.closed(), []);
+}
+
+#[test]
+fn a_sender_of_large_messages_sees_flow_control_between_its_retries() {
+    let mut rig = Rig::new(Limits::default(), &["a", "a"]);
+    rig.receive_large(5);
+    let Fragment { part, total, payload, .. } = fragment(Part::First, 2_000_000);
+    let first = Request::CpgPartialMcast { guarantee: Guarantee::Agreed, part, total, payload };
+    rig.wires[1].borrow_mut().requests.push_back((first, Rc::new(vec![0; 1_000_000])));
+    rig.run(SECOND / 8, &[1]);
+    assert_eq!(rig.wires[1].borrow().replies.last(), Some(&Status::TryAgain.code()));
+    assert!(rig.wires[1].borrow().blocked);
+    rig.run(SECOND, &[0, 1]);
+    assert!(!rig.wires[1].borrow().blocked, "a client may wait for this before it retries");
+}
+
+#[test]
 fn an_invalid_request_costs_only_its_connection() {
     let mut rig = Rig::new(Limits::default(), &["a", "a"]);
     rig.wires[0].borrow_mut().corrupt = true;
