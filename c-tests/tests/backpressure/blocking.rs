@@ -22,8 +22,7 @@ fn blocked<'a>(lab: &'a Lab, api: Api, name: &str, nodes: [usize; 2], size: u64)
     assert!(line.contains(&format!("process {reader_pid} on node {}", nodes[1])), "{line}");
     assert!(line.contains("evensong.reader_backlog_soft"), "{line}");
     sender.is_refused();
-    // A fragmented message is refused outright. Nothing stays queued, so the state stays disabled.
-    if api == Api::Cpg && size < MIB {
+    if api == Api::Cpg {
         sender.until("flow control is enabled", |state| state.flow_control);
     }
     [sender, reader]

@@ -52,7 +52,16 @@ impl<S: Surroundings> EventLoop<S> {
                 _ if leaving.bytes == 0 => self.forget(id),
                 None if served.requests > 0 => {}
                 Some(_) if now.system < leaving.until => at += 1,
-                _ => {
+                wait => {
+                    if let Some(client) = self.ipc.clients.get(id).filter(|_| wait.is_some()) {
+                        let text = format!(
+                            "Process {} has exited; its unsent messages are dropped after {} s of flow control",
+                            client.peer_pid,
+                            LEAVING_MAX.as_secs()
+                        );
+                        self.disconnects
+                            .offer(&text, now.system, |line| self.around.log(LogLevel::Warning, "IPC", line));
+                    }
                     // A fault in its last requests is still logged.
                     self.close_marked();
                     self.forget(id);

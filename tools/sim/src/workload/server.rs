@@ -122,7 +122,7 @@ impl Server<'_> {
             match self.flow()?.admit(id, &spec.request(Payload::Caller { key: 0, len: spec.size }), || false) {
                 Admission::Accept => None,
                 Admission::Wait(wait) => Some(wait),
-                Admission::Refuse => panic!("a message that the library has accepted was refused"),
+                Admission::Refuse(_) => panic!("a message that the library has accepted was refused"),
             }
         } else {
             (!host.daemon.as_ref()?.node.has_room()).then_some(Wait::Turn)
