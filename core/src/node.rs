@@ -419,7 +419,13 @@ impl Node {
         self.traffic.sent(traffic::route_of(&message));
         if !self.ring.builds_frames() {
             let len = message.wire_len();
-            self.ring.mcast_local(message, len, safe);
+            // Only clients' messages: a service that sends must not be re-entered.
+            if message.payload().is_some() && self.ring.number_next(len) {
+                self.traffic.received(traffic::route_of(&message));
+                self.deliver(self.config.node, message);
+            } else {
+                self.ring.mcast_local(message, len, safe);
+            }
         } else {
             self.send_framed(&message, safe);
         }

@@ -159,6 +159,19 @@ impl<M> Ring<M> {
         self.number_alone(frames, safe, Content::Local(message));
     }
 
+    /// Numbers a local message of `len` bytes that the caller delivers itself; false if anything precedes it.
+    #[inline]
+    pub fn number_next(&mut self, len: u64) -> bool {
+        let frames = frames_for(len, self.regular.limit());
+        let queued =
+            self.opened.is_some() || !self.pending.is_empty() || !self.regular.is_empty() || !self.change.is_empty();
+        let next = !queued && self.window.pass_through(frames);
+        if next {
+            self.sent = self.sent.wrapping_add(frames);
+        }
+        next
+    }
+
     /// The token of a ring of one is here: everything that waits gets its numbers.
     fn visit_alone(&mut self) {
         self.regular.flush();

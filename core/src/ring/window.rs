@@ -151,6 +151,17 @@ impl<C> Window<C> {
         self.insert_apart(entry)
     }
 
+    /// Counts the next `frames` as received, stable and delivered; false if earlier ones are still here.
+    #[inline]
+    pub fn pass_through(&mut self, frames: u32) -> bool {
+        let empty = self.entries.is_empty() && self.delivered == self.high;
+        if empty {
+            let last = self.high.plus(frames);
+            (self.my_aru, self.high, self.delivered, self.stable) = (last, last, last, last);
+        }
+        empty
+    }
+
     /// An entry behind a gap, or one that closes it.
     fn insert_apart(&mut self, entry: Entry<C>) -> bool {
         if entry.last().distance_from(self.my_aru) > WINDOW {
