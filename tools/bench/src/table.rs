@@ -52,7 +52,7 @@ pub fn markdown(report: &Report) -> String {
             "| | evensong | {} | ratio | goal | met |\n|---|---|---|---|---|---|\n",
             label(&first.reference_name)
         );
-        for row in rows {
+        for row in &rows {
             let met = match row.met {
                 Some(true) => "yes",
                 Some(false) => "**no**",
@@ -63,7 +63,10 @@ pub fn markdown(report: &Report) -> String {
                 label(&row.name),
                 if row.disturbed > 0 { "\\*" } else { "" },
                 figure(&row.ours, &row.unit),
-                figure(&row.reference, &row.unit),
+                match figure(&row.reference, &row.unit) {
+                    value if value.is_empty() || row.reference_name == first.reference_name => value,
+                    value => format!("{value}, {}", label(&row.reference_name)),
+                },
                 row.ratio.map(short).unwrap_or_default(),
                 row.goal,
             );
