@@ -197,6 +197,9 @@ extern "C-unwind" {
 /// Waits until the descriptor is readable or a signal arrives. A cancellation point.
 fn wait(fd: RawFd) {
     let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
+    // Link-time optimization may merge the declaration with one that cannot unwind, so the call must stay indirect.
+    let poll =
+        std::hint::black_box(poll as unsafe extern "C-unwind" fn(*mut libc::pollfd, libc::nfds_t, c_int) -> c_int);
     // SAFETY: one entry on our stack.
     unsafe { poll(&raw mut entry, 1, -1) };
 }
