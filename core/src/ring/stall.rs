@@ -46,13 +46,17 @@ impl Stall {
             *self = Stall { since: now, ..Stall::default() };
         }
         let lasted = now.since(self.since);
-        if visits < FUTILE_ROTATIONS.saturating_add(config.miss_count_const) || lasted < PACE_AFTER {
+        // corosync leaves after `fail_recv_const` rotations, however little time they took.
+        let about_to_leave = visits >= config.fail_recv_const / 4 * 3;
+        if visits < FUTILE_ROTATIONS.saturating_add(config.miss_count_const) || (lasted < PACE_AFTER && !about_to_leave)
+        {
             return false;
         }
         self.unpaced.get_or_insert(Span(lasted.0 / u64::from(visits - 1)));
         let rotation = Span(PER_PACKET.0.saturating_mul(packets)).max(ROTATION_MIN);
         self.next_visit = now.after(rotation.min(Span(config.token.0 / 16)));
-        lasted >= CONFIRM_AFTER.min(Span(config.fail_recv_time.0 / 2)) && self.confirmed.replace(member).is_none()
+        let overdue = lasted >= CONFIRM_AFTER.min(Span(config.fail_recv_time.0 / 2));
+        (overdue || about_to_leave) && self.confirmed.replace(member).is_none()
     }
 
     /// Until when a token that arrives now has to wait.
