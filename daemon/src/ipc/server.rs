@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 use std::rc::Rc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use evensong_core::node::Node;
 use evensong_proto::ids::{ClientId, NodeId};
@@ -23,6 +23,8 @@ use super::reassembly::{Fragment, Outcome, Reservations, STALE};
 use super::requests::Now;
 use super::Limits;
 
+/// How often cached chunks are returned to the system.
+const TRIM_EVERY: Duration = Duration::from_secs(1);
 /// A smaller backlog is never sacrificed for a fragment.
 const BACKLOG_SPARED: u64 = 8 << 20;
 
@@ -33,6 +35,8 @@ pub struct Server {
     pub clients: Clients,
     limits: Limits,
     pool: Pool,
+    /// When the cache of the pool was last emptied.
+    trimmed: Instant,
     reservations: Reservations,
     /// The fragment that is being delivered to its recipients, and its shared bytes.
     fragment: Option<(Fragment, Option<Rc<Chunk>>)>,
@@ -51,6 +55,7 @@ impl Server {
             clients: Clients::default(),
             limits,
             pool: Pool::default(),
+            trimmed: Instant::now(),
             reservations: Reservations::default(),
             fragment: None,
             expiry: None,
@@ -115,11 +120,11 @@ impl Server {
         self.monitor.schedule_watched(now);
         if self.expiry.take_if(|due| now >= *due).is_some() {
             self.clients.iter_mut().for_each(|client| client.reassembly.expire(now, false));
-            self.pool.trim();
             self.expiry = self.clients.iter().any(|(_, client)| !client.reassembly.is_empty()).then(|| now + STALE);
         }
-        if self.pool.has_cache() {
-            self.expiry.get_or_insert(now + STALE);
+        if self.trim_due().is_some_and(|due| now >= due) {
+            self.pool.trim();
+            self.trimmed = now;
         }
         self.clients.poll_deferred(now);
     }
@@ -127,7 +132,11 @@ impl Server {
     /// When [`Server::tick`] is due at the latest.
     pub fn deadline(&self) -> Option<Instant> {
         let poll = self.monitor.longest_sleep(self.load.multi_node).map(|sleep| self.now.system + sleep);
-        poll.into_iter().chain(self.expiry).min()
+        poll.into_iter().chain(self.expiry).chain(self.trim_due()).min()
+    }
+
+    fn trim_due(&self) -> Option<Instant> {
+        self.pool.has_cache().then(|| self.trimmed + TRIM_EVERY)
     }
 
     /// Answers a client's oldest call. Earlier events can be dispatched when the call returns.
