@@ -24,8 +24,6 @@ const BATCH_REQUESTS: u32 = 128;
 const BATCH_BYTES: u32 = 128 * 1024;
 /// A client whose call was refused under backpressure stays in flow control for this long, which spans its retries.
 const REFUSED_FOR: Span = Span::from_millis(50);
-/// Counted for each request in addition to its size.
-const REQUEST_OVERHEAD: u32 = 8;
 
 /// The result of a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -114,7 +112,7 @@ impl Requests {
             drop(peeked);
             let Some(client) = server.clients.get(id).filter(|_| served.wait.is_none()) else { break };
             served.requests += 1;
-            served.bytes += size + REQUEST_OVERHEAD;
+            served.bytes += size;
             client.counters.requests += 1;
             client.connection.consume(&mut client.backlog)?;
         }

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 
 use evensong_proto::request::{self, BadRequest};
 use evensong_proto::{reply, Payload, RecordHeader, Reply, Service};
-use evensong_shm::{futex_wake, signal, Area, Body, Consumer, Control, Memory, Record};
+use evensong_shm::{futex_wake, record_size, signal, Area, Body, Consumer, Control, Memory, Record};
 
 use crate::ipc::connection::{Buffer, Incoming};
 use crate::ipc::fault::Fault;
@@ -93,7 +93,7 @@ impl RequestQueue {
         }
         let request = request::decode(&header, &self.scratch, Payload::Caller { key: 0, len })?;
         let buffer: Rc<Memory> = Rc::clone(memory);
-        Ok(Some(Incoming { request, buffer, at, size: header.len }))
+        Ok(Some(Incoming { request, buffer, at, size: record_size(header.len) }))
     }
 
     /// Registers the peeked request for a reply if it expects one, and returns its header.
