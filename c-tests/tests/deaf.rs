@@ -156,17 +156,17 @@ fn other_groups_keep_going_while_one_is_held_back() {
 
 /// What was sent counts, although its sender ended while it waited for one who does not read.
 #[test]
-fn what_a_sender_left_behind_is_delivered_when_the_one_it_waited_for_is_gone() {
-    const COUNT: u64 = 1000; // of 10 kB: more than the deaf one's ring holds, less than both rings do
-    let daemon = with_small_backlogs(3000);
-    let healthy = member(&daemon, &["held", "quiet=1"]);
-    let deaf = member(&daemon, &["held", "deaf=1"]);
-    let mut sender = member(&daemon, &["held", "send=10000", "count=1000", "deaf=1", "quiet=1"]);
+fn messages_that_a_blocked_sender_left_behind_are_delivered() {
+    const COUNT: u64 = 1200; // of 10 kB: past the stalled reader's soft limit, by less than a request queue holds
+    let daemon = with_small_backlogs(60_000);
+    let mut healthy = member(&daemon, &["held"]);
+    let _deaf = member(&daemon, &["held", "deaf=1"]);
+    let mut sender = member(&daemon, &["held", "send=10000", "count=1200", "deaf=1", "quiet=1"]);
+    let pid = sender.pid();
     sender.hush();
     assert_eq!(number(&sender.expect_line("sent"), "sent"), COUNT);
-    assert!(sender.signal(Signal::SIGKILL)); // in cpg_finalize, which waits for what was sent
-    assert!(!daemon.log().contains("has not read"), "it ended too late to leave anything behind");
-    logged(&daemon, &format!("Connection of process {} closed: it has not read", deaf.pid()));
-    std::thread::sleep(Duration::from_millis(500)); // the rest is delivered at once
+    drop(sender);
+    assert_eq!(healthy.expect_line("left"), format!("left {pid} 5"));
+    logged(&daemon, &format!("process {pid} cannot send"));
     assert_eq!(number(&sums(healthy.finish().expect_success()), "others"), COUNT);
 }

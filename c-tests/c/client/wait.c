@@ -76,6 +76,9 @@ static void alone(void)
 			refused++;
 	}
 	must(cpg_membership_get(handle, &group, list, &count), "cpg_membership_get");
+	/* At the hard limit it must read before it sends. 40 MB stay unread. */
+	while (came + 40000000 / SMALL < sent)
+		must(cpg_dispatch(handle, CS_DISPATCH_ONE), "cpg_dispatch");
 	for (int number = 0; number < 20; number++)
 		must(send_one(handle, LARGE), "cpg_mcast_joined");
 	while (came < sent + 20)

@@ -45,16 +45,16 @@ fn a_reader_that_makes_any_progress_outlasts_the_timeout() {
     assert_undisturbed(&lab);
 }
 
-/// What a client has sent before it exits cannot be refused, so short-lived senders get past a hold.
+/// What a client has sent before it exits cannot be refused, so each node lets a limited amount past a hold.
 #[test]
 fn a_reader_is_disconnected_at_the_hard_limit() {
-    let Some(lab) = ring(&[Evensong], defaults().section(&limits(2, 8, NEVER))) else { return };
+    let Some(lab) = ring(&[Evensong; 2], defaults().section(&limits(2, 8, NEVER))) else { return };
     let [mut reader] = group(&lab, Api::Evs, "held", [1]);
     reader.run("stall");
     let mut senders = 0;
     until(&lab, "the reader is disconnected", || {
         senders += 1;
-        let mut sender = Client::connect(&lab, Api::Evs, "held", 1, senders);
+        let mut sender = Client::connect(&lab, Api::Evs, "held", if senders % 2 == 0 { 1 } else { 2 }, senders);
         sender.run("stall");
         sender.run("join");
         sender.flood(1, 1_000_000);

@@ -17,6 +17,10 @@ pub fn tidy(shown: &str) -> String {
         let line = line.split(" = ").next().filter(|_| counted).unwrap_or(line);
         let parts = line.split('.').enumerate();
         let connection = line.starts_with("stats.ipcs.service");
+        // corosync has no congestion window.
+        if line.starts_with("stats.window.") {
+            continue;
+        }
         let kept: Vec<&str> =
             parts.filter(|(at, _)| !connection || !matches!(at, 3 | 4)).map(|(_, part)| part).collect();
         out += &kept.join(".");

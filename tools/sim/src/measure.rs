@@ -25,10 +25,10 @@ pub struct Measurement {
     /// Messages per sender (default: unlimited).
     #[arg(long)]
     count: Option<u64>,
-    /// Each node's uplink, as MBIT,QUEUE_KB[,BURST_KB].
+    /// Each node's uplink, as `MBIT,QUEUE_KB[,BURST_KB]`.
     #[arg(long, value_parser = shape)]
     uplink: Option<Shape>,
-    /// Each switch port, as MBIT,QUEUE_KB[,BURST_KB].
+    /// Each switch port, as `MBIT,QUEUE_KB[,BURST_KB]`.
     #[arg(long, value_parser = shape)]
     port: Option<Shape>,
     /// The uplinks in the second half of the run.
