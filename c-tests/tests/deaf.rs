@@ -42,12 +42,13 @@ fn case_b09_one_who_never_reads_is_disconnected_and_the_others_get_everything() 
     let elsewhere = member(&daemon, &["free", "send=1000", "gap_us=200", "quiet=1"]);
     let count = format!("count={COUNT}");
     let mut sender = member(&daemon, &["held", "send=10000", &count]);
+    let buffering = most_resident(&daemon, Duration::from_secs(30), || daemon.log().contains("Backpressure:"));
     let began = Instant::now();
     assert_eq!(sender.expect_line("left"), format!("left {} 5", deaf.pid()));
     let held = began.elapsed();
     let sender_pid = sender.pid();
     let done = std::thread::spawn(move || finish(sender));
-    let most = most_resident(&daemon, Duration::from_secs(60), || done.is_finished());
+    let most = most_resident(&daemon, Duration::from_secs(60), || done.is_finished()).max(buffering);
     assert_eq!(done.join().expect("the sender ends well"), COUNT);
     c_tests::note(&format!("disconnected after {} ms, daemon at most {} MiB", held.as_millis(), most >> 10));
     assert!(held < Duration::from_secs(5), "senders were held back for {held:?}");

@@ -1,3 +1,5 @@
+//! The congestion window against modelled links.
+
 use evensong_proto::ids::NodeId;
 
 use super::*;
