@@ -42,11 +42,6 @@ impl Node {
         self.ring.awaits_token()
     }
 
-    /// Whether more of clients could go out when the token comes.
-    pub fn has_place_in_visit(&self) -> bool {
-        self.ring.has_place_in_visit()
-    }
-
     /// Whether it is on a ring, and not on the way to another one.
     pub fn is_on_ring(&self) -> bool {
         self.ring.is_operational()

@@ -263,11 +263,6 @@ impl<M> Ring<M> {
         Seq(self.sent)
     }
 
-    /// Whether less waits than goes out in one visit of the token.
-    pub fn has_place_in_visit(&self) -> bool {
-        self.has_room()
-    }
-
     /// Frames that wait for the token.
     fn backlog(&self) -> u32 {
         let waits = match &self.state {

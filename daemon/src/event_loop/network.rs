@@ -94,7 +94,7 @@ impl<S: Surroundings> EventLoop<S> {
     fn fill_up(&mut self, now: Now) {
         for _ in 0..TURNS_PER_TOKEN {
             // One pass in any case: a full queue still takes light senders.
-            if !self.serve_active(now) || !self.node.has_place_in_visit() {
+            if !self.serve_active(now) || !self.node.has_room() {
                 break;
             }
         }

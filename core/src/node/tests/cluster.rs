@@ -248,13 +248,13 @@ fn a_node_knows_whether_the_token_comes_soon() {
     let waiting = |cluster: &Cluster| cluster.nodes.values().filter(|node| node.awaits_token()).count();
     assert_eq!(waiting(&cluster), 0, "an idle ring's token may stay away for long");
     cluster.mcast(2, &vec![7; 20_000], Guarantee::Agreed);
-    assert!(cluster.nodes[&2].has_place_in_visit());
+    assert!(cluster.nodes[&2].has_room());
     cluster.run(1);
     assert!(waiting(&cluster) >= 2, "one has it at most");
     for _ in 0..2000 {
         cluster.mcast(2, &vec![7; 1000], Guarantee::Agreed);
     }
-    assert!(!cluster.nodes[&2].has_place_in_visit());
+    assert!(!cluster.nodes[&2].has_room());
 }
 
 /// Whoever kept the token of an idle ring lets it go for anybody, however long the ring has been idle.
