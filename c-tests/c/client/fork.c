@@ -129,19 +129,18 @@ static void with_much_unread(void)
 	static char message[60000];
 	struct iovec iov = {message, sizeof(message)}, large = {NULL, 3000000};
 	cpg_handle_t handle = joined_handle("unread");
-	unsigned number, sent, refused = 0, half;
+	unsigned number, sent, half;
 	pid_t child;
 	int error;
 
 	expected = received = 0;
-	for (sent = 0; refused < 100;) {
+	/* 42 MB: several ring buffers, but below the backlog at which a sender must read first */
+	for (sent = 0; sent < 700;) {
 		memcpy(message, &sent, sizeof(sent));
 		error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1);
 		CHECK(error == CS_OK || error == CS_ERR_TRY_AGAIN);
 		if (error == CS_OK)
 			sent++;
-		else
-			refused++;
 	}
 	CHECK(cpg_local_get(handle, &number) == CS_OK);
 	/* of many pieces, so that a part of them may be with the child when it ends */
