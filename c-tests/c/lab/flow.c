@@ -4,6 +4,7 @@
  *
  *   join                     one attempt to join the group
  *   leave                    one attempt to leave it
+ *   watch GROUP              also read this group, on a second connection (cpg only)
  *   query                    ask for the membership
  *   send COUNT SIZE GAP_US   send, and keep dispatching
  *   ping COUNT SIZE          send each message when the previous one has come back
@@ -31,6 +32,7 @@ static unsigned int self, expected[IDS];
 static long sent, received, refused, damaged, members, result, failure;
 static long pending, size, gap_us, due_us, delay_us, transfer, reply_size;
 static int stalled, pinging;
+static struct pollfd polled[3] = {{STDIN_FILENO, POLLIN, 0}, {-1, POLLIN, 0}, {-1, POLLIN, 0}};
 
 static void on_message(const void *message, size_t len);
 
@@ -66,12 +68,13 @@ static int join(void) { return evs_join(handle, &group, 1); }
 static int leave(void) { return evs_leave(handle, &group, 1); }
 static int dispatch(void) { return evs_dispatch(handle, CS_DISPATCH_ALL); }
 static int mcast(struct iovec *part) { return evs_mcast_joined(handle, EVS_TYPE_AGREED, part, 1); }
+static int watch(const char *name) { return (void)name, CS_ERR_NOT_SUPPORTED; }
 /* evs has no flow-control state */
 static int flow_control(void) { return 0; }
 #else
 #include <corosync/cpg.h>
 
-static cpg_handle_t handle;
+static cpg_handle_t handle, watched;
 static struct cpg_name group;
 
 static void deliver(cpg_handle_t h, const struct cpg_name *name, uint32_t node, uint32_t pid, void *message, size_t len)
@@ -111,9 +114,20 @@ static int flow_control(void)
 	return cpg_flow_control_state_get(handle, &state) == CS_OK && state == CPG_FLOW_CONTROL_ENABLED;
 }
 
+static int watch(const char *name)
+{
+	struct cpg_name other;
+
+	other.length = snprintf(other.value, sizeof other.value, "%s", name);
+	if (cpg_initialize(&watched, &(cpg_callbacks_t){deliver, NULL}) != CS_OK)
+		return CS_ERR_LIBRARY;
+	cpg_fd_get(watched, &polled[2].fd);
+	return cpg_join(watched, &other);
+}
+
+static int dispatch(void) { return cpg_dispatch(polled[1].revents ? handle : watched, CS_DISPATCH_ALL); }
 static int join(void) { return cpg_join(handle, &group); }
 static int leave(void) { return cpg_leave(handle, &group); }
-static int dispatch(void) { return cpg_dispatch(handle, CS_DISPATCH_ALL); }
 static int mcast(struct iovec *part) { return cpg_mcast_joined(handle, CPG_TYPE_AGREED, part, 1); }
 #endif
 
@@ -149,7 +163,7 @@ static int send_one(enum kind kind, size_t len)
 /* Executes a command if one arrives within the timeout. The test sends one at a time. */
 static void command(int timeout_ms)
 {
-	char line[128];
+	char line[128], name[64];
 
 	if (poll(&(struct pollfd){STDIN_FILENO, POLLIN, 0}, 1, timeout_ms) <= 0)
 		return;
@@ -170,6 +184,8 @@ static void command(int timeout_ms)
 		result = join();
 	else if (!strcmp(line, "leave\n"))
 		result = leave();
+	else if (sscanf(line, "watch %63s", name) == 1)
+		result = watch(name);
 	else if (!strcmp(line, "query\n"))
 		result = query();
 	else if (sscanf(line, "reply %ld", &reply_size) != 1 && strcmp(line, "state\n"))
@@ -215,8 +231,6 @@ static void on_message(const void *message, size_t len)
 
 int main(int argc, char **argv)
 {
-	struct pollfd polled[2] = {{STDIN_FILENO, POLLIN, 0}, {-1, POLLIN, 0}};
-
 	if (argc != 3 || !initialize(argv[1], &polled[1].fd))
 		return 2;
 	self = atoi(argv[2]) % IDS;
@@ -226,10 +240,10 @@ int main(int argc, char **argv)
 
 		if (accepted)
 			pending--, due_us += gap_us;
-		poll(polled, stalled ? 1 : 2, accepted ? 0 : pending ? 2 : -1);
+		poll(polled, stalled ? 1 : 3, accepted ? 0 : pending ? 2 : -1);
 		if (polled[0].revents)
 			command(0);
-		if (!stalled && polled[1].revents)
+		if (!stalled && (polled[1].revents || polled[2].revents))
 			succeeded(dispatch());
 	}
 	for (;;)

@@ -2,8 +2,8 @@
 
 use c_tests::lab::Engine::{Corosync, Evensong};
 
-use crate::client::{group, Api};
-use crate::{assert_undisturbed, bulk, defaults, limits, ring, status};
+use crate::client::{group, Api, Client, CS_OK};
+use crate::{assert_undisturbed, bulk, defaults, limits, ring, status, until};
 
 #[test]
 fn case_d1_a_single_node_takes_the_largest_state_of_pmxcfs() {
@@ -41,6 +41,28 @@ fn two_transfers_beyond_the_soft_limit_do_not_deadlock() {
     }
     for member in &mut members {
         member.receives(800);
+    }
+    assert_undisturbed(&lab);
+}
+
+#[test]
+fn two_processes_that_block_each_other_across_two_groups_do_not_deadlock() {
+    let Some(lab) = ring(&[Evensong; 2], defaults().section(&limits(4, 128, 4000))) else { return };
+    let mut processes = [1, 2].map(|node| Client::connect(&lab, Api::Cpg, &format!("from{node}"), node, node));
+    for (process, other) in processes.iter_mut().zip([2, 1]) {
+        until(&lab, "the join succeeds", || process.run("join").result == CS_OK);
+        assert_eq!(process.run(&format!("watch from{other}")).result, CS_OK);
+    }
+    for process in &mut processes {
+        process.until("the other process has joined", |state| state.members == 2);
+    }
+    for command in ["stall", "transfer 400 100000", "read 0"] {
+        for process in &mut processes {
+            process.run(command);
+        }
+    }
+    for process in &mut processes {
+        process.receives(800);
     }
     assert_undisturbed(&lab);
 }

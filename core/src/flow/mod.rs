@@ -176,6 +176,23 @@ impl FlowState {
         self.token.release()
     }
 
+    /// Lets a blocked client pass the holds if its process cannot read before; see [`Reader::claim_exemption`].
+    fn exempt(&mut self, id: ClientId, now: Instant) -> bool {
+        let Some(client) = self.clients.get_mut(id) else { return false };
+        let (pid, mut exempt) = (client.pid, client.reader.claim_exemption(&self.limits, now));
+        // All processes outside the daemon's pid namespace have the id 0.
+        for holder in self.local.keys().filter(|_| pid != 0) {
+            if let Some(sibling) = self.clients.get_mut(*holder).filter(|other| other.pid == pid) {
+                exempt |= sibling.reader.share_exemption(&self.limits, now);
+            }
+        }
+        if let Some(client) = self.clients.get_mut(id).filter(|_| exempt) {
+            // About what its request queue holds.
+            client.sender.grant((self.limits.slack / 8).max(1));
+        }
+        exempt
+    }
+
     fn set_holds(&mut self, client: ClientId, holds: Vec<Hold>) {
         if self.local.get(&client).map_or(&[][..], Vec::as_slice) == holds {
             return;
@@ -219,17 +236,7 @@ impl Flow<'_> {
                 if blocker.pressure == Pressure::Pace {
                     return Admission::Wait(Wait::Paced);
                 }
-                if !client.reader.claim_exemption(&state.limits, node.now) {
-                    self.on_blocked(id, Some(blocker));
-                    let may_pass = *self.state.holds.overdrawn(&blocker) < self.state.limits.slack && in_call();
-                    let admission = self.obstructed(id, request, Wait::Blocked, may_pass);
-                    if admission == Admission::Accept {
-                        *self.state.holds.overdrawn(&blocker) += cost;
-                    }
-                    return admission;
-                }
-                // About what its request queue holds.
-                client.sender.grant(state.limits.slack / 8);
+                return self.held(id, request, blocker, in_call());
             }
         }
         let space = node.ring.has_room();
@@ -251,6 +258,21 @@ impl Flow<'_> {
             }
         }
         Admission::Accept
+    }
+
+    /// A blocking hold stops a message.
+    #[cold]
+    fn held(&mut self, id: ClientId, request: &Request, blocker: Blocker, in_call: bool) -> Admission {
+        if self.state.exempt(id, self.node.now) {
+            return self.admit(id, request, || in_call);
+        }
+        self.on_blocked(id, Some(blocker));
+        let may_pass = in_call && *self.state.holds.overdrawn(&blocker) < self.state.limits.slack;
+        let admission = self.obstructed(id, request, Wait::Blocked, may_pass);
+        if admission == Admission::Accept {
+            *self.state.holds.overdrawn(&blocker) += self.node.cost(id, request);
+        }
+        admission
     }
 
     /// Ends a pass over all `active` clients. True: some that wait for their turn may send now.

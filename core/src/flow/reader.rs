@@ -107,6 +107,12 @@ impl Reader {
         unable
     }
 
+    /// The same for a message on another connection of its process, at most once until it reads again: that connection
+    /// may have its own thread, whose backlog would never stop it.
+    pub fn share_exemption(&mut self, limits: &ReaderLimits, now: Instant) -> bool {
+        !self.exempted && self.claim_exemption(limits, now)
+    }
+
     /// Whether senders that ignore its hold keep the backlog from draining, which would block the others forever. True
     /// at most once per `slack` bytes read. The first half of these is not judged: accepted messages still arrive.
     pub fn is_outrun(&mut self, limits: &ReaderLimits) -> bool {
@@ -235,6 +241,14 @@ mod tests {
     fn only_a_client_that_blocks_without_reading_passes_holds() {
         let exempt = |(mib, ms)| after(&[unread(mib)]).claim_exemption(&ReaderLimits::default(), at(ms));
         assert_eq!([(65, 349), (65, 350), (64, 9000)].map(exempt), [false, true, false]);
+    }
+
+    #[test]
+    fn other_connections_pass_once_until_it_reads() {
+        let (mut reader, limits) = (after(&[unread(65)]), ReaderLimits::default());
+        assert_eq!([349, 350, 900].map(|ms| reader.share_exemption(&limits, at(ms))), [false, true, false]);
+        reader.update(ReaderLevel { read: 1, ..unread(65) }, &limits, 1, at(1000));
+        assert!(reader.share_exemption(&limits, at(1250)));
     }
 
     #[test]
