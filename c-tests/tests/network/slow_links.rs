@@ -41,12 +41,12 @@ fn case_a06a_three_nodes_send_small_messages() {
     all_send(&[Evensong; 3], "udpu", (10, 1500), 700, 1000);
 }
 
-/// The window has grown on a fast link, and the next visit meets a slow one.
+/// The window has grown on a fast link, and the next visit meets one that takes several token timeouts to drain it.
 #[test]
 fn a_link_suddenly_gets_slower() {
     let Some(mut cluster) = cluster(&[Evensong; 3], "udpu") else { return };
     cluster.burst(&[1], 500, 100_000);
-    shape(&cluster, 10, DEEP_QUEUE);
-    cluster.burst(&[1], 2, 1_000_000);
+    shape(&cluster, 2, DEEP_QUEUE);
+    cluster.burst(&[1], 1, 1_000_000);
     cluster.assert_undisturbed();
 }

@@ -23,7 +23,7 @@ const SHARED_MIN: Span = Span::from_millis(20);
 const SHARED_MAX: Span = Span::from_millis(500);
 /// A window that is not used for this long says nothing about the path any more.
 const VALID_FOR: Span = Span::from_millis(100);
-/// Bytes per second (10 Mbit/s) to which a link may drop without warning and without a token timeout.
+/// Bytes per second (10 Mbit/s) to which a link may drop without warning before the token needs progress reports.
 const FALLBACK_RATE: u64 = 1_250_000;
 /// The smallest window, in frames: two per visit.
 const WINDOW_MIN: u64 = 6;

@@ -6,6 +6,7 @@ use evensong_proto::ids::NodeId;
 
 use super::congestion::{Load, Loss};
 use super::mutation::Mutation;
+use super::progress::Progress;
 use super::window::{live, Window};
 use super::{Outputs, Ring, State};
 use crate::seq::Seq;
@@ -81,6 +82,7 @@ pub(super) struct Flow {
     pub asks: bool,
     /// The last token that was sent, and to whom.
     pub copy: Option<(NodeId, Bytes)>,
+    pub progress: Progress,
 }
 
 impl Flow {
@@ -113,6 +115,7 @@ impl Flow {
             idle: false,
             asks: false,
             copy: None,
+            progress: Progress::default(),
         }
     }
 

@@ -24,6 +24,7 @@ pub mod mutation;
 mod notices;
 pub mod number;
 mod operational;
+mod progress;
 mod queue;
 mod recovery;
 mod settings;
@@ -275,7 +276,7 @@ impl<M> Ring<M> {
     pub fn packets(&mut self, run: &Run, now: Instant, outputs: &mut Outputs) {
         let mut at = 0;
         while at < run.len() {
-            let taken = self.take_run(run, at, now);
+            let taken = self.take_run(run, at, now, outputs);
             if taken == 0 {
                 self.packet(run.bytes().slice_ref(run.frame(at)), now, outputs);
             }
@@ -303,7 +304,13 @@ impl<M> Ring<M> {
                     self.on_merge_detect(found, Surroundings::decode(frame, order).as_ref(), now, outputs);
                 }
             }
-            FrameType::HoldCancel => self.on_hold_cancel(frame::decode_hold_cancel(frame, order).ok()?, now, outputs),
+            FrameType::HoldCancel => {
+                let ring = frame::decode_hold_cancel(frame, order).ok()?;
+                match frame::decode_progress(frame, order) {
+                    Some(report) => self.on_progress(header.node, ring, report, now),
+                    None => self.on_hold_cancel(ring, now, outputs),
+                }
+            }
         }
         Some(())
     }

@@ -7,9 +7,11 @@
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{NodeId, RingId};
 
 use super::mutation::Mutation;
+use super::progress::Progress;
+use super::timers::Timer;
 use super::window::{Entry, Share};
 use super::{Delivery, Event, Opened, Outputs, Ring, State};
 use crate::frames::Found;
@@ -17,7 +19,7 @@ use crate::pack::{check_mcast, frames_for, Packed, Piece};
 use crate::run::Run;
 use crate::seq::Seq;
 use crate::time::Instant;
-use crate::wire::frame::{follows, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, RECOVERY};
+use crate::wire::frame::{self, follows, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, RECOVERY};
 
 /// Guarantee of a safe frame on the wire (agreed is 0).
 const WIRE_SAFE: u32 = 3;
@@ -106,15 +108,36 @@ impl<M> Ring<M> {
         };
         if members.contains(&mcast.from) {
             self.flow.rests_elsewhere = true;
-            window.insert(entry);
+            if window.insert(entry) {
+                self.report_progress(now, outputs);
+            }
         }
         Some(())
+    }
+
+    /// New frames have arrived; see [`Progress`].
+    #[inline]
+    fn report_progress(&mut self, now: Instant, outputs: &mut Outputs) {
+        let report = self.flow.progress.on_frame(self.config.token, now);
+        if let Some(report) = report.filter(|_| self.adaptive.is_some() && self.is_operational()) {
+            Self::send(outputs, NodeId(0), Bytes::from(frame::progress(self.me, self.ring, report)));
+            self.on_progress(self.me, self.ring, report, now);
+        }
+    }
+
+    /// A member still receives new frames, so the token is late and not lost.
+    pub(super) fn on_progress(&mut self, from: NodeId, ring: RingId, report: Seq, now: Instant) {
+        let of_ring = ring == self.ring && self.is_operational() && self.members.contains(&from);
+        // The reports are part of congestion control, and its mutation disables them too.
+        if of_ring && self.rules.on(Mutation::Congestion) && self.flow.progress.accept(from, report) {
+            self.timers.postpone(Timer::Token, Progress::deadline(self.config.token, now));
+        }
     }
 
     /// Takes frames of a run in as one entry, from frame `at` on: those that a member sent one after
     /// the other on this ring, when nothing is missing before them. How many there were; what is not
     /// like that goes the way of single frames. Safe ones do as well: each waits for itself.
-    pub(super) fn take_run(&mut self, run: &Run, at: usize, now: Instant) -> usize {
+    pub(super) fn take_run(&mut self, run: &Run, at: usize, now: Instant, outputs: &mut Outputs) -> usize {
         if run.len() - at < 2 || !self.is_operational() {
             return 0;
         }
@@ -138,6 +161,7 @@ impl<M> Ring<M> {
             self.flow.rests_elsewhere = false;
             let (frames, content) = (count as u32, Content::Frames(run.part(at..at + count)));
             self.window.insert(Entry { first: mcast.seq, frames, origin: mcast.from, safe: false, content });
+            self.report_progress(now, outputs);
         }
         count
     }

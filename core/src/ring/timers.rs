@@ -56,6 +56,12 @@ impl Timers {
         *deadline = deadline.map(|before| before.min(at));
     }
 
+    /// Lets a timer that runs end at this time, if it would earlier.
+    pub fn postpone(&mut self, timer: Timer, at: Instant) {
+        let deadline = &mut self.deadlines[timer as usize];
+        *deadline = deadline.map(|before| before.max(at));
+    }
+
     /// Stops a timer.
     pub fn stop(&mut self, timer: Timer) {
         self.deadlines[timer as usize] = None;

@@ -47,16 +47,35 @@ fn a_shallow_switch_queue_is_not_overrun() {
     }
 }
 
+/// The first `senders` of three nodes flood, and after 50 ms `links` replaces 10 Gbit/s.
+fn slowing_down(senders: usize, links: Reshape) -> Options {
+    let programs = (0..senders).map(|host| Spec::sender(host, 1, FLOOD, 10_000)).collect();
+    let mut options = shaped(3, programs, all_links(links.side, 10_000, DEEP_KB));
+    options.shapes.push(Reshape { at: Spec::START + 50_000_000, ..links });
+    options
+}
+
 #[test]
 fn a_link_that_suddenly_slows_down_keeps_the_ring() {
     for side in [Side::Uplink, Side::Port] {
-        let programs = (0..3).map(|host| Spec::sender(host, 1, FLOOD, 10_000)).collect();
-        let mut options = shaped(3, programs, all_links(side, 1000, DEEP_KB));
-        options.shapes.push(Reshape { at: Spec::START + 200_000_000, ..all_links(side, 10, DEEP_KB) });
-        let scenario = Scenario::loaded(options, 4000);
-        assert_eq!(Totals::of(&scenario.world).token_losses, 0);
-        scenario.end();
+        for (senders, mbit, host) in [(3, 10, None), (3, 1, None), (1, 2, None), (2, 1, Some(0)), (3, 1, Some(2))] {
+            let options = slowing_down(senders, Reshape { host, ..all_links(side, mbit, DEEP_KB) });
+            let scenario = Scenario::loaded(options, 40_000 / mbit);
+            assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
+            scenario.end();
+        }
     }
+}
+
+#[test]
+fn a_node_that_is_cut_off_while_a_visit_drains_notices_within_the_token_timeout() {
+    let mut options = Options { steady: false, ..slowing_down(1, all_links(Side::Uplink, 1, DEEP_KB)) };
+    options.totem.token = Some(1000);
+    let mut scenario = Scenario::loaded(options, 2500);
+    assert_eq!(Totals::of(&scenario.world).token_losses, 0);
+    scenario.part(&[&[0], &[1, 2]]);
+    scenario.run(1000);
+    assert!(Totals::of(&scenario.world).token_losses > 0);
 }
 
 #[test]

@@ -43,7 +43,11 @@ impl Auditor {
         let frames = bytes / u64::from(options.frame_size);
         let rotations = frames / u64::from(options.totem.max_messages.unwrap_or(17).min(17));
         let on_ring = frames * options.slow + rotations * nodes * (options.link.delay + options.link.jitter);
-        let patience = 1_000_000_000 + on_link.unwrap_or(0) + on_ring;
+        // Visits are sized for a drop to 10 Mbit/s. Below that, the largest one must first drain to every peer.
+        let collapses = options.shapes.iter().filter(|reshape| reshape.at > 0 && reshape.shape.mbit < 10);
+        let visit = 1000 * u64::from(options.frame_size) * (nodes - 1);
+        let draining = collapses.map(|reshape| reshape.shape.time_for(visit)).max();
+        let patience = 1_000_000_000 + on_link.unwrap_or(0) + on_ring + draining.unwrap_or(0);
         Auditor { formed: None, patience, watches: vec![Watch::default(); options.programs.len()] }
     }
 
