@@ -64,12 +64,12 @@ impl<M> Ring<M> {
                 Self::log(outputs, LogLevel::Notice, line);
             }
         }
+        self.flow.progress.on_token(self.config.token, now);
         self.visit(token, now, outputs);
     }
 
     fn visit(&mut self, mut token: Token, now: Instant, outputs: &mut Outputs) {
         let took = self.flow.visited(now);
-        self.flow.progress.on_token(self.config.token, now);
         self.warn_of_late_token(took, outputs);
         self.correct(&mut token);
         self.observe_rotation(&token, took, now);
