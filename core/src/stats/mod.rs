@@ -2,6 +2,7 @@
 //! No other module of the core spells out such a key.
 
 mod keys;
+pub mod knet;
 mod links;
 
 pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS};
