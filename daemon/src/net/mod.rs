@@ -7,6 +7,7 @@
 mod buffers;
 mod foreign;
 mod interface;
+pub mod knet;
 pub mod links;
 mod names;
 mod outbox;

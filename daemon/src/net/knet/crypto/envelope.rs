@@ -1,0 +1,175 @@
+//! Sealing and opening with one key.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::{BufMut, BytesMut};
+
+use super::cbc::{self, Cbc, BLOCK, LANES};
+use super::mac::{self, Authenticator};
+use super::{CryptoConfig, Overhead};
+
+/// How much stack is wiped after key setup, which leaves copies of the key schedule there.
+const SETUP_STACK: usize = 32 << 10;
+
+/// Why a datagram was rejected. Displays as the likely cause and its remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum OpenError {
+    /// The datagram is readable, but this node requires encryption.
+    #[error("the packet is not encrypted; set the same crypto_cipher and crypto_hash (or secauth) on every node")]
+    ClearText,
+    /// The HMAC does not match.
+    #[error("authentication failed; use the same key and crypto_hash on every node")]
+    Authentication,
+    /// The HMAC matches, but the content is not a knet packet.
+    #[error("the packet is authentic but cannot be decrypted; set the same crypto_cipher on every node")]
+    Cipher,
+}
+
+/// Seals packets with one key, or copies them in clear text. Clones share the key schedule.
+#[derive(Clone)]
+pub struct Sealer(Option<Arc<Envelope>>);
+
+impl Sealer {
+    /// Sets up the key; `None` means clear text.
+    pub fn new(config: Option<&CryptoConfig>) -> Sealer {
+        let sealer = Sealer(config.map(Envelope::new));
+        zeroize::zeroize_stack::<SETUP_STACK>();
+        sealer
+    }
+
+    /// What sealing adds to a packet.
+    pub fn overhead(&self) -> Overhead {
+        self.envelope().map(|envelope| envelope.overhead).unwrap_or_default()
+    }
+
+    /// Whether packets are left unchanged.
+    pub fn is_clear(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// Appends one datagram of [`Overhead::sealed_len`] bytes for each `(header, payload)`. Batches are faster than
+    /// single packets.
+    pub fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut) {
+        match self.envelope() {
+            Some(envelope) => envelope.seal(packets, cbc::random_iv, out),
+            None => {
+                for (header, payload) in packets {
+                    out.extend_from_slice(header.as_ref());
+                    out.extend_from_slice(payload.as_ref());
+                }
+            }
+        }
+    }
+
+    pub(super) fn envelope(&self) -> Option<&Envelope> {
+        self.0.as_deref()
+    }
+}
+
+impl fmt::Debug for Sealer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Sealer").field("overhead", &self.overhead()).finish_non_exhaustive()
+    }
+}
+
+/// The keyed primitives of one configuration.
+pub(super) struct Envelope {
+    cipher: Option<Box<dyn Cbc>>,
+    mac: Box<dyn Authenticator>,
+    overhead: Overhead,
+}
+
+impl Envelope {
+    // Needs a stack frame of its own, which the caller wipes.
+    #[inline(never)]
+    fn new(config: &CryptoConfig) -> Arc<Envelope> {
+        Arc::new(Envelope {
+            cipher: cbc::new(config.cipher(), config.key()),
+            mac: mac::new(config.hash(), config.key()).expect("a CryptoConfig has a hash"),
+            overhead: config.overhead(),
+        })
+    }
+
+    pub fn seal(
+        &self,
+        packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>,
+        mut iv: impl FnMut() -> [u8; BLOCK],
+        out: &mut BytesMut,
+    ) {
+        let mut packets = packets.into_iter().peekable();
+        while packets.peek().is_some() {
+            let (start, mut sizes, mut count) = (out.len(), [0; LANES], 0);
+            for (header, payload) in packets.by_ref().take(LANES) {
+                let (header, payload, before) = (header.as_ref(), payload.as_ref(), out.len());
+                let mut padding = 0;
+                if self.cipher.is_some() {
+                    out.extend_from_slice(&iv());
+                    padding = BLOCK - (header.len() + payload.len()) % BLOCK;
+                }
+                out.extend_from_slice(header);
+                out.extend_from_slice(payload);
+                out.put_bytes(padding as u8, padding + self.overhead.tag);
+                sizes[count] = out.len() - before;
+                count += 1;
+            }
+            self.encrypt_and_sign(&mut out[start..], &sizes[..count]);
+        }
+    }
+
+    /// Completes up to [`LANES`] consecutive datagrams that have their IV, padding and room for the tag.
+    fn encrypt_and_sign(&self, mut datagrams: &mut [u8], sizes: &[usize]) {
+        let mut messages: [&mut [u8]; LANES] = Default::default();
+        let mut tags: [&mut [u8]; LANES] = Default::default();
+        for (lane, size) in sizes.iter().enumerate() {
+            (messages[lane], datagrams) = datagrams.split_at_mut(size - self.overhead.tag);
+            (tags[lane], datagrams) = datagrams.split_at_mut(self.overhead.tag);
+        }
+        let messages = &mut messages[..sizes.len()];
+        if let Some(cipher) = &self.cipher {
+            cipher.encrypt(messages);
+        }
+        for (message, tag) in messages.iter().zip(tags) {
+            self.mac.sign(message, tag);
+        }
+    }
+
+    /// Authenticates `datagram`, then appends its packet to `out`. An error leaves `out` unchanged.
+    pub fn open(&self, datagram: &[u8], out: &mut BytesMut) -> Result<usize, OpenError> {
+        let (message, tag) = datagram.split_at(datagram.len().saturating_sub(self.overhead.tag));
+        if !self.mac.verify(message, tag) {
+            let readable = self.cipher.is_some() && has_knet_header(datagram);
+            return Err(if readable { OpenError::ClearText } else { OpenError::Authentication });
+        }
+        let start = out.len();
+        let len = match &self.cipher {
+            Some(cipher) if message.len() > BLOCK && message.len().is_multiple_of(BLOCK) => {
+                out.resize(start + message.len() - BLOCK, 0);
+                cipher.decrypt(message, &mut out[start..]);
+                unpadded_len(&out[start..])
+            }
+            Some(_) => None,
+            None => {
+                out.extend_from_slice(message);
+                Some(message.len())
+            }
+        };
+        // The HMAC does not cover the choice of cipher, and the wrong one yields valid padding once in 256 packets.
+        // While only the cipher is rotated, the header tells the two slots apart.
+        let len = len.filter(|_| has_knet_header(&out[start..]));
+        out.truncate(start + len.unwrap_or(0));
+        len.ok_or(OpenError::Cipher)
+    }
+}
+
+/// Checks PKCS#7 padding. The data is already authenticated, so timing gives no padding oracle.
+fn unpadded_len(plain: &[u8]) -> Option<usize> {
+    let padding = *plain.last().filter(|&&byte| (1..=BLOCK).contains(&usize::from(byte)))?;
+    let len = plain.len().checked_sub(padding.into())?;
+    plain[len..].iter().all(|&byte| byte == padding).then_some(len)
+}
+
+/// Whether `bytes` start with protocol version 1 and a known packet type.
+fn has_knet_header(bytes: &[u8]) -> bool {
+    matches!(bytes, [1, 0 | 0x81..=0x84, ..])
+}

@@ -1,0 +1,179 @@
+//! The envelope against packets captured from corosync 3.1.7 (libknet 1.25; node 1 with nss, node 2 with openssl).
+
+use std::collections::HashSet;
+use std::io::Read;
+
+use bytes::BytesMut;
+
+use super::*;
+
+/// A captured datagram, or with the suffix `.plain` the packet in it.
+pub fn golden(name: &str) -> Vec<u8> {
+    let path = format!("{}/../core/tests/knet-frames/{name}.hex", env!("CARGO_MANIFEST_DIR"));
+    let hex: String = std::fs::read_to_string(&path).expect(&path).split_whitespace().collect();
+    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hex")).collect()
+}
+
+/// Parses `cipher/hash`. Key 0 is the key of the captures.
+pub fn config(suite: &str, key: u8) -> Option<CryptoConfig> {
+    let (cipher, hash) = suite.split_once('/').expect("cipher/hash");
+    let key = Key::new(&(0..=255).map(|byte| byte ^ key).collect::<Vec<u8>>()).expect("a key");
+    CryptoConfig::new(Cipher::from_name(cipher).expect("a cipher"), Hash::from_name(hash).expect("a hash"), key)
+}
+
+fn keyring(suite: &str, key: u8) -> Keyring {
+    Keyring::new(config(suite, key).as_ref())
+}
+
+fn seal(keys: &Keyring, packet: &[u8]) -> Vec<u8> {
+    let mut out = BytesMut::new();
+    keys.sealer().seal([(packet, [])], &mut out);
+    out.into()
+}
+
+fn open(keys: &Keyring, datagram: &[u8]) -> Result<Vec<u8>, OpenError> {
+    let mut out = BytesMut::from("kept");
+    let result = keys.open_into(datagram, &mut out);
+    assert_eq!((&out[..4], out.len() - 4), (&b"kept"[..], result.unwrap_or(0)));
+    result.map(|_| out[4..].to_vec())
+}
+
+#[test]
+fn captured_packets_open_and_seal_byte_for_byte() {
+    for (suite, names) in [
+        ("aes256/sha256", "ping pong probe probe-reply join fragment-1 fragment-2 fragment-3 zstd"),
+        ("aes128/sha1", "zlib"),
+        ("aes192/sha384", "lz4"),
+        ("aes256/sha512", "lz4hc"),
+        ("aes128/md5", "lzo2"),
+        ("none/sha256", "lzma"),
+        ("none/sha1", "bzip2"),
+    ] {
+        let keys = keyring(suite, 0);
+        let sealed: Vec<_> = names.split(' ').map(golden).collect();
+        let plain: Vec<_> = names.split(' ').map(|name| golden(&format!("{name}.plain"))).collect();
+        for (sealed, plain) in sealed.iter().zip(&plain) {
+            assert_eq!(open(&keys, sealed).as_ref(), Ok(plain), "{suite}");
+        }
+        let mut ivs = sealed.iter().filter_map(|datagram| datagram.first_chunk());
+        let (envelope, mut out) = (keys.sealer().envelope().expect("a key"), BytesMut::new());
+        envelope.seal(plain.iter().map(|packet| packet.split_at(6)), || *ivs.next().expect("an IV"), &mut out);
+        assert_eq!(out, sealed.concat(), "{suite}");
+    }
+}
+
+#[test]
+fn every_suite_round_trips_a_batch_of_mixed_sizes() {
+    let payloads: Vec<Vec<u8>> = (0..35).chain([9000, 1, 1397]).map(|len| vec![len as u8; len]).collect();
+    for (cipher, hash) in Cipher::ALL.into_iter().flat_map(|cipher| Hash::ALL.map(|hash| (cipher, hash))) {
+        let (keys, mut out) = (keyring(&format!("{cipher}/{hash}"), 7), BytesMut::new());
+        keys.sealer().seal(payloads.iter().map(|payload| ([1, 0], payload)), &mut out);
+        for payload in &payloads {
+            let datagram = out.split_to(keys.overhead().sealed_len(2 + payload.len()));
+            assert_eq!(open(&keys, &datagram), Ok([&[1, 0], &payload[..]].concat()), "{cipher}/{hash}");
+        }
+        assert!(out.is_empty());
+    }
+}
+
+#[test]
+fn overhead_gives_the_data_mtu_of_libknet() {
+    for (suite, mtus) in [
+        ("none/none", [522, 1446]),
+        ("none/sha1", [502, 1426]),
+        ("aes128/md5", [485, 1413]),
+        ("aes128/sha1", [485, 1397]),
+        ("aes256/sha256", [469, 1397]),
+        ("aes256/sha384", [453, 1381]),
+        ("aes256/sha512", [437, 1365]),
+    ] {
+        let overhead = keyring(suite, 0).overhead();
+        assert_eq!([548, 1472].map(|udp| overhead.max_packet_len(udp) - 26), mtus, "{suite}");
+        assert_eq!(overhead.max_packet_len(0), 0);
+    }
+}
+
+#[test]
+fn ivs_do_not_repeat() {
+    let keys = keyring("aes128/md5", 0);
+    let ivs: HashSet<_> = (0..300).map(|_| seal(&keys, &[1, 0])[..16].to_vec()).collect();
+    assert_eq!(ivs.len(), 300);
+}
+
+#[test]
+fn damaged_and_truncated_datagrams_fail_authentication() {
+    for (suite, name) in [("aes256/sha256", "join"), ("none/sha1", "bzip2")] {
+        let (keys, sealed) = (keyring(suite, 0), golden(name));
+        for at in 0..sealed.len() {
+            let mut damaged = sealed.clone();
+            damaged[at] ^= 1;
+            assert_eq!(open(&keys, &damaged), Err(OpenError::Authentication));
+            assert_eq!(open(&keys, &sealed[..at]), Err(OpenError::Authentication));
+        }
+    }
+}
+
+#[test]
+fn errors_name_the_mismatch() {
+    for (suite, key, name, error) in [
+        ("aes256/sha256", 1, "ping", OpenError::Authentication),
+        ("aes256/sha1", 0, "ping", OpenError::Authentication),
+        ("aes128/sha256", 0, "ping", OpenError::Cipher),
+        ("none/sha256", 0, "ping", OpenError::Cipher),
+        ("aes256/sha256", 0, "lzma", OpenError::Cipher),
+        ("aes256/sha256", 0, "clear-token", OpenError::ClearText),
+    ] {
+        assert_eq!(open(&keyring(suite, key), &golden(name)), Err(error), "{suite} {name}");
+    }
+    let (signer, keys) = (keyring("none/sha256", 0), keyring("aes256/sha256", 0));
+    for len in 0..50 {
+        assert_eq!(open(&keys, &seal(&signer, &vec![1; len])), Err(OpenError::Cipher));
+    }
+}
+
+#[test]
+fn rotation_accepts_both_keys_until_the_old_one_is_retired() {
+    let packet = golden("join.plain");
+    let reads = |receiver: &Keyring, sender: &Keyring| open(receiver, &seal(sender, &packet)).as_ref() == Ok(&packet);
+    let steps = [("none/none", 0), ("aes256/sha256", 0), ("aes256/sha256", 1), ("none/sha1", 1), ("none/none", 0)];
+    let mut keys = Keyring::new(None);
+    for (pair, slot) in steps.windows(2).zip([2, 1, 2, 1]) {
+        let (old, new) = (keyring(pair[0].0, pair[0].1), keyring(pair[1].0, pair[1].1));
+        assert!(!reads(&keys, &new));
+        keys.load(config(pair[1].0, pair[1].1).as_ref());
+        keys.retire();
+        assert!(reads(&keys, &old) && reads(&keys, &new) && reads(&old, &keys) && !keys.is_clear());
+        keys.activate();
+        keys.activate();
+        assert!(reads(&keys, &old) && reads(&keys, &new) && reads(&new, &keys));
+        keys.retire();
+        assert!(!reads(&keys, &old) && reads(&keys, &new));
+        assert_eq!(keys.slot(), slot);
+    }
+    assert!(keys.is_clear());
+}
+
+#[test]
+fn rotating_only_the_cipher_loses_no_packet() {
+    let packet = golden("ping.plain");
+    let (mut keys, sender) = (keyring("aes128/sha256", 0), keyring("aes256/sha256", 0));
+    keys.load(config("aes256/sha256", 0).as_ref());
+    for iv in 0..2000u128 {
+        let mut out = BytesMut::new();
+        sender.sealer().envelope().expect("a key").seal([(&packet, [])], || iv.to_le_bytes(), &mut out);
+        assert_eq!(open(&keys, &out).as_ref(), Ok(&packet));
+    }
+}
+
+#[test]
+fn keys_have_the_size_rules_of_corosync_and_are_never_printed() {
+    assert!(matches!(Key::read(&[7; 127][..]), Err(KeyError::TooShort(127))));
+    assert!(matches!(Key::from_text(&"k".repeat(4096)), Err(KeyError::TooLong(4097))));
+    let long = Key::read([7; 100].chain(&[7; 5000][..])).expect("a key");
+    assert_eq!(long, Key::new(&[7; 4096]).expect("a key"));
+    assert_ne!(long, Key::new(&[7; 4095]).expect("a key"));
+    assert_ne!(config("aes256/sha256", 0), config("aes256/sha256", 1));
+    assert!(Key::from_text(&"k".repeat(127)).expect("a key").expose().ends_with(b"k\0"));
+    let printed = |key| format!("{:?}", (config("aes256/sha256", key), keyring("aes256/sha256", key)));
+    assert_eq!(printed(0), printed(1));
+}

@@ -1,0 +1,4 @@
+//! The knet transport.
+
+pub mod compress;
+pub mod crypto;
