@@ -1,6 +1,9 @@
 //! The `corosync.conf` of a lab: one text that both daemons read.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
+
+use crate::dice::Dice;
 
 /// What the file says. Without a word it is udpu over IPv4, a token timeout of a second, no
 /// real-time class (tests share a machine), and all nodes of the lab in the list.
@@ -15,6 +18,14 @@ pub struct Config {
     sections: String,
     members: Option<Vec<usize>>,
     ids: Vec<(usize, u32)>,
+    cipher: String,
+    hash: String,
+    key_seed: u64,
+    links: Vec<u8>,
+    ipv6_links: Vec<u8>,
+    /// Lines of each link's `interface` section.
+    interfaces: BTreeMap<u8, String>,
+    fast_pings: bool,
 }
 
 impl Default for Config {
@@ -29,6 +40,13 @@ impl Default for Config {
             sections: String::new(),
             members: None,
             ids: Vec::new(),
+            cipher: "none".to_owned(),
+            hash: "none".to_owned(),
+            key_seed: 0,
+            links: vec![0],
+            ipv6_links: Vec::new(),
+            interfaces: BTreeMap::new(),
+            fast_pings: false,
         }
     }
 }
@@ -38,6 +56,70 @@ impl Config {
     pub fn transport(mut self, name: &str) -> Config {
         self.transport = name.to_owned();
         self
+    }
+
+    /// knet with a ping every 200 ms, so that links come up quickly whatever the token timeout.
+    pub fn knet(mut self) -> Config {
+        self.fast_pings = true;
+        self.transport("knet")
+    }
+
+    /// `crypto_cipher` and `crypto_hash`.
+    pub fn crypto(mut self, cipher: &str, hash: &str) -> Config {
+        (self.cipher, self.hash) = (cipher.to_owned(), hash.to_owned());
+        self
+    }
+
+    /// Selects the key. Equal seeds give equal keys.
+    pub fn key(mut self, seed: u64) -> Config {
+        self.key_seed = seed;
+        self
+    }
+
+    /// The contents of the key file.
+    pub fn authkey(&self) -> Vec<u8> {
+        let mut dice = Dice(self.key_seed);
+        (0..256).map(|_| dice.below(256) as u8).collect()
+    }
+
+    /// Whether the daemons need the key file.
+    pub(super) fn has_crypto(&self) -> bool {
+        self.hash != "none"
+    }
+
+    /// The links of every node. Each has its own switch, and the interface `ethN`.
+    pub fn links(mut self, links: &[u8]) -> Config {
+        self.links = links.to_vec();
+        self
+    }
+
+    /// The configured links.
+    pub fn link_numbers(&self) -> &[u8] {
+        &self.links
+    }
+
+    /// IPv6 addresses on one link.
+    pub fn link_ipv6(mut self, link: u8) -> Config {
+        self.ipv6_links.push(link);
+        self
+    }
+
+    /// One more line in a link's `interface` section.
+    pub fn interface(mut self, link: u8, line: &str) -> Config {
+        let _written = writeln!(self.interfaces.entry(link).or_default(), "    {line}");
+        self
+    }
+
+    fn interface_section(&self, link: u8) -> Option<String> {
+        let mut lines = self.interfaces.get(&link).cloned().unwrap_or_default();
+        if self.fast_pings {
+            for (key, value) in [("knet_ping_interval", 200), ("knet_ping_timeout", (self.token_ms / 2).max(400))] {
+                if !lines.contains(key) {
+                    let _written = writeln!(lines, "    {key}: {value}");
+                }
+            }
+        }
+        (!lines.is_empty()).then(|| format!("  interface {{\n    linknumber: {link}\n{lines}  }}\n"))
     }
 
     /// The timeout of the token; all others follow from it.
@@ -101,22 +183,25 @@ impl Config {
 
     /// The file, for a lab of that many nodes.
     pub fn text(&self, nodes: usize) -> String {
-        let Config { transport, token_ms, totem, sections, .. } = self;
+        let Config { transport, token_ms, totem, sections, cipher, hash, .. } = self;
+        let interfaces: String = self.links.iter().filter_map(|link| self.interface_section(*link)).collect();
         let realtime = if self.realtime { "yes" } else { "no" };
         let debug = if self.debug { "on" } else { "off" };
         let mut text = format!(
             "totem {{\n  version: 2\n  cluster_name: lab\n  transport: {transport}\n  token: {token_ms}\n\
-             \x20 crypto_cipher: none\n  crypto_hash: none\n{totem}}}\n\
+             \x20 crypto_cipher: {cipher}\n  crypto_hash: {hash}\n{totem}{interfaces}}}\n\
              system {{\n  sched_rr: {realtime}\n}}\n\
              logging {{\n  to_stderr: yes\n  to_logfile: no\n  to_syslog: no\n  timestamp: hires\n  debug: {debug}\n}}\n\
              {sections}nodelist {{\n"
         );
         let members = self.members.clone().unwrap_or_else(|| (1..=nodes).collect());
         for number in members {
-            let address = if self.ipv6 { address_v6(number) } else { address(number) };
-            let id = self.id_of(number);
-            let _written =
-                writeln!(text, "  node {{\n    ring0_addr: {address}\n    name: node{number}\n    nodeid: {id}\n  }}");
+            text += "  node {\n";
+            for link in &self.links {
+                let address = if self.ipv6 || self.ipv6_links.contains(link) { link_address_v6 } else { link_address };
+                let _written = writeln!(text, "    ring{link}_addr: {}", address(number, *link));
+            }
+            let _written = writeln!(text, "    name: node{number}\n    nodeid: {}\n  }}", self.id_of(number));
         }
         text + "}\n"
     }
@@ -124,10 +209,20 @@ impl Config {
 
 /// The IPv4 address of a node.
 pub fn address(number: usize) -> String {
-    format!("10.88.0.{number}")
+    link_address(number, 0)
 }
 
 /// The IPv6 address of a node.
 pub fn address_v6(number: usize) -> String {
-    format!("fd88::{number:x}")
+    link_address_v6(number, 0)
+}
+
+/// The IPv4 address of a node on a link.
+pub fn link_address(number: usize, link: u8) -> String {
+    format!("10.88.{link}.{number}")
+}
+
+/// The IPv6 address of a node on a link.
+pub fn link_address_v6(number: usize, link: u8) -> String {
+    std::net::Ipv6Addr::new(0xfd88, link.into(), 0, 0, 0, 0, 0, number as u16).to_string()
 }

@@ -51,15 +51,19 @@ mod link;
 mod network;
 mod node;
 mod place;
+mod rerun;
 pub mod stream;
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
-pub use config::{address, address_v6, Config};
+pub use config::{address, address_v6, link_address, link_address_v6, Config};
 pub use group::Group;
 pub use link::{Link, LinkStats, DEEP_QUEUE, SHALLOW_QUEUE};
 pub use node::{Engine, Node};
 pub use place::Place;
+pub use rerun::rerun_over_knet;
 
 use crate::compile::{compile, source, Against};
 use crate::process::Running;
@@ -67,6 +71,8 @@ use network::Wires;
 
 /// Set to 1 where a missing lab is a failure.
 pub const REQUIRE: &str = "EVENSONG_REQUIRE_LAB";
+/// The default key file.
+pub const AUTHKEY: &str = "/etc/corosync/authkey";
 /// Longest time for a ring to form.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -128,11 +134,55 @@ impl Lab {
         Ok(lab)
     }
 
-    /// Writes the configuration file of every node. Running daemons do not notice.
+    /// Creates the configured links, and writes the configuration and key of every node. Running daemons do not notice.
     pub fn configure(&self, config: Config) {
-        let text = config.text(self.nodes.len());
-        self.nodes.iter().for_each(|node| node.write("/etc/corosync/corosync.conf", &text));
+        let config = rerun::adapt(config);
+        config.link_numbers().iter().for_each(|link| self.wires.add_link(&self.nodes, *link));
+        (1..=self.nodes.len()).for_each(|number| self.configure_node(number, &config));
         *self.config.lock().expect("nobody panics with it") = config;
+    }
+
+    /// Gives one node a configuration and key of its own.
+    pub fn configure_node(&self, number: usize, config: &Config) {
+        let node = self.node(number);
+        node.write("/etc/corosync/corosync.conf", config.text(self.nodes.len()));
+        if config.has_crypto() {
+            node.write(AUTHKEY, config.authkey());
+            std::fs::set_permissions(node.path(AUTHKEY), Permissions::from_mode(0o400)).expect("the key was written");
+        }
+    }
+
+    /// Writes the configuration and requests a reload on the first running node.
+    pub fn reload(&self, config: Config) {
+        self.configure(config);
+        self.nodes.iter().find(|node| node.is_running()).expect("a running daemon").tool("corosync-cfgtool -R");
+    }
+
+    /// The logs of all nodes, each cut to its last lines.
+    pub fn log_tails(&self) -> String {
+        self.nodes.iter().map(|node| format!("node {}:\n{}", node.number(), tail(&node.log()))).collect()
+    }
+
+    /// Polls a condition. Panics with the logs if it does not come true.
+    #[track_caller]
+    pub fn wait_until(&self, what: &str, mut holds: impl FnMut() -> bool) {
+        let deadline = Instant::now() + PATIENCE;
+        while !holds() {
+            assert!(Instant::now() < deadline, "timed out waiting until {what}\n{}", self.log_tails());
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    }
+
+    /// Waits until all knet links between the running daemons are up.
+    #[track_caller]
+    pub fn wait_for_links(&self) {
+        let links = self.config.lock().expect("nobody panics with it").link_numbers().len();
+        let running: Vec<&Node> = self.nodes.iter().filter(|node| node.is_running()).collect();
+        for node in &running {
+            self.wait_until(&format!("all links of node {} are up", node.number()), || {
+                node.tool("corosync-cfgtool -n").matches(" connected").count() == links * (running.len() - 1)
+            });
+        }
     }
 
     /// A node by its number.

@@ -2,7 +2,7 @@
 //!
 //! A node that is cut off sees nothing and gets no error for what it sends: the bridge drops it. All cuts
 //! change at once, however busy the machine is, so that no ring forms of parts that nobody asked for.
-//! Losses are a node's own.
+//! Losses are a node's own. They and traffic shaping apply to link 0.
 //! The kernel carries runs of datagrams in one piece here, and drops a run as a whole; `single`
 //! makes it cut them before the cable, as a real network would see them.
 
@@ -22,39 +22,60 @@ const LOSS: &str = "table netdev lab {\n  chain loss { }\n  chain in {\n\
 const CUTS: &str = "table bridge lab {\n  set cuts { type ifname . ifname; }\n  chain between {\n\
     type filter hook forward priority 0\n    iifname . oifname @cuts drop\n  }\n}\n";
 
-/// The bridge, in a network of its own.
+/// Sender, receiver and link; no link means all links.
+type Cut = (usize, usize, Option<u8>);
+
+/// One bridge per link, in a network namespace of their own.
 pub(super) struct Wires {
     place: Arc<Place>,
-    /// From which node to which nothing passes.
-    cuts: Mutex<BTreeSet<(usize, usize)>>,
+    mtu: u32,
+    links: Mutex<BTreeSet<u8>>,
+    cuts: Mutex<BTreeSet<Cut>>,
 }
 
 impl Wires {
     pub(super) fn new(nodes: &[Node], mtu: u32) -> Result<Wires, String> {
         let place = Arc::new(Place::new("wires", place::enter_network)?);
-        let wires = Wires { place, cuts: Mutex::default() };
-        let mut text = format!("link add name bridge type bridge mcast_snooping 0\nlink set bridge mtu {mtu} up\n");
-        for node in nodes {
-            let (number, pid, mac) = (node.number(), node.first_pid(), mac(node.number()));
-            let _written = writeln!(
-                text,
-                "link add name port{number} mtu {mtu} type veth peer name eth0 mtu {mtu} address {mac} netns {pid}\n\
-                 link set port{number} master bridge up"
-            );
-        }
-        wires.ip(&text)?;
+        let wires = Wires { place, mtu, links: Mutex::new([0].into()), cuts: Mutex::default() };
+        wires.connect(nodes, 0)?;
         // Rules from before there are ports never match.
         wires.nft(CUTS)?;
         for node in nodes {
-            let (v4, v6) = (config::address(node.number()), config::address_v6(node.number()));
-            let text = format!(
-                "link set lo up\naddr add {v4}/24 broadcast + dev eth0\naddr add {v6}/64 dev eth0 nodad\n\
-                 link set eth0 up\n"
-            );
-            feed(node.program("ip").args(["-batch", "-"]), &text)?;
             feed(node.program("nft").args(["-f", "-"]), LOSS)?;
         }
         Ok(wires)
+    }
+
+    /// Creates a link unless it exists. Cuts between nodes apply to it too.
+    pub(super) fn add_link(&self, nodes: &[Node], link: u8) {
+        if self.links.lock().expect("nobody panics with it").insert(link) {
+            self.connect(nodes, link).unwrap_or_else(|why| panic!("{why}"));
+            self.cut(|_| ());
+        }
+    }
+
+    fn connect(&self, nodes: &[Node], link: u8) -> Result<(), String> {
+        let mtu = self.mtu;
+        let mut text =
+            format!("link add name bridge{link} type bridge mcast_snooping 0\nlink set bridge{link} mtu {mtu} up\n");
+        for node in nodes {
+            let (port, pid, mac) = (port(node.number(), link), node.first_pid(), mac(node.number(), link));
+            let _written = writeln!(
+                text,
+                "link add name {port} mtu {mtu} type veth peer name eth{link} mtu {mtu} address {mac} netns {pid}\n\
+                 link set {port} master bridge{link} up"
+            );
+        }
+        self.ip(&text)?;
+        for node in nodes {
+            let (v4, v6) = (config::link_address(node.number(), link), config::link_address_v6(node.number(), link));
+            let text = format!(
+                "link set lo up\naddr add {v4}/24 broadcast + dev eth{link}\naddr add {v6}/64 dev eth{link} nodad\n\
+                 link set eth{link} up\n"
+            );
+            feed(node.program("ip").args(["-batch", "-"]), &text)?;
+        }
+        Ok(())
     }
 
     fn ip(&self, text: &str) -> Result<(), String> {
@@ -66,12 +87,16 @@ impl Wires {
     }
 
     /// Changes the cuts, all in one step.
-    fn cut(&self, change: impl FnOnce(&mut BTreeSet<(usize, usize)>)) {
+    fn cut(&self, change: impl FnOnce(&mut BTreeSet<Cut>)) {
         let mut cuts = self.cuts.lock().expect("nobody panics with it");
         change(&mut cuts);
         let mut text = "flush set bridge lab cuts\n".to_owned();
         if !cuts.is_empty() {
-            let list: Vec<String> = cuts.iter().map(|(from, to)| format!("port{from} . port{to}")).collect();
+            let mut list = Vec::new();
+            for link in self.links.lock().expect("nobody panics with it").iter() {
+                let cut = cuts.iter().filter(|(.., only)| only.is_none_or(|only| only == *link));
+                list.extend(cut.map(|(from, to, _)| format!("{} . {}", port(*from, *link), port(*to, *link))));
+            }
             let _written = writeln!(text, "add element bridge lab cuts {{ {} }}", list.join(", "));
         }
         self.nft(&text).unwrap_or_else(|why| panic!("{why}"));
@@ -89,19 +114,29 @@ fn feed(program: Program, text: &str) -> Result<(), String> {
     }
 }
 
-fn mac(number: usize) -> String {
-    format!("02:00:00:00:00:{number:02x}")
+fn port(number: usize, link: u8) -> String {
+    format!("port{number}_{link}")
+}
+
+fn mac(number: usize, link: u8) -> String {
+    format!("02:00:00:00:{link:02x}:{number:02x}")
 }
 
 impl Lab {
     /// Nothing passes between two nodes, either way.
     pub fn cut(&self, one: usize, other: usize) {
-        self.wires.cut(|cuts| cuts.extend([(one, other), (other, one)]));
+        self.wires.cut(|cuts| cuts.extend([(one, other, None), (other, one, None)]));
+    }
+
+    /// Silently cuts one link of a node, in both directions.
+    pub fn cut_link(&self, number: usize, link: u8) {
+        let both = |other| [(number, other, Some(link)), (other, number, Some(link))];
+        self.wires.cut(|cuts| cuts.extend((1..=self.nodes.len()).flat_map(both)));
     }
 
     /// Nothing that `from` sends reaches `to`.
     pub fn cut_one_way(&self, from: usize, to: usize) {
-        self.wires.cut(|cuts| _ = cuts.insert((from, to)));
+        self.wires.cut(|cuts| _ = cuts.insert((from, to, None)));
     }
 
     /// Cuts the network into parts: `lab.split(&[&[1], &[2, 3]])`. Within a part all is well, also
@@ -113,16 +148,16 @@ impl Lab {
             for from in &named {
                 for to in &named {
                     if part_of(*from) == part_of(*to) {
-                        cuts.remove(&(*from, *to));
+                        cuts.remove(&(*from, *to, None));
                     } else {
-                        cuts.insert((*from, *to));
+                        cuts.insert((*from, *to, None));
                     }
                 }
             }
         });
     }
 
-    /// Ends what `cut`, `cut_one_way` and `split` did.
+    /// Ends what `cut`, `cut_link`, `cut_one_way` and `split` did.
     pub fn heal(&self) {
         self.wires.cut(BTreeSet::clear);
     }
@@ -150,7 +185,7 @@ impl Lab {
 
     /// The link from the switch to a node.
     pub fn switch_port(&self, number: usize) -> Link {
-        Link { tc: Program::new("tc").at(&self.wires.place), device: format!("port{number}") }
+        Link { tc: Program::new("tc").at(&self.wires.place), device: port(number, 0) }
     }
 
     /// Each datagram travels alone from now on.

@@ -145,6 +145,22 @@ impl Node {
         done.stdout
     }
 
+    /// Runs a `corosync-*` command line with the tool that belongs to the node's daemon. Panics if it fails.
+    pub fn tool(&self, line: &str) -> String {
+        let mut words = line.split(' ');
+        let path = self.engine().expect("a daemon was started").path().with_file_name(words.next().unwrap_or(line));
+        let done = self.client(path).args(words).run();
+        assert!(done.code() == Some(0), "node {}: {line}:\n{}{}{}", self.number, done.stdout, done.stderr, self.log());
+        done.stdout
+    }
+
+    /// A number from the statistics map.
+    pub fn stat(&self, key: &str) -> u64 {
+        let line = self.tool(&format!("corosync-cmapctl -m stats -g {key}"));
+        let value = line.split_once(" = ").and_then(|(_, value)| value.trim().parse().ok());
+        value.unwrap_or_else(|| panic!("node {}: {key} is not a number: {line}", self.number))
+    }
+
     /// Starts a daemon and waits until clients can connect.
     pub fn start(&self, engine: Engine) {
         self.launch(engine);

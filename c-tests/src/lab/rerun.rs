@@ -1,0 +1,36 @@
+//! Runs lab tests that were written for udp and udpu over encrypted knet.
+
+use std::time::Duration;
+
+use super::Config;
+use crate::process::Program;
+
+/// Set to 1, it overrides the transport of every lab.
+const OVER_KNET: &str = "EVENSONG_LAB_KNET";
+
+fn is_rerun() -> bool {
+    std::env::var_os(OVER_KNET).is_some_and(|value| value == "1")
+}
+
+pub(super) fn adapt(config: Config) -> Config {
+    match is_rerun() {
+        true => config.knet().crypto("aes256", "sha256"),
+        false => config,
+    }
+}
+
+/// Runs the tests of this executable whose names contain one of `filters` again, over knet.
+pub fn rerun_over_knet(filters: &[&str]) {
+    assert!(!is_rerun(), "with {OVER_KNET}=1, pass `--skip over_knet`");
+    let tests = Program::new(std::env::current_exe().expect("the test's path")).args(filters).env(OVER_KNET, "1");
+    let done = tests.timeout(Duration::from_secs(600)).run();
+    // Indented, so that CI does not count the inner results.
+    let output = format!("{}{}", done.stdout, done.stderr).replace('\n', "\n  ");
+    assert!(done.code() == Some(0), "{output}");
+    for filter in filters {
+        assert!(done.stdout.contains(filter), "no test matches {filter}:\n{output}");
+    }
+    for (_, why) in done.stderr.lines().filter_map(|line| line.split_once("SKIPPED: ")) {
+        crate::skipped(why);
+    }
+}
