@@ -181,7 +181,7 @@ impl Node {
             Input::Map(edits) => self.edit_maps(&edits),
             Input::Links(links) => {
                 self.links = links;
-                stats::show_links(&self.links, &mut self.maps.stats);
+                stats::show_links(self.config.node, &self.links, &mut self.maps.stats);
                 self.each_service(|service, context| service.on_links(context));
             }
             Input::SocketBuffers { receive, send } => self.ring.set_socket_buffers(receive, send),

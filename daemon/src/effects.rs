@@ -21,6 +21,8 @@ pub struct Effects {
     pub figures: Vec<String>,
     /// Delays of the loop are to be forgotten.
     pub forget_delays: bool,
+    /// knet's counters are to be reset.
+    pub clear_knet: bool,
     /// The log's files are to be opened again, for each of these numbers of the node.
     pub reopen: Vec<u64>,
     /// The flight recorder is to be written, for each of these numbers of the node.

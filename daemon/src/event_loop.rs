@@ -45,7 +45,7 @@ use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
 use crate::errands::Errands;
-use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Router, Server};
+use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Server};
 use crate::net::Transport;
 use crate::sys::wait::epoll_wait;
 use crate::watchdog::Watchdog;
@@ -281,7 +281,8 @@ impl<S: Surroundings> EventLoop<S> {
         let mut at = 0;
         while at < self.active.len() {
             let (id, idle) = self.active[at];
-            let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut self.outputs, now);
+            let mut router = self.outputs.router(&mut self.network);
+            let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut router, now);
             self.ipc.clients.flush();
             let took = served.requests > 0;
             worked |= took;

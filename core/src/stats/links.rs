@@ -1,87 +1,198 @@
-//! Figures of links in the statistics map, `stats.knet`: one set for each node on each link whose
-//! transport knows how the link is, and one for the transport.
+//! The keys under `stats.knet` and `stats.network.dropped`.
 //!
-//! What is known of them today is what [`Link`] tells, of a node that is alone: nothing is sent
-//! over such a link, so its counts are 0, and a least time that was never measured is the greatest
-//! number there is, as in the original.
+//! Link state is written when it changes, so that trackers miss no transition. Counters are fetched from the
+//! transport when a client reads them.
 
 use std::collections::BTreeMap;
 
+use evensong_proto::ids::{LinkId, NodeId};
 use evensong_proto::Value;
 
+use super::knet::{DropCounters, HandleCounters, KnetStats, LinkCounters, PacketCounters};
+use crate::input::MapEdit;
 use crate::links::Link;
 use crate::map::Map;
 
+const KNET: &str = "stats.knet.";
 const LINKS: &str = "stats.knet.node";
 const HANDLE: &str = "stats.knet.handle.";
-/// Kinds of packets of which packets and bytes are counted, both ways.
-const KINDS: [&str; 5] = ["data", "ping", "pong", "pmtu", "total"];
-/// What can take time on the way out and in.
-const TIMED: [&str; 4] = ["tx_compress", "rx_compress", "tx_crypt", "rx_crypt"];
-/// Other counts of the transport.
-const COUNTED: [&str; 10] = [
-    "tx_uncompressed_packets",
-    "tx_compressed_packets",
-    "tx_compressed_original_bytes",
-    "tx_compressed_size_bytes",
-    "rx_compressed_packets",
-    "rx_compressed_original_bytes",
-    "rx_compressed_size_bytes",
-    "tx_crypt_byte_overhead",
-    "tx_crypt_packets",
-    "rx_crypt_packets",
-];
+const DROPPED: &str = "stats.network.dropped.";
 
-/// Has the map show these links, and no others.
-pub fn show(links: &[Link], map: &mut Map) {
-    let known = links.iter().filter(|link| link.connected.is_some());
-    let mut keys: BTreeMap<String, Value> = known.flat_map(of_link).collect();
-    if !keys.is_empty() {
-        keys.extend(of_transport());
+type Values = Vec<(String, Value)>;
+
+/// Creates and removes keys to match `links`, and sets each link's state.
+pub fn show(own: NodeId, links: &[Link], map: &mut Map) {
+    let has_peers = links.iter().any(|link| link.node != own);
+    // As in corosync, a cluster member has one loopback link, numbered 0.
+    let number = |link: &Link| if has_peers && link.node == own { LinkId(0) } else { link.number };
+    let monitored = links.iter().filter(|link| link.connected.is_some());
+    let shown: BTreeMap<String, &Link> = monitored.rev().map(|link| (prefix(link.node, number(link)), link)).collect();
+    let is_stale = |key: &&str| shown.is_empty() || link_prefix(key).is_some_and(|link| !shown.contains_key(link));
+    let stale: Vec<String> = map.iter(KNET).map(|(key, _)| key).filter(is_stale).map(str::to_owned).collect();
+    for key in stale {
+        let _existed = map.delete(&key);
     }
-    let there = map.iter("stats.knet.").map(|(key, _)| key);
-    let gone: Vec<String> = there.filter(|key| !keys.contains_key(*key)).map(str::to_owned).collect();
-    for key in gone {
-        // It was there a moment ago.
-        let _gone = map.delete(&key);
+    if !has_peers {
+        map.delete_all(DROPPED);
     }
-    for (key, value) in keys {
+    if !shown.is_empty() && map.next(HANDLE, None).is_none() {
+        set(map, HANDLE, of_handle(&HandleCounters::default()));
+    }
+    for (prefix, link) in shown {
+        let connected = link.connected == Some(true);
+        if map.next(&prefix, None).is_none() {
+            set(map, &prefix, of_link(&LinkCounters { up_count: connected.into(), ..LinkCounters::default() }));
+        }
+        let state = vec![
+            ("enabled".to_owned(), Value::U8(link.enabled.into())),
+            ("connected".to_owned(), Value::U8(connected.into())),
+            ("mtu".to_owned(), Value::U32(link.mtu.unwrap_or_default())),
+        ];
+        set(map, &prefix, state);
+    }
+}
+
+/// Edits that update the counters whose keys start with `wanted`. Calls `fetch` only if there can be any.
+pub fn refresh(wanted: &str, fetch: impl FnOnce() -> Option<KnetStats>) -> Vec<MapEdit> {
+    let covers = |prefix: &str| prefix.starts_with(wanted) || wanted.starts_with(prefix);
+    let Some(stats) = (covers(KNET) || covers(DROPPED)).then(fetch).flatten() else { return Vec::new() };
+    let mut edits = Vec::new();
+    let mut add = |prefix: &str, values: &dyn Fn() -> Values| {
+        if covers(prefix) {
+            let keys = values().into_iter().map(|(name, value)| (format!("{prefix}{name}"), value));
+            let keys = keys.filter(|(key, _)| key.starts_with(wanted));
+            edits.extend(keys.map(|(key, value)| MapEdit::SetFigure { key, value }));
+        }
+    };
+    add(HANDLE, &|| of_handle(&stats.handle));
+    add(DROPPED, &|| of_drops(&stats.dropped));
+    let only = node_of(wanted);
+    for (node, link, counters) in stats.links.iter().filter(|(node, ..)| only.is_none_or(|only| only == *node)) {
+        add(&prefix(*node, *link), &|| of_link(counters));
+    }
+    edits
+}
+
+fn prefix(node: NodeId, link: LinkId) -> String {
+    format!("{LINKS}{}.link{}.", node.0, link.0)
+}
+
+/// The [`prefix`] of a link's key.
+fn link_prefix(key: &str) -> Option<&str> {
+    key.rfind('.').filter(|_| key.starts_with(LINKS)).map(|dot| &key[..=dot])
+}
+
+/// The node that a key or prefix selects, if it selects only one.
+fn node_of(key: &str) -> Option<NodeId> {
+    key.strip_prefix(LINKS)?.split_once('.')?.0.parse().ok().map(NodeId)
+}
+
+fn set(map: &mut Map, prefix: &str, values: Values) {
+    for (name, value) in values {
         // Fails only when the map is full.
-        let _full = map.set(&key, value);
+        let _full = map.set(&format!("{prefix}{name}"), value);
     }
 }
 
-fn of_link(link: &Link) -> Vec<(String, Value)> {
-    let connected = link.connected.unwrap_or_default();
-    let mut values = vec![
-        ("enabled".to_owned(), Value::U8(u8::from(link.enabled))),
-        ("connected".to_owned(), Value::U8(u8::from(connected))),
-        ("mtu".to_owned(), Value::U32(link.mtu.unwrap_or_default())),
-        ("tx_total_errors".to_owned(), Value::U64(0)),
-        ("rx_total_retries".to_owned(), Value::U64(0)),
-        ("latency_min".to_owned(), Value::U32(u32::MAX)),
-        ("latency_max".to_owned(), Value::U32(0)),
-        ("latency_ave".to_owned(), Value::U32(0)),
-        ("latency_samples".to_owned(), Value::U32(0)),
-        ("down_count".to_owned(), Value::U32(0)),
-        ("up_count".to_owned(), Value::U32(u32::from(connected))),
+fn named<T>(kind: fn(T) -> Value, values: impl IntoIterator<Item = (&'static str, T)>) -> Values {
+    values.into_iter().map(|(name, value)| (name.to_owned(), kind(value))).collect()
+}
+
+fn of_link(link: &LinkCounters) -> Values {
+    let kinds = [("data", &link.data), ("ping", &link.ping), ("pong", &link.pong), ("pmtu", &link.pmtu)];
+    let total = |counter: fn(&PacketCounters) -> u64| kinds.iter().map(|(_, packets)| counter(packets)).sum();
+    let totals = [
+        ("tx_total_packets", total(|packets| packets.tx_packets)),
+        ("tx_total_bytes", total(|packets| packets.tx_bytes)),
+        ("rx_total_packets", total(|packets| packets.rx_packets)),
+        ("rx_total_bytes", total(|packets| packets.rx_bytes)),
+        ("tx_total_errors", total(|packets| packets.tx_errors)),
+        // corosync's name for the sum of the send retries.
+        ("rx_total_retries", total(|packets| packets.tx_retries)),
     ];
-    for kind in KINDS {
-        for what in ["packets", "bytes"] {
-            values.extend(["tx", "rx"].map(|way| (format!("{way}_{kind}_{what}"), Value::U64(0))));
-        }
-        if kind != "total" {
-            values.extend(["errors", "retries"].map(|what| (format!("tx_{kind}_{what}"), Value::U32(0))));
-        }
+    let health = [
+        ("latency_min", if link.latency_samples == 0 { u32::MAX } else { link.latency_min }),
+        ("latency_max", link.latency_max),
+        ("latency_ave", link.latency_ave),
+        ("latency_samples", link.latency_samples),
+        ("down_count", link.down_count),
+        ("up_count", link.up_count),
+    ];
+    let mut values = named(Value::U64, totals);
+    values.extend(named(Value::U32, health));
+    for (kind, packets) in kinds {
+        values.extend([
+            (format!("tx_{kind}_packets"), Value::U64(packets.tx_packets)),
+            (format!("tx_{kind}_bytes"), Value::U64(packets.tx_bytes)),
+            (format!("rx_{kind}_packets"), Value::U64(packets.rx_packets)),
+            (format!("rx_{kind}_bytes"), Value::U64(packets.rx_bytes)),
+            (format!("tx_{kind}_errors"), Value::U32(packets.tx_errors as u32)),
+            (format!("tx_{kind}_retries"), Value::U32(packets.tx_retries as u32)),
+        ]);
     }
-    let prefix = format!("{LINKS}{}.link{}.", link.node.0, link.number.0);
-    values.into_iter().map(|(name, value)| (format!("{prefix}{name}"), value)).collect()
+    values
 }
 
-fn of_transport() -> impl Iterator<Item = (String, Value)> {
-    let times = TIMED.into_iter().flat_map(|what| {
-        [("min", u64::MAX), ("max", 0), ("ave", 0)].map(|(kind, value)| (format!("{HANDLE}{what}_time_{kind}"), value))
-    });
-    let counts = COUNTED.into_iter().map(|name| (format!("{HANDLE}{name}"), 0));
-    times.chain(counts).map(|(key, value)| (key, Value::U64(value)))
+fn of_handle(handle: &HandleCounters) -> Values {
+    let counts = [
+        ("tx_crypt_packets", handle.tx_crypt_packets),
+        ("tx_crypt_byte_overhead", handle.tx_crypt_byte_overhead),
+        ("rx_crypt_packets", handle.rx_crypt_packets),
+        ("tx_uncompressed_packets", handle.tx_uncompressed_packets),
+    ];
+    let mut values = named(Value::U64, counts);
+    for (way, crypt_time, compressed) in
+        [("tx", handle.tx_crypt_time, handle.tx_compressed), ("rx", handle.rx_crypt_time, handle.rx_compressed)]
+    {
+        values.extend([
+            (format!("{way}_compressed_packets"), Value::U64(compressed.packets)),
+            (format!("{way}_compressed_original_bytes"), Value::U64(compressed.original_bytes)),
+            (format!("{way}_compressed_size_bytes"), Value::U64(compressed.size_bytes)),
+        ]);
+        for (what, time) in [("crypt", crypt_time), ("compress", compressed.time)] {
+            let summary = ["min", "max", "ave"].into_iter().zip(time.summary());
+            values.extend(summary.map(|(kind, nanos)| (format!("{way}_{what}_time_{kind}"), Value::U64(nanos))));
+        }
+    }
+    values
+}
+
+fn of_drops(dropped: &DropCounters) -> Values {
+    let DropCounters { crypto, unlisted, malformed, duplicate } = *dropped;
+    named(Value::U64, [("crypto", crypto), ("unlisted", unlisted), ("malformed", malformed), ("duplicate", duplicate)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn link(node: u32, number: u8, connected: bool) -> Link {
+        Link { node: NodeId(node), number: LinkId(number), connected: Some(connected), ..Link::default() }
+    }
+
+    #[test]
+    fn a_state_change_keeps_the_counters_and_a_removed_link_loses_its_keys() {
+        let mut map = Map::default();
+        show(NodeId(1), &[link(1, 3, true), link(2, 3, true), link(20, 3, true)], &mut map);
+        assert_eq!(map.get("stats.knet.node1.link0.connected"), Some(&Value::U8(1)));
+        map.refresh("stats.knet.node20.link3.rx_data_bytes", Value::U64(7));
+        show(NodeId(1), &[link(1, 3, true), link(20, 3, false)], &mut map);
+        assert_eq!(map.get("stats.knet.node20.link3.rx_data_bytes"), Some(&Value::U64(7)));
+        assert_eq!(map.get("stats.knet.node20.link3.connected"), Some(&Value::U8(0)));
+        assert_eq!(map.next("stats.knet.node2.", None), None);
+        show(NodeId(1), &[], &mut map);
+        assert_eq!(map.next("", None), None);
+    }
+
+    #[test]
+    fn only_the_wanted_counters_are_refreshed() {
+        let packets = PacketCounters { tx_bytes: 5, ..PacketCounters::default() };
+        let counters = LinkCounters { data: packets, pong: packets, ..LinkCounters::default() };
+        let links = [2, 20].map(|node| (NodeId(node), LinkId(0), counters));
+        let fetch = || Some(KnetStats { links: links.to_vec(), ..KnetStats::default() });
+        let key = "stats.knet.node2.link0.tx_total_bytes";
+        assert_eq!(refresh(key, fetch), [MapEdit::SetFigure { key: key.to_owned(), value: Value::U64(10) }]);
+        assert_eq!(["stats.knet.node2.", "stats.knet.node2", ""].map(|key| refresh(key, fetch).len()), [36, 72, 98]);
+        assert_eq!(refresh("stats.srp.", || unreachable!("not a key of the transport")), []);
+    }
 }

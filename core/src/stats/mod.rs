@@ -6,7 +6,7 @@ pub mod knet;
 mod links;
 
 pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS};
-pub use self::links::show as show_links;
+pub use self::links::{refresh as refresh_knet, show as show_links};
 use crate::time::Span;
 
 /// A snapshot of the ring's statistics. Clearing statistics through cmap restarts the averages but never

@@ -10,6 +10,7 @@ use super::network::Network;
 use super::{EventLoop, Surroundings, TOKEN_NET};
 use crate::config::{self, DaemonConfig};
 use crate::errands::{Done, Errand};
+use crate::ipc::Router;
 use crate::net;
 use crate::{readings, watchdog};
 
@@ -49,9 +50,10 @@ impl<S: Surroundings> EventLoop<S> {
         if std::mem::take(&mut self.outputs.effects.forget_delays) {
             self.delays.clear();
         }
+        self.outputs.router(&mut self.network).apply_clear();
         for key in std::mem::take(&mut self.outputs.effects.figures) {
-            let figures = self.outputs.ipc_keys.refresh(&key, &self.ipc);
-            self.input(Input::Map(figures));
+            let update = self.outputs.router(&mut self.network).refresh_stats(&key, &mut self.ipc);
+            self.input(update);
         }
         for reading in std::mem::take(&mut self.outputs.effects.readings) {
             self.input(Input::Map(readings::measure(reading)));

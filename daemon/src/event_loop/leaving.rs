@@ -43,7 +43,8 @@ impl<S: Surroundings> EventLoop<S> {
             let now = self.now();
             let leaving = &mut self.leaving[at];
             let id = leaving.client;
-            let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut self.outputs, now);
+            let mut router = self.outputs.router(&mut self.network);
+            let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut router, now);
             leaving.bytes = leaving.bytes.saturating_sub(served.bytes);
             if served.requests > 0 {
                 leaving.until = now.system + LEAVING_MAX;

@@ -3,9 +3,11 @@
 use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::output::Output;
+use evensong_core::stats::refresh_knet;
 use evensong_proto::Payload;
 use evensong_shm::Body;
 
+use super::network::Network;
 use crate::effects::Effects;
 use crate::ipc::{Event, Fault, Fragment, Router, Server};
 use crate::stats::IpcKeys;
@@ -72,6 +74,7 @@ impl Outputs {
                 Output::ReadFigure { key } => effects.figures.push(key),
                 Output::ClearFigures(cleared) => {
                     effects.forget_delays |= cleared.schedmiss;
+                    effects.clear_knet |= cleared.knet;
                     if cleared.ipc {
                         server.clients.clear_stats();
                     }
@@ -85,15 +88,45 @@ impl Outputs {
             }
         }
     }
-}
 
-impl Router for Outputs {
-    fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
+    /// Drains the node and leaves its frames in the outbox.
+    pub fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
         self.route_sending(node, server, body, |_| {});
     }
 
+    /// The router for clients' requests.
+    pub fn router<'a>(&'a mut self, network: &'a mut Option<Network>) -> RequestRouter<'a> {
+        RequestRouter { outputs: self, network }
+    }
+}
+
+/// [`Outputs`] together with the transport, whose statistics a request may read.
+pub struct RequestRouter<'a> {
+    outputs: &'a mut Outputs,
+    network: &'a mut Option<Network>,
+}
+
+impl RequestRouter<'_> {
+    /// Resets knet's counters if a client has asked for that.
+    pub fn apply_clear(&mut self) {
+        if let (true, Some(network)) = (std::mem::take(&mut self.outputs.effects.clear_knet), &mut self.network) {
+            network.net.clear_knet_stats();
+        }
+    }
+}
+
+impl Router for RequestRouter<'_> {
+    #[inline]
+    fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
+        self.outputs.route(node, server, body);
+    }
+
     fn refresh_stats(&mut self, prefix: &str, server: &mut Server) -> Input {
-        Input::Map(self.ipc_keys.refresh(prefix, server))
+        // The clear may be in the same batch of requests.
+        self.apply_clear();
+        let mut edits = self.outputs.ipc_keys.refresh(prefix, server);
+        edits.extend(refresh_knet(prefix, || self.network.as_ref()?.net.knet_stats()));
+        Input::Map(edits)
     }
 }
 

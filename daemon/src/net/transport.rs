@@ -9,6 +9,7 @@ use evensong_core::links::Link;
 use evensong_core::map::Map;
 use evensong_core::output::LogLevel;
 use evensong_core::run::Run;
+use evensong_core::stats::knet::KnetStats;
 use evensong_proto::ids::NodeId;
 
 use super::outbox::Outbox;
@@ -54,6 +55,14 @@ pub trait Transport: AsFd + Debug + Send {
 
     /// Counters since the transport started.
     fn stats(&self) -> &Stats;
+
+    /// knet's counters since they were last cleared; `None` for other transports.
+    fn knet_stats(&self) -> Option<KnetStats> {
+        None
+    }
+
+    /// Resets knet's counters.
+    fn clear_knet_stats(&mut self) {}
 }
 
 /// Socket buffer limits in bytes, as the kernel accounts them: per-packet overhead included.

@@ -142,7 +142,7 @@ impl State {
         let mut text = self.head();
         for node in nodes {
             let _infallible = write!(text, "nodeid: {} reachable", node.id);
-            if let (true, [low, high, used]) = (self.is_knet(), &node.versions[..]) {
+            if let (true, [low, high @ 1..=u8::MAX, used]) = (self.is_knet(), &node.versions[..]) {
                 let _infallible = write!(text, "   onwire (min/max/cur): {low}, {high}, {used}");
             }
             text.push('\n');

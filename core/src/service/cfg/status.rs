@@ -9,7 +9,7 @@ use crate::config::NodeConfig;
 use crate::links::{self, Link};
 use crate::service::context::Context;
 
-/// Versions of the transport's packets; udp and udpu have none.
+/// On-wire versions. udp and udpu have none, and corosync reports none with libknet 1.x.
 const NO_VERSIONS: [u8; 3] = [0; 3];
 
 /// Addresses of a node, one for each link that it has one on.
@@ -28,7 +28,9 @@ pub fn node(node: NodeId, context: &Context<'_>) -> Result<Answer, Status> {
     if unknown && context.links.iter().any(|link| link.connected.is_some()) {
         return Err(Status::FailedOperation);
     }
-    let reachable = context.members.contains(&node);
+    // With knet a peer is reachable over any connected link, whether or not it is a member.
+    let connected = links::of(context.links, node).filter_map(|link| link.connected).max();
+    let reachable = connected.filter(|_| node != context.config.node).unwrap_or(context.members.contains(&node));
     let status = |link: &Link| link_status(link, reachable, context.config);
     let links = links::of(context.links, node).map(status).collect();
     Ok(Answer::NodeStatus { reachable, versions: NO_VERSIONS.to_vec(), links })
