@@ -31,6 +31,8 @@ fn net(own: u8, peer: u8, offload: bool) -> Box<dyn Transport> {
         ip_version: IpVersion::V4,
         downcheck: Duration::from_secs(1),
         offload,
+        dscp: 0,
+        knet: Default::default(),
     };
     open(NodeId(u32::from(own)), config, Instant::now()).expect("loopback is there")
 }

@@ -61,9 +61,11 @@ const MISTAKES: &[Mistake] = &[
     ("too long a time", &[("version: 2", "version: 2\n    token: 99999999999")], 8, &[":3: error: totem.token|4294967295"]),
     ("too short a time", &[("version: 2", "version: 2\n    token: 10")], 8, &[":3: error: totem.token|10 ms|30 ms"]),
     ("times that contradict each other", &[("version: 2", "version: 2\n    token: 1000\n    join: 5000")], 8, &[":4: error|5000 ms|1200 ms"]),
-    ("a key that is nowhere", &[("version: 2", "version: 2\n    crypto_hash: sha256\n    crypto_cipher: aes256\n    keyfile: /nowhere/key")], 8, &[
-        "error: totem.crypto_cipher|knet", "error: totem.keyfile|/nowhere/key",
+    ("a key that is nowhere", &[("udpu", "knet"), ("version: 2", "version: 2\n    crypto_hash: sha256\n    crypto_cipher: aes256\n    keyfile: /nowhere/key")], 8, &[
+        "error: totem.keyfile|/nowhere/key",
     ]),
+    ("secauth without knet", &[("udpu", "udpu\n    secauth: on")], 8, &[":5: error: totem.secauth|knet|unprotected"]),
+    ("an sctp link", &[("transport: udpu", "interface {\n knet_transport: sctp\n}")], 8, &[":5: error|sctp links are not supported"]),
     ("two ways out of a tie", &[("two_node: 1", "two_node: 1\n    auto_tie_breaker: 1")], 0, &[":20: warning: quorum.two_node|auto_tie_breaker"]),
     ("a bracket on a line of its own", &[("totem {", "totem\n{")], 8, &[":1: error: totem|same line"]),
     ("an id that knet cannot have", &[("udpu", "knet"), ("nodeid: 2", "nodeid: 65536")], 8, &[":14: error|65536"]),

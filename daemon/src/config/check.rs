@@ -111,6 +111,14 @@ fn check_value(path: &str, entry: &Entry, kind: Kind, problems: &mut Problems) {
             parse_priority(value).is_none().then(|| format!("expected max, min or an integer, not {}", quoted(value)))
         }
         Kind::Identity => value.is_empty().then(|| "expected a name or a numeric id".to_owned()),
+        Kind::Dscp => {
+            if parse_dscp(value).is_none() {
+                let text = format!("expected 0 to 63, cs0 to cs7, af11 to af43 or ef, not {}; ignored", quoted(value));
+                problems.flaw(&entry.at, path, text).hint(value_hint(value, kind));
+            }
+            None
+        }
+        Kind::Secret => None,
         Kind::Obsolete(instead) => {
             problems.warning(&entry.at, path, "key is obsolete and ignored").hint(instead);
             None
@@ -202,6 +210,19 @@ pub fn parse_size(value: &str) -> Option<u64> {
         _ => (value, 0),
     };
     digits.parse::<u64>().ok()?.checked_mul(1 << shift)
+}
+
+/// A DSCP: its name (RFC 2474, 2597, 3246), or a number in C notation.
+pub fn parse_dscp(value: &str) -> Option<u8> {
+    let dscp = match value.as_bytes() {
+        b"ef" => 46,
+        [b'c', b's', class @ b'0'..=b'7'] => (class - b'0') * 8,
+        [b'a', b'f', class @ b'1'..=b'4', drop @ b'1'..=b'3'] => (class - b'0') * 8 + (drop - b'0') * 2,
+        [b'0', b'x' | b'X', ..] => u8::from_str_radix(&value[2..], 16).ok()?,
+        [b'0', ..] => u8::from_str_radix(value, 8).ok()?,
+        _ => value.parse().ok()?,
+    };
+    (dscp < 64).then_some(dscp)
 }
 
 /// Permissions of a socket, owner at least.

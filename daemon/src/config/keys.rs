@@ -28,6 +28,10 @@ pub enum Kind {
     Priority,
     /// A user's or group's name or number; looked up elsewhere.
     Identity,
+    /// A DSCP name or number.
+    Dscp,
+    /// The cluster key, whose value is not in the tree.
+    Secret,
     /// No longer has a meaning; the text says what to do instead.
     Obsolete(&'static str),
 }
@@ -43,7 +47,7 @@ pub struct Rule {
     pub free: bool,
 }
 
-use Kind::{Address, AnyCase, Choice, Identity, Int, Long, Mode, Obsolete, Priority, Size, Text, Word};
+use Kind::{Address, AnyCase, Choice, Dscp, Identity, Int, Long, Mode, Obsolete, Priority, Secret, Size, Text, Word};
 
 const U8: Kind = Int(0, 255);
 const U16: Kind = Int(0, 65_535);
@@ -66,20 +70,22 @@ pub const FACILITIES: &[&str] = &[
 const TOTEM: &[(&str, Kind)] = &[
     ("version", U32),
     ("cluster_name", Text),
+    ("cluster_uuid", Text),
     ("config_version", Long),
     ("transport", Choice(&["knet", "udp", "udpu"])),
     ("ip_version", Choice(&["ipv4", "ipv6", "ipv4-6", "ipv6-4"])),
+    ("ip_dscp", Dscp),
     ("link_mode", Choice(&["active", "passive", "rr"])),
     ("netmtu", U32),
     ("threads", U32),
     ("nodeid", U32),
     ("clear_node_high_bit", YES_NO_WORD),
     ("secauth", Word(&["on", "off"])),
-    ("crypto_model", Choice(&["nss", "openssl"])),
+    ("crypto_model", Choice(&["nss", "openssl", "gcrypt"])),
     ("crypto_cipher", Choice(&["none", "aes256", "aes192", "aes128"])),
     ("crypto_hash", Choice(&["none", "md5", "sha1", "sha256", "sha384", "sha512"])),
     ("keyfile", Text),
-    ("key", Text),
+    ("key", Secret),
     ("token", U32),
     ("token_warning", U32),
     ("token_coefficient", U32),

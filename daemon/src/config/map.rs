@@ -9,7 +9,8 @@ use evensong_core::map::{is_name, Map};
 use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 
-use super::check::{parse_int, parse_size};
+use super::check::{parse_dscp, parse_int, parse_size};
+use super::interface::link_number;
 use super::keys::{kind, Kind};
 use super::parse::{Entry, Section};
 use super::problem::Problems;
@@ -83,7 +84,7 @@ impl Writer<'_> {
     /// A section and what is in it, but for what has names of its own.
     fn section(&mut self, section: &Section) {
         let prefix = match section.path.as_str() {
-            "totem.interface" => format!("totem.interface.{}", link(section)),
+            "totem.interface" => format!("totem.interface.{}", link_number(section)),
             path => path.to_owned(),
         };
         for entry in &section.entries {
@@ -167,10 +168,6 @@ fn last<'a>(section: &'a Section, key: &str) -> Option<&'a Entry> {
     section.entries.iter().rfind(|entry| entry.key == key && !entry.value.is_empty())
 }
 
-fn link(section: &Section) -> i64 {
-    last(section, "linknumber").and_then(|entry| parse_int(&entry.value)).unwrap_or(0)
-}
-
 /// The value of an entry with the type of its key.
 pub fn value(path: &str, entry: &Entry) -> Option<Value> {
     let text = || Some(Value::text(entry.value.clone()));
@@ -182,6 +179,8 @@ pub fn value(path: &str, entry: &Entry) -> Option<Value> {
         Some(Kind::Int(_, _)) => number?.try_into().ok().map(Value::U32),
         Some(Kind::Long) => entry.value.parse().ok().map(Value::U64),
         Some(Kind::Size(_, _)) => parse_size(&entry.value).map(Value::U64),
+        Some(Kind::Dscp) => parse_dscp(&entry.value).map(Value::U8),
+        Some(Kind::Secret) => None,
         // Of what is obsolete some programs still read the mode.
         Some(Kind::Obsolete(_)) if path == "totem" && entry.key.starts_with("rrp_") => {
             number.and_then(|number| number.try_into().ok()).map_or_else(text, |number| Some(Value::U32(number)))

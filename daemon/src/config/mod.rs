@@ -1,7 +1,7 @@
 //! Configuration: from `corosync.conf` to checked settings, with every problem reported.
 //!
 //! `parse` makes a tree of the text, `keys` knows sections and keys, `check` compares the two
-//! (`spelling` guesses what was meant), `totem`, `ring`, `nodes`, `network`, `logging`,
+//! (`spelling` guesses what was meant), `totem`, `ring`, `nodes`, `network`, `knet`, `crypto`, `logging`,
 //! `settings`, `quorum`, `resources` and `uidgid` look at one part each, `problem` is what they report. Nothing stops
 //! at the first error.
 //!
@@ -10,8 +10,11 @@
 //! exist; when none is named and the usual one is absent, built-in defaults run one node.
 
 mod check;
+mod crypto;
 mod host;
+mod interface;
 mod keys;
+mod knet;
 mod links;
 mod logging;
 mod map;
@@ -23,6 +26,7 @@ mod quorum;
 mod reload;
 mod resources;
 mod ring;
+mod secret;
 mod settings;
 mod spelling;
 mod totem;
@@ -36,6 +40,7 @@ use evensong_core::config::quorum::QuorumOptions;
 use evensong_core::config::{NodeConfig, ReaderLimits, TotemConfig};
 use evensong_proto::ids::NodeId;
 use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
+use zeroize::Zeroizing;
 
 pub use host::Host;
 pub use links::standalone_links;
@@ -106,7 +111,7 @@ pub struct DaemonConfig {
     pub node: NodeConfig,
     /// The same as keys of the configuration map.
     pub keys: Keys,
-    /// The network; `None` for a node that is alone, and for knet.
+    /// The network; `None` for a node that is alone.
     pub net: Option<NetConfig>,
     /// The transport that the file names, whether or not there is anybody to reach.
     pub transport: TransportKind,
@@ -136,48 +141,19 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// For a starting daemon: the settings, or the errors. Several nodes over knet are refused:
-    /// to run alone where others expect a member would split the cluster.
-    pub fn for_start(self) -> Result<DaemonConfig, Rejected> {
-        let errors =
-            |problems: Vec<Problem>| Rejected(problems.into_iter().filter(|p| p.severity == Severity::Error).collect());
-        let Some(config) = self.config else { return Err(errors(self.problems)) };
-        if config.needs_knet() {
-            return Err(Rejected(vec![knet_comes_later(&config, Severity::Error)]));
-        }
-        Ok(config)
+    /// For a starting daemon: the settings, or the errors.
+    pub fn for_start(mut self) -> Result<DaemonConfig, Rejected> {
+        self.problems.retain(|problem| problem.severity == Severity::Error);
+        self.config.ok_or(Rejected(self.problems))
     }
 
-    /// For a test of the file: what to print, and whether the file passes. Warnings make it
+    /// For `-t`: what to print, and whether the file passes. A file that passes also starts. Warnings make it
     /// fail when `strict`.
-    pub fn for_test(mut self, strict: bool) -> (Vec<Problem>, bool) {
+    pub fn for_test(self, strict: bool) -> (Vec<Problem>, bool) {
         let limit = if strict { Severity::Warning } else { Severity::Flaw };
-        let passes = self.problems.iter().all(|problem| problem.severity < limit);
-        if let Some(config) = self.config.filter(DaemonConfig::needs_knet) {
-            // True of this build, not of the file: it does not count.
-            self.problems.push(knet_comes_later(&config, Severity::Info));
-        }
+        let passes = self.config.is_some() && self.problems.iter().all(|problem| problem.severity < limit);
         (self.problems, passes)
     }
-}
-
-impl DaemonConfig {
-    fn needs_knet(&self) -> bool {
-        self.node.nodes.len() > 1 && self.net.is_none()
-    }
-}
-
-fn knet_comes_later(config: &DaemonConfig, severity: Severity) -> Problem {
-    let mut problems = Problems::default();
-    let count = config.node.nodes.len();
-    let text = format!(
-        "lists {count} nodes with transport knet (the default). knet is not supported between nodes, \
-             so the daemon refuses to start"
-    );
-    problems
-        .add(severity, config.nodes.first().map(|node| &node.at), "nodelist", text)
-        .hint("set totem { transport: udpu } on all nodes, or udp for multicast");
-    problems.into_sorted().remove(0)
 }
 
 /// Reads and checks a source. `ident` is the program's name in the log.
@@ -207,11 +183,14 @@ fn load_for(source: Source, ident: &str, before: Option<&Keys>) -> Outcome {
 }
 
 /// Reads a file up to one byte beyond the limit, which the parser then reports.
-fn read(path: &Path) -> Result<Vec<u8>, String> {
-    let mut text = Vec::new();
-    let file = std::fs::File::open(path).map_err(|error| format!("cannot read the file: {error}"))?;
+fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
+    let failed = |error| format!("cannot read the file: {error}");
+    let file = std::fs::File::open(path).map_err(failed)?;
     let limit = parse::FILE_MAX as u64 + 1;
-    file.take(limit).read_to_end(&mut text).map_err(|error| format!("cannot read the file: {error}"))?;
+    let size = file.metadata().ok().filter(|data| data.is_file()).map_or(limit, |data| data.len().min(limit));
+    // The text may hold the cluster key, and a growing buffer would leave copies behind.
+    let mut text = Zeroizing::new(Vec::with_capacity(size as usize + 4096));
+    file.take(limit).read_to_end(&mut text).map_err(failed)?;
     Ok(text)
 }
 
@@ -282,10 +261,18 @@ pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before
     let mut keys = Keys::new();
     // In a file with a bracket too few, keys are not where they were meant to be.
     if tree.balanced {
-        local = membership(&tree, &mut nodes, &own, &system, host, &mut problems);
+        local = membership(&tree, &mut nodes, &own, host, &mut problems);
         let ids = ring_ids(&nodes, root);
         let at = local.and_then(|local| ids.iter().position(|id| *id == local));
         net = at.and_then(|at| network::read(root, &nodes, at, &ids, &mut problems));
+        knet::check_unsupported(root, &nodes, &mut problems);
+        if !nodes.is_empty() {
+            let source = crypto::KeySource { text, state_dir: &system.state_dir, has_peers: nodes.len() > 1 };
+            let crypto = crypto::read(root, &source, &mut problems);
+            if let Some(net) = &mut net {
+                net.knet.crypto = crypto;
+            }
+        }
         if let Some(local) = local {
             quorum::check(root, local, &quorum::read(root, &nodes, &ids), &mut problems);
             if let Some(before) = before {
@@ -326,7 +313,6 @@ fn membership(
     tree: &Tree,
     nodes: &mut [Node],
     own: &settings::Own,
-    system: &SystemConfig,
     host: &Host,
     problems: &mut Problems,
 ) -> Option<NodeId> {
@@ -340,7 +326,7 @@ fn membership(
     if nodes.is_empty() && own.single_node {
         return Some(NodeId(own.node_id));
     }
-    totem::check(root, nodes, &system.state_dir, problems);
+    totem::check(root, nodes, problems);
     if nodes.is_empty() {
         problems.error(&root.at, "nodelist", "the file lists no nodes").hint(
             "list every node in nodelist { node { } }, or set evensong { single_node: \

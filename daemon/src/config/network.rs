@@ -1,21 +1,19 @@
-//! The network, for a node that is not alone: from the nodelist and the first `interface`
-//! section to what the transport takes.
+//! The network, for a node that is not alone: from the nodelist and the `interface`
+//! sections to what the transport takes.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use evensong_proto::ids::NodeId;
 
-use super::check::parse_int;
+use super::check::{parse_dscp, parse_int};
 use super::host::Host;
+use super::interface::{port, Interface};
 use super::nodes::Node;
 use super::parse::{Entry, Section};
 use super::problem::Problems;
-use super::{ring, totem};
-use crate::net::{IpVersion, NetConfig, Peer, TransportKind};
-
-/// Port when none is set.
-pub const PORT: u16 = 5405;
+use super::{knet, ring, totem};
+use crate::net::{IpVersion, KnetConfig, NetConfig, Peer, TransportKind};
 
 /// Gives nodes without an id the one that follows from their address.
 pub fn derive_ids(nodes: &mut [Node], clear_high_bit: bool, host: &Host, problems: &mut Problems) {
@@ -45,8 +43,7 @@ pub fn id_of(address: Ipv4Addr, clear_high_bit: bool) -> u32 {
     u32::from(address) & if clear_high_bit { 0x7fff_ffff } else { u32::MAX }
 }
 
-/// Checks what the transport needs and reads it; `None` for knet, and with errors, which have been
-/// reported.
+/// Checks what the transport needs and reads it; `None` after a reported error.
 pub fn read(
     root: &Section,
     nodes: &[Node],
@@ -55,36 +52,28 @@ pub fn read(
     problems: &mut Problems,
 ) -> Option<NetConfig> {
     let transport = totem::transport(root);
-    if transport == TransportKind::Knet {
-        return None;
-    }
-    let host = |node: &Node| node.addresses[0].as_ref().map(|(host, _)| host.clone());
-    // One without any address is told of as such.
-    let lacks = |node: &&Node| host(node).is_none() && node.addresses.iter().any(Option::is_some);
-    for node in nodes.iter().filter(lacks) {
-        let text = format!("{} has no ring0_addr: udp and udpu use link 0", node.label());
-        problems.error(&node.at, "nodelist.node.ring0_addr", text);
-    }
-    for (_, at) in nodes.iter().flat_map(|node| node.addresses[1..].iter().flatten()) {
-        problems.error(at, "nodelist.node", "multiple links require the knet transport").hint("keep only ring0_addr");
-    }
-    let own = host(&nodes[local])?;
-    let peers = nodes.iter().zip(ids).enumerate().filter(|(n, _)| *n != local);
-    let peers = peers.filter_map(|(_, (node, id))| Some(Peer { node: *id, host: host(node)? }));
+    let knet = if transport == TransportKind::Knet {
+        knet::read(root, nodes, local, ids, problems)
+    } else {
+        check_single_link(nodes, problems);
+        KnetConfig::default()
+    };
+    let link = knet.links.first().map_or(0, |link| link.number);
+    let (own, peers) = endpoints(nodes, local, ids, link.into())?;
     let interface = |key: &str| interface(root, key);
     let number = |key: &str| interface(key).and_then(|entry| parse_int(&entry.value));
     let totem = |key: &str| root.last("totem", key).map(|entry| entry.value.as_str());
     let config = NetConfig {
         transport,
         own,
-        peers: peers.collect(),
-        port: number("mcastport").and_then(|port| u16::try_from(port).ok()).filter(|port| *port != 0).unwrap_or(PORT),
+        peers,
+        port: port(root, link),
         group: interface("mcastaddr").and_then(|entry| entry.value.parse().ok()),
         cluster_name: totem("cluster_name").unwrap_or_default().to_owned(),
         ttl: number("ttl").and_then(|ttl| u8::try_from(ttl).ok()).unwrap_or(1),
         broadcast: interface("broadcast").is_some_and(|entry| entry.value == "yes"),
         // The original's udp hears everybody whatever is set; ours does unless told not to.
-        block_unlisted: totem("block_unlisted_ips").map_or(transport == TransportKind::Udpu, |value| value != "no"),
+        block_unlisted: totem("block_unlisted_ips").map_or(transport != TransportKind::Udp, |value| value != "no"),
         ip_version: match totem("ip_version") {
             Some("ipv4") => IpVersion::V4,
             Some("ipv6") => IpVersion::V6,
@@ -95,6 +84,8 @@ pub fn read(
         },
         downcheck: Duration::from_millis(u64::from(ring::downcheck(root))),
         offload: root.last("evensong", "offload").is_none_or(|entry| entry.value != "no"),
+        dscp: totem("ip_dscp").and_then(parse_dscp).unwrap_or(0),
+        knet,
     };
     if transport == TransportKind::Udp {
         multicast(root, &config, problems);
@@ -104,12 +95,27 @@ pub fn read(
 
 /// The last value for link 0 of a key in the `interface` sections.
 pub fn interface<'a>(root: &'a Section, key: &str) -> Option<&'a Entry> {
-    let last = |section: &'a Section, key: &str| section.entries.iter().rfind(|entry| entry.key == key);
-    let first_link = |section: &&Section| {
-        let entry = section.entries.iter().rfind(|entry| entry.key == "linknumber");
-        entry.is_none_or(|entry| parse_int(&entry.value) == Some(0))
-    };
-    root.all("totem.interface").into_iter().filter(first_link).filter_map(|section| last(section, key)).next_back()
+    Interface::new(root, 0).get(key)
+}
+
+/// The address of the node at index `local` on a link, and its peers there.
+pub fn endpoints(nodes: &[Node], local: usize, ids: &[NodeId], link: usize) -> Option<(String, Vec<Peer>)> {
+    let host = |node: &Node| node.addresses[link].as_ref().map(|(host, _)| host.clone());
+    let peers = nodes.iter().zip(ids).enumerate().filter(|(index, _)| *index != local);
+    let peers = peers.filter_map(|(_, (node, id))| Some(Peer { node: *id, host: host(node)? }));
+    Some((host(&nodes[local])?, peers.collect()))
+}
+
+fn check_single_link(nodes: &[Node], problems: &mut Problems) {
+    // A node without any address is reported elsewhere.
+    let lacks = |node: &&Node| node.addresses[0].is_none() && node.addresses.iter().any(Option::is_some);
+    for node in nodes.iter().filter(lacks) {
+        let text = format!("{} has no ring0_addr: udp and udpu use link 0", node.label());
+        problems.error(&node.at, "nodelist.node.ring0_addr", text);
+    }
+    for (_, at) in nodes.iter().flat_map(|node| node.addresses[1..].iter().flatten()) {
+        problems.error(at, "nodelist.node", "multiple links require the knet transport").hint("keep only ring0_addr");
+    }
 }
 
 fn multicast(root: &Section, config: &NetConfig, problems: &mut Problems) {

@@ -11,6 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::problem::{Place, Problems};
+use super::secret;
 
 /// Longest line in bytes, the newline not counted.
 pub const LINE_MAX: usize = 510;
@@ -18,6 +19,9 @@ pub const LINE_MAX: usize = 510;
 pub const PATH_MAX: usize = 254;
 /// Largest file in bytes.
 pub const FILE_MAX: usize = 1024 * 1024;
+
+/// Longest text that a message quotes. A cluster key is longer.
+pub const QUOTED_MAX: usize = 120;
 
 /// A key and its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,6 +62,11 @@ impl Section {
     /// The path of a key of this section.
     pub fn key_path(&self, key: &str) -> String {
         join(&self.path, key)
+    }
+
+    /// The last entry for `key` in this section.
+    pub fn get(&self, key: &str) -> Option<&Entry> {
+        self.entries.iter().rfind(|entry| entry.key == key)
     }
 
     /// All sections with this path, in the order of the file, wherever they are nested.
@@ -133,7 +142,8 @@ pub fn parse(text: &[u8], file: &Arc<Path>, problems: &mut Problems) -> Tree {
         sections: Vec::new(),
         indent: 0,
     };
-    let mut reader = Reader { open: vec![root], problems, balanced: true, suspect: None, lone_word: None };
+    let mut reader =
+        Reader { open: vec![root], problems, balanced: true, suspect: None, lone_word: None, after_secret: false };
     if text.len() > FILE_MAX {
         let at = reader.open[0].at.clone();
         reader.problems.error(&at, "", format!("file has {} bytes; the limit is {FILE_MAX}", text.len()));
@@ -164,6 +174,8 @@ struct Reader<'a> {
     suspect: Option<Suspect>,
     /// A word alone on the line before: a section whose bracket follows on its own line?
     lone_word: Option<(String, Place)>,
+    /// Whether the previous line held the cluster key, which may have been wrapped.
+    after_secret: bool,
 }
 
 impl Reader<'_> {
@@ -177,11 +189,12 @@ impl Reader<'_> {
             return;
         }
         let raw = raw.strip_suffix(b"\r").unwrap_or(raw);
-        let text = String::from_utf8_lossy(raw);
-        let line = blank_trim(&text);
-        if line.is_empty() || line.starts_with('#') {
+        let trimmed = trim_bytes(raw);
+        if matches!(trimmed, [] | [b'#', ..]) || self.take_secret(trimmed, &at) {
             return;
         }
+        let text = String::from_utf8_lossy(raw);
+        let line = blank_trim(&text);
         if matches!(text, std::borrow::Cow::Owned(_)) {
             self.problems.warning(
                 &at,
@@ -209,10 +222,27 @@ impl Reader<'_> {
         }
     }
 
+    /// Handles a line that may hold the cluster key without copying its value. False for any other line.
+    fn take_secret(&mut self, line: &[u8], at: &Place) -> bool {
+        let is_wrapped = self.after_secret && !line.iter().any(|byte| b":{}".contains(byte));
+        let name = secret::name(&self.top().path, line);
+        self.after_secret = is_wrapped || name.is_some();
+        if let Some(name) =
+            name.filter(|name| trim_bytes(&line[name.len()..]).starts_with(b":") && !line.contains(&b'{'))
+        {
+            self.entry(name, "", at.clone());
+        } else if self.after_secret {
+            self.problems
+                .error(at, "", "invalid line, not shown because it may hold the cluster key")
+                .hint("write \"key: value\" on one line; the value cannot contain \"{\"");
+        }
+        self.after_secret
+    }
+
     fn neither(&mut self, line: &str, at: &Place) {
         let problem =
             self.problems.error(at, "", format!("line {} is neither a section nor a key with a value", quoted(line)));
-        if let Some((key, value)) = line.split_once('=') {
+        if let Some((key, value)) = line.split_once('=').filter(|_| line.len() <= QUOTED_MAX) {
             problem.hint(format!("separate key and value with a colon: \"{}: {}\"", key.trim(), value.trim()));
         } else {
             problem.hint("a section is opened by \"name {\", a key is \"name: value\"");
@@ -343,6 +373,20 @@ fn blank_trim(text: &str) -> &str {
     text.trim_matches([' ', '\t'])
 }
 
+fn trim_bytes(mut bytes: &[u8]) -> &[u8] {
+    while let [b' ' | b'\t', rest @ ..] | [rest @ .., b' ' | b'\t'] = bytes {
+        bytes = rest;
+    }
+    bytes
+}
+
+/// The bytes of an entry's value in the `text` from which it was parsed.
+pub fn raw_value<'a>(text: &'a [u8], entry: &Entry) -> &'a [u8] {
+    let line = text.split(|byte| *byte == b'\n').nth(entry.at.line as usize - 1).unwrap_or_default();
+    let line = line.strip_suffix(b"\r").unwrap_or(line);
+    trim_bytes(line.splitn(2, |byte| *byte == b':').nth(1).unwrap_or_default())
+}
+
 /// Whether the configuration map takes this as a key.
 fn is_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-/".contains(&byte))
@@ -350,6 +394,9 @@ fn is_name(text: &str) -> bool {
 
 /// The text in quotes, with everything invisible or beyond ASCII's letters made visible.
 pub fn quoted(text: &str) -> String {
+    if text.len() > QUOTED_MAX {
+        return format!("<{} bytes>", text.len());
+    }
     let mut out = String::from("\"");
     for c in text.chars() {
         match c {

@@ -52,8 +52,8 @@ impl From<Severity> for Level {
     fn from(severity: Severity) -> Level {
         match severity {
             Severity::Info => Level::Notice,
-            Severity::Warning => Level::Warning,
-            Severity::Flaw | Severity::Error => Level::Error,
+            Severity::Warning | Severity::Flaw => Level::Warning,
+            Severity::Error => Level::Error,
         }
     }
 }
@@ -143,6 +143,11 @@ impl Problems {
     /// Adds an error.
     pub fn error(&mut self, at: &Place, key: &str, text: impl Into<String>) -> &mut Problem {
         self.add(Severity::Error, Some(at), key, text)
+    }
+
+    /// Adds an error that fails `-t` but does not prevent the start.
+    pub fn flaw(&mut self, at: &Place, key: &str, text: impl Into<String>) -> &mut Problem {
+        self.add(Severity::Flaw, Some(at), key, text)
     }
 
     /// Adds a warning.

@@ -11,6 +11,7 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 
 use super::host::Host;
+use super::interface::{self, Interface};
 use super::map::{value, Keys};
 use super::nodes::{Node, LINKS_MAX};
 use super::parse::{Entry, Section};
@@ -20,7 +21,7 @@ use crate::net::{derived_group, TransportKind};
 
 /// Keys that are settled when the daemon starts.
 const FIXED: [(&str, &[&str]); 4] = [
-    ("totem", &["threads", "ip_version", "netmtu", "transport", "cluster_name"]),
+    ("totem", &["threads", "ip_version", "ip_dscp", "link_mode", "netmtu", "transport", "cluster_name"]),
     ("quorum", &["provider"]),
     (
         "system",
@@ -63,7 +64,9 @@ pub fn keep_fixed(root: &mut Section, before: &Keys, problems: &mut Problems) {
             keep(root, section, entry, &format!("{section}.{key}"), before, problems);
         }
     }
-    if totem::transport(root) != TransportKind::Knet {
+    if totem::transport(root) == TransportKind::Knet {
+        keep_ports(root, before, problems);
+    } else {
         for key in FIXED_LINK {
             let (entry, path) = (network::interface(root, key).cloned(), format!("totem.interface.0.{key}"));
             let new = entry.as_ref().and_then(|entry| value("totem.interface", entry));
@@ -78,12 +81,40 @@ pub fn keep_fixed(root: &mut Section, before: &Keys, problems: &mut Problems) {
     }
 }
 
+/// Keeps the port of each knet link that exists before and after the reload.
+fn keep_ports(root: &mut Section, before: &Keys, problems: &mut Problems) {
+    let active = |link: u8, key: &str| before.get(&format!("totem.interface.{link}.{key}"));
+    for link in 0..LINKS_MAX as u8 {
+        let address = format!("ring{link}_addr");
+        let stays = before.contains_key(&format!("nodelist.node.0.{address}"))
+            && root.last("nodelist.node", &address).is_some();
+        let port = match active(link, "mcastport") {
+            Some(Value::U16(port @ 1..)) => *port,
+            _ => {
+                interface::default_port(link, |link| active(link, "broadcast").and_then(Value::as_text) == Some("yes"))
+            }
+        };
+        if !stays || port == interface::port(root, link) {
+            continue;
+        }
+        let at = Interface::new(root, link).get("mcastport").map_or(&root.at, |entry| &entry.at).clone();
+        let text = format!("cannot be changed on an existing link; it remains {port}");
+        problems
+            .warning(&at, &format!("totem.interface.{link}.mcastport"), text)
+            .hint("remove the link and reload, then add it with the new port and reload again");
+        let entry = |key: &str, value: u16| Entry { key: key.to_owned(), value: value.to_string(), at: at.clone() };
+        let mut section = Section::new("totem.interface", &at);
+        section.entries = vec![entry("linknumber", link.into()), entry("mcastport", port)];
+        root.sections.push(section);
+    }
+}
+
 /// What a key of link 0 counts as where it is not set. The map may have it all the same; `known` is a
 /// value of it.
 fn unset(root: &Section, key: &str, known: Option<&Value>) -> Option<Value> {
     Some(match key {
         "broadcast" => Value::text("no"),
-        "mcastport" => Value::U16(network::PORT),
+        "mcastport" => Value::U16(interface::PORT),
         "ttl" => Value::U8(1),
         _ if totem::transport(root) != TransportKind::Udp => return None,
         _ if network::interface(root, "broadcast").is_some_and(|entry| entry.value == "yes") => {

@@ -1,6 +1,8 @@
 //! Every kind of mistake in a file: what is said about it, on which line, and whether the file
 //! is taken. The file is a good one with one mistake.
 
+mod knet;
+
 use std::net::IpAddr;
 
 use evensong_proto::Value;
@@ -128,18 +130,6 @@ fn nodes() {
 /// The good file with a second node.
 fn two() -> String {
     GOOD.replacen("}\nlogging", &format!("{SECOND}}}\nlogging"), 1)
-}
-
-#[test]
-fn several_nodes_over_knet_pass_a_test_and_do_not_start() {
-    for text in [two().replace("udpu", "knet"), two().replace("    transport: udpu\n", "")] {
-        let (problems, passes) = load_here(&text).for_test(true);
-        assert!(passes && problems.iter().any(|problem| problem.text.contains("refuses to start")), "{problems:?}");
-        let error = load_here(&text).for_start().expect_err("it must not run alone");
-        assert!(error.to_string().contains("error: nodelist: lists 2 nodes"), "{error}");
-        assert!(error.to_string().contains("transport: udpu"), "{error}");
-        assert!(!error.only_logging());
-    }
 }
 
 #[test]

@@ -1,21 +1,15 @@
-//! The `totem` section but for its timers (`ring`): version, transport, crypto, links, node ids.
+//! The `totem` section but for its timers (`ring`): version, transport, links, node ids.
 //!
 //! What is refused is what corosync 3.1.7 refuses (`corosync.conf(5)`).
 
-use std::path::{Path, PathBuf};
-
 use super::check::parse_int;
-use super::network::PORT;
+use super::interface::PORT;
 use super::nodes::{Node, LINKS_MAX};
-use super::parse::{Entry, Section};
+use super::parse::Section;
 use super::problem::{Place, Problems, Severity};
 use super::ring;
 use crate::net::TransportKind;
 
-/// Bytes that a key file holds at least.
-const KEY_MIN: u64 = 128;
-/// Key file when none is named.
-const KEY_FILE: &str = "/etc/corosync/authkey";
 /// Highest node id that the knet transport takes, plus one.
 const KNET_ID_END: u32 = 65_536;
 
@@ -29,16 +23,15 @@ pub fn transport(root: &Section) -> TransportKind {
 }
 
 /// Checks all of it.
-pub fn check(root: &Section, nodes: &[Node], state_dir: &Path, problems: &mut Problems) {
+pub fn check(root: &Section, nodes: &[Node], problems: &mut Problems) {
     version(root, problems);
     ring::check(root, nodes.len(), problems);
-    crypto(root, state_dir, problems);
     interfaces(root, nodes, problems);
     node_ids(root, nodes, problems);
     for entry in root.all("totem").into_iter().flat_map(|section| &section.entries) {
         let why = match entry.key.as_str() {
             "nodeid" => "the node id is set in nodelist { node { } }",
-            "threads" => "send threads are not supported",
+            "threads" if transport(root) != TransportKind::Knet => "only the knet transport has send workers",
             _ => continue,
         };
         problems.warning(&entry.at, &format!("totem.{}", entry.key), "ignored").hint(why);
@@ -62,51 +55,6 @@ fn version(root: &Section, problems: &mut Problems) {
     }
 }
 
-/// Whether messages are sealed, and the entry that says so.
-fn sealed(root: &Section) -> (bool, bool, Option<&Entry>) {
-    let secauth = root.last("totem", "secauth");
-    let on = secauth.is_some_and(|entry| entry.value == "on");
-    let cipher = root.last("totem", "crypto_cipher");
-    let hash = root.last("totem", "crypto_hash");
-    let has = |entry: Option<&Entry>| entry.map_or(on, |entry| entry.value != "none");
-    (has(cipher), has(hash), cipher.or(hash).or(secauth))
-}
-
-fn crypto(root: &Section, state_dir: &Path, problems: &mut Problems) {
-    let (cipher, hash, entry) = sealed(root);
-    let Some(entry) = entry.filter(|_| cipher || hash) else { return };
-    if cipher && !hash {
-        problems
-            .error(&entry.at, "totem.crypto_cipher", "encryption needs a crypto_hash other than none")
-            .hint("for example crypto_hash: sha256");
-    }
-    if transport(root) != TransportKind::Knet {
-        problems.error(&entry.at, "totem.crypto_cipher", "only the knet transport can encrypt or authenticate");
-    }
-    key_file(root, entry, state_dir, problems);
-}
-
-fn key_file(root: &Section, because: &Entry, state_dir: &Path, problems: &mut Problems) {
-    let named = root.last("totem", "keyfile").filter(|entry| !entry.value.is_empty());
-    if named.is_none() && root.last("totem", "key").is_some() {
-        return;
-    }
-    let (path, at) = match named {
-        // The daemon works in its state directory, so that is where relative names start.
-        Some(entry) => (state_dir.join(&entry.value), &entry.at),
-        None => (PathBuf::from(KEY_FILE), &because.at),
-    };
-    let trouble = match std::fs::File::open(&path).and_then(|file| file.metadata()) {
-        Err(error) => format!("key file {}: {error}", path.display()),
-        Ok(data) if !data.is_file() => format!("key file {} is not a regular file", path.display()),
-        Ok(data) if data.len() < KEY_MIN => {
-            format!("key file {} has {} bytes; at least {KEY_MIN} are required", path.display(), data.len())
-        }
-        Ok(_) => return,
-    };
-    problems.error(at, "totem.keyfile", trouble).hint("generate one with corosync-keygen and copy it to all nodes");
-}
-
 fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
     let transport = transport(root);
     for section in root.all("totem.interface") {
@@ -117,7 +65,11 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
             problems.error(&entry.at, "totem.interface.linknumber", text);
         }
         if let Some((_, entry)) = number("mcastport").filter(|(port, _)| *port == 0) {
-            problems.warning(&entry.at, "totem.interface.mcastport", format!("0 selects the default, {PORT}"));
+            problems.warning(
+                &entry.at,
+                "totem.interface.mcastport",
+                format!("0 selects the default, {PORT} + linknumber"),
+            );
         }
         if let Some((ttl, entry)) = number("ttl").filter(|(ttl, _)| *ttl != 1 && transport != TransportKind::Udp) {
             let text = format!("{ttl} can be set for the udp transport only");

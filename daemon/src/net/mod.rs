@@ -24,7 +24,7 @@ use std::time::Instant;
 
 use evensong_proto::ids::NodeId;
 pub use outbox::Outbox;
-pub use plan::{derived_group, IpVersion, NetConfig, Peer, TransportKind};
+pub use plan::{derived_group, IpVersion, KnetConfig, LinkConfig, LinkMode, NetConfig, Peer, TransportKind};
 pub use stats::Stats;
 pub use transport::{Event, SocketBuffers, Transport};
 

@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use evensong_proto::ids::NodeId;
 
+use super::knet::compress::Compression;
+use super::knet::crypto::CryptoConfig;
+
 /// How nodes talk to each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TransportKind {
@@ -50,16 +53,16 @@ impl IpVersion {
 pub struct Peer {
     /// Its id.
     pub node: NodeId,
-    /// Its address or name on link 0.
+    /// Its address or name on the link.
     pub host: String,
 }
 
 /// All about the network that the file says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetConfig {
-    /// The transport; knet is not one that this module knows.
+    /// The transport.
     pub transport: TransportKind,
-    /// Address or name of this node on link 0.
+    /// Address or name of this node on the lowest link.
     pub own: String,
     /// The other nodes.
     pub peers: Vec<Peer>,
@@ -81,6 +84,83 @@ pub struct NetConfig {
     pub downcheck: Duration,
     /// Whether runs of frames may be cut by the kernel, and arrive merged.
     pub offload: bool,
+    /// The DSCP of outgoing packets, up to 63; 0 keeps the transport's default.
+    pub dscp: u8,
+    /// The knet settings. They have no links with other transports.
+    pub knet: KnetConfig,
+}
+
+/// How knet chooses among the usable links to a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkMode {
+    /// The link with the highest priority.
+    Passive,
+    /// All links at once.
+    Active,
+    /// Each link in turn.
+    RoundRobin,
+}
+
+/// The settings of the knet transport.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KnetConfig {
+    /// The links by ascending number. Link 0 may be absent.
+    pub links: Vec<LinkConfig>,
+    /// The link policy.
+    pub link_mode: LinkMode,
+    /// The effective token timeout.
+    pub token_timeout: Duration,
+    /// The interval of path MTU discovery.
+    pub pmtud_interval: Duration,
+    /// A fixed IP MTU, which disables discovery.
+    pub mtu: Option<u16>,
+    /// Cipher, hash and key; `None` for clear text.
+    pub crypto: Option<CryptoConfig>,
+    /// The library that corosync would use. It appears only in the log.
+    pub crypto_model: &'static str,
+    /// Compression of outgoing frames.
+    pub compression: Option<Compression>,
+    /// The number of send workers; `None` for the transport's default.
+    pub threads: Option<u32>,
+}
+
+impl Default for KnetConfig {
+    fn default() -> KnetConfig {
+        KnetConfig {
+            links: Vec::new(),
+            link_mode: LinkMode::Passive,
+            token_timeout: Duration::from_secs(3),
+            pmtud_interval: Duration::from_secs(30),
+            mtu: None,
+            crypto: None,
+            crypto_model: "nss",
+            compression: None,
+            threads: None,
+        }
+    }
+}
+
+/// One knet link. Defaults are resolved, so no timer or count is zero.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkConfig {
+    /// The link number, 0 to 7.
+    pub number: u8,
+    /// The local address or name.
+    pub own: String,
+    /// The other nodes.
+    pub peers: Vec<Peer>,
+    /// The UDP port on all nodes.
+    pub port: u16,
+    /// In passive mode the highest priority wins.
+    pub priority: u8,
+    /// The time between pings.
+    pub ping_interval: Duration,
+    /// The time without a pong after which the link is down.
+    pub ping_timeout: Duration,
+    /// The number of samples in the mean latency.
+    pub ping_precision: u32,
+    /// The number of pongs needed to bring the link up.
+    pub pong_count: u32,
 }
 
 impl NetConfig {

@@ -37,6 +37,8 @@ pub fn config(own: &str, peers: &[&str], port: u16) -> NetConfig {
         ip_version: IpVersion::V6First,
         downcheck: Duration::from_millis(50),
         offload: true,
+        dscp: 0,
+        knet: Default::default(),
     }
 }
 

@@ -1,0 +1,90 @@
+//! Cipher, hash and shared key: `secauth`, `crypto_*`, `keyfile` and `key`.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use zeroize::Zeroizing;
+
+use super::parse::{quoted, raw_value, Entry, Section, QUOTED_MAX};
+use super::problem::{Problems, Severity};
+use super::totem;
+use crate::net::knet::crypto::{Cipher, CryptoConfig, Hash, Key, KeyError};
+use crate::net::TransportKind;
+
+const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
+const KEYGEN_HINT: &str = "generate a key file with corosync-keygen and copy it to all nodes";
+
+/// Where the key comes from, and whether it is used.
+pub struct KeySource<'a> {
+    /// The text of the configuration file.
+    pub text: &'a [u8],
+    /// The daemon's working directory, where a relative `keyfile` starts.
+    pub state_dir: &'a Path,
+    /// A node without peers starts even if `key` is invalid.
+    pub has_peers: bool,
+}
+
+/// Reads the settings and the key. `None` means clear text, or that a problem was reported.
+pub fn read(root: &Section, source: &KeySource<'_>, problems: &mut Problems) -> Option<CryptoConfig> {
+    let secauth = root.last("totem", "secauth").filter(|entry| entry.value == "on");
+    let enabled_by = |key| root.last("totem", key).or(secauth).filter(|entry| entry.value != "none");
+    let (cipher, hash) = (enabled_by("crypto_cipher"), enabled_by("crypto_hash"));
+    let cause = cipher.or(hash)?;
+    let path = format!("totem.{}", cause.key);
+    if totem::transport(root) != TransportKind::Knet {
+        problems
+            .error(&cause.at, &path, "only the knet transport can encrypt or authenticate")
+            .hint("set transport: knet on all nodes; without this setting, traffic is unprotected");
+        return None;
+    }
+    if hash.is_none() {
+        problems
+            .error(&cause.at, &path, "encryption needs a crypto_hash other than none")
+            .hint("for example crypto_hash: sha256");
+    }
+    let key = key(root, cause, source, problems)?;
+    let cipher = cipher.map_or(Cipher::None, |entry| Cipher::from_name(&entry.value).unwrap_or(Cipher::Aes256));
+    CryptoConfig::new(cipher, Hash::from_name(&hash?.value).unwrap_or(Hash::Sha256), key)
+}
+
+fn key(root: &Section, cause: &Entry, source: &KeySource<'_>, problems: &mut Problems) -> Option<Key> {
+    let named = root.last("totem", "keyfile").filter(|entry| !entry.value.is_empty());
+    if let Some(entry) = root.last("totem", "key") {
+        if named.is_none() {
+            return inline_key(entry, source, problems);
+        }
+        problems.warning(&entry.at, "totem.key", "ignored: keyfile takes precedence");
+    }
+    let path = named.map_or_else(|| PathBuf::from(DEFAULT_KEY_FILE), |entry| source.state_dir.join(&entry.value));
+    let entry = named.unwrap_or(cause);
+    let report = |reason| {
+        // A name of that length may be the key itself.
+        let name = if entry.value.len() > QUOTED_MAX { quoted(&entry.value) } else { path.display().to_string() };
+        let text = format!("key file {name}: {reason}");
+        problems.error(&entry.at, &format!("totem.{}", entry.key), text).hint(KEYGEN_HINT);
+    };
+    key_file(&path).map_err(report).ok()
+}
+
+fn inline_key(entry: &Entry, source: &KeySource<'_>, problems: &mut Problems) -> Option<Key> {
+    let value = raw_value(source.text, entry);
+    // Corosync includes the terminating NUL.
+    let key = Key::new(&Zeroizing::new([value, &[0]].concat())).ok();
+    if key.is_none() {
+        let severity = if source.has_peers { Severity::Error } else { Severity::Flaw };
+        let text = format!("has {} bytes; at least {} are required", value.len(), Key::MIN - 1);
+        problems.add(severity, Some(&entry.at), "totem.key", text).hint(KEYGEN_HINT);
+    }
+    key
+}
+
+fn key_file(path: &Path) -> Result<Key, String> {
+    // Opening a FIFO would block.
+    if !path.metadata().map_err(|error| error.to_string())?.is_file() {
+        return Err("not a regular file".to_owned());
+    }
+    Key::read(File::open(path).map_err(|error| error.to_string())?).map_err(|error| match error {
+        KeyError::TooShort(len) => format!("has {len} bytes; at least {} are required", Key::MIN),
+        other => other.to_string(),
+    })
+}
