@@ -9,6 +9,7 @@ pub mod flight;
 pub mod flow;
 pub mod frames;
 pub mod input;
+pub mod knet;
 pub mod links;
 pub mod map;
 pub mod node;

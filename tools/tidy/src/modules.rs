@@ -11,7 +11,7 @@ const CORE: &[&str] = &[
     "pack+map+config+links",
     "input+output+frames",
     "stats",
-    "ring sync service",
+    "ring sync service knet",
     "flow",
     "node",
 ];

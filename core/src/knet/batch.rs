@@ -1,0 +1,49 @@
+//! Fragmentation: outgoing frames as data packets, without copying them.
+
+use evensong_proto::ids::NodeId;
+
+use super::settings::Envelope;
+use super::wire::{Data, DATA_HEADER};
+use crate::run::Run;
+
+/// Frames with their sequence numbers and fragment size.
+#[derive(Clone, Debug)]
+pub struct Batch {
+    pub(super) node: NodeId,
+    pub(super) frames: Run,
+    /// The header of the first frame, without fragment numbers.
+    pub(super) first: Data,
+    pub(super) fragment: usize,
+}
+
+impl Batch {
+    /// The frames.
+    pub fn frames(&self) -> &Run {
+        &self.frames
+    }
+
+    /// Header and payload of each packet, in sending order.
+    pub fn packets(&self) -> impl Iterator<Item = ([u8; DATA_HEADER], &[u8])> + Clone {
+        self.frames.bytes().chunks(self.frames.stride()).enumerate().flat_map(move |(index, frame)| {
+            let seq = advance(self.first.seq, index);
+            let count = frame.len().div_ceil(self.fragment) as u8;
+            let numbered = frame.chunks(self.fragment).zip(u8::from(count > 1)..=count);
+            numbered
+                .map(move |(payload, number)| (Data { seq, count, number, ..self.first }.header(self.node), payload))
+        })
+    }
+
+    /// The number of datagrams and their bytes.
+    pub(super) fn size(&self, envelope: Envelope) -> (usize, usize) {
+        let datagram = |payload| if payload == 0 { 0 } else { envelope.sealed_len(DATA_HEADER + payload) };
+        let bytes = |frame: usize| frame / self.fragment * datagram(self.fragment) + datagram(frame % self.fragment);
+        let (all, stride) = (self.frames.bytes().len(), self.frames.stride());
+        let (full, last) = (all / stride, all % stride);
+        (full * stride.div_ceil(self.fragment) + last.div_ceil(self.fragment), full * bytes(stride) + bytes(last))
+    }
+}
+
+/// The sequence number `steps` after `seq`: 1 to 65535, then 1 again.
+pub(super) fn advance(seq: u16, steps: usize) -> u16 {
+    ((usize::from(seq) + steps + 65_534) % 65_535 + 1) as u16
+}

@@ -1,0 +1,71 @@
+//! Which recent frames of a peer have been delivered.
+
+/// Sequence numbers remembered.
+const WINDOW: u16 = 4096;
+
+/// A sliding window. In doubt a frame counts as new, because Totem drops duplicates too.
+#[derive(Debug)]
+pub(super) struct Dedup {
+    newest: u16,
+    delivered: [u64; WINDOW as usize / 64],
+}
+
+impl Dedup {
+    pub fn new() -> Dedup {
+        Dedup { newest: 0, delivered: [0; WINDOW as usize / 64] }
+    }
+
+    pub fn covers(&self, seq: u16) -> bool {
+        self.newest.wrapping_sub(seq) < WINDOW
+    }
+
+    /// Moves the window so that it covers `seq`.
+    pub fn slide(&mut self, seq: u16) {
+        if self.covers(seq) {
+            return;
+        }
+        match seq.wrapping_sub(self.newest) {
+            WINDOW.. => self.delivered.fill(0),
+            ahead => {
+                (0..ahead).map(|back| bit(seq.wrapping_sub(back))).for_each(|(at, mask)| self.delivered[at] &= !mask)
+            }
+        }
+        self.newest = seq;
+    }
+
+    /// `seq` must be covered.
+    pub fn is_delivered(&self, seq: u16) -> bool {
+        let (at, mask) = bit(seq);
+        self.delivered[at] & mask != 0
+    }
+
+    pub fn mark(&mut self, seq: u16) {
+        let (at, mask) = bit(seq);
+        self.delivered[at] |= mask;
+    }
+}
+
+fn bit(seq: u16) -> (usize, u64) {
+    (usize::from(seq % WINDOW / 64), 1 << (seq % 64))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_frames_pass_and_recent_ones_do_not() {
+        for step in [1, 7, 4095, 4096, 30_000] {
+            let (mut window, mut seq) = (Dedup::new(), 60_000u16);
+            for _ in 0..(200_000 / u32::from(step)) {
+                let previous = seq;
+                window.slide(previous);
+                window.mark(previous);
+                seq = seq.wrapping_add(step);
+                window.slide(seq);
+                assert!(!window.is_delivered(seq));
+                assert_eq!(window.covers(previous) && window.is_delivered(previous), step < WINDOW);
+            }
+        }
+    }
+}

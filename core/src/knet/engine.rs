@@ -1,0 +1,351 @@
+//! The protocol state of one node towards all its peers.
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+
+use evensong_proto::ids::{LinkId, NodeId};
+
+use super::batch::{advance, Batch};
+use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
+use super::host::{Arrival, Host};
+use super::link::Link;
+use super::settings::Settings;
+use super::wire::{Body, Data, Packet, Rejected, DATA_HEADER, HEADER_MAX};
+use super::FRAME_MAX;
+use crate::run::Run;
+use crate::stats::knet::{DropCounters, KnetStats, LinkCounters};
+use crate::time::{Instant, Span};
+
+/// All peers are told the sequence number at its multiples of this, even if they get no data.
+const ANNOUNCE_EVERY: u16 = 8191;
+/// A timer that runs this late means that the process was paused.
+const PAUSE: Span = Span::from_millis(100);
+/// The data MTU allows for the largest header; a data packet has this much more space.
+const SPARE: u32 = (HEADER_MAX - DATA_HEADER) as u32;
+/// Frames up to this size fit the minimum MTU with any encryption.
+const SMALL: usize = 400;
+
+/// A received frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Frame<'a> {
+    /// The sender.
+    pub from: NodeId,
+    /// The model that `bytes` are compressed with, or 0.
+    pub compression: u8,
+    /// The contents.
+    pub bytes: &'a [u8],
+}
+
+/// The knet protocol. The caller regularly drains [`Engine::poll_control`] and [`Engine::poll_event`].
+#[derive(Debug)]
+pub struct Engine {
+    local: Local,
+    /// Sorted by node id.
+    hosts: Vec<Host>,
+    deadline: Option<Instant>,
+    data_mtu: u32,
+    measured_mtu: Option<u32>,
+    last_unicast: (NodeId, Vec<u8>),
+    reassembled: Vec<u8>,
+    /// Bytes of the last probe handed out.
+    last_probe: u64,
+    dropped: DropCounters,
+}
+
+impl Engine {
+    /// Starts to ping all peers. `nonce` must differ between starts.
+    pub fn new(node: NodeId, settings: Settings, nonce: u64, now: Instant) -> Engine {
+        let (controls, events) = (VecDeque::new(), VecDeque::new());
+        let mut engine = Engine {
+            local: Local { node, nonce, seq: 0, settings: Settings::default(), controls, events },
+            hosts: Vec::new(),
+            deadline: None,
+            data_mtu: settings.envelope.data_mtu(576, false),
+            measured_mtu: None,
+            last_unicast: (NodeId(0), Vec::new()),
+            reassembled: Vec::new(),
+            last_probe: 0,
+            dropped: DropCounters::default(),
+        };
+        engine.reconfigure(settings, now);
+        engine
+    }
+
+    /// Applies new settings. Links that remain stay up.
+    pub fn reconfigure(&mut self, settings: Settings, now: Instant) {
+        let mut old = std::mem::take(&mut self.hosts);
+        for peer in settings.peers.iter().filter(|peer| peer.node != self.local.node) {
+            let kept = old.iter().position(|host| host.node == peer.node);
+            let mut host = kept.map_or_else(|| Host::new(peer.node), |at| old.swap_remove(at));
+            host.configure(peer, &settings);
+            self.hosts.push(host);
+        }
+        self.hosts.sort_by_key(|host| host.node);
+        if (settings.envelope, settings.mtu) != (self.local.settings.envelope, self.local.settings.mtu) {
+            self.links_mut().for_each(|link| link.pmtu.restart());
+        }
+        self.local.settings = settings;
+        self.advance(now);
+    }
+
+    /// The active settings.
+    pub fn settings(&self) -> &Settings {
+        &self.local.settings
+    }
+
+    /// Checks all links and their MTUs now, because a local interface changed.
+    pub fn recheck(&mut self, now: Instant) {
+        for link in self.links_mut() {
+            link.heartbeat.hurry();
+            link.pmtu.refresh();
+        }
+        self.advance(now);
+    }
+
+    /// Prepares `frames` for one peer, or for all if `to` is 0. Every packet of the batch goes to each of `paths`.
+    /// Returns `None` if no destination is reachable, or a frame is empty or too large.
+    pub fn send(
+        &mut self,
+        to: NodeId,
+        frames: Run,
+        compression: u8,
+        now: Instant,
+        paths: &mut Vec<Path>,
+    ) -> Option<Batch> {
+        paths.clear();
+        if frames.bytes().is_empty() || frames.stride() > FRAME_MAX {
+            return None;
+        }
+        let (broadcast, before) = (to.0 == 0, self.local.seq);
+        // A retransmitted token is the first sign of a failed link.
+        let urgent = !broadcast && self.repeats(to, frames.bytes());
+        let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
+        let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
+        let (packets, bytes) = batch.size(self.local.settings.envelope);
+        let mut ping = urgent;
+        for host in self.hosts.iter_mut().filter(|host| broadcast || host.node == to) {
+            let (route, known) = (host.route(self.local.settings.policy, urgent), paths.len());
+            for link in host.links.iter_mut().filter(|link| route.has(link)) {
+                link.counters.data.tx_packets += packets as u64;
+                link.counters.data.tx_bytes += bytes as u64;
+                link.sent_large |= batch.frames.stride() > SMALL;
+                paths.push(link.path);
+            }
+            // libknet notices the next restart only after a ping with a sequence number other than 0.
+            ping |= paths.len() > known && host.on_data_sent();
+        }
+        if paths.is_empty() {
+            return None;
+        }
+        let seq = advance(before, batch.frames.len());
+        self.local.seq = seq;
+        if seq / ANNOUNCE_EVERY != before / ANNOUNCE_EVERY {
+            let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
+            links.for_each(|link| link.announce(&mut self.local));
+        }
+        if ping {
+            self.links_mut().filter(|link| link.heartbeat.is_up()).for_each(|link| link.heartbeat.hurry());
+            self.summarize(now);
+        }
+        Some(batch)
+    }
+
+    fn repeats(&mut self, to: NodeId, frame: &[u8]) -> bool {
+        let (node, last) = &mut self.last_unicast;
+        let same = std::mem::replace(node, to) == to && last == frame;
+        frame.clone_into(last);
+        same
+    }
+
+    /// Handles a packet that arrived from the address `from` on the socket of `link`.
+    pub fn receive<'a>(
+        &'a mut self,
+        link: LinkId,
+        from: IpAddr,
+        packet: &'a [u8],
+        now: Instant,
+    ) -> Result<Option<Frame<'a>>, Rejected> {
+        let handled = Packet::decode(packet).and_then(|decoded| {
+            let arrival = self.handle(link, from, &decoded, packet.len(), now)?;
+            Ok((decoded, arrival))
+        });
+        let (Packet { node, body }, arrival) = handled.inspect_err(|rejected| match rejected {
+            Rejected::Truncated | Rejected::Format | Rejected::Fragment => self.dropped.malformed += 1,
+            Rejected::Node(_) | Rejected::Link(_) | Rejected::Address(_) => self.dropped.unlisted += 1,
+        })?;
+        let Body::Data(Data { compression, .. }, payload) = body else { return Ok(None) };
+        let bytes = match arrival {
+            Arrival::Frame => payload,
+            Arrival::Reassembled(frame) => {
+                self.reassembled = frame;
+                &self.reassembled
+            }
+            Arrival::Duplicate => {
+                self.dropped.duplicate += 1;
+                return Ok(None);
+            }
+            Arrival::Nothing => return Ok(None),
+        };
+        Ok(Some(Frame { from: node, compression, bytes }))
+    }
+
+    fn handle(
+        &mut self,
+        link: LinkId,
+        from: IpAddr,
+        packet: &Packet<'_>,
+        len: usize,
+        now: Instant,
+    ) -> Result<Arrival, Rejected> {
+        let at = self.index(packet.node).ok_or(Rejected::Node(packet.node))?;
+        let host = &mut self.hosts[at];
+        let link = host.admit(link, from, &packet.body, self.local.settings.block_unlisted)?;
+        if link.receive(&packet.body, len, &mut self.local, now) {
+            host.on_pong(now);
+        }
+        match &packet.body {
+            Body::Data(data, payload) => return host.on_data(*data, payload, now),
+            Body::Ping(ping) => host.on_ping(ping),
+            _ => {}
+        }
+        host.advance(&mut self.local, now);
+        self.summarize(now);
+        Ok(Arrival::Nothing)
+    }
+
+    /// Takes the next control packet to send.
+    pub fn poll_control(&mut self) -> Option<Control> {
+        loop {
+            let control = self.local.controls.pop_front()?;
+            let bytes = self.local.settings.envelope.sealed_len(control.packet.len()) as u64;
+            if control.kind == Kind::Probe {
+                self.last_probe = bytes;
+            }
+            let Some(link) = self.link_mut(control.path) else { continue };
+            // libknet does not count the replies it sends.
+            if control.kind != Kind::ProbeReply {
+                let counters = link.counters_of(control.kind);
+                counters.tx_packets += 1;
+                counters.tx_bytes += bytes;
+            }
+            return Some(control);
+        }
+    }
+
+    /// The last probe was not sent because it exceeds the IP MTU of the local route.
+    pub fn too_big(&mut self, path: Path, route_mtu: u32, now: Instant) {
+        let bytes = self.last_probe;
+        let Some(link) = self.link_mut(path) else { return };
+        let counters = &mut link.counters.pmtu;
+        counters.tx_packets = counters.tx_packets.saturating_sub(1);
+        counters.tx_bytes = counters.tx_bytes.saturating_sub(bytes);
+        link.pmtu.too_big(route_mtu, now);
+        self.advance(now);
+    }
+
+    /// Counts packets that the kernel refused, and sends that had to wait for buffer space.
+    pub fn count_failures(&mut self, path: Path, kind: Kind, errors: u64, retries: u64) {
+        if let Some(link) = self.link_mut(path) {
+            link.counters_of(kind).tx_errors += errors;
+            link.counters_of(kind).tx_retries += retries;
+        }
+    }
+
+    /// When [`Engine::tick`] must be called next; `None` without peers.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    /// Runs expired timers.
+    pub fn tick(&mut self, now: Instant) {
+        if self.deadline.is_some_and(|due| due <= now) {
+            self.excuse_pause(now);
+            self.links_mut().for_each(|link| link.heartbeat.tick(&link.settings, now));
+            self.advance(now);
+        }
+    }
+
+    fn excuse_pause(&mut self, now: Instant) {
+        if let Some(late) = self.deadline.take().map(|due| now.since(due)).filter(|late| *late > PAUSE) {
+            self.links_mut().for_each(|link| link.heartbeat.excuse(late, now));
+        }
+    }
+
+    fn advance(&mut self, now: Instant) {
+        self.hosts.iter_mut().for_each(|host| host.advance(&mut self.local, now));
+        self.summarize(now);
+    }
+
+    /// Updates the values that depend on all links.
+    fn summarize(&mut self, now: Instant) {
+        self.excuse_pause(now);
+        let all = &self.local.settings;
+        self.deadline = self.all_links().map(|link| link.deadline(all).max(now)).min();
+        let in_use = || self.hosts.iter().flat_map(Host::links_in_use);
+        let measured = in_use().filter(|link| link.pmtu.is_measured() || all.mtu.is_some());
+        self.measured_mtu = measured.map(|link| link.data_mtu(all)).min().or(self.measured_mtu);
+        if let Some(mtu) = in_use().map(|link| link.data_mtu(all)).min().filter(|mtu| *mtu != self.data_mtu) {
+            self.data_mtu = mtu;
+            self.local.events.push_back(Event::DataMtu(mtu));
+        }
+    }
+
+    /// Takes the next event.
+    pub fn poll_event(&mut self) -> Option<Event> {
+        self.local.events.pop_front()
+    }
+
+    /// Whether a peer has a usable link.
+    pub fn is_reachable(&self, node: NodeId) -> bool {
+        self.index(node).is_some_and(|at| self.hosts[at].is_reachable())
+    }
+
+    /// The lowest data MTU of all links in use.
+    pub fn data_mtu(&self) -> u32 {
+        self.data_mtu
+    }
+
+    /// The largest frame that needs no fragmentation, leaving aside links whose MTU is still being discovered.
+    pub fn datagram_payload(&self) -> Option<u32> {
+        self.measured_mtu.map(|mtu| mtu + SPARE)
+    }
+
+    /// The state of each link to each peer.
+    pub fn links(&self) -> impl Iterator<Item = LinkStatus> + '_ {
+        self.all_links().map(|link| link.status(&self.local.settings))
+    }
+
+    /// The counters, apart from those of encryption and compression.
+    pub fn stats(&self) -> KnetStats {
+        let links = self.all_links().map(|link| (link.path.node, link.path.link, link.counters)).collect();
+        KnetStats { links, dropped: self.dropped, ..KnetStats::default() }
+    }
+
+    /// Resets the counters.
+    pub fn clear_stats(&mut self) {
+        self.dropped = DropCounters::default();
+        self.links_mut().for_each(|link| link.counters = LinkCounters::default());
+    }
+
+    /// Bytes of incomplete frames.
+    pub fn buffered(&self) -> usize {
+        self.hosts.iter().map(Host::buffered).sum()
+    }
+
+    fn index(&self, node: NodeId) -> Option<usize> {
+        self.hosts.binary_search_by_key(&node, |host| host.node).ok()
+    }
+
+    fn all_links(&self) -> impl Iterator<Item = &Link> {
+        self.hosts.iter().flat_map(|host| &host.links)
+    }
+
+    fn links_mut(&mut self) -> impl Iterator<Item = &mut Link> {
+        self.hosts.iter_mut().flat_map(|host| &mut host.links)
+    }
+
+    fn link_mut(&mut self, path: Path) -> Option<&mut Link> {
+        let at = self.index(path.node)?;
+        self.hosts[at].links.iter_mut().find(|link| link.path == path)
+    }
+}

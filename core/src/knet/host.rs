@@ -1,0 +1,228 @@
+//! One peer: the choice among its links, its access list and its incoming frames.
+
+use std::cmp::Reverse;
+use std::net::IpAddr;
+
+use evensong_proto::ids::{LinkId, NodeId};
+
+use super::dedup::Dedup;
+use super::event::{Event, Local, Path};
+use super::link::Link;
+use super::reassembly::Reassembly;
+use super::settings::{PeerSettings, Policy, Settings};
+use super::wire::{Body, Data, Ping, Rejected};
+use crate::time::{Instant, Span};
+
+/// For this many ping timeouts after its last data or pong, a peer without a usable link is still sent to.
+/// Pings share their queues with data, and load alone must not cut a peer off.
+const GRACE_TIMEOUTS: u64 = 8;
+
+/// A set of link numbers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct LinkSet(u8);
+
+impl LinkSet {
+    fn of<'a>(links: impl Iterator<Item = &'a Link>) -> LinkSet {
+        LinkSet(links.fold(0, |set, link| set | 1 << link.path.link.0))
+    }
+
+    pub fn has(self, link: &Link) -> bool {
+        self.0 & 1 << link.path.link.0 != 0
+    }
+
+    fn len(self) -> u32 {
+        self.0.count_ones()
+    }
+}
+
+/// What became of a data packet.
+pub(super) enum Arrival {
+    /// Its payload is a new frame.
+    Frame,
+    Reassembled(Vec<u8>),
+    Duplicate,
+    Nothing,
+}
+
+/// A peer.
+#[derive(Debug)]
+pub(super) struct Host {
+    pub node: NodeId,
+    /// In order of preference.
+    pub links: Vec<Link>,
+    usable: LinkSet,
+    best: Option<Path>,
+    /// The links that carry data.
+    chosen: LinkSet,
+    turn: u32,
+    /// The last data or pong; `None` before the first pong.
+    heard: Option<Instant>,
+    /// Until data is sent to the peer, pings carry sequence number 0, which tells it that this node restarted.
+    sent_data: bool,
+    dedup: Dedup,
+    reassembly: Reassembly,
+}
+
+impl Host {
+    pub fn new(node: NodeId) -> Host {
+        Host {
+            node,
+            links: Vec::new(),
+            usable: LinkSet::default(),
+            best: None,
+            chosen: LinkSet::default(),
+            turn: 0,
+            heard: None,
+            sent_data: false,
+            dedup: Dedup::new(),
+            reassembly: Reassembly::default(),
+        }
+    }
+
+    /// Links keep their state unless their address changes.
+    pub fn configure(&mut self, peer: &PeerSettings, all: &Settings) {
+        let mut old = std::mem::take(&mut self.links);
+        for &settings in &all.links {
+            let Some(&address) = peer.addresses.get(usize::from(settings.number.0)) else { continue };
+            let path = Path { node: self.node, link: settings.number };
+            let kept = old.iter().position(|link| link.path == path && link.address == address);
+            let mut link = kept.map_or_else(|| Link::new(path, address, settings, all), |at| old.swap_remove(at));
+            link.settings = settings;
+            self.links.push(link);
+        }
+        self.links.sort_by_key(|link| (Reverse(link.settings.priority), link.path));
+    }
+
+    pub fn is_reachable(&self) -> bool {
+        self.best.is_some()
+    }
+
+    /// The links whose MTU limits the fragment size.
+    pub fn links_in_use(&self) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(|link| self.usable.has(link) || self.chosen.has(link))
+    }
+
+    pub fn buffered(&self) -> usize {
+        self.reassembly.buffered()
+    }
+
+    /// Sends the control packets that are due, and chooses the links for data.
+    pub fn advance(&mut self, local: &mut Local, now: Instant) {
+        if !self.links.iter().any(|link| link.is_usable(&local.settings) && !link.heartbeat.is_overdue()) {
+            self.links.iter_mut().for_each(|link| link.heartbeat.need());
+        }
+        let seq = if self.sent_data { local.seq } else { 0 };
+        self.links.iter_mut().for_each(|link| link.advance(seq, local, now));
+        self.reassembly.expire(now, |seq| self.dedup.covers(seq));
+        self.report(local);
+        self.chosen = self.choose(local.settings.policy, now);
+    }
+
+    fn report(&mut self, local: &mut Local) {
+        let usable = LinkSet::of(self.links.iter().filter(|link| link.is_usable(&local.settings)));
+        let best = self.links.iter().find(|link| usable.has(link)).map(|link| (link.path, link.settings.priority));
+        if (usable, best.unzip().0) == (self.usable, self.best) {
+            return;
+        }
+        (self.usable, self.best) = (usable, best.unzip().0);
+        local.events.push_back(match best {
+            Some((path, priority)) if local.settings.policy == Policy::Passive => Event::BestLink { path, priority },
+            Some(_) => Event::ActiveLinks { node: self.node, count: usable.len() },
+            None => {
+                self.forget_frames();
+                Event::Unreachable(self.node)
+            }
+        });
+    }
+
+    /// A link whose pong is overdue is backed up at once: waiting for its timeout would use up most of the token's.
+    fn choose(&self, policy: Policy, now: Instant) -> LinkSet {
+        if !self.is_reachable() {
+            let grace = |link: &Link| Span(link.settings.ping_timeout.0.saturating_mul(GRACE_TIMEOUTS));
+            let recent = |link: &Link| self.heard.is_some_and(|heard| now.since(heard) < grace(link));
+            return LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link) && recent(link)));
+        }
+        let usable = self.links.iter().filter(|link| self.usable.has(link));
+        let healthy = usable.clone().filter(|link| !link.heartbeat.is_overdue());
+        match policy {
+            Policy::Passive => LinkSet::of(usable.take(1).chain(healthy.take(1))),
+            Policy::RoundRobin if healthy.clone().next().is_some() => LinkSet::of(healthy),
+            Policy::RoundRobin | Policy::Active => self.usable,
+        }
+    }
+
+    /// The links for the next batch; all of them if it is `urgent`.
+    pub fn route(&mut self, policy: Policy, urgent: bool) -> LinkSet {
+        match self.chosen.len() {
+            1.. if urgent => LinkSet::of(self.links.iter().filter(|link| link.address.is_some())),
+            count @ 2.. if policy == Policy::RoundRobin => {
+                self.turn = (self.turn + 1) % count;
+                LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link)).skip(self.turn as usize).take(1))
+            }
+            _ => self.chosen,
+        }
+    }
+
+    /// Returns true the first time.
+    pub fn on_data_sent(&mut self) -> bool {
+        !std::mem::replace(&mut self.sent_data, true)
+    }
+
+    /// Checks a packet against the access list, and returns the link it arrived on.
+    pub fn admit(&mut self, on: LinkId, from: IpAddr, body: &Body<'_>, strict: bool) -> Result<&mut Link, Rejected> {
+        let named = match body {
+            Body::Data(..) => None,
+            Body::Ping(ping) | Body::Pong(ping) => Some(ping.link),
+            Body::Probe(probe, _) | Body::ProbeReply(probe) => Some(probe.link),
+        };
+        let number = named.unwrap_or(on);
+        let at =
+            self.links.iter().position(|link| link.path.link == on && number == on).ok_or(Rejected::Link(number))?;
+        let listed = |link: &Link| link.address == Some(from);
+        match listed(&self.links[at]) || (!strict && (named.is_some() || self.links.iter().any(listed))) {
+            true => Ok(&mut self.links[at]),
+            false => Err(Rejected::Address(self.node)),
+        }
+    }
+
+    pub fn on_pong(&mut self, now: Instant) {
+        self.heard = Some(now);
+    }
+
+    /// Keeps the duplicate window in step with a peer that restarted or sends only to others.
+    pub fn on_ping(&mut self, ping: &Ping) {
+        match (ping.timed, ping.seq) {
+            (true, 0) => self.forget_frames(),
+            (true, _) => {}
+            (false, seq) => self.dedup.slide(seq),
+        }
+    }
+
+    fn forget_frames(&mut self) {
+        (self.dedup, self.reassembly) = (Dedup::new(), Reassembly::default());
+    }
+
+    #[inline]
+    pub fn on_data(&mut self, data: Data, payload: &[u8], now: Instant) -> Result<Arrival, Rejected> {
+        // Totem could not answer a peer that has never been reached.
+        let Some(heard) = &mut self.heard else { return Ok(Arrival::Nothing) };
+        *heard = now;
+        self.dedup.slide(data.seq);
+        self.reassembly.expire(now, |seq| self.dedup.covers(seq));
+        if data.channel != 0 {
+            return Ok(Arrival::Nothing);
+        }
+        if self.dedup.is_delivered(data.seq) {
+            return Ok(Arrival::Duplicate);
+        }
+        let arrival = match data.count {
+            1 => Arrival::Frame,
+            _ => match self.reassembly.add(data, payload, now)? {
+                Some(frame) => Arrival::Reassembled(frame),
+                None => return Ok(Arrival::Nothing),
+            },
+        };
+        self.dedup.mark(data.seq);
+        Ok(arrival)
+    }
+}

@@ -1,0 +1,197 @@
+//! One link to one peer: its control packets, counters and events.
+
+use std::net::IpAddr;
+
+use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
+use super::heartbeat::Heartbeat;
+use super::pmtu::Pmtu;
+use super::settings::{LinkSettings, Settings};
+use super::wire::{Body, Packet, Ping, Probe, HEADER_MAX, PROBE_HEADER};
+use crate::stats::knet::{LinkCounters, PacketCounters};
+use crate::time::{Instant, Span};
+
+/// The state last reported as events.
+#[derive(Clone, Copy, Debug)]
+struct Reported {
+    up: bool,
+    valid: bool,
+    mtu: u32,
+    black_hole: Option<u32>,
+}
+
+/// A link.
+#[derive(Debug)]
+pub(super) struct Link {
+    pub path: Path,
+    pub address: Option<IpAddr>,
+    pub settings: LinkSettings,
+    pub heartbeat: Heartbeat,
+    pub pmtu: Pmtu,
+    pub counters: LinkCounters,
+    /// Data above the minimum MTU was sent since the last ping, so a new black hole would matter.
+    pub sent_large: bool,
+    /// The mean round-trip time in nanoseconds.
+    latency: u64,
+    reported: Reported,
+}
+
+impl Link {
+    pub fn new(path: Path, address: Option<IpAddr>, settings: LinkSettings, all: &Settings) -> Link {
+        let mut link = Link {
+            path,
+            address,
+            settings,
+            heartbeat: Heartbeat::default(),
+            pmtu: Pmtu::new(address.is_some_and(|address| address.is_ipv6())),
+            counters: LinkCounters { down_count: 1, ..LinkCounters::default() },
+            sent_large: false,
+            latency: 0,
+            reported: Reported { up: false, valid: true, mtu: 0, black_hole: None },
+        };
+        link.reported.mtu = link.data_mtu(all);
+        link.heartbeat.need();
+        link
+    }
+
+    fn is_ipv6(&self) -> bool {
+        self.address.is_some_and(|address| address.is_ipv6())
+    }
+
+    pub fn is_usable(&self, all: &Settings) -> bool {
+        self.heartbeat.is_up() && (self.pmtu.is_valid() || all.mtu.is_some())
+    }
+
+    pub fn data_mtu(&self, all: &Settings) -> u32 {
+        all.envelope.data_mtu(self.pmtu.mtu(all.mtu), self.is_ipv6())
+    }
+
+    pub fn status(&self, all: &Settings) -> LinkStatus {
+        LinkStatus { path: self.path, address: self.address, connected: self.is_usable(all), mtu: self.data_mtu(all) }
+    }
+
+    pub fn counters_of(&mut self, kind: Kind) -> &mut PacketCounters {
+        match kind {
+            Kind::Data => &mut self.counters.data,
+            Kind::Ping => &mut self.counters.ping,
+            Kind::Pong => &mut self.counters.pong,
+            Kind::Probe | Kind::ProbeReply => &mut self.counters.pmtu,
+        }
+    }
+
+    fn send(&mut self, kind: Kind, body: Body<'_>, local: &mut Local) {
+        if self.address.is_some() {
+            let mut packet = Vec::with_capacity(HEADER_MAX);
+            Packet { node: local.node, body }.encode(&mut packet);
+            local.controls.push_back(Control { path: self.path, kind, packet });
+        }
+    }
+
+    /// Tells the peer the current sequence number. The pong is ignored, so load does not bring a link up sooner.
+    pub fn announce(&mut self, local: &mut Local) {
+        let ping = Ping { link: self.path.link, time: [0xff; 16], seq: local.seq, timed: false };
+        self.send(Kind::Ping, Body::Ping(ping), local);
+    }
+
+    fn ping(&mut self, seq: u16, local: &mut Local, now: Instant) {
+        let time = (u128::from(local.nonce) << 64 | u128::from(now.0)).to_le_bytes();
+        self.send(Kind::Ping, Body::Ping(Ping { link: self.path.link, time, seq, timed: true }), local);
+        self.heartbeat.on_ping_sent(now);
+    }
+
+    /// Counts a packet of `len` bytes and, unless it is data, handles it. Returns true for a valid pong.
+    #[inline]
+    pub fn receive(&mut self, body: &Body<'_>, len: usize, local: &mut Local, now: Instant) -> bool {
+        let mut answered = false;
+        let kind = match *body {
+            Body::Data(..) => Kind::Data,
+            Body::Ping(ping) => {
+                self.send(Kind::Pong, Body::Pong(ping), local);
+                self.heartbeat.on_activity();
+                Kind::Ping
+            }
+            Body::Pong(pong) => {
+                let time = u128::from_le_bytes(pong.time);
+                answered = (time >> 64) as u64 == local.nonce && self.on_pong(Instant(time as u64), now);
+                Kind::Pong
+            }
+            Body::Probe(probe, _) => {
+                self.send(Kind::ProbeReply, Body::ProbeReply(probe), local);
+                Kind::Probe
+            }
+            Body::ProbeReply(probe) => {
+                self.pmtu.on_reply(probe.size.into(), now);
+                Kind::ProbeReply
+            }
+        };
+        let counters = self.counters_of(kind);
+        counters.rx_packets += 1;
+        counters.rx_bytes += len as u64;
+        answered
+    }
+
+    fn on_pong(&mut self, sent: Instant, now: Instant) -> bool {
+        let Some(Span(round_trip)) = self.heartbeat.on_pong(sent, &self.settings, now) else { return false };
+        let counters = &mut self.counters;
+        let first = counters.latency_samples == 0;
+        counters.latency_samples = counters.latency_samples.saturating_add(1).min(self.settings.ping_precision.max(1));
+        let samples = u64::from(counters.latency_samples);
+        self.latency = self.latency.saturating_mul(samples - 1).saturating_add(round_trip) / samples;
+        let mean = u32::try_from(self.latency / 1000).unwrap_or(u32::MAX);
+        counters.latency_ave = mean;
+        counters.latency_min = if first { mean } else { counters.latency_min.min(mean) };
+        counters.latency_max = counters.latency_max.max(mean);
+        true
+    }
+
+    fn probe_deadline(&self, all: &Settings) -> Option<Instant> {
+        let deadline = self.pmtu.deadline(all.pmtud_interval, self.heartbeat.answered(), self.heartbeat.allowance());
+        deadline.filter(|_| self.heartbeat.is_up() && all.mtu.is_none())
+    }
+
+    pub fn deadline(&self, all: &Settings) -> Instant {
+        let heartbeat = self.heartbeat.deadline(&self.settings);
+        self.probe_deadline(all).map_or(heartbeat, |probe| probe.min(heartbeat))
+    }
+
+    /// Sends the packets that are due and reports changes. Pings announce `seq`.
+    pub fn advance(&mut self, seq: u16, local: &mut Local, now: Instant) {
+        self.report(local);
+        let mut ping = self.heartbeat.next_ping(&self.settings) <= now;
+        if ping && std::mem::take(&mut self.sent_large) {
+            self.pmtu.verify();
+        }
+        if self.probe_deadline(&local.settings).is_some_and(|due| due <= now) {
+            if let Some(size) = self.pmtu.advance(now) {
+                let len = local.settings.envelope.data_mtu(size, self.is_ipv6()) as usize + HEADER_MAX;
+                let probe = Probe { link: self.path.link, size: size as u16 };
+                self.send(Kind::Probe, Body::Probe(probe, len - PROBE_HEADER), local);
+                ping = true;
+            }
+            self.report(local);
+        }
+        if ping {
+            self.ping(seq, local, now);
+        }
+    }
+
+    fn report(&mut self, local: &mut Local) {
+        let (path, old) = (self.path, self.reported);
+        let (up, valid, mtu) = (self.heartbeat.is_up(), self.pmtu.is_valid(), self.data_mtu(&local.settings));
+        self.reported = Reported { up, valid, mtu, black_hole: self.pmtu.black_hole() };
+        if up != old.up {
+            let count = if up { &mut self.counters.up_count } else { &mut self.counters.down_count };
+            *count = count.saturating_add(1);
+            self.pmtu.restart();
+            local.events.push_back(if up { Event::LinkUp(path) } else { Event::LinkDown(path) });
+        }
+        if old.valid && !valid {
+            local.events.push_back(Event::MtuTooSmall(path));
+        }
+        if mtu != old.mtu {
+            local.events.push_back(Event::LinkMtu { path, from: old.mtu, to: mtu });
+        }
+        if let (None, Some(route)) = (old.black_hole, self.pmtu.black_hole()) {
+            local.events.push_back(Event::BlackHole { path, route, found: self.pmtu.mtu(None) });
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! The knet (kronosnet) protocol of libknet 1.x: Totem frames over up to eight monitored links per peer.
+//!
+//! The [`Engine`] sees packets in clear text. Its caller owns sockets, time, encryption and compression.
+//! knet neither acknowledges nor orders frames, and its deduplication is no protection against replay;
+//! Totem's sequence numbers provide all three.
+
+mod batch;
+mod dedup;
+mod engine;
+mod event;
+mod heartbeat;
+mod host;
+mod link;
+mod pmtu;
+mod reassembly;
+mod settings;
+#[cfg(test)]
+mod tests;
+pub mod wire;
+
+pub use batch::Batch;
+pub use engine::{Engine, Frame};
+pub use event::{Control, Event, Kind, LinkStatus, Path};
+pub use reassembly::REASSEMBLY_MAX;
+pub use settings::{Envelope, LinkSettings, PeerSettings, Policy, Settings};
+pub use wire::Rejected;
+
+/// Links per peer.
+pub const LINKS_MAX: usize = 8;
+/// Bytes of the largest frame.
+pub const FRAME_MAX: usize = 65_536;

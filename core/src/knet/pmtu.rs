@@ -1,0 +1,158 @@
+//! Path MTU discovery for one link, without relying on ICMP. All sizes are those of IP packets.
+//!
+//! A search verifies the current MTU, tries the route's, and bisects if that fails. A probe counts as lost only
+//! if a later ping was answered, so an outage or a long queue does not lower the MTU.
+
+use crate::time::{Instant, Span};
+
+/// The largest IP packet.
+const IP_MAX: u32 = 65_535;
+/// Tried before bisecting, as the most likely result.
+const ETHERNET: u32 = 1500;
+/// Lost probes after which a size is too large.
+const ATTEMPTS: u32 = 4;
+/// The same for the minimum MTU, whose failure takes the link out of use.
+const ATTEMPTS_AT_MINIMUM: u32 = 20;
+/// Pause between searches on a link without a valid MTU.
+const RETRY: Span = Span::from_millis(1000);
+
+#[derive(Clone, Copy, Debug)]
+struct Search {
+    /// The largest size that arrived, or 0.
+    good: u32,
+    /// The smallest size that did not.
+    bad: u32,
+    /// The route's MTU, once known.
+    route: u32,
+    /// Only checks that the current MTU still works.
+    verifying: bool,
+    size: u32,
+    lost: u32,
+    sent: Option<Instant>,
+}
+
+impl Search {
+    fn new(size: u32, verifying: bool) -> Search {
+        Search { good: 0, bad: IP_MAX + 1, route: IP_MAX, verifying, size, lost: 0, sent: None }
+    }
+}
+
+/// The MTU of a link and the search for it.
+#[derive(Debug)]
+pub(super) struct Pmtu {
+    minimum: u32,
+    mtu: u32,
+    valid: bool,
+    measured: bool,
+    /// The route's MTU, if the last search ended below it.
+    black_hole: Option<u32>,
+    /// When the last full search ended; `None` if one is wanted.
+    searched: Option<Instant>,
+    search: Option<Search>,
+}
+
+impl Pmtu {
+    pub fn new(ipv6: bool) -> Pmtu {
+        let minimum = if ipv6 { 1280 } else { 576 };
+        Pmtu { minimum, mtu: minimum, valid: true, measured: false, black_hole: None, searched: None, search: None }
+    }
+
+    /// The MTU in use, given `knet_mtu`.
+    pub fn mtu(&self, fixed: Option<u32>) -> u32 {
+        fixed.map_or(self.mtu, |mtu| mtu.clamp(576, IP_MAX))
+    }
+
+    pub fn is_valid(&self) -> bool {
+        self.valid
+    }
+
+    /// Whether the MTU is the result of a search rather than the provisional minimum.
+    pub fn is_measured(&self) -> bool {
+        self.measured
+    }
+
+    pub fn black_hole(&self) -> Option<u32> {
+        self.black_hole
+    }
+
+    /// Requests a full search.
+    pub fn restart(&mut self) {
+        (self.searched, self.search) = (None, None);
+    }
+
+    /// The same, unless one is under way.
+    pub fn refresh(&mut self) {
+        self.searched = None;
+    }
+
+    /// Requests one probe of the current MTU.
+    pub fn verify(&mut self) {
+        self.search.get_or_insert(Search::new(self.mtu, true));
+    }
+
+    /// `answered` is the time of the newest answered ping, `wait` the time allowed for a reply.
+    pub fn deadline(&self, interval: Span, answered: Option<Instant>, wait: Span) -> Option<Instant> {
+        match (self.search, self.searched) {
+            (Some(Search { sent: Some(sent), .. }), _) => (answered >= Some(sent)).then(|| sent.after(wait)),
+            (None, Some(at)) => Some(at.after(if self.valid { interval.max(RETRY) } else { RETRY })),
+            _ => Some(Instant(0)),
+        }
+    }
+
+    /// Called at the deadline. Returns the size of the probe to send.
+    pub fn advance(&mut self, now: Instant) -> Option<u32> {
+        let search = self.search.get_or_insert(Search::new(self.mtu, false));
+        search.lost += u32::from(search.sent.is_some());
+        if search.lost >= if search.size == self.minimum { ATTEMPTS_AT_MINIMUM } else { ATTEMPTS } {
+            // If the MTU in use failed, the new search tries it once more: the cause may be congestion.
+            if search.good > 0 {
+                search.bad = search.size;
+            }
+            self.next_size(now);
+        }
+        let search = self.search.as_mut()?;
+        search.sent = Some(now);
+        Some(search.size)
+    }
+
+    pub fn on_reply(&mut self, size: u32, now: Instant) {
+        let Some(search) = self.search.as_mut().filter(|search| search.size == size) else { return };
+        (search.good, self.valid) = (size, true);
+        match search.verifying {
+            true => self.search = None,
+            false => self.next_size(now),
+        }
+    }
+
+    /// The last probe exceeded the local route's MTU.
+    pub fn too_big(&mut self, route: u32, now: Instant) {
+        let Some(search) = self.search.as_mut().filter(|search| search.size > route) else { return };
+        (search.route, search.bad) = (route, route + 1);
+        search.good = search.good.min(route.max(self.minimum));
+        self.next_size(now);
+    }
+
+    fn next_size(&mut self, now: Instant) {
+        let Some(search @ Search { good, bad, route, .. }) = self.search.take() else { return };
+        let size = if good == 0 && search.size == self.minimum {
+            (self.valid, self.searched) = (false, Some(now));
+            return;
+        } else if good == 0 {
+            (self.mtu, self.measured) = (self.minimum, false);
+            self.minimum
+        } else if good + 1 >= bad {
+            (self.mtu, self.measured, self.searched) = (good, true, Some(now));
+            self.black_hole = (good < route && route < IP_MAX).then_some(route);
+            return;
+        } else if route < bad {
+            route
+        } else if good < ETHERNET && ETHERNET < bad {
+            ETHERNET
+        } else if good == ETHERNET || (self.measured && good == self.mtu) {
+            good + 1
+        } else {
+            good.midpoint(bad)
+        };
+        self.search = Some(Search { size, lost: 0, sent: None, verifying: false, ..search });
+    }
+}

@@ -1,0 +1,136 @@
+//! The engine's configuration.
+
+use std::net::IpAddr;
+
+use evensong_proto::ids::{LinkId, NodeId};
+
+use super::wire::HEADER_MAX;
+use super::LINKS_MAX;
+use crate::time::Span;
+
+/// The AES block, which is also the size of the IV.
+const BLOCK: usize = 16;
+
+/// Which links carry data (`totem.link_mode`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Policy {
+    /// The usable link with the highest priority; among equals, the lowest number.
+    #[default]
+    Passive,
+    /// All usable links at once.
+    Active,
+    /// The usable links in turn.
+    RoundRobin,
+}
+
+/// What encryption adds to a packet. The default is clear text.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Envelope {
+    /// Whether AES-CBC adds an IV and padding.
+    pub cipher: bool,
+    /// Bytes of the MAC.
+    pub tag: usize,
+}
+
+impl Envelope {
+    /// Bytes of the datagram for a packet of `plain` bytes.
+    pub fn sealed_len(self, plain: usize) -> usize {
+        self.tag + if self.cipher { (plain / BLOCK + 2) * BLOCK } else { plain }
+    }
+
+    /// The payload of one packet as libknet computes it, allowing for the largest header.
+    pub fn data_mtu(self, ip_mtu: u32, ipv6: bool) -> u32 {
+        let space = (ip_mtu as usize).saturating_sub(if ipv6 { 48 } else { 28 } + self.tag);
+        let plain = if self.cipher { (space / BLOCK * BLOCK).saturating_sub(BLOCK + 1) } else { space };
+        plain.saturating_sub(HEADER_MAX) as u32
+    }
+}
+
+/// Options of one link number, the same for all peers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LinkSettings {
+    /// 0 to 7.
+    pub number: LinkId,
+    /// `knet_link_priority`; higher is preferred.
+    pub priority: u8,
+    /// `knet_ping_interval`.
+    pub ping_interval: Span,
+    /// `knet_ping_timeout`.
+    pub ping_timeout: Span,
+    /// `knet_ping_precision`: samples in the mean latency.
+    pub ping_precision: u32,
+    /// `knet_pong_count`: the link comes up with the pong after these.
+    pub pong_count: u32,
+}
+
+impl LinkSettings {
+    /// corosync's defaults for an effective token timeout.
+    pub fn new(number: LinkId, token: Span) -> LinkSettings {
+        let (ping_interval, ping_timeout) = (Span(token.0 / 4), Span(token.0 / 2));
+        LinkSettings { number, priority: 1, ping_interval, ping_timeout, ping_precision: 2048, pong_count: 2 }
+    }
+}
+
+/// Another node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeerSettings {
+    /// 1 to 65535.
+    pub node: NodeId,
+    /// Its addresses by link number; `None` while a name is unresolved.
+    pub addresses: [Option<IpAddr>; LINKS_MAX],
+}
+
+/// Everything that a reload can change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settings {
+    /// `link_mode`.
+    pub policy: Policy,
+    /// The configured links.
+    pub links: Vec<LinkSettings>,
+    /// The other nodes.
+    pub peers: Vec<PeerSettings>,
+    /// `knet_pmtud_interval`.
+    pub pmtud_interval: Span,
+    /// `knet_mtu`: a fixed IP MTU instead of discovery.
+    pub mtu: Option<u32>,
+    /// `block_unlisted_ips`. Data must come from one of the sender's addresses in any case.
+    pub block_unlisted: bool,
+    /// The encryption used for sending.
+    pub envelope: Envelope,
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings {
+            policy: Policy::default(),
+            links: Vec::new(),
+            peers: Vec::new(),
+            pmtud_interval: Span::from_millis(30_000),
+            mtu: None,
+            block_unlisted: true,
+            envelope: Envelope::default(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn data_mtus_match_libknet() {
+        for (cipher, tag, mtus) in [
+            (false, 0, [522, 1446]),
+            (false, 20, [502, 1426]),
+            (true, 16, [485, 1413]),
+            (true, 20, [485, 1397]),
+            (true, 32, [469, 1397]),
+            (true, 64, [437, 1365]),
+        ] {
+            let envelope = Envelope { cipher, tag };
+            assert_eq!([576, 1500].map(|mtu| envelope.data_mtu(mtu, false)), mtus);
+            let largest = mtus[1] as usize + HEADER_MAX;
+            assert!(envelope.sealed_len(largest) <= 1472 && envelope.sealed_len(largest + 1) > 1472);
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Two engines joined by two links.
+
+use std::net::IpAddr;
+
+use bytes::Bytes;
+use evensong_proto::ids::{LinkId, NodeId};
+
+use super::*;
+use crate::run::Run;
+use crate::time::{Instant, Span};
+
+fn address(side: usize, link: u8) -> IpAddr {
+    IpAddr::from([10, 0, link, side as u8 + 1])
+}
+
+fn path(link: u8) -> Path {
+    Path { node: NodeId(2), link: LinkId(link) }
+}
+
+fn engine(side: usize, policy: Policy, now: Instant) -> Engine {
+    let links = [0, 1].map(|link| LinkSettings::new(LinkId(link), Span::from_millis(3000))).to_vec();
+    let addresses = std::array::from_fn(|link| Some(address(1 - side, link as u8)));
+    let peers = vec![PeerSettings { node: NodeId(2 - side as u32), addresses }];
+    Engine::new(NodeId(side as u32 + 1), Settings { policy, links, peers, ..Settings::default() }, now.0, now)
+}
+
+struct Pair {
+    engines: [Engine; 2],
+    /// The largest IP packet that each link carries; the interfaces have an MTU of 1500.
+    carries: [usize; 2],
+    now: Instant,
+    /// Control packets that node 2 sent.
+    captured: Vec<Control>,
+    delivered: Vec<Vec<u8>>,
+}
+
+impl Pair {
+    fn new(policy: Policy) -> Pair {
+        let engines = [0, 1].map(|side| engine(side, policy, Instant(0)));
+        let mut pair = Pair { engines, carries: [1500; 2], now: Instant(0), captured: vec![], delivered: vec![] };
+        pair.run(50);
+        pair
+    }
+
+    fn carry(&mut self, side: usize, link: LinkId, packet: &[u8]) {
+        if packet.len() + 28 <= self.carries[usize::from(link.0)] {
+            let frame = self.engines[1 - side].receive(link, address(side, link.0), packet, self.now).expect("valid");
+            self.delivered.extend(frame.map(|frame| frame.bytes.to_vec()));
+        }
+    }
+
+    fn run(&mut self, ms: usize) {
+        for side in (0..2).cycle().take(2 * ms) {
+            self.now = self.now.after(Span(500_000));
+            self.engines[side].tick(self.now);
+            assert!(self.engines[side].deadline() > Some(self.now), "the caller would spin");
+            while let Some(control) = self.engines[side].poll_control() {
+                match control.packet.len() + 28 > 1500 {
+                    true => self.engines[side].too_big(control.path, 1500, self.now),
+                    false => self.carry(side, control.path.link, &control.packet),
+                }
+                self.captured.extend((side == 1).then_some(control));
+            }
+        }
+    }
+
+    /// Sends from node 1, and returns the links used.
+    fn send(&mut self, to: u32, frame: &[u8]) -> Vec<u8> {
+        let mut paths = Vec::new();
+        let batch = self.engines[0].send(NodeId(to), Bytes::copy_from_slice(frame).into(), 0, self.now, &mut paths);
+        for (header, payload) in batch.iter().flat_map(Batch::packets) {
+            paths.iter().for_each(|path| self.carry(0, path.link, &[&header, payload].concat()));
+        }
+        paths.iter().map(|path| path.link.0).collect()
+    }
+
+    fn events(&mut self) -> Vec<Event> {
+        std::iter::from_fn(|| self.engines[0].poll_event()).collect()
+    }
+
+    fn connected(&self) -> Vec<bool> {
+        self.engines[0].links().map(|link| link.connected).collect()
+    }
+}
+
+#[test]
+fn each_policy_delivers_every_frame_once() {
+    let frames = [1, 1458, 1459, FRAME_MAX].map(|len| (0..len).map(|at| (at % 251) as u8).collect::<Vec<_>>());
+    for (policy, links) in
+        [(Policy::Passive, [0].repeat(4)), (Policy::Active, [0, 1].repeat(4)), (Policy::RoundRobin, [1, 0].repeat(2))]
+    {
+        let mut pair = Pair::new(policy);
+        assert_eq!((pair.engines[0].data_mtu(), pair.engines[0].datagram_payload()), (1446, Some(1458)));
+        assert_eq!(frames.iter().flat_map(|frame| pair.send(0, frame)).collect::<Vec<_>>(), links);
+        assert_eq!(pair.delivered, frames);
+        let [sent, received] = [0, 1].map(|side| pair.engines[side].stats().links[0].2.data);
+        assert_eq!((sent.tx_packets, sent.tx_bytes), (received.rx_packets, received.rx_bytes));
+    }
+}
+
+#[test]
+fn a_retransmitted_token_fails_over_long_before_the_ping_timeout() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.events();
+    pair.carries[0] = 0;
+    assert_eq!([pair.send(2, b"token"), pair.send(2, b"token")], [vec![0], vec![0, 1]]);
+    pair.run(70);
+    assert_eq!((pair.send(0, b"data"), pair.events()), (vec![0, 1], vec![]));
+    pair.run(1500);
+    assert_eq!(pair.events(), [Event::LinkDown(path(0)), Event::BestLink { path: path(1), priority: 1 }]);
+    pair.carries[0] = 1500;
+    pair.run(1400);
+    assert_eq!(pair.send(0, b"data"), [1], "knet_pong_count damps a redundant link");
+    pair.run(900);
+    assert_eq!(pair.send(0, b"data"), [0]);
+}
+
+#[test]
+fn a_silent_peer_is_sent_to_for_a_while() {
+    let mut pair = Pair::new(Policy::Active);
+    pair.carries = [0; 2];
+    pair.run(2000);
+    assert!(!pair.engines[0].is_reachable(NodeId(2)));
+    pair.carries = [20 + 28; 2];
+    pair.send(0, b"data");
+    assert_eq!(pair.delivered, [b"data"]);
+    pair.run(12_000);
+    assert_eq!(pair.send(0, b"data"), []);
+}
+
+#[test]
+fn a_new_black_hole_is_found_while_large_frames_are_sent() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.carries[0] = 1234;
+    pair.send(0, &[1; 5000]);
+    pair.run(1000);
+    pair.send(0, &[2; 5000]);
+    assert_eq!(pair.delivered, [[2; 5000]]);
+    pair.run(3000);
+    assert!(pair.events().contains(&Event::BlackHole { path: path(0), route: 1500, found: 1234 }));
+    assert_eq!(pair.engines[0].data_mtu(), 1234 - 54);
+    for (carries, connected) in [(300, false), (1500, true)] {
+        pair.carries[0] = carries;
+        pair.run(32_000);
+        assert_eq!((pair.connected(), pair.engines[0].data_mtu()), (vec![connected, true], 1446));
+    }
+}
+
+#[test]
+fn replayed_pongs_keep_no_link_up() {
+    let mut pair = Pair::new(Policy::Passive);
+    let captured = pair.captured.clone();
+    for _ in 0..20 {
+        pair.carries = [1500; 2];
+        captured.iter().for_each(|control| pair.carry(1, control.path.link, &control.packet));
+        pair.carries = [0; 2];
+        pair.run(100);
+    }
+    assert_eq!(pair.connected(), [false; 2]);
+}
+
+#[test]
+fn the_access_list_checks_node_link_and_address() {
+    let Pair { engines: [mut engine, _], captured, now, .. } = Pair::new(Policy::Passive);
+    let mut ping = captured[0].packet.clone();
+    assert_eq!(engine.receive(LinkId(1), address(1, 1), &ping, now), Err(Rejected::Link(LinkId(0))));
+    assert_eq!(engine.receive(LinkId(0), address(1, 1), &ping, now), Err(Rejected::Address(NodeId(2))));
+    ping[3] = 1;
+    assert_eq!(engine.receive(LinkId(0), address(1, 0), &ping, now), Err(Rejected::Node(NodeId(1))));
+    assert_eq!((engine.stats().dropped.unlisted, engine.poll_control()), (3, None));
+}
+
+#[test]
+fn frames_after_a_quick_restart_are_not_duplicates() {
+    let mut pair = Pair::new(Policy::Passive);
+    for start in 0..3 {
+        pair.send(0, &[start]);
+        pair.engines[0] = engine(0, Policy::Passive, pair.now);
+        pair.run(50);
+    }
+    assert_eq!(pair.delivered, [[0], [1], [2]]);
+}
+
+#[test]
+fn a_local_pause_takes_no_link_down() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.events();
+    pair.engines[0].recheck(pair.now);
+    pair.now = pair.now.after(Span::from_millis(2500));
+    pair.run(2000);
+    assert_eq!(pair.events(), []);
+}
+
+#[test]
+fn a_reload_keeps_the_remaining_links_up() {
+    let mut pair = Pair::new(Policy::Passive);
+    let mut settings = Settings { mtu: Some(1200), ..pair.engines[0].settings().clone() };
+    settings.links[1].priority = 9;
+    pair.engines[0].reconfigure(settings.clone(), pair.now);
+    assert_eq!((pair.send(0, b"a"), pair.engines[0].data_mtu()), (vec![1], 1146));
+    settings.links.pop();
+    pair.engines[0].reconfigure(settings, pair.now);
+    assert_eq!(pair.send(0, b"b"), [0]);
+    pair.engines[0].reconfigure(Settings::default(), pair.now);
+    assert_eq!(pair.engines[0].deadline(), None);
+}
+
+#[test]
+fn sequence_numbers_skip_zero() {
+    let mut pair = Pair::new(Policy::Passive);
+    let frames = Run::new(vec![0; 65_537].into(), 1);
+    let batch = pair.engines[0].send(NodeId(0), frames, 0, pair.now, &mut Vec::new()).expect("reachable");
+    assert!(batch.packets().map(|(header, _)| u16::from_be_bytes([header[6], header[7]])).eq((1..=65_535).chain(1..3)));
+}
