@@ -166,6 +166,25 @@ fn case_f07_one_report_tells_what_is_in_force_and_where_the_file_differs() {
     assert_eq!(shown["status"]["cluster"], "lab");
 }
 
+#[test]
+fn case_a12_a_report_hides_the_key() {
+    let Some(lab) = Lab::new(1) else { return };
+    let configure = |line: &str| {
+        let text = Config::default().transport("knet").totem(line).text(1);
+        lab.node(1).write("/etc/corosync/corosync.conf", text.replace("crypto_hash: none", "crypto_hash: sha256"));
+    };
+    let key = "s3cret".repeat(30);
+    configure(&format!("key: {key}"));
+    lab.start(&[1], Engine::Evensong);
+    for line in ["key: KEY", "key: newKEY"] {
+        configure(&line.replace("KEY", &key));
+        for command in ["report", "report --json"] {
+            let shown = evensong(&lab, command).run().stdout;
+            assert!(shown.contains("totem.crypto_hash") && !shown.contains("s3cret"), "{line}: {shown}");
+        }
+    }
+}
+
 /// A second instance on a machine, whose file names the port of the first.
 #[test]
 fn says_what_keeps_an_instance_from_reaching_others() {

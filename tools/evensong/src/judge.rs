@@ -1,5 +1,7 @@
 //! What is wrong, and what to do about it: in a few words, the worst first.
 
+use std::collections::BTreeMap;
+
 use evensong_command::output::status::{Client, Group, Node, Picture, Problem, Severity};
 
 /// Part of packets sent again from which on the network is to blame, and how many a second it takes.
@@ -94,9 +96,7 @@ fn forming(picture: &Picture) -> Option<Problem> {
 fn away(picture: &Picture) -> Option<Problem> {
     let away: Vec<&Node> = picture.nodes.iter().filter(|node| !node.member && node.speaks.is_none()).collect();
     let first = away.first()?;
-    let names: Vec<String> = away.iter().take(NAMED).map(|node| node.title()).collect();
-    let more = away.len() - names.len();
-    let names = names.join(", ") + &if more > 0 { format!(" and {more} more") } else { String::new() };
+    let names = names(&away);
     let (verb, daemon) = if away.len() == 1 { ("is", "its daemon") } else { ("are", "their daemons") };
     let since = if away.iter().any(|node| node.seen) { "offline" } else { "offline (never seen)" };
     let port = picture.ring.port;
@@ -106,7 +106,8 @@ fn away(picture: &Picture) -> Option<Problem> {
         )
     } else {
         let address = first.addresses.first().map_or("ADDRESS", String::as_str);
-        format!("Check {daemon}, `ping {address}`, and that UDP port {port} is open in both directions")
+        let key = if picture.ring.hash.is_some() { ". All nodes need the same key, cipher and hash" } else { "" };
+        format!("Check {daemon}, `ping {address}`, and that UDP port {port} is open in both directions{key}")
     };
     Some(warning(format!("{names} {verb} {since}"), advice))
 }
@@ -136,18 +137,29 @@ fn too_long(picture: &Picture) -> Option<Problem> {
     })
 }
 
-/// Links that are down although the node is there: the others carry on.
+/// Links to members that are down: one problem for each link number.
 fn links(picture: &Picture) -> Vec<Problem> {
-    let down = |node: &Node| {
-        let links = node.links.iter().filter(|link| node.member && !link.connected);
-        let problem = |link: u8| {
-            let address = node.addresses.get(usize::from(link)).map_or("its address", String::as_str);
-            let advice = format!("Check cables, switches and firewalls on the route to {address}");
-            warning(format!("Link {link} to {} is down; traffic uses the remaining links", node.title()), advice)
-        };
-        links.map(|link| problem(link.link)).collect::<Vec<_>>()
+    let mut down: BTreeMap<u8, (&str, Vec<&Node>)> = BTreeMap::new();
+    for node in picture.nodes.iter().filter(|node| node.member) {
+        for link in node.links.iter().filter(|link| !link.connected) {
+            down.entry(link.link).or_insert((&link.address, Vec::new())).1.push(node);
+        }
+    }
+    let problem = |(link, (address, nodes)): (u8, (&str, Vec<&Node>))| {
+        let redundant = nodes.iter().all(|node| node.links.iter().any(|link| link.connected));
+        let effect = if redundant { "; traffic uses the remaining links" } else { "" };
+        let advice = format!("Check cables, switches and firewalls on the route to {address}");
+        warning(format!("Link {link} to {} is down{effect}", names(&nodes)), advice)
     };
-    picture.nodes.iter().flat_map(down).collect()
+    down.into_iter().map(problem).collect()
+}
+
+fn names(nodes: &[&Node]) -> String {
+    let names = nodes.iter().take(NAMED).map(|node| node.title()).collect::<Vec<_>>().join(", ");
+    match nodes.len().saturating_sub(NAMED) {
+        0 => names,
+        more => format!("{names} and {more} more"),
+    }
 }
 
 fn versions(picture: &Picture) -> Option<Problem> {
@@ -246,7 +258,11 @@ pub mod tests {
             seen: true,
             votes: Some(1),
             addresses: vec![format!("192.0.2.{id}")],
-            links: if id == 1 { Vec::new() } else { vec![Link { link: 0, connected: true }] },
+            links: if id == 1 {
+                Vec::new()
+            } else {
+                vec![Link { connected: true, address: format!("192.0.2.{id}"), ..Link::default() }]
+            },
             config_version: 4,
             speaks: None,
             path_bytes: (id != 1).then_some(1500),
@@ -270,6 +286,7 @@ pub mod tests {
                 port: 5405,
                 packet_bytes: 1500,
                 window_bytes: 75_000,
+                ..Ring::default()
             },
             quorum: Quorum {
                 provider: Some("corosync_votequorum".to_owned()),
@@ -294,6 +311,21 @@ pub mod tests {
             counters: Counters::default(),
             ..Picture::default()
         }
+    }
+
+    /// The same over encrypted knet with links 0 and 2, of which link 2 is down.
+    pub fn link_down() -> Picture {
+        let mut picture = healthy();
+        let (cipher, hash) = (Some("aes256".to_owned()), Some("sha256".to_owned()));
+        picture.ring = Ring { transport: "knet".to_owned(), cipher, hash, ..picture.ring };
+        for node in &mut picture.nodes[1..] {
+            let address = format!("198.51.100.{}", node.node);
+            (node.links[0].latency_us, node.links[0].mtu) = (Some(250), Some(1397));
+            node.addresses.push(address.clone());
+            node.links.push(Link { link: 2, address, ..Link::default() });
+        }
+        picture.problems = problems(&picture);
+        picture
     }
 
     /// The same after two nodes have died.

@@ -8,7 +8,7 @@ use ratatui::crossterm::style::{Color, ContentStyle, Stylize};
 
 use crate::table::{self, Look, Table};
 
-/// Rows of groups and of clients that one screen has room for.
+/// Rows of links, groups and clients that one screen has room for.
 const ROWS: usize = 8;
 
 /// Whether text is coloured.
@@ -48,6 +48,10 @@ pub fn text(picture: &Picture, colours: Colours) -> String {
         let _infallible = writeln!(text, "{name:<10}{line}");
     }
     put(&mut text, &table::nodes(picture), 0, "", colours);
+    let mut links = table::links(picture);
+    let count = links.rows.len();
+    links.rows.truncate(ROWS);
+    put(&mut text, &links, count, "links", colours);
     let clients = &picture.clients;
     put(&mut text, &table::clients(clients.iter().take(ROWS)), clients.len(), "clients", colours);
     let groups = &picture.groups;
@@ -96,7 +100,7 @@ fn put(text: &mut String, table: &Table, all: usize, what: &str, colours: Colour
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::tests::{alone, healthy};
+    use crate::judge::tests::{alone, healthy, link_down};
 
     #[test]
     fn a_screen_says_it_all() {
@@ -123,6 +127,20 @@ attrd        3  node1 node2 node3
 ";
         assert_eq!(shown, expected);
         assert!(shown.lines().count() <= 24 && shown.lines().all(|line| line.len() <= 80));
+    }
+
+    #[test]
+    fn knet_links_and_encryption_are_shown() {
+        let shown = text(&link_down(), Colours::No);
+        for expected in [
+            "Cluster lab: degraded; 3 of 3 nodes online\n ! Link 2 to node2, node3 is down; traffic uses the remaining",
+            "on the route to 198.51.100.2\n",
+            "\nCrypto    encrypted (aes256), authenticated (sha256)\n",
+            "  192.0.2.2  198.51.100.2 DOWN\n",
+            "\n   2  node3  198.51.100.3  DOWN\n   0  node2  192.0.2.2     up     0.25 ms  1397\n",
+        ] {
+            assert!(shown.contains(expected), "{expected}\n{shown}");
+        }
     }
 
     #[test]

@@ -25,6 +25,8 @@ const DEFAULT_TRANSPORT: &str = "knet";
 const ALONE: &str = "none";
 /// Bytes of a packet when nothing is set.
 const DEFAULT_PACKET: u64 = 1500;
+/// Links per node.
+const LINKS_MAX: u8 = 8;
 /// UDP port when none is set.
 const DEFAULT_PORT: u64 = 5405;
 /// What services are called, by their numbers.
@@ -109,6 +111,12 @@ impl Source {
             _ => text("totem.transport")?.unwrap_or_else(|| DEFAULT_TRANSPORT.to_owned()),
         };
         let longer = if nodes.iter().any(Node::is_v6) { V6_MORE } else { 0 };
+        let secauth = text("totem.secauth")?.is_some_and(|value| value == "on");
+        let algorithm = |key, implied: &str| {
+            let name = text(key)?.or_else(|| secauth.then(|| implied.to_owned()));
+            Ok(name.filter(|name| name != "none" && transport == "knet"))
+        };
+        let (cipher, hash) = (algorithm("totem.crypto_cipher", "aes256")?, algorithm("totem.crypto_hash", "sha256")?);
         let mut picture = Picture {
             cluster: text("totem.cluster_name")?.unwrap_or_default(),
             node: own,
@@ -119,6 +127,8 @@ impl Source {
                 port: port.unwrap_or(DEFAULT_PORT),
                 packet_bytes: size.filter(|size| *size != 0).map_or(DEFAULT_PACKET, |size| size + longer),
                 window_bytes: number(&figures, "stats.window.bytes"),
+                cipher,
+                hash,
             },
             quorum: self.quorum(own, partition.quorate),
             nodes,
@@ -191,9 +201,11 @@ impl Source {
             let (Some(place), Some(id)) = (key.strip_suffix(".nodeid"), id.as_u64()) else { continue };
             let text =
                 |what: String| listed.get(&format!("{place}.{what}")).and_then(Value::as_text).map(str::to_owned);
-            let addresses = (0..u8::MAX).map_while(|link| text(format!("ring{link}_addr"))).collect();
+            let configured = |link| Some(Link { link, address: text(format!("ring{link}_addr"))?, ..Link::default() });
+            let links: Vec<Link> = (0..LINKS_MAX).filter_map(configured).collect();
+            let addresses = links.iter().map(|link| link.address.clone()).collect();
             let name = text("name".to_owned()).unwrap_or_default();
-            nodes.insert(id as u32, Node { name, addresses, ..Node::default() });
+            nodes.insert(id as u32, Node { name, addresses, links, ..Node::default() });
         }
         for id in members {
             nodes.entry(*id).or_default();
@@ -213,8 +225,10 @@ impl Source {
                 let addresses = self.cluster.addresses(*id).unwrap_or_default();
                 node.addresses = addresses.iter().map(ToString::to_string).collect();
             }
-            if !node.local {
-                node.links = self.links(*id);
+            if node.local {
+                node.links.clear();
+            } else {
+                self.measure_links(node, figures);
                 let address = node.addresses.first().and_then(|address| address.parse::<IpAddr>().ok());
                 // Where the file has a name, the daemon knows its address.
                 let known = || self.cluster.addresses(*id).ok()?.first().copied();
@@ -224,11 +238,19 @@ impl Source {
         nodes.into_values().collect()
     }
 
-    fn links(&self, id: u32) -> Vec<Link> {
-        let asked = self.cluster.cfg.ask(Request::NodeStatus { node: NodeId(id) });
-        let Ok(Some(ControlAnswer::Cfg(Answer::NodeStatus { links, .. }))) = asked else { return Vec::new() };
-        let enabled = links.into_iter().filter(|link| link.enabled);
-        enabled.map(|link| Link { link: link.number.0, connected: link.connected }).collect()
+    /// Adds the transport's state to a node's configured links.
+    fn measure_links(&self, node: &mut Node, figures: &Keys) {
+        let states = match self.cluster.cfg.ask(Request::NodeStatus { node: NodeId(node.node) }) {
+            Ok(Some(ControlAnswer::Cfg(Answer::NodeStatus { links, .. }))) => links,
+            _ => Vec::new(),
+        };
+        for link in &mut node.links {
+            let prefix = format!("stats.knet.node{}.link{}", node.node, link.link);
+            let value = |name: &str| number(figures, &format!("{prefix}.{name}"));
+            link.connected = states.iter().any(|state| state.number.0 == link.link && state.enabled && state.connected);
+            link.latency_us = (link.connected && value("latency_samples") > 0).then(|| value("latency_ave"));
+            link.mtu = Some(value("mtu")).filter(|mtu| *mtu > 0);
+        }
     }
 
     fn groups(&self) -> Result<Vec<Group>, Failure> {

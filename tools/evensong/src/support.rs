@@ -16,18 +16,23 @@ use evensong_proto::Value;
 use crate::source::Source;
 use crate::{exit_status, report, SAMPLE};
 
+/// The cluster's secret key, and what a report shows in its place.
+const SECRET: &str = "totem.key";
+const MASK: &str = "(hidden)";
+
 /// Asks and prints; the exit status is that of `status`.
 pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
     let mut source = Source::open()?;
     let picture = source.sample(SAMPLE)?;
-    let [config, figures] = source.keys()?;
+    let [mut config, figures] = source.keys()?;
     let mut map = Map::default();
     for (key, value) in &config {
         // It came out of such a map.
         let _fits = map.set(key, value.clone());
     }
     let in_force = figures.iter().find(|(key, _)| key == FILE_FIGURE).and_then(|(_, value)| value.as_text());
-    let compared = compare(file.or(in_force.map(Path::new)), &map);
+    let mut compared = compare(file.or(in_force.map(Path::new)), &map);
+    hide_secret(&mut config, &mut map, compared.as_mut().map_or(&mut [], |compared| &mut compared.changes));
     if as_json {
         print_json(&Report {
             status: &picture,
@@ -39,6 +44,20 @@ pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
         print(&text(&picture, compared.as_ref(), &map, &figures));
     }
     Ok(exit_status(&picture))
+}
+
+/// A daemon of release 0.1.0 has the secret key in its map.
+fn hide_secret(config: &mut [(String, Value)], map: &mut Map, changes: &mut [MapEdit]) {
+    map.refresh(SECRET, Value::text(MASK));
+    let in_file = changes.iter_mut().filter_map(|change| match change {
+        MapEdit::Set { key, value } => Some((key, value)),
+        _ => None,
+    });
+    for (key, value) in config.iter_mut().map(|(key, value)| (key, value)).chain(in_file) {
+        if key == SECRET {
+            *value = Value::text(MASK);
+        }
+    }
 }
 
 /// A key that the file would change, with what is in force and what the file says.
@@ -111,6 +130,19 @@ mod tests {
 
     use super::*;
     use crate::judge::tests::healthy;
+
+    #[test]
+    fn the_secret_key_is_hidden_everywhere() {
+        let (mut map, mut config) = (Map::default(), [(SECRET.to_owned(), Value::text("old s3cret"))]);
+        map.set(SECRET, config[0].1.clone()).expect("there is room");
+        let mut changes = vec![MapEdit::Set { key: SECRET.to_owned(), value: Value::text("new s3cret") }];
+        hide_secret(&mut config, &mut map, &mut changes);
+        let compared = Comparison { file: "c.conf".into(), problems: Vec::new(), good: true, changes };
+        let json = json!([as_object(&compared, &map), list(&config)]).to_string();
+        for shown in [text(&healthy(), Some(&compared), &map, &[]), json] {
+            assert!(shown.matches(MASK).count() == 3 && !shown.contains("s3cret"), "{shown}");
+        }
+    }
 
     #[test]
     fn differences_are_told_with_both_values() {

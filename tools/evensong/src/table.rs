@@ -1,6 +1,6 @@
 //! The tables that both commands show: what stands in them, and how wide.
 
-use evensong_command::output::status::{Client, Group, Node, Picture};
+use evensong_command::output::status::{Client, Group, Link, Node, Picture};
 
 /// How a row looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,18 +49,31 @@ pub fn nodes(picture: &Picture) -> Table {
             Node { seen: true, .. } => "offline",
             Node { .. } => "offline (never seen)",
         };
-        let broken = |link: usize| node.links.iter().any(|other| usize::from(other.link) == link && !other.connected);
-        let address = |(link, address): (usize, &String)| {
-            let down = if node.member && broken(link) { " DOWN" } else { "" };
-            format!("{address}{down}")
+        let address = |address: &String| {
+            let down = node.member && node.links.iter().any(|link| link.address == *address && !link.connected);
+            format!("{address}{}", if down { " DOWN" } else { "" })
         };
-        let addresses: Vec<String> = node.addresses.iter().enumerate().map(address).collect();
+        let addresses: Vec<String> = node.addresses.iter().map(address).collect();
         let is_bad = !node.member || node.links.iter().any(|link| !link.connected);
         let votes = node.votes.map(|votes| votes.to_string()).unwrap_or_default();
         let cells = vec![node.node.to_string(), node.name.clone(), state.to_owned(), votes, addresses.join("  ")];
         (if is_bad { Look::Bad } else { Look::Plain }, cells)
     };
     Table { head: &[" ID", "NODE", "STATE", " VOTES", "LINKS"], rows: picture.nodes.iter().map(row).collect() }
+}
+
+/// The knet links to other nodes, those that are down first. Other transports do not monitor links.
+pub fn links(picture: &Picture) -> Table {
+    let row = |node: &Node, link: &Link| {
+        let (look, state) = if link.connected { (Look::Plain, "up") } else { (Look::Bad, "DOWN") };
+        let latency = link.latency_us.map(|us| format!("{:.2} ms", us as f64 / 1000.0)).unwrap_or_default();
+        let mtu = link.mtu.map(|mtu| mtu.to_string()).unwrap_or_default();
+        (look, vec![link.link.to_string(), node.title(), link.address.clone(), state.to_owned(), latency, mtu])
+    };
+    let nodes = picture.nodes.iter().filter(|_| picture.ring.transport == "knet");
+    let mut rows: Vec<_> = nodes.flat_map(|node| node.links.iter().map(move |link| row(node, link))).collect();
+    rows.sort_by_key(|(look, _)| *look == Look::Plain);
+    Table { head: &[" LINK", "TO", "ADDRESS", "STATE", " LATENCY", " MTU"], rows }
 }
 
 /// Programs of this node.
@@ -140,6 +153,14 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
             _ => format!("{}, {}, token timeout {} ms{window}", ring.id, ring.transport, ring.token_timeout_ms),
         },
     ));
+    if ring.transport == "knet" {
+        let crypto = match (&ring.cipher, &ring.hash) {
+            (Some(cipher), Some(hash)) => format!("encrypted ({cipher}), authenticated ({hash})"),
+            (None, Some(hash)) => format!("not encrypted, authenticated ({hash})"),
+            (_, None) => "not encrypted, not authenticated".to_owned(),
+        };
+        lines.push(("Crypto", crypto));
+    }
     if let Some(rates) = &picture.rates {
         let [sent, delivered, packets_sent, packets_received, resent] = [
             rates.messages_sent,

@@ -56,6 +56,10 @@ pub struct Ring {
     pub packet_bytes: u64,
     /// Congestion window: the bytes that all nodes may send in one token rotation. 0 if the daemon reports none.
     pub window_bytes: u64,
+    /// The cipher that encrypts packets; null if there is none.
+    pub cipher: Option<String>,
+    /// The hash that authenticates packets; null if there is none.
+    pub hash: Option<String>,
 }
 
 /// Quorum state.
@@ -124,6 +128,12 @@ pub struct Link {
     pub link: u8,
     /// Whether the link is up.
     pub connected: bool,
+    /// The node's configured address on this link.
+    pub address: String,
+    /// Average ping latency in microseconds; null unless knet has measured it and the link is up.
+    pub latency_us: Option<u64>,
+    /// Payload bytes per packet; null unless knet has discovered the path MTU.
+    pub mtu: Option<u64>,
 }
 
 /// A process group.

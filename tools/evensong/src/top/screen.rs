@@ -23,7 +23,7 @@ const PROBLEM_LINES: usize = 6;
 const LIST_LEAST: u16 = 5;
 
 const HELP: &str = "
- Tab, p, g   switch between local clients (p) and process groups (g)
+ Tab         switch between clients (p), process groups (g) and knet links (l)
  s           change the sort order
  up, down    scroll (also page up, page down, home, end)
  space       pause or resume updates
@@ -52,6 +52,7 @@ pub enum Action {
 enum List {
     Programs,
     Groups,
+    Links,
 }
 
 /// The screen.
@@ -117,6 +118,8 @@ impl Screen {
             KeyCode::Char('q') | KeyCode::Esc => return Some(Action::End),
             KeyCode::Char('?' | 'h') => self.help = true,
             KeyCode::Tab if self.list == List::Programs => self.choose(List::Groups),
+            KeyCode::Tab if self.list == List::Groups && self.links() > 0 => self.choose(List::Links),
+            KeyCode::Char('l') if self.links() > 0 => self.choose(List::Links),
             KeyCode::Char('g') => self.choose(List::Groups),
             KeyCode::Tab | KeyCode::Char('p') => self.choose(List::Programs),
             KeyCode::Char('s') => (self.order, self.above) = (self.order + 1, 0),
@@ -136,6 +139,10 @@ impl Screen {
             _ => {}
         }
         None
+    }
+
+    fn links(&self) -> usize {
+        table::links(&self.picture).rows.len()
     }
 
     fn choose(&mut self, list: List) {
@@ -179,7 +186,7 @@ impl Screen {
         frame.render_widget(Paragraph::new(summary), areas[3]);
         frame.render_widget(Paragraph::new(nodes), areas[5]);
         self.draw_list(frame, areas[7]);
-        let keys = " q quit   Tab clients/groups   s sort   space pause   +/- interval   ? help";
+        let keys = " q quit   Tab next list   s sort   space pause   +/- interval   ? help";
         frame.render_widget(Line::from(keys).reversed(), areas[8]);
         if self.help {
             let area = area.intersection(Rect { x: 0, y: 1, width: 80, height: HELP.lines().count() as u16 + 1 });
@@ -267,6 +274,7 @@ impl Screen {
         };
         let (programs, groups) = (self.picture.clients.len(), self.picture.groups.len());
         let mut title = vec![tab(List::Programs, "Clients", programs), tab(List::Groups, "Groups", groups)];
+        title.extend(Some(self.links()).filter(|count| *count > 0).map(|count| tab(List::Links, "Links", count)));
         let last = (self.above + self.visible).min(rows.len());
         let part = if rows.len() > self.visible { format!("  {} to {last}", self.above + 1) } else { String::new() };
         title.push(Span::from(format!("  {order}{part}")));
@@ -284,6 +292,7 @@ impl Screen {
                 sort(&mut clients);
                 (table::clients(clients), name)
             }
+            List::Links => (table::links(&self.picture), "down first"),
             List::Groups => {
                 let mut groups: Vec<&Group> = self.picture.groups.iter().collect();
                 let (name, sort) = GROUP_ORDERS[self.order % GROUP_ORDERS.len()];
@@ -325,7 +334,7 @@ mod tests {
     use ratatui::Terminal;
 
     use super::*;
-    use crate::judge::tests::{alone, healthy};
+    use crate::judge::tests::{alone, healthy, link_down};
 
     fn shown(screen: &mut Screen, width: u16, height: u16) -> Vec<String> {
         let mut terminal = Terminal::new(TestBackend::new(width, height)).expect("memory");
@@ -360,6 +369,14 @@ mod tests {
         assert_eq!(lines[1], "! No quorum: 1 of 3 votes, 2 needed. Activity blocked");
         assert!(lines.iter().any(|line| line.contains("node3  offline")), "{lines:#?}");
         assert!(lines.iter().any(|line| line.starts_with("pacemaker-based")), "{lines:#?}");
+    }
+
+    #[test]
+    fn knet_links_have_their_own_list() {
+        let mut screen = Screen::new(link_down(), SECOND);
+        press(&mut screen, "l");
+        let text = shown(&mut screen, 80, 24).join("\n");
+        assert!(["degraded", "aes256", "Links 4", "0.25 ms  1397"].iter().all(|part| text.contains(part)), "{text}");
     }
 
     #[test]
