@@ -72,14 +72,16 @@ fn a_test_lists_every_problem_with_file_line_key_range_and_a_guess() {
 }
 
 #[test]
-fn a_file_that_lists_others_is_never_run_by_one_node_alone() {
+fn the_test_and_the_start_both_refuse_nozzle() {
     let node =
         |id: u8| format!("  node {{\n    name: node{id}\n    nodeid: {id}\n    ring0_addr: 127.0.0.{id}\n  }}\n");
     let text = format!("totem {{\n  version: 2\n  cluster_name: two\n}}\nnodelist {{\n{}{}}}\n", node(1), node(2));
-    let done = test(&text, &[]);
-    assert_eq!(done.code(), Some(8), "{}{}", done.stdout, done.stderr);
-    assert!(done.stderr.contains("evensong.conf:"), "{}", done.stderr);
-    assert!(done.stderr.contains("refuses to start"), "{}", done.stderr);
+    assert_eq!(test(&text, &["-t", "--strict"]).code(), Some(0));
+    for switches in [&["-t"][..], &[]] {
+        let done = test(&format!("nozzle {{\n  name: tap0\n}}\n{text}"), switches);
+        assert_eq!(done.code(), Some(8), "{}{}", done.stdout, done.stderr);
+        assert!(done.stderr.contains("conf:1: error: nozzle: nozzle devices are not supported"), "{}", done.stderr);
+    }
 }
 
 #[test]
