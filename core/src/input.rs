@@ -6,6 +6,7 @@ use evensong_proto::{coded, Request, Service, Value};
 
 use crate::config::NodeConfig;
 use crate::links::Link;
+use crate::output::CryptoPhase;
 use crate::run::Run;
 
 /// One input of `Node::handle`.
@@ -59,6 +60,10 @@ pub enum Input {
         /// `SO_SNDBUF`.
         send: u32,
     },
+    /// The largest frame that knet sends in one datagram, in bytes.
+    DatagramPayload(u32),
+    /// This node has reached a phase of a key rotation, which the other members must learn.
+    Crypto(CryptoPhase),
     /// The answer to `Output::Reload`: what the configuration says now; none: it has errors, which
     /// are in the log, and nothing changes.
     Reloaded(Option<Box<Reload>>),

@@ -185,6 +185,8 @@ impl Node {
                 self.each_service(|service, context| service.on_links(context));
             }
             Input::SocketBuffers { receive, send } => self.ring.set_socket_buffers(receive, send),
+            Input::DatagramPayload(bytes) => self.ring.set_datagram_payload(bytes),
+            Input::Crypto(phase) => self.each_service(|service, context| service.on_crypto(phase, context)),
             Input::Reloaded(reload) => self.on_reloaded(reload.map(|reload| *reload)),
             Input::Dumped { ticket, path } => {
                 self.control(|control, context| control.cmap_mut().dumped(ticket, path, context));

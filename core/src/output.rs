@@ -104,6 +104,8 @@ pub enum Output {
     },
     /// Read the configuration again; answered by `Input::Reloaded`.
     Reload,
+    /// All members have reached this phase of a key rotation.
+    Crypto(CryptoPhase),
     /// Open the files of the log again; answered by `Input::LogsReopened`.
     ReopenLogs {
         /// Comes back in the answer.
@@ -142,6 +144,15 @@ pub enum Output {
     Recover(Recovery),
     /// Something worth a log line.
     Log(Box<LogEvent>),
+}
+
+/// A node's progress in a key rotation. The values are those of the cfg service's `crypto_reconfig` message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CryptoPhase {
+    /// It accepts the new key.
+    Loaded = 1,
+    /// It sends with the new key.
+    Activated = 2,
 }
 
 /// What of the caller follows the configuration map while the node runs.

@@ -1,6 +1,6 @@
 //! What carrying out a node's outputs leaves for the event loop: nothing of it concerns clients.
 
-use evensong_core::output::{Follower, LogEvent, Reading, Recovery};
+use evensong_core::output::{CryptoPhase, Follower, LogEvent, Reading, Recovery};
 
 use crate::net::Outbox;
 
@@ -15,6 +15,8 @@ pub struct Effects {
     pub shutdown: Option<(&'static str, u8)>,
     /// The configuration is to be read again.
     pub reload: bool,
+    /// Phases of a key rotation that all members have reached.
+    pub crypto: Vec<CryptoPhase>,
     /// These follow the configuration map anew.
     pub followers: Vec<Follower>,
     /// Figures that are to be read for programs that track them.

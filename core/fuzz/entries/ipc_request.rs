@@ -220,6 +220,7 @@ impl Run {
                 | Output::Reload
                 | Output::ReopenLogs { .. }
                 | Output::Dump { .. }
+                | Output::Crypto(_)
                 | Output::TellState => {
                     panic!("only clients of cfg can ask for it")
                 }

@@ -306,8 +306,10 @@ impl Engine {
     }
 
     /// The largest frame that needs no fragmentation, leaving aside links whose MTU is still being discovered.
+    /// Ethernet is assumed until the first result. `None` without peers.
     pub fn datagram_payload(&self) -> Option<u32> {
-        self.measured_mtu.map(|mtu| mtu + SPARE)
+        let mtu = self.measured_mtu.unwrap_or_else(|| self.local.settings.envelope.data_mtu(1500, false));
+        (!self.hosts.is_empty()).then_some(mtu + SPARE)
     }
 
     /// The state of each link to each peer.

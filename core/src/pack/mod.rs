@@ -21,6 +21,7 @@ mod packer;
 pub(crate) use assembler::is_same;
 pub use assembler::{Assembler, Chain, Piece, ASSEMBLY_MAX};
 pub use batch::Batch;
+pub use blocks::Blocks;
 pub use packed::{check_mcast, Packed};
 pub use packer::{chain_payload, frames_for, next_step, Packer};
 

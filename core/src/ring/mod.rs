@@ -18,6 +18,7 @@ mod confchg;
 mod congestion;
 mod flow;
 mod forming;
+mod frame_size;
 mod gather;
 mod install;
 pub mod mutation;
@@ -47,6 +48,7 @@ use self::backoff::Backoff;
 use self::congestion::{Bounds, Congestion};
 use self::flow::Flow;
 use self::forming::Forming;
+use self::frame_size::FrameSize;
 use self::mutation::{Mutation, Switch};
 use self::notices::{Leaves, RetransmitLog};
 use self::operational::Content;
@@ -174,6 +176,7 @@ pub struct Ring<M> {
     sent: u32,
     /// All members of this ring are ours.
     all_ours: bool,
+    frame_size: FrameSize,
     /// If all members of this ring have congestion control: the frames per rotation that all can receive.
     adaptive: Option<u32>,
     /// Bytes of the receive and send buffers of this node's sockets.
@@ -228,6 +231,7 @@ impl<M> Ring<M> {
             change_assemblers: BTreeMap::new(),
             sent: 0,
             all_ours: false,
+            frame_size: FrameSize { configured: config.frame_size, datagram: None },
             adaptive: None,
             socket_buffers: (u32::MAX, u32::MAX),
             congestion: Congestion::new(Bounds::configured(config)),

@@ -3,9 +3,9 @@
 use super::congestion::{Bounds, Congestion};
 use super::timers::Timer;
 use super::{window, Ring};
-use crate::config::payload_limit;
-use crate::config::NodeConfig;
+use crate::config::{NodeConfig, ADAPTIVE_MAX};
 use crate::time::Instant;
+use crate::wire::frame::MCAST_HEADER;
 
 impl<M> Ring<M> {
     /// Takes over what may change at run time; ids may not. A lone node that gets others begins to look
@@ -21,10 +21,22 @@ impl<M> Ring<M> {
         self.timers.hasten(Timer::Hold, now.after(self.config.hold));
         self.honour_safe = config.honour_safe;
         self.always_frame = config.always_frame;
-        let limit = payload_limit(config);
+        self.frame_size.configured = config.frame_size;
+        self.resize_frames();
+    }
+
+    /// Sets the largest frame that the transport sends in one datagram.
+    pub fn set_datagram_payload(&mut self, bytes: u32) {
+        self.frame_size.datagram = Some(bytes);
+        self.resize_frames();
+    }
+
+    fn resize_frames(&mut self) {
+        let size = self.frame_size.on_ring(self.all_ours);
+        let limit = (size as usize).saturating_sub(2 * MCAST_HEADER);
         self.regular.set_limit(limit);
         self.change.set_limit(limit);
-        self.apply_bounds(Bounds { receivers: self.congestion.bounds().receivers, ..Bounds::configured(config) });
+        self.apply_bounds(Bounds { frame: size.into(), ..self.congestion.bounds() });
     }
 
     /// Sets the sizes that the kernel granted, in bytes. Other nodes learn of them with the next ring.
@@ -33,10 +45,11 @@ impl<M> Ring<M> {
         self.apply_bounds(self.congestion.bounds());
     }
 
-    /// The most frames per rotation that this node accepts.
+    /// The most frames per rotation that this node accepts on a ring of evensong nodes.
     pub fn receive_window(&self) -> u32 {
-        let buffered = self.congestion.bounds().frames_in(self.socket_buffers.0);
-        self.config.adaptive_max.0.min(buffered).min(window::WINDOW / 4)
+        let bounds = Bounds { frame: self.frame_size.on_ring(true).into(), ..self.congestion.bounds() };
+        let configured = self.frame_size.convert(self.config.adaptive_max.0, ADAPTIVE_MAX.0);
+        configured.min(bounds.frames_in(self.socket_buffers.0)).min(window::WINDOW / 4)
     }
 
     /// All members of this ring have congestion control; `window` is their lowest [`Ring::receive_window`].
@@ -56,11 +69,11 @@ impl<M> Ring<M> {
     /// Derives the bounds for the frame size and receivers of `path`.
     fn apply_bounds(&mut self, path: Bounds) {
         let (window, visit) = match self.adaptive {
-            Some(window) => (window, self.config.adaptive_max.1),
+            Some(window) => (window, self.frame_size.convert(self.config.adaptive_max.1, ADAPTIVE_MAX.1)),
             None => (self.config.window_size, self.config.max_messages),
         };
         self.congestion.set_bounds(Bounds {
-            window: window.min(self.receive_window()),
+            window: window.min(self.receive_window()).min(path.frames_in(self.socket_buffers.0)),
             visit: visit.min(path.frames_in(self.socket_buffers.1)),
             timeout: self.config.heartbeat.unwrap_or(self.config.token),
             ..path
@@ -72,10 +85,12 @@ impl<M> Ring<M> {
     /// a message that the change cut in two is begun anew, so that those who have joined get it too.
     /// That is possible as well if all were ours before: nobody else has its beginning.
     pub fn set_all_ours(&mut self, all: bool) {
+        if std::mem::replace(&mut self.all_ours, all) != all && self.frame_size.datagram.is_some() {
+            self.resize_frames();
+        }
         if all || self.regular.fills() {
             self.regular.restart();
         }
         self.regular.set_fills(all);
-        self.all_ours = all;
     }
 }

@@ -18,7 +18,7 @@ use crate::config::NodeConfig;
 use crate::input::{MapEdit, Reload};
 use crate::links::Link;
 use crate::map::{Change, Map};
-use crate::output::{LogEvent, LogLevel, Output};
+use crate::output::{CryptoPhase, LogEvent, LogLevel, Output};
 use crate::time::Instant;
 use crate::wire::service::{self as wire, Incoming};
 
@@ -231,6 +231,9 @@ pub trait ControlService: Any + Debug + Send {
 
     /// The daemon completed [`Output::ReopenLogs`].
     fn logs_reopened(&mut self, _ticket: u64, _done: bool, _context: &mut Context<'_>) {}
+
+    /// The transport has reached a phase of a key rotation.
+    fn on_crypto(&mut self, _phase: CryptoPhase, _context: &mut Context<'_>) {}
 
     /// A key of the configuration map has changed, whoever changed it.
     fn on_change(&mut self, _change: &Change, _context: &mut Context<'_>) {}

@@ -89,6 +89,16 @@ pub struct CompressionCounters {
     pub time: Timing,
 }
 
+impl CompressionCounters {
+    /// Counts one frame.
+    pub fn record(&mut self, original: usize, compressed: usize, nanos: u64) {
+        self.packets += 1;
+        self.original_bytes += original as u64;
+        self.size_bytes += compressed as u64;
+        self.time.record(nanos, 1);
+    }
+}
+
 /// Packets dropped on receipt, by cause. corosync has no such counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DropCounters {

@@ -119,6 +119,13 @@ impl FrameHeader {
     }
 }
 
+/// Whether a frame's target is `node` or all nodes. Only frames sent over knet have a reliable target.
+#[inline]
+pub fn is_addressed_to(frame: &[u8], node: NodeId) -> bool {
+    frame.get(HEADER - 4..HEADER) == Some(&[0; 4])
+        || FrameHeader::decode(frame).is_ok_and(|header| header.target == node)
+}
+
 /// Value of `encapsulated` in an ordinary multicast frame.
 pub const ORDINARY: u8 = 2;
 /// Value of `encapsulated` in a recovery copy: the payload is a whole frame of an earlier ring.

@@ -32,6 +32,11 @@ impl<S: Surroundings> EventLoop<S> {
         if std::mem::take(&mut self.outputs.effects.reload) {
             self.read_configuration();
         }
+        for phase in self.outputs.effects.crypto.drain(..) {
+            if let Some(network) = &mut self.network {
+                network.net.confirm_crypto(phase, Instant::now());
+            }
+        }
         for follower in self.outputs.effects.followers.drain(..) {
             match follower {
                 Follower::Log => self.around.follow_log(self.node.map()),
@@ -77,10 +82,17 @@ impl<S: Surroundings> EventLoop<S> {
     pub(super) fn read_configuration(&mut self) {
         match self.reading {
             Reading::None => {
-                self.reading = Reading::Once;
+                self.set_reading(Reading::Once);
                 self.errands.begin(Errand::Read(self.around.source(), config::in_force(self.node.map())));
             }
             Reading::Once | Reading::Again => self.reading = Reading::Again,
+        }
+    }
+
+    fn set_reading(&mut self, reading: Reading) {
+        self.reading = reading;
+        if let Some(network) = &mut self.network {
+            network.net.set_reloading(reading != Reading::None);
         }
     }
 
@@ -97,7 +109,7 @@ impl<S: Surroundings> EventLoop<S> {
                     self.read_configuration();
                 }
                 Done::Read(config) => {
-                    self.reading = Reading::None;
+                    self.set_reading(Reading::None);
                     let reload = config.and_then(|config| self.take_on(*config));
                     self.input(Input::Reloaded(reload));
                 }

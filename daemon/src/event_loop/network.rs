@@ -129,6 +129,8 @@ impl<S: Surroundings> EventLoop<S> {
                     self.input(Input::Map(vec![stats::foreign_protocol(node, protocol)]))
                 }
                 Event::Fault(reason) => self.input(Input::Map(vec![stats::network_fault(reason)])),
+                Event::DatagramPayload(bytes) => self.input(Input::DatagramPayload(bytes)),
+                Event::Crypto(phase) => self.input(Input::Crypto(phase)),
                 Event::Links(links) => {
                     // Sockets are bound when a link comes up.
                     if let Some(buffers) = self.network.as_ref().and_then(|network| network.net.socket_buffers()) {
@@ -139,6 +141,7 @@ impl<S: Surroundings> EventLoop<S> {
                     self.input(Input::Links(links));
                 }
             }
+            self.ipc.clients.flush();
         }
     }
 }

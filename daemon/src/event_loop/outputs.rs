@@ -70,6 +70,7 @@ impl Outputs {
                 Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),
                 Output::Shutdown { reason, status } => effects.shutdown = Some((reason, status)),
                 Output::Reload => effects.reload = true,
+                Output::Crypto(phase) => effects.crypto.push(phase),
                 Output::Follow(follower) => effects.followers.push(follower),
                 Output::ReadFigure { key } => effects.figures.push(key),
                 Output::ClearFigures(cleared) => {

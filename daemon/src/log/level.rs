@@ -101,11 +101,13 @@ pub enum Subsystem {
     Mon,
     /// The watchdog.
     Wd,
+    /// The links of the knet transport.
+    Knet,
 }
 
 impl Subsystem {
     /// All of them, in the order of their numbers.
-    pub const ALL: [Subsystem; 14] = [
+    pub const ALL: [Subsystem; 15] = [
         Subsystem::Main,
         Subsystem::Config,
         Subsystem::Totem,
@@ -120,6 +122,7 @@ impl Subsystem {
         Subsystem::Pload,
         Subsystem::Mon,
         Subsystem::Wd,
+        Subsystem::Knet,
     ];
 
     /// The name in log lines and in `logger_subsys { subsys: NAME }`.
@@ -139,6 +142,7 @@ impl Subsystem {
             Subsystem::Pload => "PLOAD",
             Subsystem::Mon => "MON",
             Subsystem::Wd => "WD",
+            Subsystem::Knet => "KNET",
         }
     }
 }

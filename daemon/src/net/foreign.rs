@@ -9,6 +9,7 @@ const KNET_TYPES: [u8; 6] = [0x00, 0x01, 0x81, 0x82, 0x83, 0x84];
 /// four bytes before them.
 const ENDIAN: [[u8; 2]; 2] = [[0x22, 0xff], [0xff, 0x22]];
 const ENDIAN_AT: [usize; 2] = [2, 6];
+const UNKNOWN: &str = "something unknown, or encrypted";
 
 /// What a datagram is, if it is no frame of the ring.
 pub fn foreign(frame: &[u8]) -> Option<&'static str> {
@@ -24,8 +25,17 @@ pub fn foreign(frame: &[u8]) -> Option<&'static str> {
     } else if ENDIAN_AT.iter().any(is_old) {
         "the protocol of corosync 1 and 2"
     } else {
-        "something unknown, or encrypted"
+        UNKNOWN
     })
+}
+
+/// The protocol of a datagram that knet rejected, if it is a known one.
+pub fn foreign_to_knet(datagram: &[u8]) -> Option<&'static str> {
+    match foreign(datagram) {
+        None if datagram.len() >= OURS[0].len() => Some("udp or udpu"),
+        None | Some("knet" | UNKNOWN) => None,
+        known => known,
+    }
 }
 
 #[cfg(test)]

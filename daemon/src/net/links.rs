@@ -10,8 +10,8 @@ use super::TransportKind;
 /// Largest packet to oneself, as knet tells it.
 const LOOPBACK_MTU: u32 = 65_535;
 
-/// One node on one link. Only knet tells how each link is, and from where to where it leads; this
-/// build knows it for a node that is alone.
+/// One node on one link. Only knet tells how each link is, and from where to where it leads;
+/// with knet, `node` is the local node.
 pub fn one(node: NodeId, number: u8, address: Option<IpAddr>, enabled: bool, transport: TransportKind) -> Link {
     let link = Link { node, number: LinkId(number), address, enabled, ..Link::default() };
     match transport {

@@ -1,6 +1,6 @@
 //! Frames to and from other nodes.
 //!
-//! The event loop sees only [`Transport`]; `udp` implements it for udp and udpu. The other modules are
+//! The event loop sees only [`Transport`]; `udp` implements it for udp and udpu, and `knet` for knet. The rest is
 //! shared between transports: sockets with GSO and GRO (`port`), send queues (`sender`), receive buffers
 //! (`buffers`), the resolver (`names`), the interface watch (`interface`) and protocol detection (`foreign`).
 
@@ -11,8 +11,10 @@ pub mod knet;
 pub mod links;
 mod names;
 mod outbox;
+mod peers;
 mod plan;
 mod port;
+mod reports;
 mod sender;
 mod stats;
 mod transport;
@@ -32,6 +34,6 @@ pub use transport::{Event, SocketBuffers, Transport};
 pub fn open(node: NodeId, config: NetConfig, now: Instant) -> io::Result<Box<dyn Transport>> {
     match config.transport {
         TransportKind::Udp | TransportKind::Udpu => Ok(Box::new(udp::Udp::new(node, config, now)?)),
-        TransportKind::Knet => Err(io::Error::new(io::ErrorKind::Unsupported, "knet is not supported between nodes")),
+        TransportKind::Knet => Ok(Box::new(knet::Knet::new(node, config, now)?)),
     }
 }

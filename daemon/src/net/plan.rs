@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
+pub use evensong_core::knet::Policy as LinkMode;
 use evensong_proto::ids::NodeId;
 
 use super::knet::compress::Compression;
@@ -88,17 +89,6 @@ pub struct NetConfig {
     pub dscp: u8,
     /// The knet settings. They have no links with other transports.
     pub knet: KnetConfig,
-}
-
-/// How knet chooses among the usable links to a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LinkMode {
-    /// The link with the highest priority.
-    Passive,
-    /// All links at once.
-    Active,
-    /// Each link in turn.
-    RoundRobin,
 }
 
 /// The settings of the knet transport.

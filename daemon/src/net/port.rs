@@ -3,7 +3,7 @@
 //! Several frames of one size leave in one call, and the kernel cuts them (`UDP_SEGMENT`);
 //! what it merged on the way in comes back in one buffer with the size to cut it at
 //! (`UDP_GRO`). Where the kernel, the device or the size of a frame does not allow it, frames
-//! go one by one, and which size was refused is remembered for the life of the socket.
+//! go one by one, and which size was refused is remembered.
 
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
@@ -22,21 +22,21 @@ use super::transport::SocketBuffers;
 use crate::sys::socket::set_option;
 
 /// What the original asks for: room for 16 of its largest packets.
-const SOCKET_BUFFER: usize = 16 * 136_192;
+pub const SOCKET_BUFFER: usize = 16 * 136_192;
 /// `TC_PRIO_INTERACTIVE`.
 const PRIORITY: u32 = 6;
 /// Most frames of a run (the kernel's limit, before it was raised).
 const RUN_FRAMES: usize = 64;
 /// Most bytes of a run: what fits an IPv6 datagram, and an IPv4 one with it.
-const RUN_BYTES: usize = 65_487;
+pub const RUN_BYTES: usize = 65_487;
 
 /// A warning if the kernel granted less than was requested. It reports twice the size that it accepted.
-pub fn capped_buffers(granted: SocketBuffers) -> Option<String> {
+pub fn capped_buffers(granted: SocketBuffers, requested: usize) -> Option<String> {
     let (receive, send) = (granted.receive / 2, granted.send / 2);
-    (receive.min(send) < SOCKET_BUFFER).then(|| {
+    (receive.min(send) < requested).then(|| {
         format!(
             "Socket buffers are capped at {receive} bytes (receive) and {send} bytes (send), which limits the ring's \
-             window. Raise net.core.rmem_max and net.core.wmem_max to {SOCKET_BUFFER}, or grant CAP_NET_ADMIN"
+             window. Raise net.core.rmem_max and net.core.wmem_max to {requested}, or grant CAP_NET_ADMIN"
         )
     })
 }
@@ -92,16 +92,34 @@ impl Port {
             // A kernel that does not know the option does not merge either.
             let _off = set_option(&socket, libc::SOL_UDP, libc::UDP_GRO, 0);
         }
-        // The limit of the system binds only those without the privilege.
-        if setsockopt(&socket, RcvBufForce, &SOCKET_BUFFER).is_err() {
-            socket.set_recv_buffer_size(SOCKET_BUFFER)?;
-        }
-        if setsockopt(&socket, SndBufForce, &SOCKET_BUFFER).is_err() {
-            socket.set_send_buffer_size(SOCKET_BUFFER)?;
-        }
         socket.set_priority(PRIORITY)?;
         let segment_max = if offload && state.max_gso_segments() > 1 { usize::from(u16::MAX) } else { 0 };
-        Ok(Port { socket, state, segment_max })
+        let port = Port { socket, state, segment_max };
+        port.set_buffers(SOCKET_BUFFER)?;
+        Ok(port)
+    }
+
+    /// Requests send and receive buffers of `bytes` each. The system's limit binds only unprivileged processes.
+    pub fn set_buffers(&self, bytes: usize) -> io::Result<()> {
+        setsockopt(&self.socket, RcvBufForce, &bytes).or_else(|_| self.socket.set_recv_buffer_size(bytes))?;
+        setsockopt(&self.socket, SndBufForce, &bytes).or_else(|_| self.socket.set_send_buffer_size(bytes))
+    }
+
+    /// Sets the DSCP of outgoing packets.
+    pub fn set_dscp(&self, dscp: u8) -> io::Result<()> {
+        match self.socket.domain()? {
+            Domain::IPV4 => self.socket.set_tos_v4(u32::from(dscp) << 2)?,
+            _ => self.socket.set_tclass_v6(u32::from(dscp) << 2)?,
+        }
+        // IP_TOS overwrites the priority.
+        self.socket.set_priority(PRIORITY)
+    }
+
+    /// Forgets which segment sizes the kernel refused.
+    pub fn retry_offload(&mut self) {
+        if self.segment_max > 0 {
+            self.segment_max = u16::MAX.into();
+        }
     }
 
     /// Keeps what comes to a socket that only sends from taking memory.
@@ -143,6 +161,17 @@ impl Port {
             }
         }
         count == BATCH_SIZE
+    }
+
+    /// Reads one batch, and lends `each` the source, bytes and datagram size of every buffer. True: there may be more.
+    pub fn read(&self, buffers: &mut Buffers, mut each: impl FnMut(SocketAddr, &[u8], usize)) -> io::Result<bool> {
+        let (mut batch, mut metas) = (buffers.batch(), [RecvMeta::default(); BATCH_SIZE]);
+        let count = match self.state.recv(UdpSockRef::from(&self.socket), &mut batch, &mut metas) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
+            result => result?,
+        };
+        metas[..count].iter().zip(&batch).for_each(|(meta, buffer)| each(meta.addr, &buffer[..meta.len], meta.stride));
+        Ok(count == BATCH_SIZE)
     }
 
     /// Sends frames in order; returns what is left because the socket's queue is full.

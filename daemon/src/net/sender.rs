@@ -27,6 +27,11 @@ impl Sender {
         Sender { port, waiting: VecDeque::new(), bytes: 0 }
     }
 
+    /// See [`Port::retry_offload`].
+    pub fn retry_offload(&mut self) {
+        self.port.retry_offload();
+    }
+
     /// Whether frames wait.
     pub fn waits(&self) -> bool {
         !self.waiting.is_empty()

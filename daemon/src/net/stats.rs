@@ -30,6 +30,11 @@ pub struct Stats {
 }
 
 impl Stats {
+    /// Frames not sent for any reason.
+    pub fn all_lost(&self) -> u64 {
+        self.lost_full + self.lost_unreachable + self.lost_other
+    }
+
     /// Counts `frames` that were lost.
     pub fn lost(&mut self, errno: Errno, frames: usize) {
         let counter = match errno {

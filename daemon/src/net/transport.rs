@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use evensong_core::links::Link;
 use evensong_core::map::Map;
-use evensong_core::output::LogLevel;
+use evensong_core::output::{CryptoPhase, LogLevel};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
 use evensong_proto::ids::NodeId;
@@ -42,6 +42,12 @@ pub trait Transport: AsFd + Debug + Send {
 
     /// Applies a reloaded configuration of the same kind of transport. On error the old one stays active.
     fn reconfigure(&mut self, config: NetConfig, now: Instant) -> io::Result<()>;
+
+    /// Whether the configuration, and with it perhaps a new key, is being read.
+    fn set_reloading(&mut self, _reloading: bool) {}
+
+    /// All members have reached a phase of a key rotation.
+    fn confirm_crypto(&mut self, _phase: CryptoPhase, _now: Instant) {}
 
     /// Applies the settings that clients can change through cmap.
     fn apply_map(&mut self, map: &Map);
@@ -98,4 +104,8 @@ pub enum Event {
     Fault(Option<String>),
     /// The new state of all links of all nodes, the local one included.
     Links(Vec<Link>),
+    /// The preferred frame size of a transport that fragments larger frames.
+    DatagramPayload(u32),
+    /// This node has reached a phase of a key rotation.
+    Crypto(CryptoPhase),
 }

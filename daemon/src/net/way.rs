@@ -1,6 +1,6 @@
 //! What the kernel knows of the way to another node. Nothing is sent for it.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use crate::sys::socket::option;
 
@@ -9,11 +9,15 @@ const PORT: u16 = 5405;
 
 /// The longest packet, with all its headers, that arrives there in one piece.
 pub fn longest_packet(address: IpAddr) -> Option<u32> {
-    let (from, level, name) = match address {
-        IpAddr::V4(_) => (IpAddr::V4(Ipv4Addr::UNSPECIFIED), libc::IPPROTO_IP, libc::IP_MTU),
-        IpAddr::V6(_) => (IpAddr::V6(Ipv6Addr::UNSPECIFIED), libc::IPPROTO_IPV6, libc::IPV6_MTU),
-    };
-    let socket = UdpSocket::bind((from, 0)).ok()?;
-    socket.connect((address, PORT)).ok()?;
+    let any = if address.is_ipv4() { IpAddr::V4(Ipv4Addr::UNSPECIFIED) } else { IpAddr::V6(Ipv6Addr::UNSPECIFIED) };
+    route_mtu((any, 0).into(), (address, PORT).into())
+}
+
+/// The same from a given local address.
+pub fn route_mtu(from: SocketAddr, to: SocketAddr) -> Option<u32> {
+    let (level, name) =
+        if to.is_ipv4() { (libc::IPPROTO_IP, libc::IP_MTU) } else { (libc::IPPROTO_IPV6, libc::IPV6_MTU) };
+    let socket = UdpSocket::bind(from).ok()?;
+    socket.connect(to).ok()?;
     option(&socket, level, name).ok()?.try_into().ok()
 }

@@ -546,6 +546,7 @@ impl World {
             | Output::Reload
             | Output::ReopenLogs { .. }
             | Output::Dump { .. }
+            | Output::Crypto(_)
             | Output::TellState
             | Output::Measure(_)
             | Output::Recover(_)

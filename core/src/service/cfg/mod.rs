@@ -8,6 +8,8 @@ mod status;
 mod vote;
 pub mod wire;
 
+use std::collections::BTreeSet;
+
 use vote::{Verdict, Vote};
 pub use wire::CfgExec;
 
@@ -21,7 +23,7 @@ use super::clients::Clients;
 use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::input::Reload;
 use crate::map::{RELOADING, RELOAD_STATUS};
-use crate::output::{LogLevel, Output};
+use crate::output::{CryptoPhase, LogLevel, Output};
 use crate::time::{Instant, Span};
 use crate::wire::service::Incoming;
 
@@ -50,6 +52,8 @@ pub struct Cfg {
     reading: Option<Vec<u64>>,
     /// The one after it: the file may have changed since that began.
     next: Option<Vec<u64>>,
+    /// The members that have announced each phase of the current key rotation.
+    crypto_phases: [BTreeSet<NodeId>; 2],
 }
 
 impl Cfg {
@@ -171,9 +175,22 @@ impl Cfg {
         }
     }
 
+    /// Tells the transport once all members have announced a phase.
+    fn count_crypto_phase(&mut self, from: NodeId, number: u32, context: &mut Context<'_>) {
+        let mut phases = [CryptoPhase::Loaded, CryptoPhase::Activated].into_iter().zip(&mut self.crypto_phases);
+        let Some((phase, nodes)) = phases.find(|(phase, _)| *phase as u32 == number) else { return };
+        nodes.insert(from);
+        nodes.retain(|node| context.members.contains(node));
+        if nodes.len() == context.members.len() {
+            nodes.clear();
+            context.outputs.push_back(Output::Crypto(phase));
+        }
+    }
+
     /// All nodes read their configuration again; for this one `ticket` waits.
     fn reload(&mut self, from: NodeId, ticket: Option<u64>, context: &mut Context<'_>) {
         context.log(LogLevel::Notice, LOG, format!("Config reload requested by node {}", from.0));
+        self.crypto_phases = Default::default();
         if self.reading.is_some() {
             self.next.get_or_insert_default().extend(ticket);
             return;
@@ -231,6 +248,10 @@ impl ControlService for Cfg {
         }
     }
 
+    fn on_crypto(&mut self, phase: CryptoPhase, context: &mut Context<'_>) {
+        send(&CfgExec::Keys { phase: phase as u32 }, context);
+    }
+
     fn logs_reopened(&mut self, ticket: u64, done: bool, context: &mut Context<'_>) {
         self.redeem(ticket, if done { Status::Ok } else { Status::Library }, context);
     }
@@ -275,8 +296,8 @@ impl ControlService for Cfg {
             CfgExec::Reload { node, ticket } => {
                 self.reload(origin, (*node == own && origin == own).then_some(*ticket), context);
             }
-            // Only the sender has something to do, and only if its transport has keys.
             CfgExec::Keys { phase } => {
+                self.count_crypto_phase(origin, *phase, context);
                 context.log(
                     LogLevel::Debug,
                     LOG,

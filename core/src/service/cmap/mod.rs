@@ -219,7 +219,7 @@ impl ControlService for Cmap {
         let key = change.key.as_str();
         self.changed[0] |= settings::concerns(key);
         self.changed[1] |= key.starts_with("logging.");
-        self.changed[2] |= ["totem.block_unlisted_ips", "totem.downcheck"].contains(&key);
+        self.changed[2] |= key.starts_with("totem.");
         self.changed[3] |= key.starts_with("quorum.");
         if key == FORM_ANEW && change.new.as_ref().and_then(Value::as_text) != Some("no") {
             // Fails only when the map is full.

@@ -1,4 +1,19 @@
-//! The knet transport.
+//! The knet transport: sockets, keys and compression around the protocol engine of the core.
+//!
+//! Outgoing frames pass `transport`, the engine and `transmit`; incoming datagrams pass `receive` and the engine.
+//! `sockets` binds the links, `rotation` changes keys, `settings` translates the configuration, and `messages`
+//! words the log lines.
 
 pub mod compress;
 pub mod crypto;
+mod messages;
+mod receive;
+mod rotation;
+mod settings;
+mod sockets;
+#[cfg(test)]
+mod tests;
+mod transmit;
+mod transport;
+
+pub(super) use transport::Knet;

@@ -1,10 +1,8 @@
 //! The udp (multicast) and udpu (unicast) transports: one link, one frame per datagram.
 
-mod peers;
 mod ports;
-mod reports;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::io;
 use std::net::IpAddr;
@@ -20,15 +18,15 @@ use evensong_proto::Value;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
-use self::peers::Peers;
 use self::ports::Ports;
-use self::reports::Reports;
 use crate::net::buffers::Buffers;
 use crate::net::interface::{self, Watch};
 use crate::net::names::Names;
 use crate::net::outbox::{count, Outbox};
+use crate::net::peers::{self, Peers};
 use crate::net::plan::{NetConfig, TransportKind};
-use crate::net::port::Destination;
+use crate::net::port::{capped_buffers, Destination, SOCKET_BUFFER};
+use crate::net::reports::Reports;
 use crate::net::stats::Stats;
 use crate::net::{foreign, links, Event, SocketBuffers, Transport};
 
@@ -306,7 +304,7 @@ impl Udp {
                 }
                 self.reports.clear_fault();
                 self.ports = Some(ports);
-                if let Some(text) = self.socket_buffers().and_then(super::port::capped_buffers) {
+                if let Some(text) = self.socket_buffers().and_then(|granted| capped_buffers(granted, SOCKET_BUFFER)) {
                     self.reports.log(LogLevel::Warning, text);
                 }
                 self.index = index;

@@ -40,6 +40,8 @@ pub enum Ports {
         from: SocketAddr,
         /// Whether runs of frames may be cut by the kernel.
         offload: bool,
+        /// The DSCP of outgoing packets.
+        dscp: u8,
     },
     /// Multicast.
     Udp {
@@ -62,7 +64,7 @@ impl Ports {
             let socket = Port::unbound(own)?;
             socket.bind(&at(config.port).into())?;
             let (main, offload) = (Port::new(socket, config.offload)?, config.offload);
-            return Ok(Ports::Udpu { main, to: BTreeMap::new(), from: at(0), offload });
+            return Ok(Ports::Udpu { main, to: BTreeMap::new(), from: at(0), offload, dscp: config.dscp });
         }
         let Some(group) = config.group(own) else {
             return Err(io::Error::other("broadcast requires IPv4"));
@@ -77,10 +79,12 @@ impl Ports {
         // Below port 1 is any.
         send.bind(&at(config.port - 1).into())?;
         sends(&send, config, own, index)?;
+        let send = Port::new(send, config.offload)?;
+        send.set_dscp(config.dscp)?;
         Ok(Ports::Udp {
             group: Port::new(hear, config.offload)?,
             token: Port::new(token, config.offload)?,
-            send: Sender::new(Port::new(send, config.offload)?),
+            send: Sender::new(send),
             to: Destination::new(socket_address(group, config.port, index)),
         })
     }
@@ -88,13 +92,14 @@ impl Ports {
     /// The socket that sends to a node.
     pub fn sender(&mut self, node: NodeId) -> io::Result<&mut Sender> {
         match self {
-            Ports::Udpu { to, from, offload, .. } => match to.entry(node) {
+            Ports::Udpu { to, from, offload, dscp, .. } => match to.entry(node) {
                 Entry::Occupied(known) => Ok(known.into_mut()),
                 Entry::Vacant(place) => {
                     let socket = Port::unbound(from.ip())?;
                     socket.bind(&(*from).into())?;
                     let port = Port::new(socket, *offload)?;
                     port.is_not_read()?;
+                    port.set_dscp(*dscp)?;
                     Ok(place.insert(Sender::new(port)))
                 }
             },

@@ -48,7 +48,7 @@ fn start(config: NetConfig) -> Udp {
 
 /// A port for a test alone, below those that the kernel gives to sockets of other tests. It is not tried out: a process
 /// that another test starts at that moment would have the socket for a while.
-fn free_port() -> u16 {
+pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = std::process::id() as u16 % 64 * 256;
     10_000 + (first + NEXT.fetch_add(1, Ordering::Relaxed)) % 16_384
@@ -496,7 +496,7 @@ fn nodes_that_are_off_do_not_hold_up_the_others() {
 
 #[test]
 fn capped_socket_buffers_are_reported_with_the_remedy() {
-    let warning = |receive, send| crate::net::port::capped_buffers(SocketBuffers { receive, send });
+    let warning = |receive, send| capped_buffers(SocketBuffers { receive, send }, SOCKET_BUFFER);
     assert_eq!(warning(4_358_144, 4_358_144), None);
     let text = warning(425_984, 4_358_144).expect("the receive buffer is capped");
     assert!(text.contains("212992 bytes (receive)") && text.contains("wmem_max to 2179072"), "{text}");

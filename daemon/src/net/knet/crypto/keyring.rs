@@ -62,6 +62,12 @@ impl Keyring {
         self.accepted().all(Sealer::is_clear)
     }
 
+    /// Whether a valid datagram shows that its sender has switched to the loaded key.
+    pub fn is_sealed_with_next(&self, datagram: &[u8]) -> bool {
+        let opens = |key: &Sealer| key.envelope().is_some_and(|key| key.open(datagram, &mut BytesMut::new()).is_ok());
+        self.next.as_ref().is_some_and(|next| if next.is_clear() { !self.accepted().any(opens) } else { opens(next) })
+    }
+
     fn accepted(&self) -> impl Iterator<Item = &Sealer> {
         std::iter::once(&self.active).chain(&self.next).chain(&self.previous)
     }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use evensong_proto::ids::NodeId;
 
-use crate::net::plan::{IpVersion, NetConfig};
+use crate::net::plan::{IpVersion, NetConfig, Peer};
 use crate::net::port::socket_address;
 use crate::net::port::Destination;
 
@@ -35,6 +35,11 @@ pub struct Peers {
 impl Peers {
     /// Addresses are known at once, names are not.
     pub fn new(config: &NetConfig) -> Peers {
+        Peers::of_link(&config.own, &config.peers, config.ip_version)
+    }
+
+    /// The same for one of several links.
+    pub fn of_link(own: &str, peers: &[Peer], ip_version: IpVersion) -> Peers {
         let listed = |node: NodeId, host: &str| Listed {
             node,
             host: host.to_owned(),
@@ -43,15 +48,19 @@ impl Peers {
             trouble: String::new(),
         };
         Peers {
-            own: listed(NodeId(0), &config.own),
-            list: config.peers.iter().map(|peer| listed(peer.node, &peer.host)).collect(),
-            ip_version: config.ip_version,
+            own: listed(NodeId(0), own),
+            list: peers.iter().map(|peer| listed(peer.node, &peer.host)).collect(),
+            ip_version,
         }
     }
 
     /// Those of another configuration; addresses that are known stay known.
     pub fn renewed(&self, config: &NetConfig) -> Peers {
-        let mut new = Peers::new(config);
+        self.carried_over(Peers::new(config))
+    }
+
+    /// Gives `new` the addresses that are resolved already.
+    pub fn carried_over(&self, mut new: Peers) -> Peers {
         for listed in new.list.iter_mut().chain([&mut new.own]) {
             let known = self.list.iter().chain([&self.own]).find(|known| known.host == listed.host);
             listed.address = listed.address.or(known.and_then(|known| known.address));

@@ -1,4 +1,4 @@
-//! The event queue of udp and udpu, with deduplication and rate limits.
+//! The event queue of a transport, with deduplication and rate limits.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -26,6 +26,16 @@ impl Reports {
     /// Takes the oldest event.
     pub fn pop(&mut self) -> Option<Event> {
         self.events.pop_front()
+    }
+
+    /// Whether no event is pending.
+    pub fn is_empty(&self) -> bool {
+        self.events.is_empty()
+    }
+
+    /// Queues an event.
+    pub fn push(&mut self, event: Event) {
+        self.events.push_back(event);
     }
 
     /// Queues a log message.

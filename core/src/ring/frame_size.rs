@@ -1,0 +1,43 @@
+//! The size of data frames over a transport that fragments them.
+//!
+//! knet carries frames of up to 64 KiB, but one lost datagram loses the whole frame. A ring of evensong nodes
+//! therefore sends many frames of one datagram each. With corosync in the ring the window is a few frames of any
+//! size, so all members use `netmtu`, and congestion control charges every frame at that size.
+
+use crate::wire::frame::MCAST_HEADER;
+
+/// Sizes in the sense of `netmtu`: those of a full frame's recovery copy.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FrameSize {
+    pub configured: u32,
+    /// The largest frame that the transport does not fragment, if it reports one.
+    pub datagram: Option<u32>,
+}
+
+impl FrameSize {
+    /// The size on a ring with or without corosync nodes. Recovery copies are rare, and may be fragmented.
+    pub fn on_ring(self, only_evensong: bool) -> u32 {
+        let compact = self.datagram.filter(|_| only_evensong).map(|size| size.saturating_add(MCAST_HEADER as u32));
+        compact.unwrap_or(u32::MAX).min(self.configured).max(1)
+    }
+
+    /// Converts a configured number of frames so that it allows the same bytes in small frames, up to `default`.
+    pub fn convert(self, frames: u32, default: u32) -> u32 {
+        frames.saturating_mul(self.configured / self.on_ring(true)).min(default).max(frames)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_fragmenting_transport_changes_sizes_and_limits() {
+        let knet = FrameSize { configured: 65_536, datagram: Some(1409) };
+        assert_eq!([true, false].map(|only_evensong| knet.on_ring(only_evensong)), [1454, 65_536]);
+        assert_eq!([20, 100, 2000].map(|frames| knet.convert(frames, 1000)), [900, 1000, 2000]);
+        for size in [FrameSize { configured: 1200, ..knet }, FrameSize { configured: 1200, datagram: None }] {
+            assert_eq!((size.on_ring(true), size.convert(20, 1000)), (1200, 20));
+        }
+    }
+}

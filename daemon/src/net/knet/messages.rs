@@ -1,0 +1,93 @@
+//! knet's log lines. Those about links keep libknet's wording, which log analysers match.
+
+use std::collections::HashMap;
+use std::mem::{discriminant, Discriminant};
+use std::time::{Duration, Instant};
+
+use evensong_core::knet::{self, Path, Rejected};
+use evensong_core::output::LogLevel::{self, Error, Info, Warning};
+use evensong_proto::ids::NodeId;
+
+use super::receive::{Cause, Rejection};
+use crate::net::reports::Reports;
+use crate::net::Event;
+
+/// Shortest interval between lines about one sender and cause.
+const INTERVAL: Duration = Duration::from_secs(30);
+
+fn line(level: LogLevel, text: String) -> Event {
+    Event::Log { level, subsystem: "KNET", text }
+}
+
+/// The line for an event of the engine.
+pub fn describe(event: knet::Event) -> Event {
+    use knet::Event::*;
+    let name = |path: Path| format!("host: {} link: {}", path.node.0, path.link.0);
+    let (level, text) = match event {
+        LinkUp(path) => (Info, format!("rx: {} is up", name(path))),
+        LinkDown(path) => (Info, format!("link: {} is down", name(path))),
+        BestLink { path: Path { node, link }, priority } => {
+            (Info, format!("host: host: {} (passive) best link: {} (pri: {priority})", node.0, link.0))
+        }
+        ActiveLinks { node, count } => (Info, format!("host: host: {} has {count} active links", node.0)),
+        Unreachable(node) => (Warning, format!("host: host: {} has no active links", node.0)),
+        LinkMtu { path, from, to } => {
+            (Info, format!("pmtud: PMTUD link change for {} from {from} to {to}", name(path)))
+        }
+        DataMtu(mtu) => (Info, format!("pmtud: Global data MTU changed to: {mtu}")),
+        BlackHole { path, route, found } => (
+            Warning,
+            format!(
+                "pmtud: possible MTU misconfiguration detected. The route to {} has an MTU of {route} bytes, but \
+                 packets above about {found} bytes are lost. Check the MTU of each interface and switch on the path",
+                name(path)
+            ),
+        ),
+        MtuTooSmall(path) => {
+            (Warning, format!("pmtud: {} drops packets of the minimum MTU and is unusable", name(path)))
+        }
+    };
+    line(level, text)
+}
+
+/// Logs dropped packets at a limited rate. Unlisted senders share one limit, which bounds this table too.
+#[derive(Debug, Default)]
+pub struct RejectionLog {
+    logged: HashMap<(Option<NodeId>, Discriminant<Cause>), Instant>,
+    /// The protocol of each peer's last dropped packet.
+    protocols: HashMap<NodeId, Option<&'static str>>,
+}
+
+impl RejectionLog {
+    /// `node` is the peer that has the source address.
+    pub fn report(&mut self, rejection: Rejection, node: Option<NodeId>, reports: &mut Reports, now: Instant) {
+        let Rejection { origin, size, cause, protocol } = rejection;
+        let from = origin.from;
+        if let Some(node) = node {
+            // One match proves nothing, since a random IV can look like any header.
+            match (self.protocols.insert(node, protocol) == Some(protocol), protocol) {
+                (true, Some(protocol)) => return reports.foreign(node, from.ip(), protocol),
+                (false, Some(_)) => return,
+                (_, None) => {}
+            }
+        }
+        let key = (node, discriminant(&cause));
+        if self.logged.get(&key).is_some_and(|at| now.duration_since(*at) < INTERVAL) {
+            return;
+        }
+        self.logged.insert(key, now);
+        let rejected = |reason: &str| line(Warning, format!("rx: Packet rejected from {from}: {reason}"));
+        reports.push(match cause {
+            _ if node.is_none() => rejected("address not in the nodelist"),
+            Cause::Crypto(error) => {
+                line(Error, format!("rx: Unable to decrypt packet from {from} (size {size}): {error}"))
+            }
+            Cause::Protocol(Rejected::Format) => rejected(
+                "not a clear-text knet packet. The peer may use encryption; set the same crypto_cipher and \
+                 crypto_hash (or secauth) on every node",
+            ),
+            Cause::Protocol(reason) => rejected(&reason.to_string()),
+            Cause::Compression(error) => rejected(&error.to_string()),
+        });
+    }
+}

@@ -1,0 +1,177 @@
+//! Turns datagrams into runs of Totem frames.
+
+use std::net::SocketAddr;
+use std::time::Instant;
+
+use bytes::BytesMut;
+use evensong_core::knet::{Engine, Rejected};
+use evensong_core::pack::Blocks;
+use evensong_core::run::Run;
+use evensong_core::stats::knet::DropCounters;
+use evensong_core::time::Instant as CoreInstant;
+use evensong_core::wire::frame::is_addressed_to;
+use evensong_proto::ids::{LinkId, NodeId};
+
+use super::compress::{DecompressError, Decompressor};
+use super::crypto::{Keyring, OpenError};
+use super::transmit::Counters;
+use crate::net::foreign;
+
+/// Most datagrams, and most bytes, kept during a reload: more than one token rotation of corosync.
+const DEFERRED_MAX: (usize, usize) = (4096, 4 << 20);
+
+/// Where a datagram came from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Origin {
+    pub link: LinkId,
+    pub from: SocketAddr,
+}
+
+/// Why a datagram was dropped.
+#[derive(Debug)]
+pub enum Cause {
+    Crypto(OpenError),
+    Protocol(Rejected),
+    Compression(DecompressError),
+}
+
+/// A dropped datagram, for the log.
+#[derive(Debug)]
+pub struct Rejection {
+    pub origin: Origin,
+    pub size: usize,
+    pub cause: Cause,
+    /// The protocol that it belongs to, if recognized.
+    pub protocol: Option<&'static str>,
+}
+
+/// The state that a datagram is processed with.
+pub struct Context<'a> {
+    pub engine: &'a mut Engine,
+    pub keys: &'a Keyring,
+    pub counters: &'a mut Counters,
+    pub frames: &'a mut Vec<Run>,
+    pub now: CoreInstant,
+}
+
+/// Lays frames of equal size end to end, because the ring handles such a run at the cost of one frame.
+#[derive(Debug, Default)]
+struct Collector {
+    blocks: Blocks,
+    /// The frame size of the open run, or 0.
+    stride: usize,
+}
+
+impl Collector {
+    fn push(&mut self, frame: &[u8], runs: &mut Vec<Run>) {
+        if frame.len() > self.stride || !self.blocks.has_room(frame.len()) {
+            self.finish(runs);
+            self.stride = frame.len();
+        }
+        self.blocks.with_room(frame.len()).extend_from_slice(frame);
+        if frame.len() < self.stride {
+            self.finish(runs);
+        }
+    }
+
+    fn finish(&mut self, runs: &mut Vec<Run>) {
+        if self.stride > 0 {
+            runs.push(Run::new(self.blocks.take().freeze(), std::mem::take(&mut self.stride)));
+        }
+    }
+}
+
+/// The receiving side of all links.
+#[derive(Debug, Default)]
+pub struct Receiver {
+    node: NodeId,
+    opened: BytesMut,
+    decompressor: Decompressor,
+    collector: Collector,
+    /// corosync reloads synchronously, and may use a new key before this node has read it.
+    /// Unreadable datagrams are therefore kept until the reload ends.
+    pub reloading: bool,
+    deferred: Vec<(Origin, Vec<u8>)>,
+    deferred_bytes: usize,
+    /// Drops that the engine does not see.
+    pub dropped: DropCounters,
+    /// At most one for each read; the caller drains them.
+    pub rejections: Vec<Rejection>,
+    /// A peer has used the key that is loaded but not yet active; the caller resets this.
+    pub saw_next_key: bool,
+}
+
+impl Receiver {
+    pub fn new(node: NodeId) -> Receiver {
+        Receiver { node, ..Receiver::default() }
+    }
+
+    /// Processes the datagrams that waited for a reload, if it has ended. Returns whether there were any.
+    pub fn process_deferred(&mut self, context: &mut Context<'_>) -> bool {
+        if self.reloading || std::mem::take(&mut self.deferred_bytes) == 0 {
+            return false;
+        }
+        for (origin, datagram) in std::mem::take(&mut self.deferred) {
+            self.process(origin, &datagram, datagram.len(), context);
+        }
+        true
+    }
+
+    /// Processes one read: datagrams of `stride` bytes each.
+    pub fn process(&mut self, origin: Origin, bytes: &[u8], stride: usize, context: &mut Context<'_>) {
+        for (index, datagram) in bytes.chunks(stride.max(1)).enumerate() {
+            match self.accept(origin, datagram, index == 0, context) {
+                Ok(()) => self.saw_next_key |= context.keys.is_sealed_with_next(datagram),
+                Err(cause) => self.reject(origin, datagram, cause),
+            }
+        }
+        self.collector.finish(context.frames);
+    }
+
+    fn accept(&mut self, origin: Origin, datagram: &[u8], timed: bool, context: &mut Context<'_>) -> Result<(), Cause> {
+        let Counters { handle, stats, .. } = context.counters;
+        let mut packet = datagram;
+        if !context.keys.is_clear() {
+            let start = timed.then(Instant::now);
+            self.opened.clear();
+            context.keys.open_into(datagram, &mut self.opened).map_err(Cause::Crypto)?;
+            if let Some(start) = start {
+                handle.rx_crypt_time.record(start.elapsed().as_nanos() as u64, 1);
+            }
+            handle.rx_crypt_packets += 1;
+            packet = &self.opened;
+        }
+        let received = context.engine.receive(origin.link, origin.from.ip(), packet, context.now);
+        let Some(frame) = received.map_err(Cause::Protocol)? else { return Ok(()) };
+        let mut bytes = frame.bytes;
+        if frame.compression != 0 {
+            let start = Instant::now();
+            bytes = self.decompressor.decompress(frame.compression, bytes).map_err(Cause::Compression)?;
+            handle.rx_compressed.record(bytes.len(), frame.bytes.len(), start.elapsed().as_nanos() as u64);
+        }
+        // A captured token is authentic for every node, so a replay could otherwise duplicate it.
+        if is_addressed_to(bytes, self.node) {
+            stats.received += 1;
+            self.collector.push(bytes, context.frames);
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn reject(&mut self, origin: Origin, datagram: &[u8], cause: Cause) {
+        let size = datagram.len();
+        let fits = self.deferred.len() < DEFERRED_MAX.0 && self.deferred_bytes + size <= DEFERRED_MAX.1;
+        match cause {
+            Cause::Crypto(_) | Cause::Protocol(_) if self.reloading && fits => {
+                self.deferred_bytes += size;
+                return self.deferred.push((origin, datagram.to_vec()));
+            }
+            Cause::Crypto(_) => self.dropped.crypto += 1,
+            Cause::Compression(_) => self.dropped.malformed += 1,
+            Cause::Protocol(_) => {}
+        }
+        if self.rejections.last().is_none_or(|last| last.origin != origin) {
+            self.rejections.push(Rejection { origin, size, cause, protocol: foreign::foreign_to_knet(datagram) });
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! The addresses and the socket of each link.
+//!
+//! A link has one socket for all peers and sends from its configured port, as libknet does and firewalls expect.
+//! The socket is bound even if the local address is missing, and outlives changes of the interface.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+
+use evensong_core::knet::{Engine, Path, PeerSettings, LINKS_MAX};
+use evensong_core::links::Link;
+use evensong_core::output::LogLevel;
+use evensong_proto::ids::{LinkId, NodeId};
+use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
+
+use super::transmit::Transmitter;
+use crate::net::peers::{Listed, Peers};
+use crate::net::plan::{LinkConfig, NetConfig, TransportKind};
+use crate::net::port::{capped_buffers, socket_address, Port};
+use crate::net::reports::Reports;
+use crate::net::{interface, links, way};
+use crate::sys::socket::set_option;
+
+/// The epoll token of all sockets.
+pub const SOCKET: u64 = 0;
+/// libknet's buffer size, which holds corosync's default window of 64 KiB frames.
+const SOCKET_BUFFER: usize = 8 << 20;
+/// libknet's type of service (`IPTOS_LOWDELAY`) as a DSCP.
+const DEFAULT_DSCP: u8 = 4;
+
+#[derive(Debug)]
+struct Endpoint {
+    number: LinkId,
+    port: u16,
+    peers: Peers,
+    /// The interface that last had the local address.
+    index: u32,
+    bound: Option<(SocketAddr, Port)>,
+    /// Why the link cannot work.
+    fault: Option<String>,
+}
+
+impl Endpoint {
+    /// Binds the socket if necessary, and checks the local address.
+    fn check(&mut self, name: &str, around: &mut Binding<'_>) -> Result<(), String> {
+        let own = self.peers.own().ok_or_else(|| format!("The local node's name {name} has not been resolved yet"))?;
+        let found = interface::find(own);
+        self.index = found.ok().flatten().unwrap_or(self.index);
+        let (address, port) = (socket_address(own, self.port, self.index), self.port);
+        if self.bound.as_ref().is_none_or(|(bound, _)| *bound != address) {
+            self.bind(address, around).map_err(|error| format!("Cannot bind to {own}, port {port}: {error}"))?;
+        }
+        let remote = |peer: &Listed| peer.address.is_some_and(|address| !address.is_loopback());
+        if own.is_loopback() && self.peers.list().iter().any(remote) {
+            return Err(format!(
+                "{name} resolves to the loopback address {own}, which other hosts cannot reach: check /etc/hosts"
+            ));
+        }
+        match found {
+            Ok(None) => Err(format!("The local address {own} is not on any interface that is up")),
+            _ => Ok(()),
+        }
+    }
+
+    fn bind(&mut self, address: SocketAddr, around: &mut Binding<'_>) -> io::Result<()> {
+        let Binding { config, epoll, transmitter, reports } = around;
+        self.bound = None;
+        transmitter.set_port(self.number, None);
+        let socket = Port::unbound(address.ip())?;
+        set_option(&socket, libc::IPPROTO_IP, libc::IP_FREEBIND, 1)?;
+        socket.bind(&address.into())?;
+        let (sending, port) = (Port::new(socket.try_clone()?, config.offload)?, Port::new(socket, config.offload)?);
+        port.set_buffers(SOCKET_BUFFER)?;
+        port.set_dscp(if config.dscp == 0 { DEFAULT_DSCP } else { config.dscp })?;
+        epoll.add(&port, EpollEvent::new(EpollFlags::EPOLLIN, SOCKET))?;
+        let text =
+            format!("Configured link number {}: local addr: {}, port={}", self.number.0, address.ip(), self.port);
+        reports.log(LogLevel::Info, text);
+        if let Some(text) = capped_buffers(port.buffers()?, SOCKET_BUFFER) {
+            reports.log(LogLevel::Warning, text);
+        }
+        transmitter.set_port(self.number, Some(sending));
+        self.bound = Some((address, port));
+        Ok(())
+    }
+
+    fn address_of(&self, node: NodeId) -> Option<IpAddr> {
+        self.peers.list().iter().find(|peer| peer.node == node)?.address
+    }
+}
+
+/// The parts of the transport that a new socket is registered with.
+pub struct Binding<'a> {
+    pub config: &'a NetConfig,
+    pub epoll: &'a Epoll,
+    pub transmitter: &'a mut Transmitter,
+    pub reports: &'a mut Reports,
+}
+
+/// All links, in the order of the configuration.
+#[derive(Debug, Default)]
+pub struct Sockets(Vec<Endpoint>);
+
+impl Sockets {
+    /// Adds and removes links and peers. Sockets and resolved addresses that are still needed stay.
+    pub fn configure(&mut self, config: &NetConfig, transmitter: &mut Transmitter) {
+        let mut old = std::mem::take(&mut self.0);
+        for LinkConfig { number, own, peers, port, .. } in &config.knet.links {
+            let (number, port, peers) = (LinkId(*number), *port, Peers::of_link(own, peers, config.ip_version));
+            let kept = old.iter().position(|link| link.number == number).map(|at| old.remove(at));
+            self.0.push(match kept {
+                Some(kept) => Endpoint { port, peers: kept.peers.carried_over(peers), ..kept },
+                None => Endpoint { number, port, peers, index: 0, bound: None, fault: None },
+            });
+        }
+        old.iter().for_each(|link| transmitter.set_port(link.number, None));
+    }
+
+    /// Binds the missing sockets and reports faults. Returns whether all links are in order.
+    pub fn check(&mut self, mut around: Binding<'_>) -> bool {
+        let (mut destinations, redundant) = (BTreeMap::new(), self.0.len() > 1);
+        for (link, config) in self.0.iter_mut().zip(&around.config.knet.links) {
+            let fault = link.check(&config.own, &mut around).err();
+            if let Some(fault) = fault.as_ref().filter(|_| redundant && fault != link.fault) {
+                around.reports.log(LogLevel::Warning, format!("Link {}: {fault}", link.number.0));
+            }
+            link.fault = fault;
+            link.peers.aim(link.port, link.index);
+            let destination = |peer: &Listed| Some((Path { node: peer.node, link: link.number }, peer.to?));
+            destinations.extend(link.peers.list().iter().filter_map(destination));
+        }
+        around.transmitter.set_destinations(destinations);
+        let faults: Vec<&str> = self.0.iter().filter_map(|link| link.fault.as_deref()).collect();
+        match faults.len() == self.0.len() {
+            true => around.reports.fault(faults.join(". ")),
+            false => around.reports.clear_fault(),
+        }
+        faults.is_empty()
+    }
+
+    /// All host names, or only the unresolved ones.
+    pub fn names(&self, all: bool) -> impl Iterator<Item = &str> {
+        self.0.iter().flat_map(move |link| link.peers.names(all))
+    }
+
+    /// Takes the resolver's answers.
+    pub fn resolved(&mut self, answers: &BTreeMap<String, Result<Vec<IpAddr>, String>>, reports: &mut Reports) {
+        let mut lines = Vec::new();
+        for link in &mut self.0 {
+            link.peers.found(answers, &mut lines);
+        }
+        for (good, text) in lines {
+            reports.log(if good { LogLevel::Notice } else { LogLevel::Warning }, text);
+        }
+    }
+
+    pub fn ports(&self) -> impl Iterator<Item = (LinkId, &Port)> {
+        self.0.iter().filter_map(|link| Some((link.number, &link.bound.as_ref()?.1)))
+    }
+
+    /// The peers, with their addresses on the links that have a socket.
+    pub fn peers(&self) -> Vec<PeerSettings> {
+        let mut peers = BTreeMap::new();
+        for link in &self.0 {
+            for peer in link.peers.list() {
+                let addresses = peers.entry(peer.node).or_insert([None; LINKS_MAX]);
+                addresses[usize::from(link.number.0)] = peer.address.filter(|_| link.bound.is_some());
+            }
+        }
+        peers.into_iter().map(|(node, addresses)| PeerSettings { node, addresses }).collect()
+    }
+
+    /// The peer that has `address` on any link.
+    pub fn node_at(&self, address: IpAddr) -> Option<NodeId> {
+        let mut peers = self.0.iter().flat_map(|link| link.peers.list());
+        peers.find(|peer| peer.address == Some(address)).map(|peer| peer.node)
+    }
+
+    fn link(&self, number: LinkId) -> Option<&Endpoint> {
+        self.0.iter().find(|link| link.number == number)
+    }
+
+    /// The IP MTU of the route, including what the kernel has learnt from ICMP, and the bytes of IP and UDP headers.
+    pub fn route(&self, path: Path) -> Option<(u32, usize)> {
+        let link = self.link(path.link)?;
+        let (own, peer) = (link.peers.own()?, link.address_of(path.node)?);
+        let mtu = way::route_mtu(socket_address(own, 0, link.index), socket_address(peer, link.port, link.index));
+        // Without an answer, a larger probe might arrive as IP fragments and pass for a success.
+        Some((mtu.unwrap_or(1500), if peer.is_ipv6() { 48 } else { 28 }))
+    }
+
+    /// The links of all nodes, as clients see them.
+    pub fn status(&self, local: NodeId, engine: &Engine) -> Vec<Link> {
+        let own =
+            self.0.iter().map(|link| links::one(local, link.number.0, link.peers.own(), true, TransportKind::Knet));
+        let peers = engine.links().filter_map(|status| {
+            let (node, link) = (status.path.node, self.link(status.path.link)?);
+            let (address, source) = (link.address_of(node), link.peers.own());
+            let (connected, mtu) = (Some(status.connected), Some(status.mtu));
+            Some(Link { node, number: link.number, address, source, enabled: true, connected, dynamic: false, mtu })
+        });
+        let mut all: Vec<Link> = own.chain(peers).collect();
+        all.sort_by_key(|link| (link.node, link.number));
+        all
+    }
+}

@@ -1,0 +1,154 @@
+//! Two knet transports on loopback addresses.
+
+use std::net::UdpSocket;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use evensong_core::output::CryptoPhase;
+use evensong_core::wire::frame::hold_cancel;
+use evensong_proto::ids::{NodeId, RingId};
+
+use super::compress::{Compression, Model};
+use super::crypto::tests::config as crypto;
+use super::Knet;
+use crate::net::plan::{KnetConfig, LinkConfig};
+use crate::net::udp::tests::{config, free_port};
+use crate::net::{Event, NetConfig, Outbox, Peer, Transport, TransportKind};
+
+struct Side {
+    knet: Knet,
+    config: NetConfig,
+    frames: Vec<Vec<u8>>,
+    events: Vec<Event>,
+}
+
+impl Side {
+    fn new(node: u32, port: u16, suite: &str, key: u8) -> Side {
+        let own = format!("127.0.0.{node}");
+        let link = LinkConfig {
+            number: 3,
+            own: own.clone(),
+            peers: vec![Peer { node: NodeId(3 - node), host: format!("127.0.0.{}", 3 - node) }],
+            port,
+            priority: 1,
+            ping_interval: Duration::from_millis(20),
+            ping_timeout: Duration::from_secs(60),
+            ping_precision: 8,
+            pong_count: 2,
+        };
+        let (crypto, token_timeout) = (crypto(suite, key), Duration::from_secs(60));
+        let knet = KnetConfig { links: vec![link], crypto, token_timeout, mtu: Some(1500), ..KnetConfig::default() };
+        let config = NetConfig { transport: TransportKind::Knet, knet, ..config(&own, &[], port) };
+        let knet = Knet::new(NodeId(node), config.clone(), Instant::now()).expect("a transport");
+        Side { knet, config, frames: Vec::new(), events: Vec::new() }
+    }
+
+    fn send(&mut self, frames: &[Vec<u8>]) {
+        let mut outbox = Outbox::default();
+        frames.iter().for_each(|frame| outbox.push(NodeId(0), Bytes::from(frame.clone())));
+        self.knet.send(&mut outbox);
+    }
+
+    fn reload(&mut self, change: impl FnOnce(&mut KnetConfig)) {
+        change(&mut self.config.knet);
+        self.knet.reconfigure(self.config.clone(), Instant::now()).expect("a reload");
+    }
+
+    fn logged(&self, part: &str) -> usize {
+        self.events.iter().filter(|event| matches!(event, Event::Log { text, .. } if text.contains(part))).count()
+    }
+
+    fn dropped(&self) -> u64 {
+        self.knet.knet_stats().map_or(0, |stats| stats.dropped.crypto + stats.dropped.malformed)
+    }
+}
+
+#[track_caller]
+fn run_until(sides: &mut [Side], done: impl Fn(&[Side]) -> bool) {
+    let start = Instant::now();
+    loop {
+        for Side { knet, frames, events, .. } in sides.iter_mut() {
+            let mut runs = Vec::new();
+            knet.handle_ready(Instant::now());
+            while knet.receive(&mut runs) {}
+            knet.tick(Instant::now());
+            frames.extend(runs.iter().flat_map(|run| run.frames().map(<[u8]>::to_vec)));
+            events.extend(std::iter::from_fn(|| knet.poll_event()));
+            assert!(start.elapsed() < Duration::from_secs(30), "timed out: {events:?}");
+        }
+        if done(sides) {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(2));
+    }
+}
+
+fn connected(suite: &str) -> [Side; 2] {
+    let port = free_port();
+    let mut sides = [1, 2].map(|node| Side::new(node, port, suite, 0));
+    run_until(&mut sides, |sides| sides.iter().all(|side| side.logged("link: 3 is up") == 1));
+    sides
+}
+
+/// A broadcast frame of `len` bytes.
+fn frame(len: usize) -> Vec<u8> {
+    let mut frame = hold_cancel(NodeId(1), RingId::default());
+    frame.extend((frame.len()..len).map(|at| (at % 251) as u8));
+    frame
+}
+
+#[test]
+fn frames_of_all_sizes_arrive_in_order() {
+    let frames = [25, 1409, 1409, 1400, 1410, 65_536, 57, 57, 3000].map(frame);
+    for (suite, model) in [("none/none", None), ("aes256/sha256", None), ("none/sha1", Some(Model::Lz4))] {
+        let mut sides = connected(suite);
+        sides[0].reload(|knet| knet.compression = model.map(|model| Compression { model, threshold: 0, level: 0 }));
+        let mut misdirected = frame(57);
+        misdirected[9] = 7;
+        sides[0].send(&[misdirected]);
+        sides[0].send(&frames);
+        run_until(&mut sides, |sides| sides[1].frames.len() >= frames.len());
+        assert!(sides[1].frames == frames, "{suite}");
+    }
+}
+
+#[test]
+fn a_peer_may_switch_keys_while_this_node_still_reloads() {
+    for (old, new) in [("aes128/md5", "aes256/sha256"), ("none/none", "aes128/md5"), ("aes128/md5", "none/none")] {
+        let mut sides = connected(old);
+        sides[1].knet.set_reloading(true);
+        sides[0].reload(|knet| knet.crypto = crypto(new, 1));
+        sides[0].knet.confirm_crypto(CryptoPhase::Loaded, Instant::now());
+        sides[0].send(&[frame(5000)]);
+        sides[1].send(&[frame(30)]);
+        run_until(&mut sides, |sides| sides[0].frames == [frame(30)]);
+        sides[1].reload(|knet| knet.crypto = crypto(new, 1));
+        sides[1].knet.set_reloading(false);
+        run_until(&mut sides, |sides| sides[1].frames == [frame(5000)]);
+        assert!(sides[1].events.contains(&Event::Crypto(CryptoPhase::Activated)));
+        assert_eq!(sides[1].logged("from 127.0.0.1"), 0);
+    }
+}
+
+#[test]
+fn mismatched_crypto_is_counted_and_logged_once() {
+    for (suite, causes) in [("aes128/md5", ["same key"; 2]), ("none/none", ["not encrypted", "may use encryption"])] {
+        let port = free_port();
+        let mut sides = [Side::new(1, port, "aes128/md5", 0), Side::new(2, port, suite, 1)];
+        run_until(&mut sides, |sides| sides.iter().all(|side| side.dropped() >= 4));
+        for (side, cause) in sides.iter().zip(causes) {
+            assert_eq!((side.logged(cause), side.logged("is up")), (1, 0), "{:?}", side.events);
+        }
+    }
+}
+
+#[test]
+fn a_udpu_peer_is_recognized() {
+    let port = free_port();
+    let mut sides = [Side::new(1, port, "aes128/md5", 0)];
+    let peer = UdpSocket::bind("127.0.0.2:0").expect("a socket");
+    run_until(&mut sides, |sides| {
+        peer.send_to(&frame(29), ("127.0.0.1", port)).expect("sent");
+        sides[0].events.contains(&Event::Foreign { node: NodeId(2), protocol: "udp or udpu" })
+    });
+}

@@ -1,0 +1,404 @@
+//! Joins the engine, sockets and keys into a [`Transport`].
+
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use evensong_core::flow::ends_with_token;
+use evensong_core::knet::{self, Engine, Kind, Path, Policy};
+use evensong_core::links::Link;
+use evensong_core::map::Map;
+use evensong_core::output::{CryptoPhase, LogLevel};
+use evensong_core::run::Run;
+use evensong_core::stats::knet::KnetStats;
+use evensong_core::time::Instant as CoreInstant;
+use evensong_proto::ids::NodeId;
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+
+use super::compress::Compressor;
+use super::crypto::Keyring;
+use super::messages::{describe, RejectionLog};
+use super::receive::{Context, Origin, Receiver};
+use super::rotation::{Rotation, Step};
+use super::settings;
+use super::sockets::{Binding, Sockets, SOCKET};
+use super::transmit::{Counters, Failure, Transmitter};
+use crate::net::buffers::Buffers;
+use crate::net::interface::Watch;
+use crate::net::names::Names;
+use crate::net::reports::Reports;
+use crate::net::{Event, LinkConfig, NetConfig, Outbox, SocketBuffers, Stats, Transport};
+
+const WATCH: u64 = SOCKET + 1;
+const NAMES: u64 = SOCKET + 2;
+const WRITABLE: u64 = SOCKET + 3;
+
+/// How often unresolved names are looked up.
+const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
+/// The preferred frame size on paths with a larger MTU, which would make the window too coarse, and with
+/// compression, which gains little on a single datagram.
+const LARGE_FRAME: u32 = 9000;
+/// Most further reads from each link before a token is delivered in `rr` mode.
+const ROUND_ROBIN_READS: usize = 16;
+
+/// The knet transport.
+#[derive(Debug)]
+pub struct Knet {
+    node: NodeId,
+    config: NetConfig,
+    engine: Engine,
+    /// The origin of the engine's clock.
+    epoch: Instant,
+    keys: Keyring,
+    rotation: Rotation,
+    compressor: Option<Compressor>,
+    sockets: Sockets,
+    transmitter: Transmitter,
+    paths: Vec<Path>,
+    buffers: Buffers,
+    receiver: Receiver,
+    counters: Counters,
+    epoll: Epoll,
+    watch: Option<Watch>,
+    names: Option<Names>,
+    check_at: Option<Instant>,
+    resolve_at: Option<Instant>,
+    reports: Reports,
+    rejections: RejectionLog,
+    /// The last values reported.
+    links: Vec<Link>,
+    payload: Option<u32>,
+}
+
+impl Knet {
+    /// Binds the links and starts to ping the peers.
+    pub fn new(node: NodeId, config: NetConfig, now: Instant) -> io::Result<Knet> {
+        let (keys, mut reports) = (Keyring::new(config.knet.crypto.as_ref()), Reports::default());
+        reports.log(LogLevel::Notice, "Initializing transport (Kronosnet).".to_owned());
+        if let Some(crypto) = &config.knet.crypto {
+            reports.log(LogLevel::Info, format!("kronosnet crypto initialized: {crypto}"));
+        }
+        let (epoll, transmitter) =
+            (Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?, Transmitter::new(keys.sealer().clone())?);
+        epoll.add(&transmitter, EpollEvent::new(EpollFlags::EPOLLIN, WRITABLE))?;
+        // Without the watch, pings and probes notice the same changes a little later.
+        let watch = Watch::new().ok();
+        watch.iter().try_for_each(|watch| epoll.add(watch, EpollEvent::new(EpollFlags::EPOLLIN, WATCH)))?;
+        let nonce = getrandom::u64().map_err(io::Error::other)?;
+        let mut knet = Knet {
+            node,
+            config: config.clone(),
+            engine: Engine::new(
+                node,
+                settings::for_engine(&config, Vec::new(), keys.overhead()),
+                nonce,
+                CoreInstant(0),
+            ),
+            epoch: now,
+            keys,
+            rotation: Rotation::default(),
+            compressor: None,
+            sockets: Sockets::default(),
+            transmitter,
+            paths: Vec::new(),
+            buffers: Buffers::new(),
+            receiver: Receiver::new(node),
+            counters: Counters::default(),
+            epoll,
+            watch,
+            names: None,
+            check_at: None,
+            resolve_at: None,
+            reports,
+            rejections: RejectionLog::default(),
+            links: Vec::new(),
+            payload: None,
+        };
+        knet.reconfigure(config, now)?;
+        Ok(knet)
+    }
+
+    fn clock(&self, now: Instant) -> CoreInstant {
+        CoreInstant(now.duration_since(self.epoch).as_nanos() as u64)
+    }
+
+    fn resolve(&mut self, all: bool, now: Instant) {
+        if let Some(names) = &mut self.names {
+            names.ask(self.sockets.names(all));
+        }
+        self.resolve_at = self.sockets.names(false).next().map(|_| now + RESOLVE_INTERVAL);
+    }
+
+    fn check_sockets(&mut self, now: Instant) {
+        let Knet { config, epoll, transmitter, reports, .. } = self;
+        let in_order = self.sockets.check(Binding { config, epoll, transmitter, reports });
+        self.check_at = (!in_order).then(|| now + self.config.downcheck);
+        self.configure_engine(now);
+    }
+
+    fn configure_engine(&mut self, now: Instant) {
+        let settings = settings::for_engine(&self.config, self.sockets.peers(), self.keys.overhead());
+        self.engine.reconfigure(settings, self.clock(now));
+        self.drain_engine(now);
+        self.report_links();
+    }
+
+    /// Sends the engine's control packets and queues its events.
+    fn drain_engine(&mut self, now: Instant) {
+        while let Some(control) = self.engine.poll_control() {
+            let size = self.keys.overhead().sealed_len(control.packet.len());
+            match (control.kind == Kind::Probe).then(|| self.sockets.route(control.path)).flatten() {
+                Some((mtu, headers)) if size + headers > mtu as usize => {
+                    self.engine.too_big(control.path, mtu, self.clock(now))
+                }
+                _ => self.transmitter.send_control(control, &mut self.counters),
+            }
+        }
+        for Failure { path, kind, errors, retries } in self.counters.failures.drain(..) {
+            self.engine.count_failures(path, kind, errors, retries);
+        }
+        let mut changed = false;
+        while let Some(event) = self.engine.poll_event() {
+            if matches!(event, knet::Event::DataMtu(_)) {
+                self.transmitter.retry_offload();
+            }
+            self.reports.push(describe(event));
+            changed = true;
+        }
+        if changed {
+            self.report_links();
+        }
+        let preferred = |payload: u32| if self.compressor.is_some() { LARGE_FRAME } else { payload.min(LARGE_FRAME) };
+        if let Some(payload) = self.engine.datagram_payload().map(preferred).filter(|new| Some(*new) != self.payload) {
+            self.payload = Some(payload);
+            self.reports.push(Event::DatagramPayload(payload));
+        }
+    }
+
+    fn report_links(&mut self) {
+        let links = self.sockets.status(self.node, &self.engine);
+        if links != self.links {
+            self.links.clone_from(&links);
+            self.reports.push(Event::Links(links));
+        }
+    }
+
+    fn rotate(&mut self, now: Instant) {
+        let knet = &self.config.knet;
+        let confirmed = match self.rotation.poll(knet.token_timeout, now) {
+            None => return,
+            Some(Step::Retire) => return self.keys.retire(),
+            Some(Step::Activate { confirmed }) => confirmed,
+        };
+        if !confirmed {
+            let text = "Not all members confirmed the new crypto settings within the token timeout. A node without \
+                        them will leave the ring: update its configuration and key, and reload it";
+            self.reports.log(LogLevel::Warning, text.to_owned());
+        }
+        self.keys.activate();
+        self.transmitter.set_sealer(self.keys.sealer().clone());
+        let suite = knet.crypto.as_ref().map_or("none/none".to_owned(), ToString::to_string);
+        let text =
+            format!("kronosnet crypto reconfigured on index {}: {}/{suite}", self.keys.slot(), knet.crypto_model);
+        self.reports.log(LogLevel::Info, text);
+        self.reports.push(Event::Crypto(CryptoPhase::Activated));
+        self.configure_engine(now);
+    }
+
+    fn send_run(&mut self, to: NodeId, frames: Run, compression: u8, now: CoreInstant) {
+        let count = frames.len() as u64;
+        match self.engine.send(to, frames, compression, now, &mut self.paths) {
+            Some(batch) => self.transmitter.push(batch, &self.paths, &mut self.counters),
+            None => self.counters.stats.lost_unreachable += count,
+        }
+    }
+
+    /// The compressed frame and its model, unless compression does not pay.
+    fn compress(&mut self, frame: &[u8]) -> Option<(Run, u8)> {
+        let (compressor, handle, start) = (self.compressor.as_mut()?, &mut self.counters.handle, Instant::now());
+        let Some(bytes) = compressor.compress(frame).map(Bytes::copy_from_slice) else {
+            handle.tx_uncompressed_packets += 1;
+            return None;
+        };
+        handle.tx_compressed.record(frame.len(), bytes.len(), start.elapsed().as_nanos() as u64);
+        Some((bytes.into(), compressor.model().id()))
+    }
+
+    /// Reads one batch from each link. Returns true if more may be waiting.
+    fn read(&mut self, frames: &mut Vec<Run>) -> bool {
+        let now = Instant::now();
+        let clock = self.clock(now);
+        let Knet { engine, keys, counters, .. } = self;
+        let mut context = Context { engine, keys, counters, frames, now: clock };
+        let (mut any, mut more) = (self.receiver.process_deferred(&mut context), false);
+        for (link, port) in self.sockets.ports() {
+            let read = port.read(&mut self.buffers, |from, bytes, stride| {
+                any = true;
+                context.counters.stats.merged += u64::from(bytes.len() > stride);
+                self.receiver.process(Origin { link, from }, bytes, stride, &mut context);
+            });
+            context.counters.stats.read_errors += u64::from(read.is_err());
+            more |= read.unwrap_or(false);
+        }
+        if any {
+            for rejection in self.receiver.rejections.drain(..) {
+                let node = self.sockets.node_at(rejection.origin.from.ip());
+                self.counters.stats.unlisted += u64::from(node.is_none());
+                self.rejections.report(rejection, node, &mut self.reports, now);
+            }
+            if std::mem::take(&mut self.receiver.saw_next_key) {
+                self.confirm_crypto(CryptoPhase::Loaded, now);
+            }
+            self.drain_engine(now);
+        }
+        more
+    }
+}
+
+impl Transport for Knet {
+    fn send(&mut self, outbox: &mut Outbox) {
+        if outbox.is_empty() {
+            return;
+        }
+        let now = Instant::now();
+        let clock = self.clock(now);
+        for (to, run) in outbox.runs() {
+            if self.compressor.is_none() {
+                self.send_run(*to, run.clone(), 0, clock);
+                continue;
+            }
+            for (at, frame) in run.frames().enumerate() {
+                let (frame, model) = self.compress(frame).unwrap_or_else(|| (run.part(at..at + 1), 0));
+                self.send_run(*to, frame, model, clock);
+            }
+        }
+        outbox.clear();
+        self.transmitter.flush(&mut self.counters);
+        self.drain_engine(now);
+    }
+
+    fn receive(&mut self, frames: &mut Vec<Run>) -> bool {
+        let start = frames.len();
+        let mut more = self.read(frames);
+        if self.config.knet.link_mode == Policy::RoundRobin && frames[start..].iter().any(ends_with_token) {
+            // The token must not overtake data that has arrived on another link, or that data counts as lost.
+            more = (0..ROUND_ROBIN_READS).all(|_| self.read(frames));
+            frames[start..].sort_by_key(ends_with_token);
+        }
+        more
+    }
+
+    fn handle_ready(&mut self, now: Instant) {
+        let mut events = [EpollEvent::empty(); knet::LINKS_MAX + 3];
+        let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
+        for event in &events[..count] {
+            match (event.data(), &self.watch, &mut self.names) {
+                (WATCH, Some(watch), _) => {
+                    watch.drain();
+                    self.transmitter.retry_offload();
+                    self.engine.recheck(self.clock(now));
+                    self.check_sockets(now);
+                }
+                (NAMES, _, Some(names)) => {
+                    self.sockets.resolved(&names.take(), &mut self.reports);
+                    self.check_sockets(now);
+                }
+                (WRITABLE, ..) => self.transmitter.resume(&mut self.counters),
+                _ => {}
+            }
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        // Received packets cause events too, and the loop must not sleep on those.
+        let events = (!self.reports.is_empty()).then_some(self.epoch);
+        let engine = self.engine.deadline().map(|due| self.epoch + Duration::from_nanos(due.0));
+        [events, engine, self.rotation.deadline(), self.check_at, self.resolve_at].into_iter().flatten().min()
+    }
+
+    fn tick(&mut self, now: Instant) {
+        if self.resolve_at.is_some_and(|at| at <= now) {
+            self.resolve(false, now);
+        }
+        if self.check_at.is_some_and(|at| at <= now) {
+            self.check_sockets(now);
+        }
+        self.rotate(now);
+        self.engine.tick(self.clock(now));
+        self.drain_engine(now);
+    }
+
+    fn poll_event(&mut self) -> Option<Event> {
+        self.reports.pop()
+    }
+
+    fn reconfigure(&mut self, config: NetConfig, now: Instant) -> io::Result<()> {
+        let is_name = |host: &str| host.parse::<IpAddr>().is_err();
+        let has_names = |link: &LinkConfig| is_name(&link.own) || link.peers.iter().any(|peer| is_name(&peer.host));
+        if self.names.is_none() && config.knet.links.iter().any(has_names) {
+            let names = Names::new()?;
+            self.epoll.add(&names, EpollEvent::new(EpollFlags::EPOLLIN, NAMES))?;
+            self.names = Some(names);
+        }
+        if config.knet.crypto != self.config.knet.crypto {
+            self.keys.load(config.knet.crypto.as_ref());
+            self.rotation.start(config.knet.token_timeout, now);
+            self.reports.push(Event::Crypto(CryptoPhase::Loaded));
+        }
+        self.compressor = config.knet.compression.map(Compressor::new);
+        self.sockets.configure(&config, &mut self.transmitter);
+        self.config = config;
+        self.refresh(now);
+        Ok(())
+    }
+
+    fn set_reloading(&mut self, reloading: bool) {
+        self.receiver.reloading = reloading;
+    }
+
+    fn confirm_crypto(&mut self, phase: CryptoPhase, now: Instant) {
+        self.rotation.confirm(phase, now);
+        self.rotate(now);
+    }
+
+    fn apply_map(&mut self, map: &Map) {
+        settings::apply_map(&mut self.config, map);
+        self.compressor = self.config.knet.compression.map(Compressor::new);
+        self.configure_engine(Instant::now());
+    }
+
+    fn refresh(&mut self, now: Instant) {
+        self.resolve(true, now);
+        self.check_sockets(now);
+    }
+
+    fn socket_buffers(&self) -> Option<SocketBuffers> {
+        let granted = self.sockets.ports().next()?.1.buffers().ok()?;
+        // The copies of a frame for all peers share one send buffer.
+        Some(SocketBuffers { send: granted.send / self.config.peers.len().max(1), ..granted })
+    }
+
+    fn stats(&self) -> &Stats {
+        &self.counters.stats
+    }
+
+    fn knet_stats(&self) -> Option<KnetStats> {
+        let mut stats = KnetStats { handle: self.counters.handle, ..self.engine.stats() };
+        stats.dropped.crypto += self.receiver.dropped.crypto;
+        stats.dropped.malformed += self.receiver.dropped.malformed;
+        Some(stats)
+    }
+
+    fn clear_knet_stats(&mut self) {
+        self.engine.clear_stats();
+        (self.counters.handle, self.receiver.dropped) = Default::default();
+    }
+}
+
+impl AsFd for Knet {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.epoll.0.as_fd()
+    }
+}
