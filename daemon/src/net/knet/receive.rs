@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use bytes::BytesMut;
 use evensong_core::knet::{Engine, Rejected};
 use evensong_core::pack::Blocks;
 use evensong_core::run::Run;
@@ -13,7 +12,7 @@ use evensong_core::wire::frame::is_addressed_to;
 use evensong_proto::ids::{LinkId, NodeId};
 
 use super::compress::{DecompressError, Decompressor};
-use super::crypto::{Keyring, OpenError};
+use super::crypto::{Keyring, OpenError, Opened};
 use super::transmit::Counters;
 use crate::net::foreign;
 
@@ -85,7 +84,7 @@ impl Collector {
 #[derive(Debug, Default)]
 pub struct Receiver {
     node: NodeId,
-    opened: BytesMut,
+    opened: Opened,
     decompressor: Decompressor,
     collector: Collector,
     /// corosync reloads synchronously, and may use a new key before this node has read it.
@@ -119,28 +118,38 @@ impl Receiver {
 
     /// Processes one read: datagrams of `stride` bytes each.
     pub fn process(&mut self, origin: Origin, bytes: &[u8], stride: usize, context: &mut Context<'_>) {
-        for (index, datagram) in bytes.chunks(stride.max(1)).enumerate() {
-            match self.accept(origin, datagram, index == 0, context) {
-                Ok(()) => self.saw_next_key |= context.keys.is_sealed_with_next(datagram),
-                Err(cause) => self.reject(origin, datagram, cause),
+        let stride = stride.max(1);
+        if context.keys.is_clear() {
+            bytes.chunks(stride).for_each(|datagram| self.dispatch(origin, datagram, Ok(datagram), context));
+        } else {
+            let (start, mut opened) = (Instant::now(), std::mem::take(&mut self.opened));
+            context.keys.open_all(bytes, stride, &mut opened);
+            let (handle, valid) = (&mut context.counters.handle, opened.packets().flatten().count() as u64);
+            handle.rx_crypt_time.record(start.elapsed().as_nanos() as u64, valid);
+            handle.rx_crypt_packets += valid;
+            for (datagram, packet) in bytes.chunks(stride).zip(opened.packets()) {
+                self.dispatch(origin, datagram, packet, context);
             }
+            self.opened = opened;
         }
         self.collector.finish(context.frames);
     }
 
-    fn accept(&mut self, origin: Origin, datagram: &[u8], timed: bool, context: &mut Context<'_>) -> Result<(), Cause> {
-        let Counters { handle, stats, .. } = context.counters;
-        let mut packet = datagram;
-        if !context.keys.is_clear() {
-            let start = timed.then(Instant::now);
-            self.opened.clear();
-            context.keys.open_into(datagram, &mut self.opened).map_err(Cause::Crypto)?;
-            if let Some(start) = start {
-                handle.rx_crypt_time.record(start.elapsed().as_nanos() as u64, 1);
-            }
-            handle.rx_crypt_packets += 1;
-            packet = &self.opened;
+    fn dispatch(
+        &mut self,
+        origin: Origin,
+        datagram: &[u8],
+        packet: Result<&[u8], OpenError>,
+        context: &mut Context<'_>,
+    ) {
+        match packet.map_err(Cause::Crypto).and_then(|packet| self.accept(origin, packet, context)) {
+            Ok(()) => self.saw_next_key |= context.keys.is_sealed_with_next(datagram),
+            Err(cause) => self.reject(origin, datagram, cause),
         }
+    }
+
+    fn accept(&mut self, origin: Origin, packet: &[u8], context: &mut Context<'_>) -> Result<(), Cause> {
+        let Counters { handle, stats, .. } = context.counters;
         let received = context.engine.receive(origin.link, origin.from.ip(), packet, context.now);
         let Some(frame) = received.map_err(Cause::Protocol)? else { return Ok(()) };
         let mut bytes = frame.bytes;

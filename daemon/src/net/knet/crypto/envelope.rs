@@ -125,24 +125,45 @@ impl Envelope {
             (messages[lane], datagrams) = datagrams.split_at_mut(size - self.overhead.tag);
             (tags[lane], datagrams) = datagrams.split_at_mut(self.overhead.tag);
         }
-        let messages = &mut messages[..sizes.len()];
         if let Some(cipher) = &self.cipher {
-            cipher.encrypt(messages);
+            cipher.encrypt(&mut messages[..sizes.len()]);
         }
-        for (message, tag) in messages.iter().zip(tags) {
-            self.mac.sign(message, tag);
+        self.mac.sign(&messages.map(|message| &*message)[..sizes.len()], &mut tags);
+    }
+
+    /// Authenticates up to [`LANES`] datagrams.
+    pub fn verify<'a>(&'a self, datagrams: &[&'a [u8]]) -> impl Iterator<Item = Option<Authentic<'a>>> + use<'a> {
+        let (mut messages, mut tags, mut valid) = ([&[][..]; LANES], [&[][..]; LANES], [false; LANES]);
+        for (lane, datagram) in datagrams.iter().enumerate() {
+            (messages[lane], tags[lane]) = datagram.split_at(datagram.len().saturating_sub(self.overhead.tag));
         }
+        self.mac.verify(&messages[..datagrams.len()], &tags, &mut valid);
+        let cipher = self.cipher.as_deref();
+        (0..datagrams.len()).map(move |lane| valid[lane].then(|| Authentic { cipher, message: messages[lane] }))
     }
 
     /// Authenticates `datagram`, then appends its packet to `out`. An error leaves `out` unchanged.
     pub fn open(&self, datagram: &[u8], out: &mut BytesMut) -> Result<usize, OpenError> {
-        let (message, tag) = datagram.split_at(datagram.len().saturating_sub(self.overhead.tag));
-        if !self.mac.verify(message, tag) {
-            let readable = self.cipher.is_some() && has_knet_header(datagram);
-            return Err(if readable { OpenError::ClearText } else { OpenError::Authentication });
+        match self.verify(&[datagram]).next().flatten() {
+            Some(authentic) => authentic.decrypt(out),
+            None if self.cipher.is_some() && has_knet_header(datagram) => Err(OpenError::ClearText),
+            None => Err(OpenError::Authentication),
         }
+    }
+}
+
+/// A datagram whose tag was correct. Nothing else can be decrypted.
+pub(super) struct Authentic<'a> {
+    cipher: Option<&'a dyn Cbc>,
+    message: &'a [u8],
+}
+
+impl Authentic<'_> {
+    /// Appends the packet to `out` and returns its length. An error leaves `out` unchanged.
+    pub fn decrypt(self, out: &mut BytesMut) -> Result<usize, OpenError> {
+        let Authentic { cipher, message } = self;
         let start = out.len();
-        let len = match &self.cipher {
+        let len = match cipher {
             Some(cipher) if message.len() > BLOCK && message.len().is_multiple_of(BLOCK) => {
                 out.resize(start + message.len() - BLOCK, 0);
                 cipher.decrypt(message, &mut out[start..]);

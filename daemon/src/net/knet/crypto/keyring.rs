@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use bytes::BytesMut;
 
+use super::cbc::LANES;
 use super::{CryptoConfig, OpenError, Overhead, Sealer};
 
 /// The key that seals, and the others that are accepted during a rotation.
@@ -90,11 +91,38 @@ impl Keyring {
         }
     }
 
-    /// Opens `datagram` in place and returns where the packet is. Slower than [`open_into`](Self::open_into).
-    pub fn open(&self, datagram: &mut [u8]) -> Result<Range<usize>, OpenError> {
-        let mut packet = BytesMut::new();
-        let len = self.open_into(datagram, &mut packet)?;
-        datagram[..len].copy_from_slice(&packet);
-        Ok(0..len)
+    /// Opens datagrams of `stride` bytes each, faster than one by one. The packets replace the contents of `opened`.
+    pub fn open_all(&self, bytes: &[u8], stride: usize, opened: &mut Opened) {
+        let Opened { buffer, packets } = opened;
+        buffer.clear();
+        packets.clear();
+        for group in bytes.chunks(stride * LANES) {
+            let mut each = group.chunks(stride);
+            let lanes: [&[u8]; LANES] = std::array::from_fn(|_| each.next().unwrap_or_default());
+            let datagrams = &lanes[..group.len().div_ceil(stride)];
+            let mut verified = self.active.envelope().map(|envelope| envelope.verify(datagrams));
+            for datagram in datagrams {
+                let (start, authentic) = (buffer.len(), verified.as_mut().and_then(Iterator::next).flatten());
+                let len = match authentic.map(|authentic| authentic.decrypt(buffer)) {
+                    Some(Ok(len)) => Ok(len),
+                    _ => self.open_into(datagram, buffer),
+                };
+                packets.push(len.map(|len| start..start + len));
+            }
+        }
+    }
+}
+
+/// The results of [`Keyring::open_all`].
+#[derive(Debug, Default)]
+pub struct Opened {
+    buffer: BytesMut,
+    packets: Vec<Result<Range<usize>, OpenError>>,
+}
+
+impl Opened {
+    /// The packet or error of each datagram, in order.
+    pub fn packets(&self) -> impl Iterator<Item = Result<&[u8], OpenError>> {
+        self.packets.iter().map(|packet| packet.clone().map(|range| &self.buffer[range]))
     }
 }

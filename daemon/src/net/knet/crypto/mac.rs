@@ -1,29 +1,50 @@
-//! HMAC with a hash chosen at run time.
+//! HMAC with a hash chosen at run time, over several packets at once.
+//!
+//! Like CBC, a hash is one long dependency chain. Alternating between packets lets the CPU overlap the chains.
 
 use hmac::{EagerHash, Hmac, KeyInit, Mac};
 use zeroize::ZeroizeOnDrop;
 
 use super::Hash;
 
+/// How much of one packet is hashed before the other's turn: one SHA-256 block.
+const STEP: usize = 64;
+
 /// A keyed HMAC state, zeroized on drop.
 pub trait Authenticator: Send + Sync {
-    /// Writes the tag of `message`.
-    fn sign(&self, message: &[u8], tag: &mut [u8]);
-    /// Checks the tag in constant time.
-    fn verify(&self, message: &[u8], tag: &[u8]) -> bool;
+    /// Writes the tag of each message.
+    fn sign(&self, messages: &[&[u8]], tags: &mut [&mut [u8]]);
+    /// Checks the tag of each message in constant time.
+    fn verify(&self, messages: &[&[u8]], tags: &[&[u8]], valid: &mut [bool]);
 }
 
 impl<M: Mac + Clone + Send + Sync> Authenticator for M {
-    fn sign(&self, message: &[u8], tag: &mut [u8]) {
-        let mut mac = self.clone();
-        mac.update(message);
-        tag.copy_from_slice(mac.finalize().as_bytes());
+    fn sign(&self, messages: &[&[u8]], tags: &mut [&mut [u8]]) {
+        absorb(self, messages, |index, mac| tags[index].copy_from_slice(mac.finalize().as_bytes()));
     }
 
-    fn verify(&self, message: &[u8], tag: &[u8]) -> bool {
-        let mut mac = self.clone();
-        mac.update(message);
-        mac.verify_slice(tag).is_ok()
+    fn verify(&self, messages: &[&[u8]], tags: &[&[u8]], valid: &mut [bool]) {
+        absorb(self, messages, |index, mac| valid[index] = mac.verify_slice(tags[index]).is_ok());
+    }
+}
+
+/// Hashes the messages in pairs, and passes each one's index and state to `finish`.
+fn absorb<M: Mac + Clone>(keyed: &M, messages: &[&[u8]], mut finish: impl FnMut(usize, M)) {
+    let (pairs, odd) = messages.as_chunks();
+    for (pair, [a, b]) in pairs.iter().enumerate() {
+        let (mut mac_a, mut mac_b, mut done) = (keyed.clone(), keyed.clone(), 0);
+        for (step_a, step_b) in a.chunks_exact(STEP).zip(b.chunks_exact(STEP)) {
+            mac_a.update(step_a);
+            mac_b.update(step_b);
+            done += STEP;
+        }
+        mac_a.update(&a[done..]);
+        mac_b.update(&b[done..]);
+        finish(2 * pair, mac_a);
+        finish(2 * pair + 1, mac_b);
+    }
+    if let [last] = odd {
+        finish(messages.len() - 1, keyed.clone().chain_update(last));
     }
 }
 

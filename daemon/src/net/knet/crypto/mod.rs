@@ -23,4 +23,4 @@ pub(super) mod tests;
 pub use config::{Cipher, CryptoConfig, Hash, Overhead};
 pub use envelope::{OpenError, Sealer};
 pub use key::{Key, KeyError};
-pub use keyring::Keyring;
+pub use keyring::{Keyring, Opened};

@@ -114,6 +114,24 @@ fn damaged_and_truncated_datagrams_fail_authentication() {
 }
 
 #[test]
+fn each_datagram_of_a_batch_is_authenticated_by_itself() {
+    let (mut keys, next, mut opened) = (keyring("aes256/sha256", 0), keyring("aes256/sha256", 1), Opened::default());
+    keys.load(config("aes256/sha256", 1).as_ref());
+    for count in [11, 12] {
+        let packet = |n| [vec![1, 0], vec![n as u8; if n + 1 == count { 70 } else { 200 }]].concat();
+        let packets: Vec<_> = (0..count).map(packet).collect();
+        let sealed: Vec<_> = (0..count).map(|n| seal(if n == 4 { &next } else { &keys }, &packets[n])).collect();
+        for damaged in 0..count {
+            let (mut bytes, stride) = (sealed.concat(), sealed[0].len());
+            bytes[damaged * stride + 40] ^= 1;
+            keys.open_all(&bytes, stride, &mut opened);
+            let expected = |n: usize| if n == damaged { Err(OpenError::Authentication) } else { Ok(&packets[n][..]) };
+            assert!(opened.packets().eq((0..count).map(expected)), "datagram {damaged} of {count}");
+        }
+    }
+}
+
+#[test]
 fn errors_name_the_mismatch() {
     for (suite, key, name, error) in [
         ("aes256/sha256", 1, "ping", OpenError::Authentication),
