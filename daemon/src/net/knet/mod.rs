@@ -2,8 +2,9 @@
 //!
 //! Outgoing frames pass `transport`, the engine and `transmit`; incoming datagrams pass `receive` and the engine.
 //! `sockets` binds the links, `rotation` changes keys, `settings` translates the configuration, and `messages`
-//! words the log lines.
+//! words the log lines. `transmit` groups packets with `burst`, and seals them in parallel with `workers`.
 
+mod burst;
 pub mod compress;
 pub mod crypto;
 mod messages;
@@ -15,5 +16,6 @@ mod sockets;
 mod tests;
 mod transmit;
 mod transport;
+mod workers;
 
 pub(super) use transport::Knet;

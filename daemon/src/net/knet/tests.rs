@@ -113,6 +113,33 @@ fn frames_of_all_sizes_arrive_in_order() {
 }
 
 #[test]
+fn send_workers_keep_the_order_of_data_and_token_across_a_key_change() {
+    let port = free_port();
+    let Side { mut config, frames, events, .. } = Side::new(1, port, "aes128/md5", 0);
+    config.knet.threads = Some(2);
+    let knet = Knet::new(NodeId(1), config.clone(), Instant::now()).expect("a transport");
+    let mut sides = [Side { knet, config, frames, events }, Side::new(2, port, "aes128/md5", 0)];
+    run_until(&mut sides, |sides| sides.iter().all(|side| side.logged("link: 3 is up") == 1));
+    // Four bursts: enough for a worker, and within an unprivileged socket buffer.
+    let sizes = [1400; 60].into_iter().chain([60_000, 30, 55_000]);
+    let data: Vec<_> = sizes.enumerate().map(|(number, len)| [frame(len), vec![number as u8]].concat()).collect();
+    let mut token = frame(57);
+    token[9..13].copy_from_slice(&2u32.to_ne_bytes());
+    for key in 1..=5 {
+        let mut outbox = Outbox::default();
+        data.iter().for_each(|frame| outbox.push(NodeId(0), Bytes::from(frame.clone())));
+        outbox.push(NodeId(2), Bytes::from(token.clone()));
+        sides[0].knet.send(&mut outbox);
+        run_until(&mut sides, |sides| sides[1].frames.contains(&token));
+        assert!(std::mem::take(&mut sides[1].frames).split_last() == Some((&token, &data)), "visit {key}");
+        for side in &mut sides {
+            side.reload(|knet| knet.crypto = crypto("aes128/md5", key));
+            side.knet.confirm_crypto(CryptoPhase::Loaded, Instant::now());
+        }
+    }
+}
+
+#[test]
 fn a_peer_may_switch_keys_while_this_node_still_reloads() {
     for (old, new) in [("aes128/md5", "aes256/sha256"), ("none/none", "aes128/md5"), ("aes128/md5", "none/none")] {
         let mut sides = connected(old);

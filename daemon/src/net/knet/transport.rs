@@ -80,8 +80,10 @@ impl Knet {
         if let Some(crypto) = &config.knet.crypto {
             reports.log(LogLevel::Info, format!("kronosnet crypto initialized: {crypto}"));
         }
-        let (epoll, transmitter) =
-            (Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?, Transmitter::new(keys.sealer().clone())?);
+        let (epoll, transmitter) = (
+            Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?,
+            Transmitter::new(keys.sealer().clone(), config.knet.threads)?,
+        );
         epoll.add(&transmitter, EpollEvent::new(EpollFlags::EPOLLIN, WRITABLE))?;
         // Without the watch, pings and probes notice the same changes a little later.
         let watch = Watch::new().ok();
@@ -210,7 +212,7 @@ impl Knet {
     fn send_run(&mut self, to: NodeId, frames: Run, compression: u8, now: CoreInstant) {
         let count = frames.len() as u64;
         match self.engine.send(to, frames, compression, now, &mut self.paths) {
-            Some(batch) => self.transmitter.push(batch, &self.paths, &mut self.counters),
+            Some(batch) => self.transmitter.push(&batch, &self.paths),
             None => self.counters.stats.lost_unreachable += count,
         }
     }
@@ -273,6 +275,8 @@ impl Transport for Knet {
                 let (frame, model) = self.compress(frame).unwrap_or_else(|| (run.part(at..at + 1), 0));
                 self.send_run(*to, frame, model, clock);
             }
+            // Compression is slow, so receivers should not wait for the whole visit.
+            self.transmitter.flush(&mut self.counters);
         }
         outbox.clear();
         self.transmitter.flush(&mut self.counters);

@@ -1,0 +1,128 @@
+//! The packets of one GSO send: the unit of work of the send workers.
+
+use std::ops::Range;
+use std::time::Instant;
+
+use bytes::{Bytes, BytesMut};
+use evensong_core::knet::{Batch, Path};
+use evensong_core::run::Run;
+use evensong_core::stats::knet::HandleCounters;
+
+use super::crypto::Sealer;
+use super::workers::Job;
+use crate::net::port::RUN_BYTES;
+
+/// Consecutive packets of a batch that have the same sealed size.
+#[derive(Debug)]
+struct Part {
+    batch: Batch,
+    packets: Range<usize>,
+    size: usize,
+    /// Its range of [`Burst::paths`].
+    paths: Range<usize>,
+}
+
+/// Data packets that fill at most one GSO send once sealed.
+#[derive(Debug)]
+pub struct Burst {
+    sealer: Sealer,
+    parts: Vec<Part>,
+    paths: Vec<Path>,
+    bytes: usize,
+}
+
+impl Burst {
+    /// Adds the packets of `batch` to the last burst, and to new ones as that fills up.
+    pub fn append(bursts: &mut Vec<Burst>, batch: &Batch, paths: &[Path], sealer: &Sealer) {
+        let (overhead, mut next) = (sealer.overhead(), 0);
+        let sizes = batch.packets().map(|(header, payload)| overhead.sealed_len(header.len() + payload.len()));
+        let mut sizes = sizes.peekable();
+        while let Some(size) = sizes.next() {
+            let open = bursts.pop_if(|last| last.bytes + size <= RUN_BYTES);
+            let mut burst = open.unwrap_or_else(|| Burst {
+                sealer: sealer.clone(),
+                parts: Vec::new(),
+                paths: Vec::new(),
+                bytes: 0,
+            });
+            let mut count = 1;
+            while burst.bytes + (count + 1) * size <= RUN_BYTES && sizes.next_if_eq(&size).is_some() {
+                count += 1;
+            }
+            if !burst.paths.ends_with(paths) {
+                burst.paths.extend_from_slice(paths);
+            }
+            let paths = burst.paths.len() - paths.len()..burst.paths.len();
+            burst.parts.push(Part { batch: batch.clone(), packets: next..next + count, size, paths });
+            burst.bytes += count * size;
+            bursts.push(burst);
+            next += count;
+        }
+    }
+
+    /// Passes each path its datagrams. A path is served at its last use, so the token leaves after the data for all
+    /// other peers.
+    pub fn distribute(&self, mut datagrams: Bytes, mut send: impl FnMut(Path, &[&Run])) {
+        let run = |part: &Part| Run::new(datagrams.split_to(part.packets.len() * part.size), part.size);
+        let all: Vec<Run> = self.parts.iter().map(run).collect();
+        let mut runs = Vec::with_capacity(all.len());
+        for (_, path) in self.paths.iter().enumerate().filter(|(at, path)| !self.paths[at + 1..].contains(path)) {
+            let parts = self.parts.iter().zip(&all).filter(|(part, _)| self.paths[part.paths.clone()].contains(path));
+            runs.clear();
+            runs.extend(parts.map(|(_, run)| run));
+            send(*path, &runs);
+        }
+    }
+}
+
+impl Job for Burst {
+    type Output = Sealed;
+
+    fn size(&self) -> usize {
+        self.bytes
+    }
+
+    fn run(&self, buffer: &mut BytesMut) -> Sealed {
+        let packets =
+            self.parts.iter().flat_map(|part| part.batch.packets().take(part.packets.end).skip(part.packets.start));
+        Sealed::new(&self.sealer, packets, buffer)
+    }
+}
+
+/// Datagrams laid end to end, and what sealing them cost.
+#[derive(Debug)]
+pub struct Sealed {
+    datagrams: Bytes,
+    packets: u64,
+    plain_bytes: usize,
+    /// `None` for clear text.
+    nanos: Option<u64>,
+}
+
+impl Sealed {
+    /// Seals each header and payload into the spare capacity of `buffer`.
+    pub fn new<'a, const HEADER: usize>(
+        sealer: &Sealer,
+        packets: impl Iterator<Item = ([u8; HEADER], &'a [u8])>,
+        buffer: &mut BytesMut,
+    ) -> Sealed {
+        let (start, mut count, mut plain_bytes) = ((!sealer.is_clear()).then(Instant::now), 0, 0);
+        let packets = packets.inspect(|(_, payload)| {
+            count += 1;
+            plain_bytes += HEADER + payload.len();
+        });
+        sealer.seal(packets, buffer);
+        let nanos = start.map(|start| start.elapsed().as_nanos() as u64);
+        Sealed { datagrams: buffer.split().freeze(), packets: count, plain_bytes, nanos }
+    }
+
+    /// Adds the cost to `handle` and returns the datagrams.
+    pub fn record(self, handle: &mut HandleCounters) -> Bytes {
+        if let Some(nanos) = self.nanos {
+            handle.tx_crypt_time.record(nanos, self.packets);
+            handle.tx_crypt_packets += self.packets;
+            handle.tx_crypt_byte_overhead += (self.datagrams.len() - self.plain_bytes) as u64;
+        }
+        self.datagrams
+    }
+}
