@@ -43,11 +43,17 @@ pub enum Mutation {
     Backpressure,
     /// A reader is disconnected only at the hard limit or after the timeout.
     ReaderLimits,
+    /// knet sends data on other links than the preferred one. The simulator applies this and the next two.
+    Failover,
+    /// A link without pongs goes down.
+    LinkTimeout,
+    /// Path MTU discovery is repeated.
+    MtuDiscovery,
 }
 
 impl Mutation {
     /// All of them.
-    pub const ALL: [Mutation; 18] = [
+    pub const ALL: [Mutation; 21] = [
         Mutation::RetransmitList,
         Mutation::Asking,
         Mutation::LowerAru,
@@ -66,6 +72,9 @@ impl Mutation {
         Mutation::FairScheduling,
         Mutation::Backpressure,
         Mutation::ReaderLimits,
+        Mutation::Failover,
+        Mutation::LinkTimeout,
+        Mutation::MtuDiscovery,
     ];
 }
 

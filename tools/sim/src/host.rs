@@ -6,9 +6,11 @@ use bytes::Bytes;
 use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::run::Run;
+use evensong_core::time::Instant;
 use evensong_proto::ids::NodeId;
 
 use crate::faults::Trap;
+use crate::knet::Endpoint;
 use crate::network;
 use crate::shaper::{Shaper, Side};
 
@@ -57,12 +59,22 @@ impl Clock {
 pub struct Daemon {
     /// The node.
     pub node: Node,
+    /// Its transport, in a run over knet.
+    pub knet: Option<Endpoint>,
     /// When the next tick comes.
     pub tick_at: u64,
     /// Clients, by their number on this node less one: their numbers in the run.
     pub clients: Vec<u32>,
     /// Clients that wait for room.
     pub waiting: Vec<usize>,
+}
+
+impl Daemon {
+/// The next deadline of the node or its transport.
+pub fn deadline(&self) -> Option<Instant> {
+let transport = self.knet.as_ref().and_then(|endpoint| endpoint.engine.deadline());
+self.node.next_deadline().into_iter().chain(transport).min()
+}
 }
 
 /// A machine.
@@ -119,7 +131,8 @@ impl Host {
         let first = self.inbox.pop_front()?;
         let stride = first.len();
         let mut bytes = first.to_vec();
-        while self.slow == 0 && bytes.len().is_multiple_of(stride.max(1)) {
+let coalesces = self.slow == 0 && self.endpoint().is_none();
+        while coalesces && bytes.len().is_multiple_of(stride.max(1)) {
             match self.inbox.front().filter(|next| !next.is_empty() && next.len() <= stride) {
                 Some(next) => bytes.extend_from_slice(next),
                 None => break,
@@ -132,6 +145,11 @@ impl Host {
         }
         Some(Input::Packets { run: Run::new(bytes.into(), stride) })
     }
+
+/// The knet transport of its daemon.
+pub fn endpoint(&mut self) -> Option<&mut Endpoint> {
+self.daemon.as_mut()?.knet.as_mut()
+}
 
     /// A machine that was never started.
     pub fn new(id: NodeId, clock: Clock, slow: u64) -> Host {

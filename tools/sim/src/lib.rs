@@ -4,6 +4,7 @@
 //! - [`options`]: what a run is like, drawn from its seed
 //! - [`world`], [`queue`], [`network`], [`host`], `lives`, `lists`: what there is and what happens
 //! - [`faults`]: what goes wrong
+//! - [`knet`]: the knet transport, its links and their faults
 //! - [`clients`], [`payload`]: programs and their messages
 //! - [`shaper`], [`workload`], [`measure`]: link bandwidth, programs with set rates, and what they achieve
 //! - [`check`]: what must hold, with references
@@ -18,6 +19,7 @@ pub mod check;
 pub mod clients;
 pub mod faults;
 pub mod host;
+pub mod knet;
 mod lists;
 mod lives;
 pub mod measure;

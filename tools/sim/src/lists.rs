@@ -6,13 +6,14 @@
 
 use evensong_core::config::{NodeConfig, TotemConfig};
 use evensong_core::input::Input;
+use evensong_core::knet::Settings;
 use evensong_proto::ids::NodeId;
 
 use crate::queue::Event;
 use crate::world::World;
 
 /// Latest time at which a daemon reads its file after a change, in nanoseconds.
-const READS_WITHIN: u64 = 50_000_000;
+pub(crate) const READS_WITHIN: u64 = 50_000_000;
 
 impl World {
     /// What a host's file says now.
@@ -38,6 +39,12 @@ impl World {
             nodes,
         }
     }
+
+/// What its file says about knet, if the run uses it.
+pub(crate) fn knet_settings(&self, at: usize) -> Option<Settings> {
+let file = &self.knet.as_ref()?.file;
+Some(file.settings(&self.options, &self.lists[at], self.config_of(at).totem.token))
+}
 
     /// Takes a host out of the list, or puts it back; one stays at least. All daemons whose host is on
     /// the list read it; the one that was taken out goes on as before, if it still runs.
@@ -76,11 +83,15 @@ impl World {
             let look = self.hosts[at].next_look(self.now);
             return self.queue.push(look, Event::Reread { host: at });
         }
-        if self.lists[at] == self.listed || !self.listed[at] {
-            return;
-        }
+        if self.lists[at] != self.listed && self.listed[at] {
         self.lists[at] = self.listed.clone();
         let config = self.config_of(at);
         self.feed(at, Input::Reconfigure(Box::new(config)));
+}
+let now = self.local(at);
+if let (Some(settings), Some(endpoint)) = (self.knet_settings(at), self.hosts[at].endpoint()) {
+endpoint.engine.reconfigure(settings, now);
+self.poll_knet(at);
+}
     }
 }

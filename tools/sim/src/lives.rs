@@ -1,11 +1,13 @@
 //! The lives of daemons: they start, die, stop in order, stand still; and the end of all faults.
 
 use evensong_core::input::Input;
+use evensong_core::knet::Engine;
 use evensong_core::node::Node;
 use evensong_core::ring::number;
 
 use crate::faults::Trap;
 use crate::host::{Daemon, Host, NEVER};
+use crate::knet::Endpoint;
 use crate::queue::Event;
 use crate::world::World;
 
@@ -34,6 +36,7 @@ impl World {
             self.lists[at] = self.listed.clone();
         }
         let config = self.config_of(at);
+let knet = self.open_knet(at, config.seed);
         let mut node = Node::new(config);
         node.number_from(self.options.start());
         if self.hosts[at].plain {
@@ -44,7 +47,7 @@ impl World {
             node.switch_off(rule);
         }
         let host = &mut self.hosts[at];
-        host.daemon = Some(Box::new(Daemon { node, tick_at: NEVER, clients: Vec::new(), waiting: Vec::new() }));
+        host.daemon = Some(Box::new(Daemon { node, knet, tick_at: NEVER, clients: Vec::new(), waiting: Vec::new() }));
         self.checker.start(at, host.life, host.stored);
         self.note(&text);
         self.connect_observers(at);
@@ -54,8 +57,17 @@ impl World {
             self.feed(at, Input::SocketBuffers { receive: size, send: size });
         }
         self.feed(at, Input::Start);
+self.poll_knet(at);
         self.connect_clients(at);
     }
+
+fn open_knet(&mut self, at: usize, nonce: u64) -> Option<Endpoint> {
+let engine = Engine::new(self.hosts[at].id, self.knet_settings(at)?, nonce, self.local(at));
+let knet = self.knet.as_mut()?;
+knet.injector.on_start(at);
+let skip = if self.hosts[at].life == 1 { knet.file.skip } else { 0 };
+Some(Endpoint::new(engine, at, skip, &self.options))
+}
 
     /// Whether nobody is in a ring with this host any more, or on the way to one, so that it may lose its number.
     fn is_forgotten(&self, at: usize) -> bool {
@@ -135,6 +147,9 @@ impl World {
         self.note("the faults are over");
         self.calm = true;
         self.network.heal();
+if let Some(knet) = self.knet.as_deref_mut() {
+knet.injector.end(&knet.file, &mut knet.fabric, self.now);
+}
         self.network.for_all(|link| {
             *link = crate::network::Link { delay: link.delay, jitter: link.jitter, ..Default::default() };
         });

@@ -2,6 +2,7 @@
 
 use clap::value_parser;
 
+use crate::knet::{over_knet, KnetOptions};
 use crate::options::{Options, Reshape};
 use crate::payload::{LONGEST, NUMBERED};
 use crate::shaper::{Shape, Side};
@@ -40,6 +41,9 @@ pub struct Measurement {
     /// Send each frame once (udp) instead of once per peer (udpu).
     #[arg(long)]
     multicast: bool,
+    /// Use knet, with one encrypted link.
+    #[arg(long, conflicts_with = "multicast")]
+    knet: bool,
     /// Bytes of frames that a receive buffer holds.
     #[arg(long, default_value_t = crate::host::INBOX)]
     socket_buffer: usize,
@@ -117,7 +121,10 @@ impl Measurement {
         // Token losses are counted, not fatal.
         options.steady = false;
         options.plain_hosts = self.mixed.into();
-        options
+match self.knet {
+true => over_knet(options, KnetOptions::new(1)),
+false => options,
+}
     }
 
     /// Runs and prints the measurement; false if a check failed.

@@ -7,6 +7,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use evensong_core::knet::LINKS_MAX;
 use evensong_core::service::capability;
 use evensong_core::wire::frame::{FrameHeader, FrameType, MERGE_DETECT};
 use evensong_core::wire::join::Join;
@@ -44,8 +45,8 @@ struct Pair {
     link: Link,
     /// Nothing passes.
     cut: bool,
-    /// When the last frame that keeps its place arrives.
-    last: u64,
+    /// When the last frame that keeps its place arrives, for each knet link.
+    last: [u64; LINKS_MAX],
 }
 
 /// What became of the frames.
@@ -137,6 +138,11 @@ impl Network {
 
     /// Sends a frame at `now`.
     pub fn send(&mut self, queue: &mut Queue, now: u64, from: usize, to: usize, frame: &Bytes) {
+self.send_on(0, queue, now, from, to, frame);
+}
+
+/// The same on one of several knet links, which keep no order among each other.
+pub fn send_on(&mut self, number: usize, queue: &mut Queue, now: u64, from: usize, to: usize, frame: &Bytes) {
         self.counters.sent += 1;
         let loses = self.loses(now);
         let pair = &mut self.pairs[from * self.hosts + to];
@@ -159,8 +165,8 @@ impl Network {
         if rng.chance(link.reorder) {
             at += rng.below(link.held_up + 1);
         } else if link.long_late.is_none() {
-            at = at.max(pair.last);
-            pair.last = at;
+            at = at.max(pair.last[number]);
+            pair.last[number] = at;
         }
         if rng.chance(link.duplicate) {
             self.counters.duplicated += 1;

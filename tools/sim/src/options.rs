@@ -8,6 +8,7 @@ use evensong_core::seq::Seq;
 
 use crate::check::quorum::Rule;
 use crate::faults::Kind;
+use crate::knet::KnetOptions;
 use crate::network::Link;
 use crate::rng::Rng;
 use crate::shaper::{Shape, Side};
@@ -46,6 +47,8 @@ pub enum Profile {
     Readers,
     /// The same with partitions, crashes and pauses.
     ReaderFaults,
+    /// knet with 1 to 8 links that fail, flap, lose packets, change their MTU, and are added and removed.
+    Links,
 }
 
 /// Load of the clients.
@@ -105,6 +108,8 @@ pub struct Options {
     pub always_frame: bool,
     /// All directions between hosts.
     pub link: Link,
+    /// The transport is knet.
+    pub knet: Option<KnetOptions>,
     /// Link capacities and their changes. Links start unlimited.
     pub shapes: Vec<Reshape>,
     /// A frame for all nodes crosses the uplink once (udp) instead of once per peer (udpu).
@@ -166,6 +171,9 @@ impl Options {
         if matches!(profile, Profile::Congestion | Profile::Readers | Profile::ReaderFaults) {
             return crate::workload::draw(seed, profile, nodes);
         }
+        if profile == Profile::Links {
+ return crate::knet::draw(seed, nodes);
+}
         let rng = &mut Rng::new(seed, 1);
         let drawn = rng.pick(&[1, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 7, 8, 9]);
         let nodes = nodes.unwrap_or(if profile == Profile::Clean { 5 } else { drawn });
@@ -244,6 +252,7 @@ impl Options {
             honour_safe: true,
             always_frame: false,
             link: Link { delay: 50 * MICRO, ..Link::default() },
+knet: None,
             shapes: Vec::new(),
             multicast: false,
             socket_buffer: crate::host::INBOX,
@@ -394,7 +403,7 @@ fn draw_faults(rng: &mut Rng, profile: Profile) -> Vec<Kind> {
         Profile::Partition | Profile::Plain => &[Partition, OneWay, Pair, Isolate],
         Profile::Crash => &[Crash, Stop, Trap],
         Profile::Pause => &[Pause],
-        Profile::Mixed | Profile::Membership | Profile::Storm | Profile::Hostile => {
+        Profile::Mixed | Profile::Membership | Profile::Storm | Profile::Hostile | Profile::Links => {
             &[Partition, OneWay, Pair, Isolate, Crash, Stop, Pause, Trap, Storm]
         }
     };

@@ -6,6 +6,7 @@ use std::collections::BinaryHeap;
 use bytes::Bytes;
 
 use crate::faults::Fault;
+use crate::knet::LinkEvent;
 use crate::options::Reshape;
 use crate::shaper::Side;
 
@@ -61,6 +62,8 @@ pub enum Event {
     Audit,
     /// A fault begins or ends.
     Fault(Fault),
+    /// A link fault begins.
+    Link(LinkEvent),
     /// A host's daemon starts.
     Start {
         /// Which host.

@@ -5,7 +5,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 
 use evensong_core::time::Span;
 
-use crate::check::{flow, Property, Wrong};
+use crate::check::{flow, links, Property, Wrong};
 use crate::options::{Options, Profile};
 use crate::world::World;
 
@@ -54,6 +54,8 @@ pub struct Report {
     pub configs: u64,
     /// Daemons started.
     pub lives: u64,
+    /// Link faults injected.
+    pub link_faults: u64,
     /// Virtual time that passed, in nanoseconds.
     pub time: u64,
     /// Hash of everything that happened.
@@ -93,6 +95,7 @@ pub fn report(world: &World, outcome: Outcome) -> Report {
         sent: world.checker.messages.len() as u64,
         configs: world.checker.configs.len() as u64,
         lives: world.lives,
+link_faults: world.knet.as_ref().map_or(0, |knet| knet.injector.faults),
         time: world.now,
         hash: world.trace.hash,
         lines: world.trace.lines().map(str::to_owned).collect(),
@@ -118,6 +121,10 @@ fn play(world: &mut World) -> Outcome {
     if max > 0 {
         world.events_end = max.saturating_add(world.events).saturating_add(CALM_EVENTS);
     }
+world.quiet = true;
+if let Err(wrong) = links::converge(world) {
+return Outcome::Wrong(wrong);
+}
     let mut outcome = settle(world, bound(world));
     if outcome == Outcome::Ok && world.now < late {
         // a join of the time before may still cost a change
@@ -200,7 +207,7 @@ pub fn finish(world: &mut World) -> Outcome {
     }
     let quorum = world.checker.check_quorum(world.options.quorum);
     let checked = quorum.and_then(|()| world.checker.check_groups(&there)).and_then(|()| world.checker.at_end());
-    match checked.and_then(|()| flow::check_released(world)) {
+    match checked.and_then(|()| flow::check_released(world)).and_then(|()| links::check(world)) {
         Ok(()) => Outcome::Ok,
         Err(wrong) => Outcome::Wrong(wrong),
     }

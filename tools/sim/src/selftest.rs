@@ -21,7 +21,7 @@ pub struct Caught {
 /// Runs up to `most` seeds from `first` on without `rule`. Seeds that fail anyway do not count.
 pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
     // The profiles in turn: a rule may matter under one kind of fault only.
-    // A rule of flow control must be caught by the check that is meant for it.
+    // A rule of flow control or knet must be caught by the check that is meant for it.
     let (profiles, check): (&[Profile], _) = match rule {
         // Ours begin a message anew that a change cut in two.
         Mutation::ForgetParts => (&[Profile::Plain], None),
@@ -29,6 +29,9 @@ pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         Mutation::FairScheduling => (&[Profile::Congestion], Some(Property::Starvation)),
         Mutation::Backpressure => (&[Profile::Readers], Some(Property::BoundedBacklog)),
         Mutation::ReaderLimits => (&[Profile::Readers], Some(Property::Disconnect)),
+Mutation::Failover => (&[Profile::Links], Some(Property::Failover)),
+Mutation::LinkTimeout => (&[Profile::Links], Some(Property::LinkState)),
+Mutation::MtuDiscovery => (&[Profile::Links], Some(Property::PathMtu)),
         _ => (&[Profile::Mixed, Profile::Lossy, Profile::Partition, Profile::Crash, Profile::Plain], None),
     };
     (0..most).find_map(|n| {

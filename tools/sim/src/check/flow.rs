@@ -40,7 +40,7 @@ impl Auditor {
         let bytes = 2 * sizes().count() as u64 * sizes().max().unwrap_or(0);
         let nodes = options.ids.len() as u64;
         let on_link = options.shapes.iter().map(|reshape| reshape.shape.time_for(bytes * (nodes - 1))).max();
-        let frames = bytes / u64::from(options.frame_size);
+        let frames = bytes / u64::from(options.frame_size.min(1500));
         let rotations = frames / u64::from(options.totem.max_messages.unwrap_or(17).min(17));
         let on_ring = frames * options.slow + rotations * nodes * (options.link.delay + options.link.jitter);
         // Visits are sized for a drop to 10 Mbit/s. Below that, the largest one must first drain to every peer.

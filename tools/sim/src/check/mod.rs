@@ -24,12 +24,14 @@
 //! | Quorum: no two memberships without a common member have it; all members of a ring agree | votequorum(5) of the original | [`quorum`] |
 //! | Promptness: on a ring at rest, what is sent, comes or goes is everywhere within a few rotations, whatever the timers are and also if one frame is lost | Totem 4 | `prompt` |
 //! | Flow control: load alone changes no membership; no sender starves; no disconnect below the limits; backlogs are bounded; no hold outlives its reader | `docs/FLOW-CONTROL.md` | [`flow`] |
+//! | Links: a failure that leaves a working link changes no membership; link state and path MTU converge | `docs/PROTOCOL.md` | [`links`] |
 //! | Liveness: after the faults one ring of all that run, everything sent delivered, views agree | Totem 4 | [`settle`] |
 
 pub mod config;
 pub mod cpg;
 pub mod deliver;
 pub mod flow;
+pub mod links;
 pub mod order;
 mod parts;
 pub mod quorum;
@@ -73,6 +75,9 @@ pub enum Property {
     Disconnect,
     BoundedBacklog,
     Backpressure,
+    Failover,
+    LinkState,
+    PathMtu,
 }
 
 /// A broken promise.

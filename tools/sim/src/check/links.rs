@@ -1,0 +1,88 @@
+//! knet: redundant links hide a failure from the ring, and each node learns the true state and MTU of its links.
+
+use evensong_core::knet::LinkStatus;
+
+use super::{wrong, Checked, Property};
+use crate::knet::Knet;
+use crate::world::World;
+
+const MILLI: u64 = 1_000_000;
+/// Time for one MTU search: 14 sizes, each lost four times at intervals of 50 ms, and the slack of slow paths.
+const SEARCH: u64 = 4000 * MILLI;
+
+/// Requires the first ring of all nodes to last.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Failover {
+    /// The number of configurations when that ring was first seen.
+    formed: Option<usize>,
+}
+
+impl Failover {
+    /// Whether the ring has formed, so that faults may begin.
+    pub fn is_armed(&self) -> bool {
+        self.formed.is_some()
+    }
+
+    /// Fails if a node has left that ring since the last call.
+    pub fn check(&mut self, world: &World) -> Checked {
+        let (missing, configs) = (world.missing_ring(), world.checker.configs.len());
+        if self.formed.is_some_and(|formed| formed != configs || missing.is_some()) {
+            let text = missing.unwrap_or_else(|| "a new ring has formed".to_owned());
+            return wrong(Property::Failover, format!("every pair of nodes had a working link, but {text}"));
+        }
+        self.formed = missing.is_none().then_some(configs);
+        Ok(())
+    }
+}
+
+/// Lets time pass after the faults until all nodes know their links. A search that the faults disturbed may have to
+/// end before the next one finds the right MTU.
+pub fn converge(world: &mut World) -> Checked {
+    let Some(knet) = &world.knet else { return Ok(()) };
+    let state_by = world.now + 2 * world.totem.token.0 + SEARCH;
+    let mtu_by = state_by + knet.file.pmtud_interval.0 + SEARCH;
+    loop {
+        let Err(wrong) = check(world) else { return Ok(()) };
+        let limit = match wrong.property {
+            Property::LinkState => state_by,
+            Property::PathMtu => mtu_by,
+            _ => 0,
+        };
+        if world.now >= limit || world.wrong.is_some() || world.events >= world.events_end {
+            return Err(world.wrong.clone().unwrap_or(wrong));
+        }
+        world.run_until(world.now + 100 * MILLI);
+    }
+}
+
+/// Compares every node's view of its links with the fabric.
+pub fn check(world: &World) -> Checked {
+    let Some(knet) = &world.knet else { return Ok(()) };
+    knet.failover.clone().check(world)?;
+    for (at, host) in world.hosts.iter().enumerate() {
+        let Some(endpoint) = host.daemon.as_ref().and_then(|daemon| daemon.knet.as_ref()) else { continue };
+        let (known, configured) = (endpoint.engine.links().count(), knet.file.configured().count());
+        if known != configured * (world.hosts.len() - 1) {
+            let text = format!("node {} has {known} links instead of {configured} per peer", host.id.0);
+            return wrong(Property::LinkState, text);
+        }
+        endpoint.engine.links().try_for_each(|status| check_link(world, knet, at, status))?;
+    }
+    Ok(())
+}
+
+fn check_link(world: &World, knet: &Knet, at: usize, status: LinkStatus) -> Checked {
+    let (peer, link) = (world.host_of(status.path.node).expect("peers are hosts"), usize::from(status.path.link.0));
+    let [out, back] = [(at, peer), (peer, at)].map(|(from, to)| knet.fabric.mtu(from, to, link, world.now));
+    let spec = &knet.file.links[link];
+    let answers = world.hosts[peer].daemon.is_some() && out > 0 && back > 0;
+    let works = answers && out >= spec.minimum_mtu();
+    let mtu = knet.file.envelope.data_mtu(out, spec.ipv6);
+    let fail = |property, truth: &str| wrong(property, format!("node {} has {status:?}, but {truth}", world.hosts[at].id.0));
+    match status.connected {
+        true if !answers => fail(Property::LinkState, "the link is down"),
+        false if works => fail(Property::LinkState, "the link works"),
+        true if status.mtu != mtu => fail(Property::PathMtu, &format!("the data MTU is {mtu}")),
+        _ => Ok(()),
+    }
+}

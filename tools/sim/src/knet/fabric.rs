@@ -1,0 +1,88 @@
+//! The physical links: interface MTUs, and the impairments of each link in each direction.
+
+use evensong_core::knet::LINKS_MAX;
+
+use super::{Datagram, LinkSpec};
+use crate::host::NEVER;
+use crate::rng::Rng;
+
+/// One direction of one link between two hosts. Each impairment lasts until an instant.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Lane {
+    pub cut_until: u64,
+    /// Datagrams lost per million.
+    pub loss: u32,
+    pub loss_until: u64,
+    /// Larger IP packets vanish without an error.
+    pub mtu: u32,
+    pub mtu_until: u64,
+}
+
+impl Lane {
+    fn impaired_until(&self) -> u64 {
+        self.cut_until.max(self.loss_until).max(self.mtu_until)
+    }
+}
+
+/// All links between all hosts.
+#[derive(Debug)]
+pub struct Fabric {
+    links: [LinkSpec; LINKS_MAX],
+    /// MTUs by host and link.
+    pub interfaces: Vec<[u32; LINKS_MAX]>,
+    /// By sender, receiver and link.
+    pub(super) lanes: Vec<Vec<[Lane; LINKS_MAX]>>,
+    rng: Rng,
+}
+
+impl Fabric {
+    pub(super) fn new(links: [LinkSpec; LINKS_MAX], hosts: usize, seed: u64) -> Fabric {
+        let lanes = vec![vec![Default::default(); hosts]; hosts];
+        Fabric { links, interfaces: vec![links.map(|link| link.mtu); hosts], lanes, rng: Rng::new(seed, 21) }
+    }
+
+    /// The largest IP packet that passes; 0 if the direction is cut.
+    pub fn mtu(&self, from: usize, to: usize, link: usize, now: u64) -> u32 {
+        let interfaces = self.interfaces[from][link].min(self.interfaces[to][link]);
+        match &self.lanes[from][to][link] {
+            lane if now < lane.cut_until => 0,
+            lane if now < lane.mtu_until => lane.mtu.min(interfaces),
+            _ => interfaces,
+        }
+    }
+
+    /// Whether a datagram exceeds the MTU of its sender's interface, and that MTU.
+    pub(super) fn refuses(&self, datagram: &Datagram) -> Option<u32> {
+        let mtu = self.interfaces[datagram.sender()][datagram.link()];
+        (datagram.size(self.links[datagram.link()].ipv6) > mtu).then_some(mtu)
+    }
+
+    /// The delay that its link adds to a datagram, unless it is lost.
+    pub(crate) fn carry(&mut self, datagram: &Datagram, to: usize, now: u64) -> Option<u64> {
+        let (from, link) = (datagram.sender(), datagram.link());
+        let (lane, spec) = (self.lanes[from][to][link], self.links[link]);
+        let lost = now < lane.loss_until && self.rng.chance(lane.loss);
+        (!lost && datagram.size(spec.ipv6) <= self.mtu(from, to, link, now)).then_some(spec.delay)
+    }
+
+    /// The delay of the slowest link.
+    pub fn longest_delay(&self) -> u64 {
+        self.links.iter().map(|link| link.delay).max().unwrap_or(0)
+    }
+
+    /// When the last impairment of a link between two hosts ends, or ended.
+    pub(super) fn impaired_until(&self, a: usize, b: usize, link: usize) -> u64 {
+        self.lanes[a][b][link].impaired_until().max(self.lanes[b][a][link].impaired_until())
+    }
+
+    /// Ends the loss on a link between two hosts. Cuts and black holes end too if `repair`, or else become permanent.
+    pub(super) fn freeze(&mut self, a: usize, b: usize, link: usize, repair: bool, now: u64) {
+        for (from, to) in [(a, b), (b, a)] {
+            let lane = &mut self.lanes[from][to][link];
+            lane.loss_until = 0;
+            for until in [&mut lane.cut_until, &mut lane.mtu_until] {
+                *until = if *until > now && !repair { NEVER } else { 0 };
+            }
+        }
+    }
+}

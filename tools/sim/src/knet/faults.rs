@@ -1,0 +1,245 @@
+//! Faults of single links, replayed traffic, quick restarts and reloads.
+
+use evensong_core::knet::wire::{Body, Packet};
+use evensong_core::knet::LINKS_MAX;
+
+use super::draw::{ENVELOPES, PRIORITIES};
+use super::fabric::Lane;
+use super::{Datagram, Fabric, Knet, KnetOptions};
+use crate::lists::READS_WITHIN;
+use crate::queue::Event;
+use crate::rng::Rng;
+use crate::world::World;
+
+const MILLI: u64 = 1_000_000;
+/// Datagrams kept for replay.
+const RECORDED: usize = 256;
+
+/// The kinds of link faults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkFault {
+    /// A link is cut in one direction or both: between two hosts, at one host, or everywhere.
+    Cut,
+    /// The same several times in quick succession.
+    Flap,
+    /// A link loses 5 to 90 % of its datagrams.
+    Loss,
+    /// A link silently drops packets above some size, which may be less than the minimum MTU.
+    BlackHole,
+    /// The MTU of one interface changes.
+    Mtu,
+    /// A reload adds or removes a link.
+    Relink,
+    /// A reload changes a priority and the cipher.
+    Retune,
+    /// Earlier datagrams arrive again, also those of earlier rings and daemons.
+    Replay,
+    /// A daemon is killed, and is back before its links time out.
+    Restart,
+}
+
+/// The directions that a fault affects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Scope {
+    link: u8,
+    /// `None` stands for every host.
+    from: Option<u16>,
+    to: Option<u16>,
+    both_ways: bool,
+}
+
+impl Scope {
+    fn directions(self, hosts: usize) -> impl Iterator<Item = (usize, usize)> {
+        let is = |end: Option<u16>, host: usize| end.is_none_or(|end| usize::from(end) == host);
+        let has = move |from, to| is(self.from, from) && is(self.to, to);
+        let all = pairs(hosts).flat_map(|(a, b)| [(a, b), (b, a)]);
+        all.filter(move |&(from, to)| has(from, to) || (self.both_ways && has(to, from)))
+    }
+}
+
+/// A planned link fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkEvent {
+    /// One of a kind that is drawn then; the next follows.
+    Random,
+    /// A cut for this many nanoseconds.
+    Cut(Scope, u64),
+}
+
+/// Draws link faults.
+#[derive(Debug)]
+pub struct Injector {
+    /// Faults so far.
+    pub faults: u64,
+    rng: Rng,
+    /// When each link was last added to the file.
+    added: [u64; LINKS_MAX],
+    /// A sample of past datagrams and their receivers.
+    recorded: Vec<(usize, Datagram)>,
+}
+
+fn pairs(hosts: usize) -> impl Iterator<Item = (usize, usize)> {
+    (0..hosts).flat_map(|a| (0..a).map(move |b| (a, b)))
+}
+
+impl Injector {
+    pub(super) fn new(seed: u64) -> Injector {
+        Injector { faults: 0, rng: Rng::new(seed, 22), added: [0; LINKS_MAX], recorded: Vec::new() }
+    }
+
+    /// Sees a datagram on its way to a host.
+    pub(crate) fn record(&mut self, to: usize, datagram: &Datagram) {
+        if self.rng.one_in(8) {
+            if self.recorded.len() == RECORDED {
+                self.recorded.swap_remove(self.rng.index(RECORDED));
+            }
+            self.recorded.push((to, datagram.clone()));
+        }
+    }
+
+    /// A host's sequence numbers start again. Its old fragments are not replayed, because the packet format gives a
+    /// receiver no way to tell them from those of a new frame with the same number.
+    pub(crate) fn on_start(&mut self, host: usize) {
+        self.recorded.retain(|(_, datagram)| {
+            let body = Packet::decode(datagram.packet()).map(|packet| packet.body);
+            datagram.sender() != host || !matches!(body, Ok(Body::Data(data, _)) if data.count > 1)
+        });
+    }
+
+    /// Carries out an event, unless the faults are over.
+    pub(crate) fn run(world: &mut World, event: LinkEvent) {
+        let Some(mut knet) = world.knet.take_if(|_| !world.calm) else { return };
+        let Knet { file, fabric, injector, failover } = &mut *knet;
+        if event == LinkEvent::Random {
+            world.queue.push(world.now + injector.rng.around(file.fault_every), Event::Link(event));
+        }
+        if file.redundant {
+            world.wrong = failover.check(world).err();
+        }
+        if !file.redundant || failover.is_armed() {
+            let mut injection = Injection { world, file, fabric, injector };
+            match event {
+                LinkEvent::Random => injection.draw(),
+                LinkEvent::Cut(scope, lasts) => injection.cut(scope, lasts),
+            }
+        }
+        world.knet = Some(knet);
+    }
+
+    /// Ends the faults. Each pair of hosts gets one working link; the damage on the others stays.
+    pub(crate) fn end(&self, file: &KnetOptions, fabric: &mut Fabric, now: u64) {
+        for (a, b) in pairs(fabric.interfaces.len()) {
+            let best = file.configured().min_by_key(|link| fabric.impaired_until(a, b, *link).max(self.added[*link]));
+            file.configured().for_each(|link| fabric.freeze(a, b, link, Some(link) == best, now));
+        }
+    }
+}
+
+/// What a fault can change.
+struct Injection<'a> {
+    world: &'a mut World,
+    file: &'a mut KnetOptions,
+    fabric: &'a mut Fabric,
+    injector: &'a mut Injector,
+}
+
+impl Injection<'_> {
+    fn draw(&mut self) {
+        self.injector.faults += 1;
+        let (rng, hosts, now) = (&mut self.injector.rng, self.world.hosts.len(), self.world.now);
+        let mut links: Vec<usize> = self.file.configured().collect();
+        links.sort_by_key(|link| std::cmp::Reverse(self.file.links[*link].priority));
+        // Preferred links fail more often, since they carry the data.
+        let link = links[rng.index(links.len()).min(rng.index(links.len()))];
+        let (kind, host) = (rng.pick(&self.file.faults), rng.index(hosts));
+        let other = (host + 1 + rng.index(hosts.max(2) - 1)) % hosts;
+        let [from, to] = [host, other].map(|end| rng.one_in(2).then_some(end as u16));
+        let scope = Scope { link: link as u8, from, to, both_ways: rng.one_in(2) };
+        let lasts = MILLI + rng.below(self.world.options.outage);
+        let minimum = self.file.links[link].minimum_mtu();
+        self.world.note(&format!("link fault {kind:?}: host {host}, {scope:?}, {} ms", lasts / MILLI));
+        match kind {
+            LinkFault::Cut => self.cut(scope, lasts),
+            LinkFault::Flap => {
+                let period = self.world.totem.token.0 / rng.pick(&[1, 3, 10]);
+                for at in (0..rng.between(3, 10)).map(|round| now + round * period) {
+                    self.world.queue.push(at, Event::Link(LinkEvent::Cut(scope, rng.below(period))));
+                }
+            }
+            LinkFault::Loss => {
+                let loss = rng.pick(&[50_000, 300_000, 600_000, 900_000]);
+                self.impair(scope, |lane| (lane.loss, lane.loss_until) = (loss, now + lasts));
+            }
+            LinkFault::BlackHole => {
+                let any = rng.between(minimum.into(), 1500) as u32;
+                let mtu = rng.pick(&[400, minimum, any, any, 1496]);
+                self.impair(scope, |lane| (lane.mtu, lane.mtu_until) = (mtu, now + lasts));
+            }
+            LinkFault::Mtu => self.fabric.interfaces[host][link] = rng.pick(&[minimum, 1400, 1500, 9000]),
+            LinkFault::Relink => {
+                let link = if rng.one_in(2) { link } else { rng.index(LINKS_MAX) };
+                self.relink(link);
+            }
+            LinkFault::Retune => {
+                (self.file.links[link].priority, self.file.envelope) = (rng.pick(&PRIORITIES), rng.pick(&ENVELOPES));
+                self.reload();
+            }
+            LinkFault::Replay => {
+                let share = rng.pick(&[1, 4, 32]);
+                for (host, datagram) in self.injector.recorded.iter().filter(|_| rng.one_in(share)) {
+                    self.world.queue.push(now, Event::Packet { host: *host, frame: datagram.0.clone() });
+                }
+            }
+            LinkFault::Restart => {
+                if self.world.crash(host) {
+                    let life = self.world.hosts[host].life;
+                    self.world.queue.push(now + rng.between(MILLI, 100 * MILLI), Event::Start { host, life });
+                }
+            }
+        }
+    }
+
+    fn cut(&mut self, scope: Scope, lasts: u64) {
+        let until = self.world.now + lasts;
+        self.impair(scope, |lane| lane.cut_until = lane.cut_until.max(until));
+    }
+
+    fn impair(&mut self, scope: Scope, change: impl Fn(&mut Lane)) {
+        let link = usize::from(scope.link);
+        for (from, to) in scope.directions(self.world.hosts.len()) {
+            if self.may_fail(from, to, link) {
+                let lane = &mut self.fabric.lanes[from][to][link];
+                change(lane);
+                if self.world.trace.speaks() {
+                    let ids = &self.world.options.ids;
+                    self.world.note(&format!("link {link} from {} to {}: {lane:?}", ids[from], ids[to]));
+                }
+            }
+        }
+    }
+
+    /// In a redundant run, another link must have worked for a token timeout, which is enough for it to come up.
+    fn may_fail(&self, a: usize, b: usize, link: usize) -> bool {
+        let works = |other: usize| {
+            let since = self.fabric.impaired_until(a, b, other).max(self.injector.added[other]);
+            since == 0 || since + self.world.totem.token.0 <= self.world.now
+        };
+        !self.file.redundant || self.file.configured().any(|other| other != link && works(other))
+    }
+
+    fn relink(&mut self, link: usize) {
+        let dispensable = pairs(self.world.hosts.len()).all(|(a, b)| self.may_fail(a, b, link));
+        if !self.file.links[link].configured || (dispensable && self.file.configured().count() > 1) {
+            self.file.links[link].configured ^= true;
+            self.injector.added[link] = self.world.now;
+            self.reload();
+        }
+    }
+
+    fn reload(&mut self) {
+        self.world.note(&format!("reload with links {:?}", self.file.configured().collect::<Vec<_>>()));
+        for host in 0..self.world.hosts.len() {
+            self.world.queue.push(self.world.now + self.injector.rng.below(READS_WITHIN), Event::Reread { host });
+        }
+    }
+}

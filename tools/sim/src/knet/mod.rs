@@ -1,0 +1,46 @@
+//! Runs over knet: each daemon has the real protocol engine between its node and the network.
+//!
+//! A datagram passes the [`Fabric`], where single links fail, and then the [network](crate::network), whose faults and
+//! bandwidth apply to all links of a host. Encryption is modelled by its size only.
+
+mod datagram;
+mod draw;
+mod endpoint;
+mod fabric;
+mod faults;
+mod options;
+
+pub(crate) use datagram::Datagram;
+pub(crate) use draw::draw;
+pub use draw::over_knet;
+pub use endpoint::Endpoint;
+pub use fabric::Fabric;
+pub use faults::{Injector, LinkEvent, LinkFault};
+pub use options::{KnetOptions, LinkSpec};
+
+use crate::check::links::Failover;
+
+/// What a world has in addition when it runs over knet.
+#[derive(Debug)]
+pub struct Knet {
+    /// The configuration file, as edited so far.
+    pub file: KnetOptions,
+    /// The state of all links.
+    pub fabric: Fabric,
+    /// The source of link faults.
+    pub injector: Injector,
+    /// Watches the membership.
+    pub failover: Failover,
+}
+
+impl Knet {
+    /// All links work.
+    pub fn new(options: &KnetOptions, hosts: usize, seed: u64) -> Knet {
+        Knet {
+            file: options.clone(),
+            fabric: Fabric::new(options.links, hosts, seed),
+            injector: Injector::new(seed),
+            failover: Failover::default(),
+        }
+    }
+}
