@@ -70,11 +70,11 @@ pub struct Daemon {
 }
 
 impl Daemon {
-/// The next deadline of the node or its transport.
-pub fn deadline(&self) -> Option<Instant> {
-let transport = self.knet.as_ref().and_then(|endpoint| endpoint.engine.deadline());
-self.node.next_deadline().into_iter().chain(transport).min()
-}
+    /// The next deadline of the node or its transport.
+    pub fn deadline(&self) -> Option<Instant> {
+        let transport = self.knet.as_ref().and_then(|endpoint| endpoint.engine.deadline());
+        self.node.next_deadline().into_iter().chain(transport).min()
+    }
 }
 
 /// A machine.
@@ -131,7 +131,7 @@ impl Host {
         let first = self.inbox.pop_front()?;
         let stride = first.len();
         let mut bytes = first.to_vec();
-let coalesces = self.slow == 0 && self.endpoint().is_none();
+        let coalesces = self.slow == 0 && self.endpoint().is_none();
         while coalesces && bytes.len().is_multiple_of(stride.max(1)) {
             match self.inbox.front().filter(|next| !next.is_empty() && next.len() <= stride) {
                 Some(next) => bytes.extend_from_slice(next),
@@ -146,10 +146,10 @@ let coalesces = self.slow == 0 && self.endpoint().is_none();
         Some(Input::Packets { run: Run::new(bytes.into(), stride) })
     }
 
-/// The knet transport of its daemon.
-pub fn endpoint(&mut self) -> Option<&mut Endpoint> {
-self.daemon.as_mut()?.knet.as_mut()
-}
+    /// The knet transport of its daemon.
+    pub fn endpoint(&mut self) -> Option<&mut Endpoint> {
+        self.daemon.as_mut()?.knet.as_mut()
+    }
 
     /// A machine that was never started.
     pub fn new(id: NodeId, clock: Clock, slow: u64) -> Host {

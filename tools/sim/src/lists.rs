@@ -40,11 +40,11 @@ impl World {
         }
     }
 
-/// What its file says about knet, if the run uses it.
-pub(crate) fn knet_settings(&self, at: usize) -> Option<Settings> {
-let file = &self.knet.as_ref()?.file;
-Some(file.settings(&self.options, &self.lists[at], self.config_of(at).totem.token))
-}
+    /// What its file says about knet, if the run uses it.
+    pub(crate) fn knet_settings(&self, at: usize) -> Option<Settings> {
+        let file = &self.knet.as_ref()?.file;
+        Some(file.settings(&self.options, &self.lists[at], self.config_of(at).totem.token))
+    }
 
     /// Takes a host out of the list, or puts it back; one stays at least. All daemons whose host is on
     /// the list read it; the one that was taken out goes on as before, if it still runs.
@@ -84,14 +84,14 @@ Some(file.settings(&self.options, &self.lists[at], self.config_of(at).totem.toke
             return self.queue.push(look, Event::Reread { host: at });
         }
         if self.lists[at] != self.listed && self.listed[at] {
-        self.lists[at] = self.listed.clone();
-        let config = self.config_of(at);
-        self.feed(at, Input::Reconfigure(Box::new(config)));
-}
-let now = self.local(at);
-if let (Some(settings), Some(endpoint)) = (self.knet_settings(at), self.hosts[at].endpoint()) {
-endpoint.engine.reconfigure(settings, now);
-self.poll_knet(at);
-}
+            self.lists[at] = self.listed.clone();
+            let config = self.config_of(at);
+            self.feed(at, Input::Reconfigure(Box::new(config)));
+        }
+        let now = self.local(at);
+        if let (Some(settings), Some(endpoint)) = (self.knet_settings(at), self.hosts[at].endpoint()) {
+            endpoint.engine.reconfigure(settings, now);
+            self.poll_knet(at);
+        }
     }
 }

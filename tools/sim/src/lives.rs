@@ -36,7 +36,7 @@ impl World {
             self.lists[at] = self.listed.clone();
         }
         let config = self.config_of(at);
-let knet = self.open_knet(at, config.seed);
+        let knet = self.open_knet(at, config.seed);
         let mut node = Node::new(config);
         node.number_from(self.options.start());
         if self.hosts[at].plain {
@@ -57,17 +57,17 @@ let knet = self.open_knet(at, config.seed);
             self.feed(at, Input::SocketBuffers { receive: size, send: size });
         }
         self.feed(at, Input::Start);
-self.poll_knet(at);
+        self.poll_knet(at);
         self.connect_clients(at);
     }
 
-fn open_knet(&mut self, at: usize, nonce: u64) -> Option<Endpoint> {
-let engine = Engine::new(self.hosts[at].id, self.knet_settings(at)?, nonce, self.local(at));
-let knet = self.knet.as_mut()?;
-knet.injector.on_start(at);
-let skip = if self.hosts[at].life == 1 { knet.file.skip } else { 0 };
-Some(Endpoint::new(engine, at, skip, &self.options))
-}
+    fn open_knet(&mut self, at: usize, nonce: u64) -> Option<Endpoint> {
+        let engine = Engine::new(self.hosts[at].id, self.knet_settings(at)?, nonce, self.local(at));
+        let knet = self.knet.as_mut()?;
+        knet.injector.on_start(at);
+        let skip = if self.hosts[at].life == 1 { knet.file.skip } else { 0 };
+        Some(Endpoint::new(engine, at, skip, &self.options))
+    }
 
     /// Whether nobody is in a ring with this host any more, or on the way to one, so that it may lose its number.
     fn is_forgotten(&self, at: usize) -> bool {
@@ -147,9 +147,9 @@ Some(Endpoint::new(engine, at, skip, &self.options))
         self.note("the faults are over");
         self.calm = true;
         self.network.heal();
-if let Some(knet) = self.knet.as_deref_mut() {
-knet.injector.end(&knet.file, &mut knet.fabric, self.now);
-}
+        if let Some(knet) = self.knet.as_deref_mut() {
+            knet.injector.end(&knet.file, &mut knet.fabric, self.now);
+        }
         self.network.for_all(|link| {
             *link = crate::network::Link { delay: link.delay, jitter: link.jitter, ..Default::default() };
         });

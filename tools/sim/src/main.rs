@@ -81,7 +81,7 @@ struct Sums {
     delivered: u64,
     configs: u64,
     lives: u64,
-link_faults: u64,
+    link_faults: u64,
     failed: u64,
     /// Seconds in virtual time.
     time: u64,
@@ -94,7 +94,7 @@ impl Sums {
         self.delivered += report.delivered;
         self.configs += report.configs;
         self.lives += report.lives;
-self.link_faults += report.link_faults;
+        self.link_faults += report.link_faults;
         self.time += report.time / 1_000_000_000;
     }
 }
@@ -138,9 +138,9 @@ fn main() -> ExitCode {
         sums.lives,
         sums.time
     );
-if sums.link_faults > 0 {
-println!("{} link faults", sums.link_faults);
-}
+    if sums.link_faults > 0 {
+        println!("{} link faults", sums.link_faults);
+    }
     ExitCode::from(code)
 }
 
@@ -178,9 +178,9 @@ fn hash_of(text: &str) -> u64 {
 /// Runs one seed; returns the exit code it asks for.
 fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     let mut options = Options::draw(seed, args.profile, args.nodes);
-if args.knet && options.knet.is_none() {
-options = over_knet(options, KnetOptions::new(2));
-}
+    if args.knet && options.knet.is_none() {
+        options = over_knet(options, KnetOptions::new(2));
+    }
     options.events_max = args.events.unwrap_or(options.events_max);
     options.wrap = args.wrap.unwrap_or(options.wrap);
     #[cfg(feature = "mutation")]
@@ -226,9 +226,9 @@ fn tell(args: &Args, seed: u64, word: &str, what: &str, report: &Report) {
     if let Some(profile) = clap::ValueEnum::to_possible_value(&args.profile) {
         command += &format!(" --profile {}", profile.get_name());
     }
-if args.knet {
-command += " --knet";
-}
+    if args.knet {
+        command += " --knet";
+    }
     if let Some(events) = args.events {
         command += &format!(" --events {events}");
     }

@@ -121,10 +121,10 @@ impl Measurement {
         // Token losses are counted, not fatal.
         options.steady = false;
         options.plain_hosts = self.mixed.into();
-match self.knet {
-true => over_knet(options, KnetOptions::new(1)),
-false => options,
-}
+        match self.knet {
+            true => over_knet(options, KnetOptions::new(1)),
+            false => options,
+        }
     }
 
     /// Runs and prints the measurement; false if a check failed.

@@ -138,11 +138,11 @@ impl Network {
 
     /// Sends a frame at `now`.
     pub fn send(&mut self, queue: &mut Queue, now: u64, from: usize, to: usize, frame: &Bytes) {
-self.send_on(0, queue, now, from, to, frame);
-}
+        self.send_on(0, queue, now, from, to, frame);
+    }
 
-/// The same on one of several knet links, which keep no order among each other.
-pub fn send_on(&mut self, number: usize, queue: &mut Queue, now: u64, from: usize, to: usize, frame: &Bytes) {
+    /// The same on one of several knet links, which keep no order among each other.
+    pub fn send_on(&mut self, number: usize, queue: &mut Queue, now: u64, from: usize, to: usize, frame: &Bytes) {
         self.counters.sent += 1;
         let loses = self.loses(now);
         let pair = &mut self.pairs[from * self.hosts + to];

@@ -172,8 +172,8 @@ impl Options {
             return crate::workload::draw(seed, profile, nodes);
         }
         if profile == Profile::Links {
- return crate::knet::draw(seed, nodes);
-}
+            return crate::knet::draw(seed, nodes);
+        }
         let rng = &mut Rng::new(seed, 1);
         let drawn = rng.pick(&[1, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 7, 8, 9]);
         let nodes = nodes.unwrap_or(if profile == Profile::Clean { 5 } else { drawn });
@@ -252,7 +252,7 @@ impl Options {
             honour_safe: true,
             always_frame: false,
             link: Link { delay: 50 * MICRO, ..Link::default() },
-knet: None,
+            knet: None,
             shapes: Vec::new(),
             multicast: false,
             socket_buffer: crate::host::INBOX,

@@ -157,7 +157,7 @@ impl World {
     /// The longest time that the token needs for one rotation.
     fn rotation(&self) -> u64 {
         let link = self.knet.as_ref().map_or(0, |knet| knet.fabric.longest_delay());
-self.hosts.len() as u64 * (self.network.longest_way() + link)
+        self.hosts.len() as u64 * (self.network.longest_way() + link)
     }
 
     /// How long it may take until the messages from `first` on are everywhere: the token is asked for and comes (a
@@ -166,8 +166,9 @@ self.hosts.len() as u64 * (self.network.longest_way() + link)
     /// again after some rotations, and if that one is lost, too, after twice as many.
     fn time_for(&self, first: usize, loses: bool) -> u64 {
         let messages = &self.checker.messages[first..];
-        let payloads = self.hosts.iter().filter_map(|host| host.daemon.as_ref()?.knet.as_ref()?.engine.datagram_payload());
-let frame = u64::from(payloads.fold(self.options.frame_size, u32::min)) - 200;
+        let payloads =
+            self.hosts.iter().filter_map(|host| host.daemon.as_ref()?.knet.as_ref()?.engine.datagram_payload());
+        let frame = u64::from(payloads.fold(self.options.frame_size, u32::min)) - 200;
         let frames: u64 = messages.iter().map(|message| u64::from(message.len) / frame + 1).sum();
         let visits = frames.max(1).div_ceil(u64::from(self.totem.max_messages.min(self.totem.window_size)));
         let usual = (2 * visits + 5) * self.rotation() + REST;

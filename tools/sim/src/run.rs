@@ -95,7 +95,7 @@ pub fn report(world: &World, outcome: Outcome) -> Report {
         sent: world.checker.messages.len() as u64,
         configs: world.checker.configs.len() as u64,
         lives: world.lives,
-link_faults: world.knet.as_ref().map_or(0, |knet| knet.injector.faults),
+        link_faults: world.knet.as_ref().map_or(0, |knet| knet.injector.faults),
         time: world.now,
         hash: world.trace.hash,
         lines: world.trace.lines().map(str::to_owned).collect(),
@@ -121,10 +121,10 @@ fn play(world: &mut World) -> Outcome {
     if max > 0 {
         world.events_end = max.saturating_add(world.events).saturating_add(CALM_EVENTS);
     }
-world.quiet = true;
-if let Err(wrong) = links::converge(world) {
-return Outcome::Wrong(wrong);
-}
+    world.quiet = true;
+    if let Err(wrong) = links::converge(world) {
+        return Outcome::Wrong(wrong);
+    }
     let mut outcome = settle(world, bound(world));
     if outcome == Outcome::Ok && world.now < late {
         // a join of the time before may still cost a change
@@ -141,7 +141,10 @@ return Outcome::Wrong(wrong);
 fn last_arrival(world: &World) -> u64 {
     let link = world.options.link;
     let held_up = if link.reorder > 0 || link.duplicate > 0 { link.held_up } else { 0 };
-    world.now + link.delay + 2 * link.jitter + held_up + 1
+    // A stale knet packet can displace a new one with its number until the next ping, and a link that lost a ping
+    // is suspect until then.
+    let ping = if world.knet.is_some() { world.totem.token.0 } else { 0 };
+    world.now + link.delay + 2 * link.jitter + held_up + ping + 1
 }
 
 /// How long the ring of all may take to form: twice the time that it takes when a member is lost,

@@ -29,9 +29,9 @@ pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         Mutation::FairScheduling => (&[Profile::Congestion], Some(Property::Starvation)),
         Mutation::Backpressure => (&[Profile::Readers], Some(Property::BoundedBacklog)),
         Mutation::ReaderLimits => (&[Profile::Readers], Some(Property::Disconnect)),
-Mutation::Failover => (&[Profile::Links], Some(Property::Failover)),
-Mutation::LinkTimeout => (&[Profile::Links], Some(Property::LinkState)),
-Mutation::MtuDiscovery => (&[Profile::Links], Some(Property::PathMtu)),
+        Mutation::Failover => (&[Profile::Links], Some(Property::Failover)),
+        Mutation::LinkTimeout => (&[Profile::Links], Some(Property::LinkState)),
+        Mutation::MtuDiscovery => (&[Profile::Links], Some(Property::PathMtu)),
         _ => (&[Profile::Mixed, Profile::Lossy, Profile::Partition, Profile::Crash, Profile::Plain], None),
     };
     (0..most).find_map(|n| {

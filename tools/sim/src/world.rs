@@ -123,7 +123,7 @@ impl World {
             now: 0,
             queue: Queue::default(),
             network,
-knet: options.knet.as_ref().map(|knet| Box::new(Knet::new(knet, hosts.len(), seed))),
+            knet: options.knet.as_ref().map(|knet| Box::new(Knet::new(knet, hosts.len(), seed))),
             checker: Checker::new(&options.ids, options.load.groups, options.honour_safe, options.wiped > 0),
             clients: Vec::new(),
             workload: Workload::new(&options),
@@ -165,16 +165,16 @@ knet: options.knet.as_ref().map(|knet| Box::new(Knet::new(knet, hosts.len(), see
             let at = rng.around(world.options.fault_every);
             world.queue.push(at, Event::Fault(Fault::Random));
         }
-if let Some(knet) = world.options.knet.as_ref().filter(|knet| !knet.faults.is_empty()) {
-world.queue.push(rng.around(knet.fault_every), Event::Link(LinkEvent::Random));
-}
+        if let Some(knet) = world.options.knet.as_ref().filter(|knet| !knet.faults.is_empty()) {
+            world.queue.push(rng.around(knet.fault_every), Event::Link(LinkEvent::Random));
+        }
         world
     }
 
-/// The time on a host's clock.
-pub(crate) fn local(&self, at: usize) -> Instant {
-Instant(self.hosts[at].clock.local(self.now))
-}
+    /// The time on a host's clock.
+    pub(crate) fn local(&self, at: usize) -> Instant {
+        Instant(self.hosts[at].clock.local(self.now))
+    }
 
     /// What is still missing for all nodes that run to be on one ring, the change worked off. One that is on
     /// the way to another ring does not stay on this one.
@@ -240,7 +240,7 @@ Instant(self.hosts[at].clock.local(self.now))
             Event::Reread { host } => self.reread(host),
             Event::Client { client } => self.on_client(client),
             Event::Fault(fault) => self.on_fault(fault),
-Event::Link(event) => Injector::run(self, event),
+            Event::Link(event) => Injector::run(self, event),
             Event::Start { host, life } => {
                 if self.hosts[host].life == life {
                     self.start(host);
@@ -261,69 +261,69 @@ Event::Link(event) => Injector::run(self, event),
             self.queue.push(at, Event::Departure { host, side });
         }
         match side {
-            Side::Uplink => {
-                to.into_iter().for_each(|to| self.propagate(host, to, &frame))
-            }
+            Side::Uplink => to.into_iter().for_each(|to| self.propagate(host, to, &frame)),
             Side::Port => self.on_packet(host, frame),
         }
     }
 
-/// A frame or a knet datagram has left its sender.
-fn propagate(&mut self, from: usize, to: usize, bytes: &Bytes) {
-let Some(knet) = &mut self.knet else { return self.network.send(&mut self.queue, self.now, from, to, bytes) };
-let datagram = Datagram(bytes.clone());
-knet.injector.record(to, &datagram);
-if let Some(delay) = knet.fabric.carry(&datagram, to, self.now) {
-self.network.send_on(datagram.link(), &mut self.queue, self.now + delay, from, to, bytes);
-}
-}
+    /// A frame or a knet datagram has left its sender.
+    fn propagate(&mut self, from: usize, to: usize, bytes: &Bytes) {
+        let Some(knet) = &mut self.knet else { return self.network.send(&mut self.queue, self.now, from, to, bytes) };
+        let datagram = Datagram(bytes.clone());
+        knet.injector.record(to, &datagram);
+        if let Some(delay) = knet.fabric.carry(&datagram, to, self.now) {
+            self.network.send_on(datagram.link(), &mut self.queue, self.now + delay, from, to, bytes);
+        }
+    }
 
-/// A daemon has read from its socket.
-fn receive(&mut self, at: usize, input: Input) {
-let now = self.local(at);
-match (input, &self.knet, self.hosts[at].endpoint()) {
-(Input::Packet { bytes }, Some(knet), Some(endpoint)) => {
-match endpoint.receive(&Datagram(bytes), &knet.file, now) {
-Ok(Some(frame)) => self.feed(at, Input::Packet { bytes: self.hosts[at].disguise(frame) }),
-Ok(None) => {}
-Err(rejected) => self.note(&format!("{}: knet: {rejected}", self.hosts[at].id.0)),
-}
-self.poll_knet(at);
-}
-(input, ..) => self.feed(at, input),
-}
-}
+    /// A daemon has read from its socket.
+    fn receive(&mut self, at: usize, input: Input) {
+        let now = self.local(at);
+        match (input, &self.knet, self.hosts[at].endpoint()) {
+            (Input::Packet { bytes }, Some(knet), Some(endpoint)) => {
+                match endpoint.receive(&Datagram(bytes), &knet.file, now) {
+                    Ok(Some(frame)) => self.feed(at, Input::Packet { bytes: self.hosts[at].disguise(frame) }),
+                    Ok(None) => {}
+                    Err(rejected) => self.note(&format!("{}: knet: {rejected}", self.hosts[at].id.0)),
+                }
+                self.poll_knet(at);
+            }
+            (input, ..) => self.feed(at, input),
+        }
+    }
 
-/// Sends the datagrams of a daemon's knet transport.
-fn flush_knet(&mut self, at: usize) {
-let now = self.local(at);
-while let (Some(knet), Some(endpoint)) = (&self.knet, self.hosts[at].endpoint()) {
-let Some((node, Datagram(frame))) = endpoint.poll(&knet.fabric, now) else { break };
-let to = self.host_of(node).expect("peers are hosts");
-self.trace.step(frame.len() as u64, to as u64);
-match self.hosts[at].uplink.is_transparent() {
-true => self.propagate(at, to, &frame),
-false => self.enqueue(at, Side::Uplink, Queued { frame, to: vec![to] }),
-}
-}
-self.plan_tick(at);
-}
+    /// Sends the datagrams of a daemon's knet transport.
+    fn flush_knet(&mut self, at: usize) {
+        let now = self.local(at);
+        while let (Some(knet), Some(endpoint)) = (&self.knet, self.hosts[at].endpoint()) {
+            let Some((node, Datagram(frame))) = endpoint.poll(&knet.fabric, now) else { break };
+            let to = self.host_of(node).expect("peers are hosts");
+            self.trace.step(frame.len() as u64, to as u64);
+            match self.hosts[at].uplink.is_transparent() {
+                true => self.propagate(at, to, &frame),
+                false => self.enqueue(at, Side::Uplink, Queued { frame, to: vec![to] }),
+            }
+        }
+        self.plan_tick(at);
+    }
 
-/// The same, and tells the node of a new MTU.
-pub(crate) fn poll_knet(&mut self, at: usize) {
-let Some(knet) = &self.knet else { return };
-let (id, follows_mtu) = (self.hosts[at].id.0, !(self.hosts[at].plain && knet.file.large_frames));
-self.flush_knet(at);
-let Some(endpoint) = self.hosts[at].endpoint() else { return };
-while let Some(event) = endpoint.engine.poll_event() {
-if self.trace.speaks() {
-self.trace.line(self.now, &format!("{id}: knet: {event:?}"));
-}
-}
-if let Some(bytes) = endpoint.new_payload().filter(|_| follows_mtu) {
-self.feed(at, Input::DatagramPayload(bytes));
-}
-}
+    /// The same, and tells the node of a new MTU.
+    pub(crate) fn poll_knet(&mut self, at: usize) {
+        if self.knet.is_none() {
+            return;
+        }
+        let id = self.hosts[at].id.0;
+        self.flush_knet(at);
+        let Some(endpoint) = self.hosts[at].endpoint() else { return };
+        while let Some(event) = endpoint.engine.poll_event() {
+            if self.trace.speaks() {
+                self.trace.line(self.now, &format!("{id}: knet: {event:?}"));
+            }
+        }
+        if let Some(bytes) = endpoint.new_payload() {
+            self.feed(at, Input::DatagramPayload(bytes));
+        }
+    }
 
     fn on_packet(&mut self, at: usize, frame: Bytes) {
         let host = &mut self.hosts[at];
@@ -365,9 +365,9 @@ self.feed(at, Input::DatagramPayload(bytes));
             if host.slow > 0 {
                 host.busy_until = self.now + host.slow;
             }
-self.receive(at, input);
-}
-if !self.hosts[at].inbox.is_empty() {
+            self.receive(at, input);
+        }
+        if !self.hosts[at].inbox.is_empty() {
             self.run_later(at);
         }
     }
@@ -382,11 +382,11 @@ if !self.hosts[at].inbox.is_empty() {
 
     /// Gives a frame to the network, once for each host that it is for.
     fn transmit(&mut self, at: usize, to: NodeId, frame: &Bytes) {
-let now = self.local(at);
-if let Some(endpoint) = self.hosts[at].endpoint() {
-endpoint.send(to, frame, now);
-return self.flush_knet(at);
-}
+        let now = self.local(at);
+        if let Some(endpoint) = self.hosts[at].endpoint() {
+            endpoint.send(to, frame, now);
+            return self.flush_knet(at);
+        }
         let mut shaped = Vec::new();
         for (other, id) in self.options.ids.iter().enumerate() {
             let reaches = self.lists[at][other] && self.lists[other][at];
@@ -417,8 +417,8 @@ return self.flush_knet(at);
             return;
         }
         let now = Instant(host.clock.local(self.now));
-let is_due = |deadline: Option<Instant>| deadline.is_some_and(|deadline| now >= deadline);
-if !is_due(daemon.deadline()) {
+        let is_due = |deadline: Option<Instant>| deadline.is_some_and(|deadline| now >= deadline);
+        if !is_due(daemon.deadline()) {
             return self.plan_tick(at);
         }
         self.same_instant += 1;
@@ -427,13 +427,13 @@ if !is_due(daemon.deadline()) {
             self.wrong = Some(Box::new(Wrong { property: Property::Liveness, text }));
             return;
         }
-if let Some(endpoint) = &mut daemon.knet {
-endpoint.engine.tick(now);
-}
-if is_due(daemon.node.next_deadline()) {
-        self.feed(at, Input::Tick);
-}
-self.poll_knet(at);
+        if let Some(endpoint) = &mut daemon.knet {
+            endpoint.engine.tick(now);
+        }
+        if is_due(daemon.node.next_deadline()) {
+            self.feed(at, Input::Tick);
+        }
+        self.poll_knet(at);
     }
 
     fn plan_tick(&mut self, at: usize) {

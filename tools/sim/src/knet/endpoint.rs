@@ -8,6 +8,7 @@ use evensong_core::knet::{Engine, Kind, Path, Rejected};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::run::Run;
 use evensong_core::time::Instant;
+use evensong_core::wire::frame::is_addressed_to;
 use evensong_proto::ids::{LinkId, NodeId};
 
 use super::{Datagram, Fabric, KnetOptions};
@@ -19,6 +20,7 @@ pub struct Endpoint {
     /// The protocol.
     pub engine: Engine,
     host: usize,
+    node: NodeId,
     paths: Vec<Path>,
     data: VecDeque<(NodeId, Datagram)>,
     /// The payload size that the node was last told.
@@ -31,7 +33,16 @@ pub struct Endpoint {
 impl Endpoint {
     pub(crate) fn new(engine: Engine, host: usize, skip: u16, options: &Options) -> Endpoint {
         let failover = options.rule_off != Some(Mutation::Failover);
-        Endpoint { engine, host, paths: Vec::new(), data: VecDeque::new(), payload: None, skip, failover }
+        Endpoint {
+            engine,
+            host,
+            node: NodeId(options.ids[host]),
+            paths: Vec::new(),
+            data: VecDeque::new(),
+            payload: None,
+            skip,
+            failover,
+        }
     }
 
     pub(crate) fn send(&mut self, to: NodeId, frame: &Bytes, now: Instant) {
@@ -64,7 +75,9 @@ impl Endpoint {
     ) -> Result<Option<Bytes>, Rejected> {
         let from = file.address(datagram.sender(), datagram.link());
         let frame = self.engine.receive(LinkId(datagram.link() as u8), from, datagram.packet(), now)?;
-        Ok(frame.map(|frame| Bytes::copy_from_slice(frame.bytes)))
+        Ok(frame
+            .filter(|frame| is_addressed_to(frame.bytes, self.node))
+            .map(|frame| Bytes::copy_from_slice(frame.bytes)))
     }
 
     /// The next datagram to send, and its destination.

@@ -32,7 +32,7 @@ pub enum LinkFault {
     Relink,
     /// A reload changes a priority and the cipher.
     Retune,
-    /// Earlier datagrams arrive again, also those of earlier rings and daemons.
+    /// Earlier datagrams arrive again, also those of earlier rings and daemons, and those for other hosts.
     Replay,
     /// A daemon is killed, and is back before its links time out.
     Restart,
@@ -175,7 +175,16 @@ impl Injection<'_> {
                 let mtu = rng.pick(&[400, minimum, any, any, 1496]);
                 self.impair(scope, |lane| (lane.mtu, lane.mtu_until) = (mtu, now + lasts));
             }
-            LinkFault::Mtu => self.fabric.interfaces[host][link] = rng.pick(&[minimum, 1400, 1500, 9000]),
+            LinkFault::Mtu => {
+                self.fabric.interfaces[host][link] = rng.pick(&[minimum, 1400, 1500, 9000]);
+                // A daemon that watches its interfaces checks the links and applies its settings again.
+                let (local, watches) =
+                    (self.world.local(host), rng.one_in(2) && self.world.hosts[host].busy_until <= now);
+                if let Some(endpoint) = self.world.hosts[host].endpoint().filter(|_| watches) {
+                    endpoint.engine.recheck(local);
+                    self.world.queue.push(now, Event::Reread { host });
+                }
+            }
             LinkFault::Relink => {
                 let link = if rng.one_in(2) { link } else { rng.index(LINKS_MAX) };
                 self.relink(link);
@@ -185,9 +194,11 @@ impl Injection<'_> {
                 self.reload();
             }
             LinkFault::Replay => {
-                let share = rng.pick(&[1, 4, 32]);
+                let (share, redirect) = (rng.pick(&[1, 4, 32]), rng.one_in(3).then_some(host));
                 for (host, datagram) in self.injector.recorded.iter().filter(|_| rng.one_in(share)) {
-                    self.world.queue.push(now, Event::Packet { host: *host, frame: datagram.0.clone() });
+                    self.world
+                        .queue
+                        .push(now, Event::Packet { host: redirect.unwrap_or(*host), frame: datagram.0.clone() });
                 }
             }
             LinkFault::Restart => {

@@ -51,8 +51,6 @@ pub struct KnetOptions {
     pub pong_count: u32,
     /// `knet_pmtud_interval`.
     pub pmtud_interval: Span,
-    /// Hosts that emulate corosync send frames of up to 64 KiB, whatever the MTU.
-    pub large_frames: bool,
     /// Sequence numbers that a daemon skips after its first start, so that they wrap early.
     pub skip: u16,
     /// The kinds of link faults.
@@ -73,7 +71,6 @@ impl KnetOptions {
             envelope: Envelope { cipher: true, tag: 32 },
             pong_count: 2,
             pmtud_interval: Settings::default().pmtud_interval,
-            large_frames: false,
             skip: 0,
             faults: Vec::new(),
             fault_every: 0,
