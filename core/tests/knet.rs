@@ -14,7 +14,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 fn golden(name: &str) -> Vec<u8> {
-let file = if name == "token" { "clear-token".to_owned() } else { format!("{name}.plain") };
+    let file = if name == "token" { "clear-token".to_owned() } else { format!("{name}.plain") };
     let path = format!("{}/tests/knet-frames/{file}.hex", env!("CARGO_MANIFEST_DIR"));
     let hex: String = std::fs::read_to_string(&path).expect(&path).split_whitespace().collect();
     (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hexadecimal")).collect()
@@ -28,7 +28,8 @@ struct Node {
 
 impl Node {
     fn new(id: u8) -> Node {
-        let (engine, now) = connected(id, Settings { envelope: Envelope { cipher: true, tag: 32 }, ..Settings::default() });
+        let (engine, now) =
+            connected(id, Settings { envelope: Envelope { cipher: true, tag: 32 }, ..Settings::default() });
         Node { engine, now }
     }
 
@@ -189,15 +190,29 @@ fn b77_unfinished_frames_use_bounded_memory_and_expire() {
 fn a_fragment_does_not_join_the_next_frame_with_its_number() {
     let mut node = Node::new(2);
     assert_eq!(node.receive(&fragment(1, 2, 2, b"old")), Ok(None));
-    (2..=u16::MAX).step_by(100).for_each(|seq| assert_eq!(node.receive(&fragment(seq, 1, 0, b"x")), Ok(Some(vec![b'x']))));
+    (2..=u16::MAX)
+        .step_by(100)
+        .for_each(|seq| assert_eq!(node.receive(&fragment(seq, 1, 0, b"x")), Ok(Some(vec![b'x']))));
     assert_eq!(node.receive(&fragment(1, 2, 1, b"new")), Ok(None), "after a wrap");
     assert_eq!(node.receive(&golden("ping")), Ok(None));
     assert_eq!(node.receive(&fragment(1, 2, 2, b"end")), Ok(None), "after a restart");
 }
 
 #[test]
+fn replayed_sequence_numbers_block_new_frames_only_until_the_next_ping() {
+    let mut node = Node::new(2);
+    (1..4000).for_each(|seq| drop(node.receive(&fragment(seq, 1, 0, b"old"))));
+    let ping = Ping { link: LinkId(0), time: [0; 16], seq: 10, timed: true };
+    assert_eq!(node.receive(&encoded(Packet { node: NodeId(1), body: Body::Ping(ping) })), Ok(None));
+    for seq in 1..4000 {
+        assert_eq!(node.receive(&fragment(seq, 1, 0, b"new")), Ok((seq > 10).then(|| b"new".to_vec())));
+    }
+}
+
+#[test]
 fn scripts_reach_reassembly_deduplication_and_rejection() {
-    let states = std::iter::successors(Some(1_u32), |state| Some(state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223)));
+    let states =
+        std::iter::successors(Some(1_u32), |state| Some(state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223)));
     let seen = harness::run(&states.map(|state| (state >> 24) as u8).take(50_000).collect::<Vec<_>>());
     assert!(seen.delivered > 200 && seen.reassembled > 100 && seen.duplicates > 200 && seen.rejected > 500, "{seen:?}");
 }

@@ -26,11 +26,21 @@ impl Dedup {
         }
         match seq.wrapping_sub(self.newest) {
             WINDOW.. => self.delivered.fill(0),
-            ahead => {
-                (0..ahead).map(|back| bit(seq.wrapping_sub(back))).for_each(|(at, mask)| self.delivered[at] &= !mask)
-            }
+            ahead => self.unmark(seq, ahead),
         }
         self.newest = seq;
+    }
+
+    /// The peer says that it has sent nothing after `seq`. Later marks may stem from replayed packets, and would make
+    /// its next frames look like duplicates.
+    pub fn forget_after(&mut self, seq: u16) {
+        if self.covers(seq) {
+            self.unmark(self.newest, self.newest.wrapping_sub(seq));
+        }
+    }
+
+    fn unmark(&mut self, last: u16, count: u16) {
+        (0..count).map(|back| bit(last.wrapping_sub(back))).for_each(|(at, mask)| self.delivered[at] &= !mask);
     }
 
     /// `seq` must be covered.

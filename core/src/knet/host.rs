@@ -108,7 +108,7 @@ impl Host {
 
     /// Sends the control packets that are due, and chooses the links for data.
     pub fn advance(&mut self, local: &mut Local, now: Instant) {
-        if !self.links.iter().any(|link| link.is_usable(&local.settings) && !link.heartbeat.is_overdue()) {
+        if !self.links.iter().any(|link| link.is_usable(&local.settings) && !link.is_suspect()) {
             self.links.iter_mut().for_each(|link| link.heartbeat.need());
         }
         let seq = if self.sent_data { local.seq } else { 0 };
@@ -135,7 +135,7 @@ impl Host {
         });
     }
 
-    /// A link whose pong is overdue is backed up at once: waiting for its timeout would use up most of the token's.
+    /// A suspect link is backed up at once: waiting for its timeout would use up most of the token's.
     fn choose(&self, policy: Policy, now: Instant) -> LinkSet {
         if !self.is_reachable() {
             let grace = |link: &Link| Span(link.settings.ping_timeout.0.saturating_mul(GRACE_TIMEOUTS));
@@ -143,7 +143,7 @@ impl Host {
             return LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link) && recent(link)));
         }
         let usable = self.links.iter().filter(|link| self.usable.has(link));
-        let healthy = usable.clone().filter(|link| !link.heartbeat.is_overdue());
+        let healthy = usable.clone().filter(|link| !link.is_suspect());
         match policy {
             Policy::Passive => LinkSet::of(usable.take(1).chain(healthy.take(1))),
             Policy::RoundRobin if healthy.clone().next().is_some() => LinkSet::of(healthy),
@@ -193,7 +193,7 @@ impl Host {
     pub fn on_ping(&mut self, ping: &Ping) {
         match (ping.timed, ping.seq) {
             (true, 0) => self.forget_frames(),
-            (true, _) => {}
+            (true, seq) => self.dedup.forget_after(seq),
             (false, seq) => self.dedup.slide(seq),
         }
     }

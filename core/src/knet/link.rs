@@ -61,6 +61,11 @@ impl Link {
         self.heartbeat.is_up() && (self.pmtu.is_valid() || all.mtu.is_some())
     }
 
+    /// Whether data may be getting lost, although the link has not been given up.
+    pub fn is_suspect(&self) -> bool {
+        self.heartbeat.is_overdue() || self.pmtu.is_in_doubt()
+    }
+
     pub fn data_mtu(&self, all: &Settings) -> u32 {
         all.envelope.data_mtu(self.pmtu.mtu(all.mtu), self.is_ipv6())
     }

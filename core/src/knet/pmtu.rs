@@ -71,6 +71,11 @@ impl Pmtu {
         self.measured
     }
 
+    /// Whether probes of the MTU in use are being lost.
+    pub fn is_in_doubt(&self) -> bool {
+        self.search.is_some_and(|search| search.good == 0 && search.lost >= ATTEMPTS / 2)
+    }
+
     pub fn black_hole(&self) -> Option<u32> {
         self.black_hole
     }

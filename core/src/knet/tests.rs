@@ -147,6 +147,16 @@ fn a_new_black_hole_is_found_while_large_frames_are_sent() {
 }
 
 #[test]
+fn a_link_that_carries_only_pings_is_backed_up_before_it_is_given_up() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.carries[0] = 300;
+    pair.send(0, &[1; 1000]);
+    pair.run(1200);
+    assert_eq!((pair.send(0, &[2; 1000]), pair.connected()), (vec![0, 1], vec![true; 2]));
+    assert_eq!(pair.delivered, [[2; 1000]]);
+}
+
+#[test]
 fn replayed_pongs_keep_no_link_up() {
     let mut pair = Pair::new(Policy::Passive);
     let captured = pair.captured.clone();
