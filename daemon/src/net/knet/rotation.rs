@@ -8,6 +8,9 @@ use std::time::{Duration, Instant};
 
 use evensong_core::output::CryptoPhase;
 
+/// How long a loaded key waits for all members. Switching cuts off a member that is still reloading, and a name
+/// lookup can make that take longer than the token timeout.
+pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long the old key is still accepted after all members have switched, for packets in flight.
 const LINGER: Duration = Duration::from_millis(250);
 
@@ -26,8 +29,8 @@ pub struct Rotation(Option<(Step, Instant)>);
 
 impl Rotation {
     /// A new key was loaded.
-    pub fn start(&mut self, timeout: Duration, now: Instant) {
-        self.0 = Some((Step::Activate { confirmed: false }, now + timeout));
+    pub fn start(&mut self, now: Instant) {
+        self.0 = Some((Step::Activate { confirmed: false }, now + CONFIRM_TIMEOUT));
     }
 
     /// The other members have reached `phase`.
@@ -43,7 +46,7 @@ impl Rotation {
         self.0.map(|(_, at)| at)
     }
 
-    /// Takes the step that is due.
+    /// Takes the step that is due. The old key outlasts the switch by at most `timeout`.
     pub fn poll(&mut self, timeout: Duration, now: Instant) -> Option<Step> {
         let (step, _) = self.0.take_if(|(_, at)| *at <= now)?;
         self.0 = (step != Step::Retire).then_some((Step::Retire, now + timeout));
@@ -58,10 +61,10 @@ mod tests {
     #[test]
     fn each_step_waits_for_the_members_or_the_timeout() {
         let (mut rotation, start, timeout) = (Rotation::default(), Instant::now(), Duration::from_secs(3));
-        rotation.start(timeout, start);
-        let steps = [0, 1, 1, 2, 3].map(|timeouts| rotation.poll(timeout, start + timeout * timeouts));
+        rotation.start(start);
+        let steps = [29, 30, 32, 33, 99].map(|seconds| rotation.poll(timeout, start + Duration::from_secs(seconds)));
         assert_eq!(steps, [None, Some(Step::Activate { confirmed: false }), None, Some(Step::Retire), None]);
-        rotation.start(timeout, start);
+        rotation.start(start);
         rotation.confirm(CryptoPhase::Loaded, start);
         assert_eq!(rotation.poll(timeout, start), Some(Step::Activate { confirmed: true }));
         rotation.confirm(CryptoPhase::Activated, start);

@@ -21,7 +21,7 @@ use super::compress::Compressor;
 use super::crypto::Keyring;
 use super::messages::{describe, RejectionLog};
 use super::receive::{Context, Origin, Receiver};
-use super::rotation::{Rotation, Step};
+use super::rotation::{Rotation, Step, CONFIRM_TIMEOUT};
 use super::settings;
 use super::sockets::{Binding, Sockets, SOCKET};
 use super::transmit::{Counters, Failure, Transmitter};
@@ -195,9 +195,12 @@ impl Knet {
             Some(Step::Activate { confirmed }) => confirmed,
         };
         if !confirmed {
-            let text = "Not all members confirmed the new crypto settings within the token timeout. A node without \
-                        them will leave the ring: update its configuration and key, and reload it";
-            self.reports.log(LogLevel::Warning, text.to_owned());
+            let text = format!(
+                "Not all members confirmed the new crypto settings within {} s. A node without \
+                 them will leave the ring: update its configuration and key, and reload it",
+                CONFIRM_TIMEOUT.as_secs()
+            );
+            self.reports.log(LogLevel::Warning, text);
         }
         self.keys.activate();
         self.transmitter.set_sealer(self.keys.sealer().clone());
@@ -348,7 +351,7 @@ impl Transport for Knet {
         }
         if config.knet.crypto != self.config.knet.crypto {
             self.keys.load(config.knet.crypto.as_ref());
-            self.rotation.start(config.knet.token_timeout, now);
+            self.rotation.start(now);
             self.reports.push(Event::Crypto(CryptoPhase::Loaded));
         }
         self.compressor = config.knet.compression.map(Compressor::new);
