@@ -14,6 +14,7 @@ use crate::run::Run;
 use crate::time::Span;
 use crate::wire::frame::FrameType;
 
+mod knet;
 mod lies;
 mod logs;
 mod programs;
@@ -103,6 +104,7 @@ impl Cluster {
                 }
                 Output::Reply { client, .. } => self.answered.push((id, client)),
                 Output::Log(event) => self.logs.push((id, event.text)),
+                Output::Crypto(phase) => seen.push(format!("{phase:?}")),
                 Output::StoreRingSeq { seq } => {
                     self.stored.insert(id, seq);
                 }

@@ -1,0 +1,42 @@
+//! The node's part in the knet transport: frame sizes and key rotation.
+
+use super::*;
+use crate::output::CryptoPhase;
+
+#[test]
+fn new_frames_follow_the_datagram_size() {
+    let mut cluster = Cluster::new(&[1, 2]);
+    for id in [1, 2] {
+        let config = NodeConfig { frame_size: 65_536, ..cluster.nodes[&id].config.clone() };
+        cluster.feed(id, Input::Reconfigure(Box::new(config)));
+        cluster.feed(id, Input::SocketBuffers { receive: 16 << 20, send: 16 << 20 });
+        cluster.feed(id, Input::DatagramPayload(1409));
+        assert_eq!(cluster.nodes[&id].capability().window, 3000);
+        cluster.join(id);
+    }
+    cluster.run(500);
+    for (size, next) in [(1409, 600), (600, 9000), (9000, 1409)] {
+        cluster.mcast(1, &vec![7; 300_000], Guarantee::Agreed);
+        cluster.feed(1, Input::DatagramPayload(next));
+        let sizes = (0..200).filter_map(|_| {
+            cluster.run_for(DELAY);
+            cluster.wire.iter().map(|(.., frame)| frame.len()).max()
+        });
+        assert_eq!(sizes.max(), Some(size));
+    }
+    assert_eq!(cluster.seen[&2].iter().filter(|seen| *seen == "1:300000 bytes").count(), 3);
+}
+
+#[test]
+fn a_crypto_phase_is_confirmed_once_all_members_announce_it() {
+    let mut cluster = Cluster::new(&[1, 2, 3]);
+    cluster.run(500);
+    for phase in [CryptoPhase::Loaded, CryptoPhase::Activated, CryptoPhase::Loaded] {
+        for (id, confirmations) in [(1, 0), (1, 0), (3, 0), (2, 3)] {
+            cluster.feed(id, Input::Crypto(phase));
+            cluster.run(50);
+            let seen: Vec<String> = cluster.seen.values_mut().flat_map(std::mem::take).collect();
+            assert_eq!(seen, vec![format!("{phase:?}"); confirmations]);
+        }
+    }
+}
