@@ -110,18 +110,22 @@ sim-check:
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(git rev-parse HEAD)" --seeds 200 --time 60 --keep-going
 	for profile in $(LOAD_PROFILES); do \
 	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seeds 40 --time 8 --keep-going || exit; \
+	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --knet --seeds 8 --time 2 --keep-going || exit; \
 	done
+	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seeds 400 --time 10 --keep-going
 
-# daemons in labs first, restarts and partitions side by side; then the simulator: half of the time for
-# ordinary runs, a quarter for flow control, the rest for half an hour of faults each, without a break
+# daemons in labs first, restarts and partitions side by side; then the simulator: a quarter of the time each for
+# ordinary runs, knet links, flow control, and runs with half an hour of faults without a break
 soak: need stage
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
 	    $(CARGO) test -p c-tests --test storm -- --nocapture
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(date +%s)000000" --seeds 1000000000 \
-	    --time $$(($(SOAK_SECONDS) / 2)) --keep-going
-	for profile in $(LOAD_PROFILES); do \
+	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
+	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seed "$$(date +%s)000000" --seeds 1000000000 \
+	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
+	for profile in $(LOAD_PROFILES) $(LOAD_PROFILES:%='% --knet'); do \
 	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seed "$$(date +%s)000000" \
-	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 12)) --keep-going || exit; \
+	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 24)) --keep-going || exit; \
 	done
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile storm --seed "$$(date +%s)" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going

@@ -1,5 +1,6 @@
 //! Load on slow links. In every test the auditor also requires an unchanged membership and progress of all senders.
 
+use evensong_sim::knet::{over_knet, KnetOptions};
 use evensong_sim::measure::Totals;
 use evensong_sim::options::{Options, Reshape};
 use evensong_sim::scenario::Scenario;
@@ -61,6 +62,21 @@ fn a_link_that_suddenly_slows_down_keeps_the_ring() {
         for (senders, mbit, host) in [(3, 10, None), (3, 1, None), (1, 2, None), (2, 1, Some(0)), (3, 1, Some(2))] {
             let options = slowing_down(senders, Reshape { host, ..all_links(side, mbit, DEEP_KB) });
             let scenario = Scenario::loaded(options, 40_000 / mbit);
+            assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
+            scenario.end();
+        }
+    }
+}
+
+/// Pings wait behind the data, so the links time out.
+#[test]
+fn a_knet_link_that_suddenly_slows_down_keeps_the_ring() {
+    for side in [Side::Uplink, Side::Port] {
+        for (senders, mbit, host, links) in
+            [(3, 10, None, 2), (3, 1, None, 1), (1, 2, None, 1), (2, 1, Some(0), 2), (3, 1, Some(2), 1)]
+        {
+            let options = slowing_down(senders, Reshape { host, ..all_links(side, mbit, DEEP_KB) });
+            let scenario = Scenario::loaded(over_knet(options, KnetOptions::new(links)), 40_000 / mbit);
             assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
             scenario.end();
         }
