@@ -55,6 +55,23 @@ fn says_how_the_cluster_is() {
     status(&lab, 1, "Cannot connect to /run/evensong/ipc.sock");
 }
 
+#[test]
+fn knet_links_and_encryption_are_shown() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(Config::default().token(3000).knet().crypto("aes256", "sha256").links(&[0, 2]));
+    lab.form(&[Engine::Evensong; 2]);
+    let shown = status(&lab, 0, "\n   2  node2  10.88.2.2  up ").stdout;
+    assert!(shown.contains("\nCrypto    encrypted (aes256), authenticated (sha256)\n"), "{shown}");
+    lab.wait_until("latency and MTU are measured", || {
+        let shown: Value = serde_json::from_str(&evensong(&lab, "status --json").run().stdout).expect("JSON");
+        let link = &shown["nodes"][1]["links"][1];
+        link["mtu"] == 1397 && link["latency_us"].as_u64() > Some(0)
+    });
+    lab.cut_link(2, 2);
+    let shown = status(&lab, 3, "! Link 2 to node2 is down; traffic uses the remaining links").stdout;
+    assert!(shown.starts_with("Cluster lab: degraded; 2 of 2 nodes online\n"), "{shown}");
+}
+
 /// `top` with what comes after it on a terminal of its own; `keys` are typed there.
 fn terminal(lab: &Lab, line: &str, keys: &str) -> Finished {
     // Until a program takes it over, Ctrl-Z would stop the shell.
