@@ -109,11 +109,13 @@ impl Pmtu {
         let search = self.search.get_or_insert(Search::new(self.mtu, false));
         search.lost += u32::from(search.sent.is_some());
         if search.lost >= if search.size == self.minimum { ATTEMPTS_AT_MINIMUM } else { ATTEMPTS } {
-            // If the MTU in use failed, the new search tries it once more: the cause may be congestion.
             if search.good > 0 {
-                search.bad = search.size;
+                // A search takes seconds and the path may shrink meanwhile, so the good size is confirmed.
+                *search = Search { good: 0, bad: search.size, size: search.good, lost: 0, ..*search };
+            } else {
+                // The MTU in use failed. The new search tries it once more: the cause may be congestion.
+                self.next_size(now);
             }
-            self.next_size(now);
         }
         let search = self.search.as_mut()?;
         search.sent = Some(now);

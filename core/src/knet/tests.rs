@@ -157,6 +157,17 @@ fn a_link_that_carries_only_pings_is_backed_up_before_it_is_given_up() {
 }
 
 #[test]
+fn a_path_that_shrinks_during_a_search_is_noticed() {
+    let mut pair = Pair::new(Policy::Passive);
+    for (carries, ms, fits) in [(1000, 4000, 946), (1400, 100, 946), (800, 500, 522)] {
+        pair.carries[0] = carries;
+        pair.engines[0].recheck(pair.now);
+        pair.run(ms);
+        assert_eq!(pair.engines[0].data_mtu(), fits);
+    }
+}
+
+#[test]
 fn replayed_pongs_keep_no_link_up() {
     let mut pair = Pair::new(Policy::Passive);
     let captured = pair.captured.clone();
