@@ -27,6 +27,8 @@ const VALID_FOR: Span = Span::from_millis(100);
 const FALLBACK_RATE: u64 = 1_250_000;
 /// The smallest window, in frames: two per visit.
 const WINDOW_MIN: u64 = 6;
+/// Most bytes per rotation on a path that has not been measured: corosync's default in jumbo frames.
+const UNMEASURED_MAX: u64 = WINDOW_SIZE as u64 * 9216;
 
 /// Upper bounds that no measurement lifts.
 #[derive(Clone, Copy, Debug)]
@@ -96,6 +98,11 @@ impl Bounds {
         u64::from(WINDOW_SIZE) * self.frame
     }
 
+    /// The window that a burst starts with. In knet's 64 KiB frames, a default visit could outlast the token timeout.
+    fn unmeasured(&self) -> u64 {
+        self.initial().min(UNMEASURED_MAX)
+    }
+
     /// The window whose visits have this many frames.
     fn window_for(&self, visit: u32) -> u64 {
         (u64::from(visit) * self.initial()).div_ceil(MAX_MESSAGES.into())
@@ -111,7 +118,7 @@ impl Congestion {
     pub fn new(bounds: Bounds) -> Congestion {
         let mut congestion = Congestion {
             bounds,
-            window: bounds.initial(),
+            window: bounds.unmeasured(),
             base: None,
             fitting: [u64::MAX; 4],
             validated: Instant(0),
@@ -177,7 +184,7 @@ impl Congestion {
     pub fn expire(&mut self, now: Instant) {
         let rotations = Span(self.base.unwrap_or_default().0.saturating_mul(8));
         if now.since(self.validated) > VALID_FOR.max(rotations) {
-            self.window = self.window.min(self.bounds.initial());
+            self.window = self.window.min(self.bounds.unmeasured());
         }
     }
 
@@ -195,7 +202,7 @@ impl Congestion {
         self.overflow.on_rotation(used, load.frames - load.own, loss, &self.bounds);
         if load.frames == 0 {
             // Whatever pushed the window below corosync's, the next burst gets a fresh start.
-            self.window = self.window.max(self.bounds.initial());
+            self.window = self.window.max(self.bounds.unmeasured());
         }
 
         let base = self.track_base(&rotation);

@@ -180,6 +180,10 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     let mut options = Options::draw(seed, args.profile, args.nodes);
     if args.knet && options.knet.is_none() {
         options = over_knet(options, KnetOptions::new(2));
+        // A ring with corosync uses frames of `netmtu`. At 64 KiB, senders on slow links wait for more than a second.
+        if options.plain_hosts > 0 && !options.programs.is_empty() {
+            options.frame_size = 1400;
+        }
     }
     options.events_max = args.events.unwrap_or(options.events_max);
     options.wrap = args.wrap.unwrap_or(options.wrap);

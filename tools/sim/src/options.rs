@@ -227,6 +227,12 @@ impl Options {
         options
     }
 
+    /// The hosts that emulate corosync; one may be drawn twice.
+    pub fn corosync_hosts(&self) -> Vec<usize> {
+        let rng = &mut Rng::new(self.seed, 8);
+        (0..self.plain_hosts).map(|_| rng.index(self.ids.len())).collect()
+    }
+
     /// Where the numbers of every ring start.
     pub fn start(&self) -> Seq {
         Seq(self.wrap.wrapping_neg())

@@ -105,9 +105,7 @@ impl World {
                 Host::new(NodeId(*id), clock, slow)
             })
             .collect();
-        let plain = &mut Rng::new(seed, 8);
-        for _ in 0..options.plain_hosts {
-            let host = plain.index(hosts.len());
+        for host in options.corosync_hosts() {
             hosts[host].plain = true;
         }
         if let Some(host) = options.incapable {
@@ -547,10 +545,8 @@ impl World {
             }
             Payload::Frame { .. } => daemon.node.payload(payload),
         };
-        if trace.speaks() {
-            if let Some(text) = crate::words::output(&output, bytes) {
-                trace.line(self.now, &format!("{}: -> {text}", host.id.0));
-            }
+        if let Some(text) = trace.speaks().then(|| crate::words::output(&output, bytes)).flatten() {
+            trace.line(self.now, &format!("{}: -> {text}", host.id.0));
         }
         let number = |client: evensong_proto::ids::ClientId| daemon.clients[client.0 as usize - 1];
         if let Output::CpgDeliver { to, payload, .. } | Output::EvsDeliver { to, payload, .. } = output {

@@ -30,6 +30,17 @@ fn a_burst_on_slow_links_keeps_the_ring() {
     }
 }
 
+/// With corosync in the ring frames have 64 KiB, and a visit of 17 would take 1.8 s.
+#[test]
+fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
+    let programs = vec![Spec { count: 30, ..Spec::sender(1, 1, FLOOD, 100_000) }, Spec::reader(0, 1)];
+    let options = Options { plain_hosts: 1, ..shaped(3, programs, all_links(Side::Uplink, 10, DEEP_KB)) };
+    assert_eq!(options.corosync_hosts(), [0]);
+    let scenario = Scenario::loaded(over_knet(options, KnetOptions::new(1)), 7000);
+    assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 3_000_000));
+    scenario.end();
+}
+
 #[test]
 fn a_shallow_switch_queue_is_not_overrun() {
     for (mbit, queue_kb, size) in [(100, 128, 60_000), (10, 64, 1000), (1000, 256, 20_000)] {
