@@ -53,11 +53,12 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// Starts to ping all peers. `nonce` must differ between starts.
+    /// Starts to ping all peers. `nonce` must be random. Sequence numbers begin after its top 16 bits, so that a
+    /// delayed fragment of the previous run is unlikely to share its number with a new frame and corrupt it.
     pub fn new(node: NodeId, settings: Settings, nonce: u64, now: Instant) -> Engine {
         let (controls, events) = (VecDeque::new(), VecDeque::new());
         let mut engine = Engine {
-            local: Local { node, nonce, seq: 0, settings: Settings::default(), controls, events },
+            local: Local { node, nonce, seq: (nonce >> 48) as u16, settings: Settings::default(), controls, events },
             hosts: Vec::new(),
             deadline: None,
             data_mtu: settings.envelope.data_mtu(576, false),

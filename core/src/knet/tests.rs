@@ -168,6 +168,17 @@ fn a_path_that_shrinks_during_a_search_is_noticed() {
 }
 
 #[test]
+fn the_nonce_sets_the_first_sequence_number() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.engines[1] = Engine::new(NodeId(2), pair.engines[1].settings().clone(), 0x1233 << 48, pair.now);
+    pair.run(50);
+    let mut pings = pair.captured.iter().filter(|control| control.kind == Kind::Ping);
+    assert!(pings.all(|ping| ping.packet[23..25] == [0, 0]), "pings announce the restart");
+    let batch = pair.engines[1].send(NodeId(0), Bytes::from_static(b"x").into(), 0, pair.now, &mut Vec::new());
+    assert_eq!(batch.map(|batch| batch.first.seq), Some(0x1234));
+}
+
+#[test]
 fn replayed_pongs_keep_no_link_up() {
     let mut pair = Pair::new(Policy::Passive);
     let captured = pair.captured.clone();

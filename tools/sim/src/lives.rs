@@ -62,11 +62,12 @@ impl World {
     }
 
     fn open_knet(&mut self, at: usize, nonce: u64) -> Option<Endpoint> {
-        let engine = Engine::new(self.hosts[at].id, self.knet_settings(at)?, nonce, self.local(at));
         let knet = self.knet.as_mut()?;
         knet.injector.on_start(at);
-        let skip = if self.hosts[at].life == 1 { knet.file.skip } else { 0 };
-        Some(Endpoint::new(engine, at, skip, &self.options))
+        let seq = knet.file.first_seq.filter(|_| self.hosts[at].life == 1);
+        let nonce = seq.map_or(nonce, |seq| u64::from(seq) << 48 | nonce >> 16);
+        let engine = Engine::new(self.hosts[at].id, self.knet_settings(at)?, nonce, self.local(at));
+        Some(Endpoint::new(engine, at, &self.options))
     }
 
     /// Whether nobody is in a ring with this host any more, or on the way to one, so that it may lose its number.

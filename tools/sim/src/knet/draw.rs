@@ -83,7 +83,7 @@ fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
         envelope: rng.pick(&ENVELOPES),
         pong_count: rng.pick(&[1, 2, 2, 2, 4]),
         pmtud_interval: Span(rng.pick(&[1, 3, 10]) * token),
-        skip: if rng.one_in(3) { u16::MAX - rng.pick(&[10, 100, 500]) } else { 0 },
+        first_seq: rng.one_in(3).then(|| u16::MAX - rng.pick(&[10, 100, 500])),
         faults: kinds,
         fault_every: token / rng.pick(&[1, 2, 4]),
         redundant,

@@ -6,7 +6,6 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use evensong_core::knet::{Engine, Kind, Path, Rejected};
 use evensong_core::ring::mutation::Mutation;
-use evensong_core::run::Run;
 use evensong_core::time::Instant;
 use evensong_core::wire::frame::is_addressed_to;
 use evensong_proto::ids::{LinkId, NodeId};
@@ -25,13 +24,11 @@ pub struct Endpoint {
     data: VecDeque<(NodeId, Datagram)>,
     /// The payload size that the node was last told.
     payload: Option<u32>,
-    /// Sequence numbers still to be skipped.
-    skip: u16,
     failover: bool,
 }
 
 impl Endpoint {
-    pub(crate) fn new(engine: Engine, host: usize, skip: u16, options: &Options) -> Endpoint {
+    pub(crate) fn new(engine: Engine, host: usize, options: &Options) -> Endpoint {
         let failover = options.rule_off != Some(Mutation::Failover);
         Endpoint {
             engine,
@@ -40,7 +37,6 @@ impl Endpoint {
             paths: Vec::new(),
             data: VecDeque::new(),
             payload: None,
-            skip,
             failover,
         }
     }
@@ -57,12 +53,6 @@ impl Endpoint {
                 let datagram = Datagram::new(self.host, path.link.0, &header, payload, settings.envelope);
                 self.data.push_back((path.node, datagram));
             }
-        }
-        // Frames of one byte that the network loses, in batches of a realistic length.
-        while self.skip > 0 {
-            let frames = self.skip.min(1000);
-            self.engine.send(NodeId(0), Run::new(vec![0; frames.into()].into(), 1), 0, now, &mut self.paths);
-            self.skip -= frames;
         }
     }
 

@@ -51,8 +51,8 @@ pub struct KnetOptions {
     pub pong_count: u32,
     /// `knet_pmtud_interval`.
     pub pmtud_interval: Span,
-    /// Sequence numbers that a daemon skips after its first start, so that they wrap early.
-    pub skip: u16,
+    /// Where sequence numbers begin at a daemon's first start, if not at random.
+    pub first_seq: Option<u16>,
     /// The kinds of link faults.
     pub faults: Vec<LinkFault>,
     /// Mean nanoseconds between them.
@@ -71,7 +71,7 @@ impl KnetOptions {
             envelope: Envelope { cipher: true, tag: 32 },
             pong_count: 2,
             pmtud_interval: Settings::default().pmtud_interval,
-            skip: 0,
+            first_seq: None,
             faults: Vec::new(),
             fault_every: 0,
             redundant: false,
