@@ -67,7 +67,8 @@ fn a_reader_is_disconnected_at_the_hard_limit() {
 
 #[test]
 fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
-    let config = bulk(&[Corosync]).token(3000).section(&limits(2, 8, NEVER));
+    // With knet's default frames, one visit of this window would be almost the whole limit.
+    let config = bulk(&[Corosync]).totem("netmtu: 1500").token(3000).section(&limits(2, 8, NEVER));
     let Some(lab) = ring(&[Corosync, Evensong, Evensong], config) else { return };
     let formed = lab.wait_for_ring(&[1, 2, 3]);
     let [mut sender, mut second, mut third] = group(&lab, Api::Cpg, "bulk", [1, 2, 3]);

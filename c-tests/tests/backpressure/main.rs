@@ -74,3 +74,9 @@ fn assert_undisturbed(lab: &Lab) {
 fn status(lab: &Lab, node: usize) -> String {
     lab.node(node).client(stage::usr().join("bin/evensong")).arg("status").run().stdout
 }
+
+/// `make soak` repeats all the other tests over knet too.
+#[test]
+fn again_over_knet() {
+    c_tests::lab::rerun_over_knet(&["case_p", "case_a", "the_token_is_held_for"]);
+}

@@ -73,3 +73,9 @@ impl Cluster {
         assert!(!self.logs().contains("netmtu"), "{}", self.logs());
     }
 }
+
+/// knet discovers the path MTU, so the `mtu` cases have counterparts in the `knet` tests instead.
+#[test]
+fn again_over_knet() {
+    c_tests::lab::rerun_over_knet(&["queues::", "slow_links::", "random_loss"]);
+}

@@ -7,7 +7,9 @@ use c_tests::lab::{Config, Lab, Node, SHALLOW_QUEUE};
 use crate::Cluster;
 
 fn behind_a_switch(engines: &[Engine], (mbit, queue_kb): (u32, u32), senders: &[usize], count: u64, size: usize) {
-    let Some(mut cluster) = Cluster::form(engines, Config::default().token(3000)) else { return };
+    // Over knet, corosync's own window overflows such a queue unless its frames are as small as over udpu.
+    let frames = if engines.contains(&Corosync) { "netmtu: 1500" } else { "" };
+    let Some(mut cluster) = Cluster::form(engines, Config::default().token(3000).totem(frames)) else { return };
     cluster.lab.single();
     let ports: Vec<_> = cluster.nodes().iter().map(|node| cluster.lab.switch_port(*node)).collect();
     ports.iter().for_each(|port| port.shape(mbit, queue_kb));

@@ -1,0 +1,157 @@
+//! Ciphers, keys, compression and send workers against corosync.
+
+use std::time::Duration;
+
+use c_tests::lab::Engine::{self, Corosync, Evensong};
+use c_tests::lab::AUTHKEY;
+use c_tests::stage;
+
+use crate::cluster::{config, lab, Cluster};
+
+/// Each hash with its data MTU on Ethernet, without and with a cipher.
+const HASHES: [(&str, [u64; 2]); 5] = [
+    ("md5", [1430, 1413]),
+    ("sha1", [1426, 1397]),
+    ("sha256", [1414, 1397]),
+    ("sha384", [1398, 1381]),
+    ("sha512", [1382, 1365]),
+];
+
+fn every_cipher_and_hash(engines: [Engine; 2], model: &str) {
+    let base = config(&[0]).totem(&format!("crypto_model: {model}"));
+    let Some(mut cluster) = Cluster::form(&engines, base.clone()) else { return };
+    let (ours, peer) = if engines[0] == Evensong { (1, 2) } else { (2, 1) };
+    cluster.load();
+    for cipher in ["none", "aes128", "aes192", "aes256"] {
+        for (hash, mtu) in HASHES {
+            cluster.rotate(base.clone().crypto(cipher, hash));
+            cluster.wait_for_stat(ours, peer, 0, "mtu", mtu[usize::from(cipher != "none")]);
+            cluster.progress(8);
+        }
+    }
+    cluster.assert_undisturbed();
+}
+
+pub fn every_cipher_and_hash_against_nss() {
+    every_cipher_and_hash([Evensong, Corosync], "nss");
+}
+
+pub fn every_cipher_and_hash_against_openssl() {
+    every_cipher_and_hash([Corosync, Evensong], "openssl");
+}
+
+pub fn a_reload_switches_encryption_on_and_off() {
+    let clear = config(&[0]).crypto("none", "none");
+    let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], clear.clone()) else { return };
+    cluster.load();
+    for (config, mtu) in [(config(&[0]), 1397), (clear, 1446)] {
+        cluster.lab.reload(config);
+        cluster.wait_for_stat(1, 2, 0, "mtu", mtu);
+        cluster.progress(20);
+    }
+    cluster.assert_undisturbed();
+}
+
+fn rotations(engines: [Engine; 3]) {
+    let Some(mut cluster) = Cluster::form(&engines, config(&[0, 1])) else { return };
+    for key in 1..=2 {
+        // Long enough for the token to come to rest, and for a rotation to end without the help of traffic.
+        std::thread::sleep(Duration::from_millis(600));
+        cluster.rotate(config(&[0, 1]).key(key));
+    }
+    cluster.group.talk(&cluster.members, 300, 0);
+    for key in 3..=5 {
+        cluster.progress(30);
+        cluster.rotate(config(&[0, 1]).key(key));
+    }
+    cluster.progress(30);
+    cluster.assert_undisturbed();
+    // A new daemon knows only the last key.
+    cluster.node(3).stop();
+    cluster.left(3);
+    cluster.join(3, Corosync);
+}
+
+pub fn keys_rotate_idle_and_under_load() {
+    rotations([Evensong; 3]);
+}
+
+pub fn keys_rotate_beside_one_corosync() {
+    rotations([Evensong, Corosync, Evensong]);
+}
+
+pub fn keys_rotate_beside_two_corosyncs() {
+    rotations([Corosync, Evensong, Corosync]);
+}
+
+pub fn every_compression_model() {
+    let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config(&[0])) else { return };
+    // libknet's bzip2 cannot keep up with more.
+    cluster.group.talk(&[0, 1], 20, 4000);
+    for model in ["zlib", "lz4", "lz4hc", "lzo2", "lzma", "zstd", "bzip2"] {
+        let setting = format!("knet_compression_model: {model}");
+        cluster.lab.reload(config(&[0]).totem(&setting).totem("knet_compression_level: 1"));
+        cluster.progress(4);
+        cluster.lab.nodes().iter().for_each(|node| _ = node.tool("corosync-cmapctl -C knet"));
+        cluster.progress(4);
+        for node in cluster.lab.nodes() {
+            let bytes = |what| node.stat(&format!("stats.knet.handle.rx_compressed_{what}_bytes"));
+            let (size, original) = (bytes("size"), bytes("original"));
+            assert!(size > 0 && original > 2 * size, "{model}, node {}: {original} to {size}", node.number());
+        }
+    }
+    // More than bzip2 can compress in time.
+    cluster.group.talk(&[0], 10, 1_000_000);
+    cluster.progress(10);
+    assert_eq!(cluster.node(1).stat("stats.network.dropped.malformed"), 0);
+    cluster.assert_undisturbed();
+}
+
+pub fn send_workers_keep_the_order_of_large_messages() {
+    for threads in [0, 2] {
+        let config = config(&[0, 1]).totem(&format!("threads: {threads}"));
+        let Some(mut cluster) = Cluster::form(&[Evensong, Evensong, Corosync], config.clone()) else { return };
+        cluster.group.talk(&cluster.members, 4, 1_000_000);
+        cluster.progress(2);
+        cluster.rotate(config.key(1));
+        cluster.group.talk(&cluster.members, 300, 0);
+        cluster.progress(100);
+        cluster.assert_undisturbed();
+    }
+}
+
+/// Also covers the three sources of a key. corosync ignores what follows the first 4096 bytes of a file.
+pub fn keys_stay_out_of_logs_reports_and_the_blackbox() {
+    const SECRET: &str = "Xq7secretZ";
+    let base = config(&[0]).debug();
+    let Some(lab) = lab(2, base.clone()) else { return };
+    for node in lab.nodes() {
+        node.write(AUTHKEY, SECRET.repeat(20));
+        node.write("/etc/corosync/other", SECRET.repeat(500));
+    }
+    let mut cluster = Cluster::start(lab, &[Evensong, Corosync]);
+    cluster.load();
+    for source in ["keyfile: /etc/corosync/other".to_owned(), format!("key: {}", SECRET.repeat(13))] {
+        cluster.rotate(base.clone().totem(&source));
+        cluster.progress(10);
+    }
+    cluster.assert_undisturbed();
+    let node = cluster.node(1);
+    let run = |tool, arguments: &[&str]| node.client(stage::usr().join("bin").join(tool)).args(arguments).run().stdout;
+    let outputs = [
+        ("report", run("evensong", &["report"])),
+        ("JSON report", run("evensong", &["report", "--json"])),
+        ("blackbox", run("corosync-blackbox", &[])),
+        ("blackbox file", node.shell("cat /var/lib/*/fdata | tr -cd '[:print:]'")),
+        ("cmap", node.tool("corosync-cmapctl -b")),
+        ("log", node.log()),
+    ];
+    let hex: String = SECRET.bytes().map(|byte| format!("{byte:02x}")).collect();
+    let decimal = format!("{:?}", SECRET.as_bytes());
+    for (name, output) in outputs {
+        assert!(output.contains("aes256"), "the {name} is incomplete:\n{output}");
+        for form in [SECRET, &hex, decimal.trim_matches(['[', ']'])] {
+            assert!(!output.contains(form), "the {name} contains the key");
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! What tools and logs show of the links, compared with corosync.
+
+use c_tests::lab::Engine::{Corosync, Evensong};
+use c_tests::{stage, text};
+
+use crate::cluster::{config, link_stat, Cluster};
+
+const COMMANDS: [&str; 7] = [
+    "corosync-cfgtool -s",
+    "corosync-cfgtool -sb",
+    "corosync-cfgtool -n",
+    "corosync-cfgtool -a 2",
+    "corosync-cmapctl runtime.members.1.ip runtime.members.2.ip runtime.members.3.status",
+    "corosync-cmapctl runtime.config.totem.interface runtime.config.totem.knet",
+    "corosync-cmapctl -m stats stats.knet.",
+];
+
+/// Keeps the name and type of counters, and all of any other line.
+fn without_counts(output: &str) -> String {
+    let is_state = |line: &str| [".connected ", ".enabled ", ".mtu "].iter().any(|name| line.contains(name));
+    let lines = output.lines().map(|line| match line.split_once(" = ") {
+        Some((key, _)) if key.starts_with("stats.") && !is_state(line) => key,
+        _ => line,
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// corosync appends a scope id even to global IPv6 addresses.
+fn without_scopes(output: &str) -> String {
+    let mut parts = output.split('%');
+    let first = parts.next();
+    first.into_iter().chain(parts.map(|part| part.trim_start_matches(char::is_numeric))).collect()
+}
+
+/// On node 1, Debian's tools and ours print on our daemon what Debian's print on corosync.
+#[track_caller]
+fn assert_same([reference, ours]: &[Cluster; 2]) {
+    for command in COMMANDS {
+        let difference = || {
+            let expected = without_counts(&without_scopes(&reference.node(1).tool(command)));
+            let outputs = [ours.node(1).tool(command), ours.node(1).shell(command)];
+            outputs.iter().find_map(|output| text::difference(&expected, &without_counts(output)))
+        };
+        if let Some(first) = difference() {
+            ours.lab.wait_until(&format!("{command} agrees:\n{first}"), || difference().is_none());
+        }
+    }
+}
+
+pub fn links_are_shown_and_logged_as_by_corosync() {
+    let form = |first| Cluster::form(&[first, Evensong, Evensong], config(&[0, 2]).link_ipv6(2));
+    let [Some(reference), Some(ours)] = [Corosync, Evensong].map(form) else { return };
+    let both = [reference, ours];
+    assert_same(&both);
+    both.iter().for_each(|cluster| cluster.lab.cut_link(2, 0));
+    both.iter().for_each(|cluster| cluster.wait_for_link([1, 2], 0, false));
+    assert_same(&both);
+    for cluster in &both {
+        cluster.lab.heal();
+        cluster.lab.wait_for_links();
+        cluster.node(3).stop();
+        [0, 2].into_iter().for_each(|link| cluster.wait_for_stat(1, 3, link, "connected", 0));
+        for line in [
+            "[TOTEM ] Initializing transport (Kronosnet).",
+            "[TOTEM ] Configured link number 0: local addr: 10.88.0.1, port=5405",
+            "[KNET  ] link: host: 2 link: 0 is down",
+            "[KNET  ] host: host: 2 (passive) best link: 2 (pri: 1)",
+            "[KNET  ] rx: host: 2 link: 0 is up",
+            "[KNET  ] host: host: 3 has no active links",
+            "[KNET  ] pmtud: Global data MTU changed to: 1365",
+        ] {
+            cluster.node(1).wait_for_log(line);
+        }
+    }
+    assert_same(&both);
+}
+
+pub fn counters_match_the_peer_and_can_be_tracked_and_cleared() {
+    let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config(&[0])) else { return };
+    cluster.group.talk(&[0, 1], 50, 100_000);
+    cluster.progress(30);
+    cluster.assert_undisturbed();
+    let node = cluster.node(1);
+    let ours = |name: &str| link_stat(node, 2, 0, name);
+    for (name, mirror) in [("tx_data", "rx_data"), ("rx_data", "tx_data"), ("tx_total", "rx_total")] {
+        for unit in ["packets", "bytes"] {
+            let here = ours(&format!("{name}_{unit}"));
+            let there = link_stat(cluster.node(2), 1, 0, &format!("{mirror}_{unit}"));
+            // Sent bytes include the envelope, and the token keeps circulating.
+            assert!(here.abs_diff(there) < there / 4, "{name}_{unit}: {here}, but {there} at the peer");
+        }
+    }
+    for name in ["tx_ping_bytes", "rx_ping_bytes", "tx_pong_bytes", "rx_pong_bytes", "tx_pmtu_bytes", "latency_ave"] {
+        assert!(ours(name) > 0, "{name}");
+    }
+    assert!(ours("latency_min") <= ours("latency_max") && ours("latency_max") <= 1_000_000);
+    cluster.lab.wait_until("the link was down as often as up", || ours("down_count") == ours("up_count"));
+    let handle = |name: &str| node.stat(&format!("stats.knet.handle.{name}"));
+    for name in ["rx_crypt_packets", "tx_crypt_byte_overhead", "tx_crypt_time_ave", "rx_crypt_time_max"] {
+        assert!(handle(name) > 0, "{name}");
+    }
+
+    let key = "stats.knet.node2.link0.tx_ping_packets";
+    let mut tracker = node.client("stdbuf").args(["-oL", "corosync-cmapctl", "-m", "stats", "-t", key]).spawn();
+    tracker.expect_line(&format!("modify> {key}"));
+
+    let (bytes, sealed) = (ours("rx_data_bytes"), handle("tx_crypt_packets"));
+    node.tool("corosync-cmapctl -C ipc");
+    assert!(ours("rx_data_bytes") >= bytes);
+    node.tool("corosync-cmapctl -C knet");
+    assert!(ours("rx_data_bytes") < bytes / 4 && handle("tx_crypt_packets") < sealed / 4);
+}
+
+pub fn notifyd_reports_links_including_those_of_a_reload() {
+    let Some(cluster) = Cluster::form(&[Evensong; 2], config(&[0, 1])) else { return };
+    let programs = [stage::usr().join("sbin/corosync-notifyd"), "corosync-notifyd".into()];
+    let listeners = programs.map(|program| cluster.node(1).client(program).args(["-f", "-o"]).spawn());
+    let told = |event: &str| listeners.iter().all(|listener| listener.complaints().contains(event));
+    cluster.lab.wait_until("notifyd listens", || {
+        cluster.node(1).tool("corosync-cfgtool -s");
+        told("connected to corosync")
+    });
+    cluster.lab.reload(config(&[0, 1, 2]));
+    cluster.lab.wait_for_links();
+    for link in [1, 2] {
+        cluster.lab.cut_link(2, link);
+        let event = format!("node1[1] link {link} to node 2 is now disconnected");
+        cluster.lab.wait_until(&event, || told(&event));
+    }
+    cluster.lab.heal();
+    cluster.lab.wait_until("link 1 is reported up", || told("node1[1] link 1 to node 2 is now operational"));
+}
