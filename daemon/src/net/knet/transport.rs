@@ -40,6 +40,8 @@ const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The preferred frame size on paths with a larger MTU, which would make the window too coarse, and with
 /// compression, which gains little on a single datagram.
 const LARGE_FRAME: u32 = 9000;
+/// Time for compressing one visit. The token and the pings wait for it, so further frames leave uncompressed.
+const COMPRESSION_BUDGET: Duration = Duration::from_millis(50);
 /// Most further reads from each link before a token is delivered in `rr` mode.
 const ROUND_ROBIN_READS: usize = 16;
 
@@ -220,10 +222,11 @@ impl Knet {
         }
     }
 
-    /// The compressed frame and its model, unless compression does not pay.
-    fn compress(&mut self, frame: &[u8]) -> Option<(Run, u8)> {
+    /// The compressed frame and its model, unless compression does not pay or `deadline` has passed.
+    fn compress(&mut self, frame: &[u8], deadline: Instant) -> Option<(Run, u8)> {
         let (compressor, handle, start) = (self.compressor.as_mut()?, &mut self.counters.handle, Instant::now());
-        let Some(bytes) = compressor.compress(frame).map(Bytes::copy_from_slice) else {
+        let compressed = if start < deadline { compressor.compress(frame) } else { None };
+        let Some(bytes) = compressed.map(Bytes::copy_from_slice) else {
             handle.tx_uncompressed_packets += 1;
             return None;
         };
@@ -275,7 +278,8 @@ impl Transport for Knet {
                 continue;
             }
             for (at, frame) in run.frames().enumerate() {
-                let (frame, model) = self.compress(frame).unwrap_or_else(|| (run.part(at..at + 1), 0));
+                let (frame, model) =
+                    self.compress(frame, now + COMPRESSION_BUDGET).unwrap_or_else(|| (run.part(at..at + 1), 0));
                 self.send_run(*to, frame, model, clock);
             }
             // Compression is slow, so receivers should not wait for the whole visit.
