@@ -2,6 +2,10 @@
 
 use c_tests::lab::{Config, Engine, Group, Lab, Node, RingId};
 
+/// Makes malloc return zeroed memory. Without that, libknet 1.25 often miscalculates its MTU after a reload to a hash
+/// without a cipher and gives up its links, among corosync nodes too.
+const ZEROED_HEAP: &str = "glibc.malloc.perturb=255:glibc.malloc.tcache_count=0";
+
 /// aes256/sha256 on these links. Link failures are detected long before the token times out, even on a loaded
 /// machine and during libknet's first ten seconds, when it stretches the ping timeout.
 pub fn config(links: &[u8]) -> Config {
@@ -39,7 +43,16 @@ impl Cluster {
     /// Starts the first nodes of `lab` and waits for all their links.
     pub fn start(lab: Lab, engines: &[Engine]) -> Cluster {
         let nodes: Vec<usize> = (1..=engines.len()).collect();
-        lab.form(engines);
+        for (node, engine) in lab.nodes().iter().zip(engines) {
+            match engine {
+                Engine::Evensong => node.launch(*engine),
+                Engine::Corosync => {
+                    node.launch_program(*engine, node.program(engine.path()).env("GLIBC_TUNABLES", ZEROED_HEAP))
+                }
+            }
+        }
+        nodes.iter().for_each(|number| lab.node(*number).ready());
+        lab.wait_for_ring(&nodes);
         lab.wait_for_links();
         let group = Group::join(&lab, "talk", &nodes);
         Cluster { group, ring: lab.wait_for_ring(&nodes), lab, members: (0..engines.len()).collect() }

@@ -5,11 +5,10 @@ use c_tests::{stage, text};
 
 use crate::cluster::{config, link_stat, Cluster};
 
-const COMMANDS: [&str; 7] = [
+const COMMANDS: [&str; 6] = [
     "corosync-cfgtool -s",
     "corosync-cfgtool -sb",
     "corosync-cfgtool -n",
-    "corosync-cfgtool -a 2",
     "corosync-cmapctl runtime.members.1.ip runtime.members.2.ip runtime.members.3.status",
     "corosync-cmapctl runtime.config.totem.interface runtime.config.totem.knet",
     "corosync-cmapctl -m stats stats.knet.",
@@ -48,8 +47,10 @@ fn assert_same([reference, ours]: &[Cluster; 2]) {
 }
 
 pub fn links_are_shown_and_logged_as_by_corosync() {
-    let form = |first| Cluster::form(&[first, Evensong, Evensong], config(&[0, 2]).link_ipv6(2));
+    let form = |first| Cluster::form(&[first, Evensong, Evensong], config(&[0, 1]).link_ipv6(1));
     let [Some(reference), Some(ours)] = [Corosync, Evensong].map(form) else { return };
+    // corosync shows all addresses in the family of the first.
+    assert_eq!(ours.node(1).tool("corosync-cfgtool -a 2"), "10.88.0.2 fd88:1::2\n");
     let both = [reference, ours];
     assert_same(&both);
     both.iter().for_each(|cluster| cluster.lab.cut_link(2, 0));
@@ -59,12 +60,12 @@ pub fn links_are_shown_and_logged_as_by_corosync() {
         cluster.lab.heal();
         cluster.lab.wait_for_links();
         cluster.node(3).stop();
-        [0, 2].into_iter().for_each(|link| cluster.wait_for_stat(1, 3, link, "connected", 0));
+        [0, 1].into_iter().for_each(|link| cluster.wait_for_stat(1, 3, link, "connected", 0));
         for line in [
             "[TOTEM ] Initializing transport (Kronosnet).",
             "[TOTEM ] Configured link number 0: local addr: 10.88.0.1, port=5405",
             "[KNET  ] link: host: 2 link: 0 is down",
-            "[KNET  ] host: host: 2 (passive) best link: 2 (pri: 1)",
+            "[KNET  ] host: host: 2 (passive) best link: 1 (pri: 1)",
             "[KNET  ] rx: host: 2 link: 0 is up",
             "[KNET  ] host: host: 3 has no active links",
             "[KNET  ] pmtud: Global data MTU changed to: 1365",
