@@ -19,14 +19,31 @@ pub fn check(streams: &[&Stream]) -> Result<(), String> {
         }
     }
     let originals = streams.iter().filter(|stream| stream.original).map(|stream| stream.own).collect();
-    let mut stays: BTreeMap<(RingId, RingId), (&Stream, Vec<Event>)> = BTreeMap::new();
+    let mut stays: BTreeMap<(RingId, RingId), Vec<Stay>> = BTreeMap::new();
     for stream in streams {
         for (rings, got) in stream.stays() {
-            let (first, expected) = stays.entry(rings).or_insert_with(|| (stream, got.clone()));
-            same_stay(rings, (stream, got), (first, expected.clone()), &originals)?;
+            let (sides, stay) = (stays.entry(rings).or_default(), (*stream, got));
+            match sides.iter().find(|(other, _)| !were_partitioned(rings, stream, other)) {
+                Some(side) => same_stay(rings, stay, side.clone(), &originals)?,
+                None => sides.push(stay),
+            }
         }
     }
     Ok(())
+}
+
+/// A member and its events between two rings.
+type Stay<'a> = (&'a Stream, Vec<Event>);
+
+/// Whether each saw the other leave. Clients are not told of a ring that ends before its synchronization does, so
+/// a short partition shows only in the group's views.
+fn were_partitioned((from, to): (RingId, RingId), one: &Stream, other: &Stream) -> bool {
+    let is_not = |ring| move |event: &&Event| !matches!(event, Event::Ring(id, _) if *id == ring);
+    let lost = |stream: &Stream, peer: &Stream| {
+        let mut between = stream.events.iter().skip_while(is_not(from)).take_while(is_not(to));
+        between.any(|event| matches!(event, Event::View { left, .. } if left.iter().any(|(gone, _)| *gone == peer.own)))
+    };
+    lost(one, other) && lost(other, one)
 }
 
 /// Where a message stands in a stream, for all its messages.
@@ -173,6 +190,14 @@ mod tests {
     }
 
     const VIEW: &str = "v 1:1 2:1 +1:1:1 +2:1:1";
+
+    #[test]
+    fn only_a_mutual_departure_counts_as_an_unreported_partition() {
+        let one = [VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 9", "v 1:1 -2:1:3", "v 1:1 2:1 +2:1:4", "r 1 12 1 2"];
+        let other = [VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 5", "v 2:1 -1:1:3", "v 1:1 2:1 +1:1:4", "r 1 12 1 2"];
+        assert_eq!(verdict(&one, &other), Ok(()));
+        assert!(verdict(&one, &[VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 5", "r 1 12 1 2"]).is_err());
+    }
 
     #[test]
     fn equal_streams_pass_however_they_are_cut() {
