@@ -6,8 +6,10 @@
 //! lines as they come, then medians and ratios, a JSON file and a plot.
 
 mod client;
+mod cluster;
 mod compile;
 mod interrupt;
+mod knet;
 mod latency;
 mod network;
 mod others;
@@ -21,6 +23,7 @@ mod screen;
 mod session;
 mod side;
 mod table;
+mod workers;
 
 use clap::{Parser, ValueEnum};
 use compile::Headers;
@@ -148,6 +151,12 @@ fn measure(cli: &Cli, session: &mut Session, report: &mut Report) -> Result<(), 
     if sections.contains(&Section::Network) {
         network::measure(session, extent, cli.vs != Versus::None, report)?;
     }
+    if sections.contains(&Section::Knet) {
+        knet::measure(session, extent, cli.vs != Versus::None, report)?;
+    }
+    if sections.contains(&Section::Workers) {
+        workers::measure(session, extent, report)?;
+    }
     Ok(())
 }
 
@@ -156,7 +165,12 @@ fn planned(cli: &Cli) -> Vec<(&'static str, String)> {
     let tests = plan::tests(&sections(cli), extent(cli));
     let rows = tests.iter().flat_map(|test| test.figures.iter().map(|figure| (test.section.key(), figure.row.clone())));
     let network = sections(cli).contains(&Section::Network).then(|| network::planned(extent(cli)));
-    rows.chain(network.into_iter().flatten()).collect()
+    let knet = sections(cli).contains(&Section::Knet).then(|| knet::planned(extent(cli)));
+    let workers = sections(cli).contains(&Section::Workers).then(workers::planned);
+    rows.chain(network.into_iter().flatten())
+        .chain(knet.into_iter().flatten())
+        .chain(workers.into_iter().flatten())
+        .collect()
 }
 
 /// Tests whose program could be compiled on this machine.
@@ -226,6 +240,12 @@ fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) ->
     if sections(cli).contains(&Section::Ring) {
         total += ring::seconds(extent(cli));
     }
+    if sections(cli).contains(&Section::Knet) {
+        total += knet::seconds(extent(cli), sides as usize);
+    }
+    if sections(cli).contains(&Section::Workers) {
+        total += workers::seconds(extent(cli));
+    }
     let hint = if cli.full { "" } else { ", --full for stable results" };
     println!("Estimated time: {:.1} minutes. Use --only to select sections{hint}.", total * 1.1 / 60.0);
     if !has_original_headers() && sections(cli).contains(&Section::Plain) {
@@ -246,7 +266,7 @@ fn compile_programs(
     if sections.contains(&Section::Network) {
         names.extend(["cpgflood", "cpglat"]);
     }
-    if sections.contains(&Section::Ring) {
+    if sections.iter().any(|section| matches!(section, Section::Ring | Section::Knet | Section::Workers)) {
         names.extend(["ringbench", "cpglat"]);
     }
     for test in tests {

@@ -29,6 +29,10 @@ pub enum Section {
     Ring,
     /// three nodes: slow links, shallow queues, a light group beside a flood
     Network,
+    /// three nodes over knet, with and without encryption
+    Knet,
+    /// send workers (totem.threads), on a ring and for a lone sender
+    Workers,
 }
 
 impl Section {
@@ -45,6 +49,8 @@ impl Section {
             Section::Plain => "plain",
             Section::Ring => "ring",
             Section::Network => "network",
+            Section::Knet => "knet",
+            Section::Workers => "workers",
         }
     }
 
@@ -61,6 +67,8 @@ impl Section {
             Section::Plain => "plainloop: compiled with corosync's headers",
             Section::Ring => "Three nodes, each verifying every message",
             Section::Network => "Three nodes under a flood: shaped links and a light group",
+            Section::Knet => "Three nodes over knet, one sender",
+            Section::Workers => "Send workers with aes256/sha256",
         }
     }
 }
@@ -156,7 +164,7 @@ pub fn tests(sections: &[Section], extent: Extent) -> Vec<Test> {
     let mut tests = Vec::new();
     for section in sections {
         match section {
-            Section::Resources | Section::Ring | Section::Network => {}
+            Section::Resources | Section::Ring | Section::Network | Section::Knet | Section::Workers => {}
             Section::Cpg => tests.extend(CPG.map(|(size, must, aim)| {
                 throughput(Section::Cpg, "cpgbench", size, extent, Goal::RatioAtLeast { must, aim })
             })),
@@ -321,7 +329,10 @@ mod tests {
         let extent = Extent { runs: 5, seconds: 3.0, quick: false };
         for section in Section::value_variants() {
             let tests = tests(&[*section], extent);
-            let apart = matches!(section, Section::Resources | Section::Ring | Section::Network);
+            let apart = matches!(
+                section,
+                Section::Resources | Section::Ring | Section::Network | Section::Knet | Section::Workers
+            );
             assert_eq!(tests.is_empty(), apart, "{section:?}");
             assert!(tests.iter().all(|test| !test.figures.is_empty() && test.runs >= 1 && test.section == *section));
         }

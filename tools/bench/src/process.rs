@@ -74,6 +74,11 @@ pub fn resident_kib(pid: u32) -> Option<f64> {
     status_field(&format!("/proc/{pid}/status"), "VmRSS:")
 }
 
+/// Peak resident memory in KiB.
+pub fn peak_resident_kib(pid: u32) -> Option<f64> {
+    status_field(&format!("/proc/{pid}/status"), "VmHWM:")
+}
+
 /// How often the threads of a process went to sleep so far: each is one wake-up later.
 pub fn sleeps(pid: u32) -> Option<f64> {
     let mut sum = 0.0;

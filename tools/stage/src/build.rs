@@ -27,6 +27,8 @@ pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> R
     cargo(root, &packages, &mut built)?;
     let mut packages = vec!["build", "--profile", PLAIN];
     packages.extend(others.iter().flat_map(|library| ["-p", &library.package]));
+    // Not installed: `make bench` runs it. Building it here reuses the daemon's library.
+    packages.extend(["-p", "evensong-sendbench"]);
     packages.extend(programs.iter().flat_map(|program| ["-p", &program.name]));
     cargo(root, &packages, &mut built)?;
     for library in libraries.iter().filter(|library| library.archive.is_some()) {

@@ -16,8 +16,8 @@ fn may_depend(from: &str, to: &str) -> Option<bool> {
         _ if from.starts_with("ffi/") => to.starts_with("ffi/") || matches!(to, "ipc/client" | "ipc/proto"),
         _ if from.starts_with("tools/") => match to {
             "ipc/client" | "ipc/proto" | "ffi/types" | "tools/command" => true,
-            "core" => matches!(from, "tools/sim" | "tools/blackbox" | "tools/evensong"),
-            "daemon" => from == "tools/evensong",
+            "core" => matches!(from, "tools/sim" | "tools/blackbox" | "tools/evensong" | "tools/sendbench"),
+            "daemon" => matches!(from, "tools/evensong" | "tools/sendbench"),
             // The multi-node benchmark runs in the test lab's network namespaces.
             "c-tests" => from == "tools/bench",
             _ => false,

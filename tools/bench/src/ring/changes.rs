@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use c_tests::lab::Config;
 use nix::sys::signal::Signal;
 
-use super::{processor_time, Bench, Samples, Side, NODES};
+use super::{Bench, Cluster, Samples, NODES};
 use crate::plan::{Extent, Goal, Section};
 use crate::report::Row;
 
@@ -52,11 +52,11 @@ impl Bench<'_> {
         let seconds = if self.extent.quick { 2.0 } else { REST };
         self.session.screen.now("idle ring");
         self.pause(1.0)?;
-        let before: Vec<f64> = self.sides.iter().map(|side| processor_time(&side.lab)).collect();
+        let before: Vec<f64> = self.sides.iter().map(Cluster::processor_time).collect();
         self.pause(seconds)?;
         let mut shares: Samples = Default::default();
         for (n, side) in self.sides.iter().enumerate() {
-            shares[n].push((processor_time(&side.lab) - before[n]) * 1000.0 / seconds / NODES as f64);
+            shares[n].push((side.processor_time() - before[n]) * 1000.0 / seconds / NODES as f64);
         }
         let goal = Goal::RatioAtMost { must: 1.0, aim: 0.5 };
         self.row("processor time of a daemon at rest in a ring", "ms/s", goal, shares);
@@ -97,7 +97,7 @@ impl Bench<'_> {
 }
 
 /// Milliseconds from what `happens` until these nodes are a ring.
-fn until(side: &Side, nodes: &[usize], happens: impl FnOnce()) -> Result<f64, String> {
+fn until(side: &Cluster, nodes: &[usize], happens: impl FnOnce()) -> Result<f64, String> {
     let began = Instant::now();
     happens();
     side.lab.ring_within(nodes, PATIENCE).map_err(|seen| format!("{}: no ring of {nodes:?}: {seen}", side.name))?;

@@ -1,12 +1,7 @@
 //! Throughput, three senders at once, round trips, loss.
 
-use std::time::Duration;
-
-use c_tests::lab::Lab;
-use serde_json::Value;
-
-use super::{processor_time, Bench, Samples, NODES};
-use crate::latency;
+use super::{Bench, Samples, NODES};
+use crate::cluster::Flood;
 use crate::plan::{Extent, Goal};
 
 /// write size, must, aim
@@ -27,13 +22,6 @@ const QUICK: [usize; 3] = [64, 1400, 200_000];
 const ROUNDS: usize = 10;
 /// Largest share of a run that the time for its start and end may be.
 const OVERHEAD: f64 = 0.4;
-
-/// What one run gave.
-struct Flood {
-    per_second: f64,
-    /// processor time of all daemons per message, in microseconds
-    processor: f64,
-}
 
 /// About how long this part takes, for one transport.
 pub fn seconds(extent: Extent) -> f64 {
@@ -104,12 +92,7 @@ impl Bench<'_> {
                 self.session.interrupt.check()?;
                 let side = &self.sides[n];
                 self.session.screen.now(&format!("{} cpglat", side.name));
-                let program = side.lab.node(1).client(self.programs.join("cpglat"));
-                let seconds = self.extent.seconds.to_string();
-                let done = program.args(["-m", "poll", "-s", "100", "-j", "-t", &seconds]).run();
-                let mut value: Value = serde_json::from_str(done.stdout.trim())
-                    .map_err(|e| format!("cpglat on {}: {e}: {}{}", side.name, done.stdout, done.stderr))?;
-                latency::summarize(&mut value).map_err(|e| format!("cpglat on {}: {e}", side.name))?;
+                let value = side.round_trips(self.session, self.extent.seconds)?;
                 for (figure, (field, _)) in samples.iter_mut().zip(figures) {
                     figure[n].extend(value[field].as_f64());
                 }
@@ -153,17 +136,7 @@ impl Bench<'_> {
             for (n, side) in self.sides.iter().enumerate() {
                 self.session.interrupt.check()?;
                 self.session.screen.now(&format!("{} {senders} senders, {size} B, run {run} of {runs}", side.name));
-                self.groups += 1;
-                let group = format!("run{}", self.groups);
-                let call = |number: usize| {
-                    let index = (number - 1).to_string();
-                    let program = side.lab.node(number).client(self.programs.join("ringbench"));
-                    let program = program.args(["-i", &index, "-n", &NODES.to_string(), "-k", &senders.to_string()]);
-                    let program = program.args(["-g", &group]);
-                    let program = program.args(["-t", &self.extent.seconds.to_string(), "-s", &size.to_string(), "-j"]);
-                    program.timeout(Duration::from_secs_f64(self.extent.seconds * 4.0 + 60.0))
-                };
-                match flood(&side.lab, call) {
+                match side.flood(self.session, senders, size, self.extent.seconds) {
                     Ok(result) => results[n].push(result),
                     Err(why) => {
                         let note = format!("{senders} senders of {size} B on {}: {why}", side.name);
@@ -175,22 +148,6 @@ impl Bench<'_> {
             }
         }
         Ok(results)
-    }
-}
-
-fn flood(lab: &Lab, call: impl Fn(usize) -> c_tests::Program) -> Result<Flood, String> {
-    let others: Vec<c_tests::Running> = (2..=NODES).map(|number| call(number).spawn()).collect();
-    let before = processor_time(lab);
-    let leader = call(1).run();
-    let used = processor_time(lab) - before;
-    let value = leader.stdout.lines().find_map(|line| serde_json::from_str::<Value>(line).ok());
-    let complaints: String = others.iter().map(|other| other.complaints()).collect();
-    let figure = |field: &str| value.as_ref().and_then(|value| value[field].as_f64());
-    match (leader.code(), figure("per_second"), figure("delivered")) {
-        (Some(0), Some(per_second), Some(count)) if complaints.is_empty() => {
-            Ok(Flood { per_second, processor: used * 1e6 / count.max(1.0) })
-        }
-        _ => Err(format!("{}{complaints}", leader.stderr).trim().to_owned()),
     }
 }
 

@@ -6,17 +6,14 @@
 mod changes;
 mod load;
 
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use c_tests::lab::{Config, Engine, Lab};
 
+use crate::cluster::{Cluster, NODES};
 use crate::plan::{Extent, Goal, Section};
 use crate::report::{Facts, Report, Row};
 use crate::session::Session;
-
-/// Nodes of each ring.
-const NODES: usize = 3;
 
 /// Transports, each of which is measured with rings of its own.
 const TRANSPORTS: [&str; 2] = ["udpu", "udp"];
@@ -24,24 +21,14 @@ const TRANSPORTS: [&str; 2] = ["udpu", "udp"];
 /// Figures of ours, and of the original if it is there.
 type Samples = [Vec<f64>; 2];
 
-/// A ring of one kind.
-struct Side {
-    name: &'static str,
-    engine: Engine,
-    lab: Lab,
-}
-
 /// What the parts of the section work with.
 struct Bench<'a> {
     session: &'a mut Session,
     report: &'a mut Report,
     extent: Extent,
     /// ours, then the original if it is there
-    sides: Vec<Side>,
-    programs: PathBuf,
+    sides: Vec<Cluster>,
     transport: &'static str,
-    /// runs so far: each has a group of its own
-    groups: usize,
 }
 
 /// Many sizes on two transports: shorter and fewer runs than on one node, or it would take half an hour.
@@ -58,9 +45,8 @@ pub fn seconds(extent: Extent) -> f64 {
 /// Measures everything and adds the rows.
 pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mut Report) -> Result<(), String> {
     session.screen.line(&format!("\n{}", Section::Ring.title()));
-    let programs = session.programs.clone();
     let extent = shorter(extent);
-    let mut bench = Bench { session, report, extent, sides: Vec::new(), programs, transport: "", groups: 0 };
+    let mut bench = Bench { session, report, extent, sides: Vec::new(), transport: "" };
     for transport in TRANSPORTS {
         bench.transport = transport;
         bench.sides = match rings(transport, compare) {
@@ -120,13 +106,8 @@ pub fn record_daemon(report: &mut Report, name: &str, engine: Engine, lab: &Lab)
 }
 
 /// Both rings, formed.
-fn rings(transport: &str, compare: bool) -> Result<Vec<Side>, String> {
-    let side = |(name, engine)| {
-        let lab = Lab::build(NODES, 1500)?;
-        lab.configure(Config::default().transport(transport).realtime());
-        lab.form(&[engine; NODES]);
-        Ok(Side { name, engine, lab })
-    };
+fn rings(transport: &str, compare: bool) -> Result<Vec<Cluster>, String> {
+    let side = |daemon| Cluster::form(daemon, Config::default().transport(transport));
     engines(compare).into_iter().map(side).collect()
 }
 
@@ -159,11 +140,6 @@ impl Bench<'_> {
         }
         Ok(())
     }
-}
-
-/// Processor time of all daemons of a ring.
-fn processor_time(lab: &Lab) -> f64 {
-    lab.nodes().iter().map(|node| node.processor_time().as_secs_f64()).sum()
 }
 
 #[cfg(test)]

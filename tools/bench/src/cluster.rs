@@ -1,0 +1,78 @@
+//! A ring of three daemons in network namespaces, and single runs of the client programs on it.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use c_tests::lab::{Config, Engine, Lab};
+use serde_json::Value;
+
+use crate::latency;
+use crate::session::Session;
+
+/// The size of the ring.
+pub const NODES: usize = 3;
+
+/// The result of one throughput run.
+pub struct Flood {
+    pub per_second: f64,
+    /// CPU time of all daemons per message, in microseconds.
+    pub processor: f64,
+}
+
+/// A formed ring of one kind of daemon.
+pub struct Cluster {
+    pub name: &'static str,
+    pub engine: Engine,
+    pub lab: Lab,
+    /// The number of floods so far. Each needs a new group.
+    floods: Cell<usize>,
+}
+
+impl Cluster {
+    /// Fails where network namespaces are not permitted.
+    pub fn form((name, engine): (&'static str, Engine), config: Config) -> Result<Cluster, String> {
+        let lab = Lab::build(NODES, 1500)?;
+        lab.configure(config.realtime());
+        lab.form(&[engine; NODES]);
+        Ok(Cluster { name, engine, lab, floods: Cell::new(0) })
+    }
+
+    /// CPU seconds that all daemons have used.
+    pub fn processor_time(&self) -> f64 {
+        self.lab.nodes().iter().map(|node| node.processor_time().as_secs_f64()).sum()
+    }
+
+    /// Runs `ringbench` on every node.
+    pub fn flood(&self, session: &Session, senders: u32, size: usize, seconds: f64) -> Result<Flood, String> {
+        let group = self.floods.replace(self.floods.get() + 1);
+        let call = |number: usize| {
+            let arguments =
+                format!("-i {} -n {NODES} -k {senders} -g run{group} -t {seconds} -s {size} -j", number - 1);
+            let program = self.lab.node(number).client(session.program("ringbench"));
+            program.args(arguments.split(' ')).timeout(Duration::from_secs_f64(seconds * 4.0 + 60.0))
+        };
+        let others: Vec<c_tests::Running> = (2..=NODES).map(|number| call(number).spawn()).collect();
+        let before = self.processor_time();
+        let leader = call(1).run();
+        let used = self.processor_time() - before;
+        let value = leader.stdout.lines().find_map(|line| serde_json::from_str::<Value>(line).ok());
+        let complaints: String = others.iter().map(|other| other.complaints()).collect();
+        let figure = |field: &str| value.as_ref().and_then(|value| value[field].as_f64());
+        match (leader.code(), figure("per_second"), figure("delivered")) {
+            (Some(0), Some(per_second), Some(count)) if complaints.is_empty() => {
+                Ok(Flood { per_second, processor: used * 1e6 / count.max(1.0) })
+            }
+            _ => Err(format!("{}{complaints}", leader.stderr).trim().to_owned()),
+        }
+    }
+
+    /// Runs `cpglat` with 100 bytes on node 1 and returns its percentiles.
+    pub fn round_trips(&self, session: &Session, seconds: f64) -> Result<Value, String> {
+        let program = self.lab.node(1).client(session.program("cpglat"));
+        let done = program.args(["-m", "poll", "-s", "100", "-j", "-t", &seconds.to_string()]).run();
+        let mut value: Value = serde_json::from_str(done.stdout.trim())
+            .map_err(|e| format!("cpglat on {}: {e}: {}{}", self.name, done.stdout, done.stderr))?;
+        latency::summarize(&mut value).map_err(|e| format!("cpglat on {}: {e}", self.name))?;
+        Ok(value)
+    }
+}

@@ -1,0 +1,125 @@
+//! The `workers` section: `totem.threads` of 1 and 2 against 0, with aes256/sha256.
+//!
+//! On the ring, workers compete with three daemons and their clients for the CPUs. The lone sender is the transport
+//! alone, which leaves the other CPUs free.
+
+use std::time::Duration;
+
+use c_tests::lab::{Config, Engine};
+use serde_json::Value;
+
+use crate::cluster::Cluster;
+use crate::plan::{Extent, Goal, Section};
+use crate::report::{Report, Row, Samples};
+use crate::session::Session;
+use crate::{knet, ring, table};
+
+const THREADS_MAX: usize = 2;
+/// The memory that one worker may cost: 2 MB.
+const WORKER_KIB: f64 = 1953.0;
+/// Estimated seconds to start and drain one run.
+const OVERHEAD: f64 = 0.05;
+const TESTS: [Test; 6] =
+    [Test::Ring(64), Test::Ring(1400), Test::Ring(40_000), Test::Memory, Test::Lone(10), Test::Lone(500)];
+
+#[derive(Clone, Copy)]
+enum Test {
+    /// One sender of messages of this size.
+    Ring(usize),
+    /// The sending daemon's private memory after the floods.
+    Memory,
+    /// `evensong-sendbench` with batches of this many frames.
+    Lone(usize),
+}
+
+impl Test {
+    fn row(self, threads: usize) -> Row {
+        let (name, unit) = match self {
+            Test::Ring(size) => (format!("ring, {size} B"), "msg/s"),
+            Test::Memory => ("ring, private memory of the sender".to_owned(), "KiB"),
+            Test::Lone(frames) => (format!("lone sender, batches of {frames} frames"), "MB/s"),
+        };
+        Row::new(Section::Workers.key(), &format!("{name}, threads: {threads}"), unit, "threads: 0")
+    }
+
+    fn goal(self, threads: usize, unthreaded: &Samples) -> Goal {
+        match self {
+            Test::Memory => {
+                unthreaded.median.map_or(Goal::None, |kib| Goal::ValueAtMost(kib + WORKER_KIB * threads as f64))
+            }
+            Test::Ring(_) | Test::Lone(_) => Goal::RatioAtLeast { must: 0.95, aim: 1.0 },
+        }
+    }
+
+    fn run(self, cluster: &Cluster, threads: usize, session: &Session, seconds: f64) -> Result<f64, String> {
+        match self {
+            Test::Ring(size) => Ok(cluster.flood(session, 1, size, seconds)?.per_second),
+            Test::Memory => Ok(cluster.lab.node(1).private_kib() as f64),
+            Test::Lone(frames) => {
+                let own = std::env::current_exe().map_err(|e| e.to_string())?;
+                let path = own.with_file_name("../plain/evensong-sendbench");
+                if !path.exists() {
+                    return Err(format!("{} does not exist: run `make stage` first", path.display()));
+                }
+                let program = cluster.lab.node(1).program(path).timeout(Duration::from_secs_f64(seconds + 30.0));
+                let done = program.args([threads.to_string(), frames.to_string(), seconds.to_string()]).run();
+                let value: Value = serde_json::from_str(&done.stdout).unwrap_or_default();
+                value["mb_per_second"].as_f64().ok_or_else(|| done.stderr.trim().to_owned())
+            }
+        }
+    }
+}
+
+/// Many short runs, because the machine drifts by more than the differences of interest.
+fn shorter(extent: Extent) -> Extent {
+    Extent { runs: extent.runs * 3, seconds: extent.seconds / 6.0, ..extent }
+}
+
+/// Estimated duration of the section.
+pub fn seconds(extent: Extent) -> f64 {
+    let extent = shorter(extent);
+    (TESTS.len() * (THREADS_MAX + 1) * extent.runs) as f64 * (extent.seconds + OVERHEAD)
+}
+
+/// Section and name of every row of a complete report.
+pub fn planned() -> impl Iterator<Item = (&'static str, String)> {
+    TESTS.iter().flat_map(|test| (1..=THREADS_MAX).map(|threads| (Section::Workers.key(), test.row(threads).name)))
+}
+
+/// Runs all tests and adds their rows. A failed run is a note and a missing sample.
+pub fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+    session.screen.line(&format!("\n{}", Section::Workers.title()));
+    let extent = shorter(extent);
+    let form = |threads| {
+        knet::ENCRYPTED.form(("evensong", Engine::Evensong), Config::default().totem(&format!("threads: {threads}")))
+    };
+    let clusters: Vec<Cluster> = match (0..=THREADS_MAX).map(form).collect() {
+        Ok(clusters) => clusters,
+        Err(why) => {
+            report.notes.push(format!("workers section skipped: {why}"));
+            return Ok(());
+        }
+    };
+    ring::record_daemon(report, clusters[0].name, clusters[0].engine, &clusters[0].lab);
+    for test in TESTS {
+        let mut rows: Vec<Row> = (0..=THREADS_MAX).map(|threads| test.row(threads)).collect();
+        for threads in (0..extent.runs).flat_map(|_| 0..=THREADS_MAX) {
+            let row = &mut rows[threads];
+            session.interrupt.check()?;
+            session.screen.now(&row.name);
+            match test.run(&clusters[threads], threads, session, extent.seconds) {
+                Ok(value) => row.ours.push(value),
+                Err(why) => report.notes.push(format!("{}: {why}", row.name)),
+            }
+            session.screen.advance(extent.seconds + OVERHEAD);
+        }
+        let unthreaded = rows.remove(0).ours;
+        for (threads, mut row) in (1..).zip(rows) {
+            row.reference = unthreaded.clone();
+            row.judge(test.goal(threads, &unthreaded));
+            session.screen.line(&format!("         {}", table::summary(&row)));
+            report.rows.push(row);
+        }
+    }
+    session.interrupt.check()
+}
