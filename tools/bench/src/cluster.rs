@@ -12,6 +12,9 @@ use crate::session::Session;
 /// The size of the ring.
 pub const NODES: usize = 3;
 
+/// A kind of daemon and its name in the report.
+pub type Daemon = (&'static str, Engine);
+
 /// The result of one throughput run.
 pub struct Flood {
     pub per_second: f64,
@@ -29,12 +32,21 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Forms one ring for each daemon and configuration, all at once because most of the time is spent waiting.
     /// Fails where network namespaces are not permitted.
-    pub fn form((name, engine): (&'static str, Engine), config: Config) -> Result<Cluster, String> {
-        let lab = Lab::build(NODES, 1500)?;
-        lab.configure(config.realtime());
-        lab.form(&[engine; NODES]);
-        Ok(Cluster { name, engine, lab, floods: Cell::new(0) })
+    pub fn form(plans: impl Iterator<Item = (Daemon, Config)>) -> Result<Vec<Cluster>, String> {
+        let mut clusters = Vec::new();
+        for ((name, engine), config) in plans {
+            let lab = Lab::build(NODES, 1500)?;
+            lab.configure(config.realtime());
+            lab.nodes().iter().for_each(|node| node.launch(engine));
+            clusters.push(Cluster { name, engine, lab, floods: Cell::new(0) });
+        }
+        for Cluster { lab, .. } in &clusters {
+            lab.nodes().iter().for_each(|node| node.ready());
+            lab.wait_for_ring(&Vec::from_iter(1..=NODES));
+        }
+        Ok(clusters)
     }
 
     /// CPU seconds that all daemons have used.

@@ -2,7 +2,7 @@
 
 use c_tests::lab::{Config, Engine};
 
-use crate::cluster::{Cluster, NODES};
+use crate::cluster::{Cluster, Daemon, NODES};
 use crate::plan::{Extent, Goal, Section};
 use crate::report::{Report, Row};
 use crate::session::Session;
@@ -40,12 +40,15 @@ const PLAIN: Suite = Suite {
 const SUITES: [Suite; 2] = [ENCRYPTED, PLAIN];
 
 impl Suite {
-    /// Forms a ring over knet and waits for path MTU discovery, before which packets are a third of the size.
-    pub fn form(&self, daemon: (&'static str, Engine), base: Config) -> Result<Cluster, String> {
-        let cluster = Cluster::form(daemon, base.token(3000).knet().crypto(self.cipher, self.hash))?;
-        let mtu = |peer| cluster.lab.node(1).stat(&format!("stats.knet.node{peer}.link0.mtu"));
-        cluster.lab.wait_until("the path MTU is known", || (2..=NODES).all(|peer| mtu(peer) == self.data_mtu));
-        Ok(cluster)
+    /// Forms rings over knet and waits for path MTU discovery, before which packets are a third of the size.
+    pub fn form(&self, plans: impl Iterator<Item = (Daemon, Config)>) -> Result<Vec<Cluster>, String> {
+        let over_knet = |base: Config| base.token(3000).knet().crypto(self.cipher, self.hash);
+        let clusters = Cluster::form(plans.map(|(daemon, base)| (daemon, over_knet(base))))?;
+        for Cluster { lab, .. } in &clusters {
+            let mtu = |peer| lab.node(1).stat(&format!("stats.knet.node{peer}.link0.mtu"));
+            lab.wait_until("the path MTU is known", || (2..=NODES).all(|peer| mtu(peer) == self.data_mtu));
+        }
+        Ok(clusters)
     }
 
     /// Its empty rows. RSS must follow the floods, and loss comes last because it disables segmentation offload.
@@ -124,8 +127,7 @@ pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mu
     session.screen.line(&format!("\n{}", Section::Knet.title()));
     let extent = shorter(extent);
     for suite in SUITES {
-        let clusters = ring::engines(compare).into_iter().map(|daemon| suite.form(daemon, Config::default()));
-        let clusters: Vec<Cluster> = match clusters.collect() {
+        let clusters = match suite.form(ring::engines(compare).into_iter().map(|daemon| (daemon, Config::default()))) {
             Ok(clusters) => clusters,
             Err(why) => {
                 report.notes.push(format!("knet section skipped: {why}"));

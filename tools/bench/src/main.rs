@@ -55,7 +55,7 @@ struct Cli {
     /// One short run of each test: about two minutes, indicative results (the default)
     #[arg(long = "quick", overrides_with = "full")]
     _quick: bool,
-    /// Up to five longer runs of each test, with all write sizes: about 30 minutes
+    /// Up to five longer runs of each test, with all write sizes: about 35 minutes
     #[arg(long)]
     full: bool,
     /// Alternating runs of each test

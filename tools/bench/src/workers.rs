@@ -72,7 +72,8 @@ impl Test {
 
 /// Many short runs, because the machine drifts by more than the differences of interest.
 fn shorter(extent: Extent) -> Extent {
-    Extent { runs: extent.runs * 3, seconds: extent.seconds / 6.0, ..extent }
+    let parts = if extent.quick { 1 } else { 3 };
+    Extent { runs: extent.runs * parts, seconds: extent.seconds / (2 * parts) as f64, ..extent }
 }
 
 /// Estimated duration of the section.
@@ -90,10 +91,8 @@ pub fn planned() -> impl Iterator<Item = (&'static str, String)> {
 pub fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     session.screen.line(&format!("\n{}", Section::Workers.title()));
     let extent = shorter(extent);
-    let form = |threads| {
-        knet::ENCRYPTED.form(("evensong", Engine::Evensong), Config::default().totem(&format!("threads: {threads}")))
-    };
-    let clusters: Vec<Cluster> = match (0..=THREADS_MAX).map(form).collect() {
+    let plan = |threads| (("evensong", Engine::Evensong), Config::default().totem(&format!("threads: {threads}")));
+    let clusters = match knet::ENCRYPTED.form((0..=THREADS_MAX).map(plan)) {
         Ok(clusters) => clusters,
         Err(why) => {
             report.notes.push(format!("workers section skipped: {why}"));

@@ -107,8 +107,7 @@ pub fn record_daemon(report: &mut Report, name: &str, engine: Engine, lab: &Lab)
 
 /// Both rings, formed.
 fn rings(transport: &str, compare: bool) -> Result<Vec<Cluster>, String> {
-    let side = |daemon| Cluster::form(daemon, Config::default().transport(transport));
-    engines(compare).into_iter().map(side).collect()
+    Cluster::form(engines(compare).into_iter().map(|daemon| (daemon, Config::default().transport(transport))))
 }
 
 impl Bench<'_> {
