@@ -9,6 +9,8 @@
 //! corosync_cfg_crypto_set;  # answers CS_ERR_NOT_SUPPORTED: the key is in the configuration file
 //! ```
 //!
+//! A comment that starts with "no effect" marks a function that succeeds; any other marks one that always fails.
+//!
 //! Without arguments the file is written; with `--check` nothing is, and the tool fails when it is
 //! not as it would be. A test does the same.
 
@@ -50,6 +52,16 @@ fn bring_up_to_date(check: bool) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn case_a19_stubs_do_not_count_as_implemented() {
+        let page = page::text(&table::read(&root()).expect("the symbol lists"));
+        for (library, counts) in [("libcoroipcc.so.4", "| 0 of 12 | 0 | 12 |"), ("libcfg.so.6", "| 11 of 12 | 1 | 0 |")]
+        {
+            let row = page.lines().find(|row| row.starts_with(&format!("| `{library}`"))).expect("a summary row");
+            assert!(row.ends_with(counts), "{row}");
+        }
+    }
 
     #[test]
     fn the_committed_page_is_up_to_date() {

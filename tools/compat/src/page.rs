@@ -24,7 +24,8 @@ A statically linked client contains upstream's library, so the daemon must imple
 
 ## Shared libraries
 
-A dynamically linked client loads evensong's library of the same soname.
+A dynamically linked client loads evensong's library of the same soname. Functions that have no effect or always fail
+are exported so that programs load, and do not count as implemented.
 
 ";
 
@@ -40,17 +41,26 @@ and linked against that release's libraries: openais of June 2005, 0.69, 0.70, 0
 /// The whole page.
 pub fn text(families: &Families) -> String {
     let mut out = HEAD.to_owned();
-    out += "| library | upstream releases | functions provided |\n|---|---|---|\n";
+    out += "| library | upstream releases | implemented | no effect | always fail |\n|---|---|---|---|---|\n";
     for (family, libraries) in families {
         for (number, library) in libraries {
-            let served = library.functions.values().filter(|state| **state != State::Missing).count();
+            let count = |is: fn(&State) -> bool| library.functions.values().filter(|state| is(state)).count();
+            let served = count(|state| *state == State::Works);
+            let no_effect = count(|state| matches!(state, State::NoEffect(_)));
+            let refusing = count(|state| matches!(state, State::Refuses(_)));
             let all = library.functions.len();
             let share = match (library.is_served, served == all) {
                 (false, _) => "not yet".to_owned(),
                 (true, true) => format!("all {all}"),
                 (true, false) => format!("{served} of {all}"),
             };
-            push(&mut out, format_args!("| `{family}.so.{number}` | {} | {share} |\n", library.releases));
+            push(
+                &mut out,
+                format_args!(
+                    "| `{family}.so.{number}` | {} | {share} | {no_effect} | {refusing} |\n",
+                    library.releases
+                ),
+            );
         }
     }
     out += ABSENT;
@@ -74,13 +84,14 @@ fn functions(out: &mut String, family: &str, libraries: &BTreeMap<u32, Library>)
                 None => String::new(),
                 Some(State::Works) => "yes".to_owned(),
                 Some(State::Missing) => "missing".to_owned(),
-                Some(State::Noted(note)) => {
+                Some(state @ (State::NoEffect(note) | State::Refuses(note))) => {
                     let known = notes.iter().position(|known| known == note);
                     let at = known.unwrap_or_else(|| {
                         notes.push(note);
                         notes.len() - 1
                     });
-                    format!("yes ({})", at + 1)
+                    let verdict = if matches!(state, State::Refuses(_)) { "fails" } else { "no effect" };
+                    format!("{verdict} ({})", at + 1)
                 }
             };
             push(out, format_args!(" {cell} |"));
@@ -103,14 +114,18 @@ mod tests {
 
     #[test]
     fn what_is_missing_and_what_is_noted_can_be_told() {
-        let states = [("a", State::Works), ("b", State::Missing), ("c", State::Noted("why".to_owned()))];
+        let states = [("a", State::Works), ("b", State::Missing), ("c", State::Refuses("why".to_owned()))];
         let functions = states.map(|(name, state)| (name.to_owned(), state)).into_iter().collect();
         let library = Library { releases: "x 1".to_owned(), is_served: true, functions };
         let families = [("libx".to_owned(), [(2, library)].into_iter().collect())].into_iter().collect();
         let text = text(&families);
-        for part in
-            ["| `libx.so.2` | x 1 | 2 of 3 |", "| `a` | yes |", "| `b` | missing |", "| `c` | yes (1) |", "(1) why"]
-        {
+        for part in [
+            "| `libx.so.2` | x 1 | 1 of 3 | 0 | 1 |",
+            "| `a` | yes |",
+            "| `b` | missing |",
+            "| `c` | fails (1) |",
+            "(1) why",
+        ] {
             assert!(text.contains(part), "{part}:\n{text}");
         }
     }

@@ -9,8 +9,10 @@ use std::path::Path;
 pub enum State {
     /// As in the original.
     Works,
-    /// Otherwise: what there is to say.
-    Noted(String),
+    /// Succeeds without doing anything, for this reason.
+    NoEffect(String),
+    /// Exported so that programs load, but always fails.
+    Refuses(String),
     /// Not at all.
     Missing,
 }
@@ -61,7 +63,12 @@ fn served(text: &str) -> impl Iterator<Item = (String, State)> + '_ {
         let name = name.trim();
         let is_name = !name.is_empty() && name.bytes().all(|byte| byte == b'_' || byte.is_ascii_alphanumeric());
         let note = note.split_once('#').map(|(_, note)| note.trim().to_owned());
-        is_name.then(|| (name.to_owned(), note.map_or(State::Works, State::Noted)))
+        let state = match note {
+            None => State::Works,
+            Some(note) if note.starts_with("no effect") => State::NoEffect(note),
+            Some(note) => State::Refuses(note),
+        };
+        is_name.then(|| (name.to_owned(), state))
     })
 }
 
@@ -110,7 +117,7 @@ mod tests {
     fn notes_of_a_list_become_states() {
         let text = "# head; of the file\nX_1.0 {\n  a;\n  b;  # answers 19: gone\n};\n";
         let states: Vec<_> = served(text).collect();
-        let noted = State::Noted("answers 19: gone".to_owned());
+        let noted = State::Refuses("answers 19: gone".to_owned());
         assert_eq!(states, [("a".to_owned(), State::Works), ("b".to_owned(), noted)]);
     }
 
