@@ -36,8 +36,13 @@ macro_rules! skip {
 }
 
 /// Reports that a test, or part of it, cannot run here. `tools/run-tests.sh` lists these reports at the end.
+/// Panics with `EVENSONG_REQUIRE_ALL=1`.
 pub fn skipped(why: &str) {
     note(&format!("SKIPPED: {}", why.trim_end().replace('\n', "; ")));
+    assert!(
+        std::env::var_os("EVENSONG_REQUIRE_ALL").is_none_or(|value| value != "1"),
+        "EVENSONG_REQUIRE_ALL=1, but {why}"
+    );
 }
 
 /// Writes a line past the capture of test output: a test that did not run must not look like one

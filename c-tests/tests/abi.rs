@@ -155,7 +155,15 @@ fn each_library_has_all_that_any_release_had() {
 /// Programs linked with the original's libraries find every function, with its version, in ours.
 #[test]
 fn each_library_has_all_that_the_system_s_has() {
-    let mut compared = 0;
+    let mut uncompared = vec![
+        "libcfg.so.7",
+        "libcmap.so.4",
+        "libcorosync_common.so.4",
+        "libcpg.so.4",
+        "libquorum.so.5",
+        "libsam.so.4",
+        "libvotequorum.so.8",
+    ];
     for library in libraries() {
         let original = ["/usr/lib/x86_64-linux-gnu", "/usr/lib64", "/usr/lib", "/lib/aarch64-linux-gnu"]
             .iter()
@@ -172,11 +180,11 @@ fn each_library_has_all_that_the_system_s_has() {
             let own = ours.exported.get(function);
             let serves = own.is_some_and(|own| version.is_empty() || own == version);
             assert!(serves, "{}: {function} is {own:?}, not {version:?}", library.soname);
-            compared += 1;
+            uncompared.retain(|soname| *soname != library.soname);
         }
     }
-    if compared == 0 {
-        original::not_here("no library of the original is installed");
+    if !uncompared.is_empty() {
+        original::not_here(&format!("corosync's {} not installed", uncompared.join(", ")));
     }
 }
 

@@ -81,3 +81,16 @@ fn skipped_tests_are_listed_also_after_a_failure_and_can_be_made_to_fail() {
     }
     assert_eq!(run(ignored, "0", "1").code(), Some(0));
 }
+
+#[test]
+fn case_a18_a_required_test_fails_instead_of_skipping() {
+    const CHILD: &str = "EVENSONG_TEST_SKIPS";
+    if std::env::var_os(CHILD).is_some() {
+        c_tests::skip!("as requested");
+    }
+    for (required, status) in [("0", 0), ("1", 101)] {
+        let child = Program::new(std::env::current_exe().expect("this test")).arg("case_a18").env(CHILD, "1");
+        let done = child.env("EVENSONG_REQUIRE_ALL", required).run();
+        assert!(done.code() == Some(status) && done.stderr.contains("SKIPPED: as requested"), "{done:?}");
+    }
+}

@@ -79,7 +79,7 @@ impl Disk {
         let made = Program::new("losetup").args(["-f", "--show", &image]).run();
         let device = made.stdout.trim().to_owned();
         if made.code() != Some(0) {
-            c_tests::skipped(&format!("no loop device: {}", made.stderr));
+            crate::missing(&format!("no loop device: {}", made.stderr));
             return None;
         }
         let open = File::open(&device).unwrap_or_else(|e| panic!("{device}: {e}"));

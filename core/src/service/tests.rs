@@ -324,12 +324,11 @@ fn devices_without_end() {
 
 /// Header of a message as the original sends it: group "a", cpg mcast, 384 bytes.
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn headers_of_the_original() {
     let mut bytes = Vec::new();
     wire::begin(&mut bytes, cpg::wire::SERVICE, 3, 384);
-    if Order::NATIVE == Order::Little {
-        assert_eq!(bytes, [1, 0, 1, 0, b'a', 3, 0, 2, 0, 0, 0, 0, 0, 0x80, 1, 0, 0, 0, 0, 0, 0]);
-    }
+    assert_eq!(bytes, [1, 0, 1, 0, b'a', 3, 0, 2, 0, 0, 0, 0, 0, 0x80, 1, 0, 0, 0, 0, 0, 0]);
 }
 
 proptest! {

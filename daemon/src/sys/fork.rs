@@ -31,9 +31,6 @@ mod tests {
 
     #[test]
     fn several_threads_are_refused() {
-        // The test harness runs every test in a thread of its own.
-        if threads().expect("/proc is there") > 1 {
-            assert!(fork().is_err());
-        }
+        assert!(std::thread::spawn(fork).join().expect("no panic").is_err());
     }
 }

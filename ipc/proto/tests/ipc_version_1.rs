@@ -2,7 +2,6 @@
 //! that encoding with them. `c-tests/fixtures/0.1.0/README.md` says how the fixture was recorded.
 
 // The protocol uses host byte order, and the fixture is little-endian.
-#![cfg(target_endian = "little")]
 
 use std::net::IpAddr;
 
@@ -121,6 +120,7 @@ fn addresses() -> Vec<IpAddr> {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn handshake() {
     let mut samples = Samples::default();
     use Service::{Cfg, Cmap, Cpg, Evs, Pload, Quorum, Votequorum};
@@ -140,6 +140,7 @@ fn handshake() {
 
 /// A word that this release no longer uses stays reserved: peers of 0.1.0 still read or write it.
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn layout_and_status_codes() {
     use proto::offset;
     let mut samples = Samples::default();
@@ -161,6 +162,7 @@ fn layout_and_status_codes() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn cpg_and_evs_requests() {
     let mut samples = Samples::default();
     let (name, payload, iteration) = (group(), PAYLOAD, HANDLE);
@@ -204,6 +206,7 @@ fn cpg_and_evs_requests() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn cpg_and_evs_replies() {
     let mut samples = Samples::default();
     assert!(samples.reply("empty", ReplyBody::None).is_empty());
@@ -222,6 +225,7 @@ fn cpg_and_evs_replies() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn cpg_and_evs_events() {
     let mut samples = Samples::default();
     samples.record(event::cpg_deliver(NODE, PID, 5), MESSAGE);
@@ -262,6 +266,7 @@ fn cpg_and_evs_events() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn cmap_records() {
     use cmap::{Answer, Event, Request};
     let mut samples = Samples::default();
@@ -295,6 +300,7 @@ fn cmap_records() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn cfg_records() {
     use cfg::{Answer, Event, LinkStatus, LinkText, Request};
     let mut samples = Samples::default();
@@ -328,6 +334,7 @@ fn cfg_records() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn quorum_records() {
     use quorum::{Answer, Event, Request};
     let mut samples = Samples::default();
@@ -343,6 +350,7 @@ fn quorum_records() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn pload_records() {
     let mut samples = Samples::default();
     samples.control(pload::Request::Start { count: 1000, size: 300 });
@@ -350,6 +358,7 @@ fn pload_records() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn votequorum_records() {
     use votequorum::{Answer, Event, Info, NodeState, Request};
     let mut samples = Samples::default();

@@ -133,6 +133,9 @@ fn in_own_network(test: impl FnOnce() + Send + 'static) {
     let name = std::thread::current().name().unwrap_or("test").to_owned();
     let thread = std::thread::spawn(move || {
         if unshare(CloneFlags::CLONE_NEWNET).is_err() {
+            for require in ["EVENSONG_REQUIRE_LAB", "EVENSONG_REQUIRE_ALL"] {
+                assert!(std::env::var_os(require).is_none_or(|value| value != "1"), "{require}=1 needs root");
+            }
             // Written past the harness's capture, for tools/run-tests.sh.
             let report = format!("\n{name}: SKIPPED: network namespaces need root\n");
             std::io::Write::write_all(&mut std::io::stderr(), report.as_bytes()).expect("standard error is open");
