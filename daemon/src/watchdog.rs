@@ -1,9 +1,8 @@
-//! The watchdog: a device that restarts the machine unless it is fed.
+//! The watchdog: a device that resets the host unless it receives keepalives.
 //!
-//! A thread of its own has the device, so that a slow one holds nobody up. It feeds it as long as the
-//! event loop answers its bell: a loop that hangs for longer than the watchdog's timeout lets it starve, a
-//! shorter stall does not. It is opened last, when the daemon is ready, and so never because of a
-//! configuration that cannot run. Only an orderly stop disarms it; a crash leaves it armed.
+//! A separate thread owns the device, so that a slow driver cannot delay the token. It probes the event loop and sends
+//! one keepalive per answer, so the host resets within one timeout of a hang, as fencing delays assume.
+//! The device is opened only when the daemon is ready. A clean shutdown disarms it; a crash leaves it armed.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -13,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use evensong_core::map::Map;
 use evensong_core::output::Recovery;
@@ -22,7 +21,7 @@ use nix::sys::eventfd::EventFd;
 use nix::sys::reboot::{reboot, RebootMode};
 
 use crate::log::{self, Subsystem};
-use crate::sys::watchdog;
+use crate::sys::{scheduling, watchdog};
 
 /// Keys of the configuration map.
 const DEVICE: &str = "resources.watchdog_device";
@@ -31,6 +30,8 @@ const TIMEOUT: &str = "resources.watchdog_timeout";
 const FOOD: &[u8] = b"\0";
 /// What tells the device that its end is meant.
 const MAGIC: &[u8] = b"V";
+/// Probes per timeout. The host survives any stall shorter than the timeout minus one probe interval.
+const PROBES: u32 = 4;
 
 /// Does what a failed resource makes necessary.
 pub fn recover(recovery: Recovery, watchdog: Option<&Watchdog>) {
@@ -51,6 +52,8 @@ pub fn recover(recovery: Recovery, watchdog: Option<&Watchdog>) {
 }
 
 enum Order {
+    /// The event loop has answered a probe.
+    Keepalive,
     /// Bite after so many seconds.
     Timeout(u32),
     /// A resource has failed: no more food.
@@ -63,7 +66,7 @@ enum Order {
 #[derive(Debug)]
 pub struct Watchdog {
     orders: Sender<Order>,
-    /// The loop has answered the bell.
+    /// The loop has answered the latest probe.
     answered: Arc<AtomicBool>,
     thread: JoinHandle<()>,
 }
@@ -88,7 +91,13 @@ impl Watchdog {
             }
         };
         match std::thread::Builder::new().name("watchdog".to_owned()).spawn(work) {
-            Ok(thread) => Some(Watchdog { orders, answered, thread }),
+            Ok(thread) => {
+                // Otherwise CPU load that the loop survives could starve the thread and reset a healthy host.
+                if let Err(error) = scheduling::share_class(&thread) {
+                    log::warning!(Subsystem::Wd, "Could not set the scheduling class of the watchdog thread: {error}");
+                }
+                Some(Watchdog { orders, answered, thread })
+            }
             Err(error) => {
                 log::error!(Subsystem::Wd, "Cannot start the watchdog thread: {error}; running without a watchdog");
                 None
@@ -96,9 +105,11 @@ impl Watchdog {
         }
     }
 
-    /// The loop lives.
+    /// Answers a pending probe. Call it after reading the eventfd, or a wakeup could be lost.
     pub fn answer(&self) {
-        self.answered.store(true, Ordering::Relaxed);
+        if !self.answered.swap(true, Ordering::SeqCst) {
+            self.order(Order::Keepalive);
+        }
     }
 
     /// Takes on another timeout.
@@ -156,35 +167,39 @@ impl Device {
         self.timeout = Duration::from_secs(set.max(1).into());
     }
 
-    /// Feeds it until the daemon ends.
-    fn keep(mut self, orders: &Receiver<Order>, answered: &AtomicBool, bell: &EventFd) {
-        let (mut silent, mut hangs, mut starves) = (Duration::ZERO, false, false);
+    /// Probes the loop and sends keepalives until the daemon ends.
+    fn keep(mut self, orders: &Receiver<Order>, answered: &AtomicBool, wakeup: &EventFd) {
+        let (mut next_probe, mut missed, mut starved) = (Instant::now(), 0, false);
         loop {
-            let pace = self.timeout / 2;
-            match orders.recv_timeout(pace) {
+            if Instant::now() >= next_probe {
+                next_probe = Instant::now() + self.timeout / PROBES;
+                missed = if answered.swap(false, Ordering::SeqCst) { 0 } else { missed + 1 };
+                if missed == 1 {
+                    log::error!(
+                        Subsystem::Wd,
+                        "The event loop is stalled: watchdog keepalives are suspended until it resumes"
+                    );
+                }
+                // Fails only if the counter is full, which wakes the loop too.
+                let _woken = wakeup.arm();
+            }
+            match orders.recv_timeout(next_probe.saturating_duration_since(Instant::now())) {
                 Ok(Order::Disarm) => return self.disarm(),
-                Ok(Order::Timeout(seconds)) => self.set_timeout(seconds),
+                // Setting the timeout would also restart the device's countdown.
+                Ok(_) if starved => {}
+                Ok(Order::Keepalive) => self.feed(),
+                Ok(Order::Timeout(seconds)) => {
+                    self.set_timeout(seconds);
+                    next_probe = Instant::now();
+                }
                 Ok(Order::Starve) => {
-                    starves = true;
+                    starved = true;
                     let seconds = self.timeout.as_secs();
                     log::error!(Subsystem::Wd, "Watchdog keepalives stopped: this host will reset within {seconds} s");
                 }
-                Err(RecvTimeoutError::Timeout) if answered.swap(false, Ordering::Relaxed) => silent = Duration::ZERO,
-                Err(RecvTimeoutError::Timeout) => silent += pace,
-                // Not in order: it stays armed.
+                Err(RecvTimeoutError::Timeout) => {}
+                // Not a clean shutdown: the device stays armed.
                 Err(RecvTimeoutError::Disconnected) => return,
-            }
-            // Fails only when the loop has more bells than it can count.
-            let _rung = bell.arm();
-            let hung = std::mem::replace(&mut hangs, silent > self.timeout);
-            if hangs && !hung {
-                log::error!(
-                    Subsystem::Wd,
-                    "The event loop is stalled: watchdog keepalives are suspended until it resumes"
-                );
-            }
-            if !hangs && !starves {
-                self.feed();
             }
         }
     }
@@ -220,15 +235,19 @@ mod tests {
         device.timeout = Duration::from_millis(20);
         let (orders, wanted) = channel();
         let answered = Arc::new(AtomicBool::new(false));
-        let bell = Arc::new(EventFd::from_flags(EfdFlags::EFD_SEMAPHORE).expect("a descriptor"));
+        let bell = Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC).expect("a descriptor"));
         let (heard, rung) = (answered.clone(), bell.clone());
         let thread = std::thread::spawn(move || device.keep(&wanted, &heard, &rung));
+        let watchdog = Watchdog { orders, answered, thread };
         for _ in 0..rings {
             let mut fds = [PollFd::new(bell.as_fd(), PollFlags::POLLIN)];
             assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "it rings");
             bell.read().expect("it has rung");
-            answered.store(answers, Ordering::Relaxed);
+            if answers {
+                watchdog.answer();
+            }
         }
+        let Watchdog { orders, thread, .. } = watchdog;
         last.into_iter().for_each(|order| orders.send(order).expect("it listens"));
         drop(orders);
         thread.join().expect("it ends");
@@ -243,7 +262,6 @@ mod tests {
 
     #[test]
     fn a_loop_that_hangs_does_not() {
-        // Two meals within the timeout, whatever comes after.
-        assert_eq!(fed(false, 20, None), b"\0\0");
+        assert_eq!(fed(false, 20, None), b"");
     }
 }

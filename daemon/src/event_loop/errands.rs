@@ -98,10 +98,11 @@ impl<S: Surroundings> EventLoop<S> {
 
     /// Tells the node what came of it.
     pub(super) fn end_errands(&mut self) {
+        let finished = self.errands.take();
         if let Some(watchdog) = &self.watchdog {
             watchdog.answer();
         }
-        for done in self.errands.take() {
+        for done in finished {
             match done {
                 // The file may be another one by now: what comes of this is told after the next reading.
                 Done::Read(_) if self.reading == Reading::Again => {

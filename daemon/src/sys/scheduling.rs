@@ -1,6 +1,8 @@
 //! Scheduling class and niceness of the calling thread.
 
 use std::io;
+use std::os::unix::thread::JoinHandleExt;
+use std::thread::JoinHandle;
 
 use nix::sched::{sched_getaffinity, sched_setaffinity, CpuSet};
 use nix::unistd::Pid;
@@ -20,6 +22,22 @@ pub fn set_round_robin() -> io::Result<i32> {
         return Err(io::Error::last_os_error());
     }
     Ok(priority)
+}
+
+/// Gives `thread` the scheduling class and priority of the calling thread.
+pub fn share_class<T>(thread: &JoinHandle<T>) -> io::Result<()> {
+    let mut param = libc::sched_param { sched_priority: 0 };
+    // SAFETY: `param` outlives the call, and 0 names the calling thread.
+    let (policy, status) = unsafe { (libc::sched_getscheduler(0), libc::sched_getparam(0, &mut param)) };
+    if policy == -1 || status == -1 {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: the borrowed handle keeps the thread id valid, and `param` outlives the call.
+    match unsafe { libc::pthread_setschedparam(thread.as_pthread_t(), policy, &param) } {
+        // The thread may have ended already.
+        0 | libc::ESRCH => Ok(()),
+        errno => Err(io::Error::from_raw_os_error(errno)),
+    }
 }
 
 /// The processor that the calling thread runs on.
