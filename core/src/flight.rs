@@ -19,7 +19,9 @@
 //! | 8, 8 | seconds and nanoseconds since 1970 |
 //! | 4, m | length of the message, 512 at most: a format of printf, NUL, and its arguments |
 //!
-//! What is written here has the format `%s`.
+//! Evensong writes only the format `%s`; `printf` also expands those of corosync.
+
+mod printf;
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
@@ -52,6 +54,8 @@ pub struct Entry {
     pub place: String,
     /// A line of the source, or 0.
     pub line: u32,
+    /// libqb's tags: corosync's subsystem number, or 0.
+    pub tags: u32,
     /// What happened.
     pub text: String,
 }
@@ -89,7 +93,7 @@ fn put(ring: &mut Vec<u8>, entry: &Entry, text: &str) {
     let clean = |text: &str, most: usize| text.bytes().filter(|byte| *byte != 0).take(most).collect::<Vec<u8>>();
     let (place, text) = (clean(&entry.place, PLACE_MAX), clean(text, TEXT_MAX));
     writer.u32(entry.line);
-    writer.u32(0);
+    writer.u32(entry.tags);
     writer.u8(entry.priority);
     writer.count(place.len() + 1);
     writer.bytes(&place);
@@ -152,7 +156,7 @@ fn chunk(ring: &[u8], at: usize) -> Option<Vec<u8>> {
 fn read_entry(body: &[u8]) -> Result<Entry, DecodeError> {
     let mut reader = Reader::new(body, Order::NATIVE);
     let line = reader.u32("line")?;
-    reader.skip(4, "tags")?;
+    let tags = reader.u32("tags")?;
     let priority = reader.u8("priority")?;
     let text = |bytes: &[u8]| {
         let end = bytes.iter().position(|byte| *byte == 0).unwrap_or(bytes.len());
@@ -164,9 +168,7 @@ fn read_entry(body: &[u8]) -> Result<Entry, DecodeError> {
     let nanos = u32::try_from(reader.u64("time")?).unwrap_or_default();
     let len = reader.count(1, body.len(), "message")?;
     let message = reader.take(len, "message")?;
-    // Formats with other arguments, as the original has them, are shown as they are.
-    let message = message.strip_prefix(FORMAT).unwrap_or(message);
-    Ok(Entry { seconds, nanos, priority, place, line, text: text(message) })
+    Ok(Entry { seconds, nanos, priority, place, line, tags, text: printf::expand(message) })
 }
 
 #[cfg(test)]
@@ -175,7 +177,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn entry(text: &str) -> Entry {
-        Entry { seconds: 7, nanos: 8, priority: 5, place: "TOTEM".into(), line: 0, text: text.into() }
+        Entry { seconds: 7, nanos: 8, priority: 5, place: "TOTEM".into(), line: 0, tags: 3, text: text.into() }
     }
 
     #[test]

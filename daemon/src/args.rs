@@ -33,6 +33,9 @@ pub struct Args {
     /// Configuration file
     #[arg(short = 'c', long = "config", value_name = "FILE")]
     pub config: Option<PathBuf>,
+    /// Pid file to write and lock, in place of /run/corosync.pid
+    #[arg(short = 'l', long = "pid-file", value_name = "FILE")]
+    pub pid_file: Option<PathBuf>,
     /// Test the configuration, list every problem, and exit
     #[arg(short = 't', long = "test")]
     pub test: bool,

@@ -2,6 +2,7 @@
 //! original gives for the same trouble.
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use crate::config::Rejected;
@@ -46,13 +47,25 @@ pub enum Error {
         /// What is wrong with it.
         reason: String,
     },
-    /// An instance with the same run directory is alive.
-    #[error("another instance is already running: {} holds {path}", holder(*.pid))]
+    /// A daemon with the same run directory or pid file is running.
+    #[error("another instance is already running: {} holds {path}; stop it first", holder(*.pid))]
     AlreadyRunning {
         /// Its process id, when the pid file says.
         pid: Option<i32>,
         /// Its pid file.
         path: PathBuf,
+    },
+    /// Another daemon runs as this node.
+    #[error(
+        "another instance is already running: {} is bound to this node's address {address}; stop it first \
+         (see ss -uanp), or configure another port",
+        holder(*.pid)
+    )]
+    EndpointInUse {
+        /// Its process id, if visible.
+        pid: Option<i32>,
+        /// The address and port.
+        address: SocketAddr,
     },
     /// The pid file cannot be opened, locked or written.
     #[error("cannot lock {path}: {source}")]
@@ -79,7 +92,11 @@ pub enum Error {
 }
 
 fn holder(pid: Option<i32>) -> String {
-    pid.map_or_else(|| "it".to_owned(), |pid| format!("process {pid}"))
+    let Some(pid) = pid else { return "an unknown process".to_owned() };
+    match std::fs::read_to_string(format!("/proc/{pid}/comm")) {
+        Ok(name) => format!("process {pid} ({})", name.trim_end().escape_debug()),
+        Err(_) => format!("process {pid}"),
+    }
 }
 
 impl Error {
@@ -89,7 +106,7 @@ impl Error {
             Error::Config(rejected) if rejected.only_logging() => exit::LOG_CONFIG,
             Error::Config(_) => exit::CONFIG,
             Error::Directory { .. } => exit::DIRECTORY,
-            Error::AlreadyRunning { .. } => exit::ALREADY_RUNNING,
+            Error::AlreadyRunning { .. } | Error::EndpointInUse { .. } => exit::ALREADY_RUNNING,
             Error::Lock { .. } => exit::LOCK,
             Error::Fork(_) => exit::FORK,
             Error::Detach(_) => exit::DETACH,
@@ -114,7 +131,7 @@ mod tests {
             }
             assert_eq!(Error::from(Rejected(problems.into_sorted())).exit_code(), status, "{keys:?}");
         }
-        let text = Error::AlreadyRunning { pid: Some(7), path: "/x".into() }.to_string();
-        assert_eq!(text, "another instance is already running: process 7 holds /x");
+        let text = Error::AlreadyRunning { pid: Some(7_000_000), path: "/x".into() }.to_string();
+        assert_eq!(text, "another instance is already running: process 7000000 holds /x; stop it first");
     }
 }

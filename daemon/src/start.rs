@@ -9,7 +9,7 @@ use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
 use evensong_core::time::Instant;
-use evensong_proto::{Value, SOCKET_NAME};
+use evensong_proto::{Value, DEFAULT_RUN_DIR, SOCKET_NAME};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::stat::{umask, Mode};
@@ -21,7 +21,7 @@ use crate::event_loop::{EventLoop, Surroundings};
 use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, tell, Level, Subsystem};
 use crate::net;
-use crate::process::{self, Background, Instance, State, Writer};
+use crate::process::{self, Background, Instance, PidFile, State, Writer};
 use crate::stats::CONFIG_FILE;
 
 /// The part of the memory that events kept for clients may take.
@@ -60,6 +60,8 @@ pub fn run(args: &Args) -> Result<u8, Error> {
     instance.write_pid()?;
     // Before the first thread, which inherits it.
     let signals = block_signals().map_err(system("set up signal handling"))?;
+    let (_pid_file, pid_file_error) = claim_pid_file(args.pid_file.as_deref(), &dir)?;
+    config.net.as_ref().map_or(Ok(()), process::check_endpoint)?;
     log::abort_on_panic();
     let _logger = log::init(&config.log)?;
     log::notice!(
@@ -73,16 +75,32 @@ pub fn run(args: &Args) -> Result<u8, Error> {
     for note in &config.notes {
         log::log(note.severity.into(), Subsystem::Config, note.for_log());
     }
+    if let Some(error) = pid_file_error {
+        log::warning!(Subsystem::Main, "Init scripts will not find this daemon: {error}; select another file with -l");
+    }
     flight::keep_at_the_end(&config.system.state_dir);
-    let state = State::new(&config.system.state_dir, config.node.node, config.node.nodes.len() < 2);
-    config.node.last_ring_seq = state.ring_seq();
-    config.node.quorum.tracked_votes = state.expected_votes();
+    log::report_fatal_signals();
+    let state_in = |dir: &Path| State::new(dir, config.node.node, config.node.nodes.len() < 2);
+    let state = state_in(&config.system.state_dir);
+    let previous = config.system.previous_state_dir.as_deref().map(state_in);
+    (config.node.last_ring_seq, config.node.quorum.tracked_votes) = process::restore(&state, previous.as_ref());
     let result = serve(config, &dir, signals, background, state);
     if let Err(error) = &result {
         log::error!(Subsystem::Main, "{error}");
     }
     log::notice!(Subsystem::Main, "Evensong exiting");
     result
+}
+
+/// Claims the file given with `-l` or, for the default instance, corosync's. An unprivileged daemon cannot create the
+/// latter and runs without it; the second value says why.
+fn claim_pid_file(named: Option<&Path>, run_dir: &Path) -> Result<(Option<PidFile>, Option<Error>), Error> {
+    let default = (run_dir == Path::new(DEFAULT_RUN_DIR)).then_some(Path::new(PidFile::DEFAULT));
+    default.map_or(Ok(()), PidFile::check_unlocked)?;
+    match named.or(default).map(PidFile::claim).transpose() {
+        Err(error @ Error::Lock { .. }) if named.is_none() => Ok((None, Some(error))),
+        result => Ok((result?, None)),
+    }
 }
 
 fn serve(
@@ -164,8 +182,7 @@ impl Surroundings for Process {
 
     fn ready(&mut self) -> std::io::Result<()> {
         log::notice!(Subsystem::Main, "Ready for clients");
-        let states = [sd_notify::NotifyState::Ready];
-        if let Err(error) = sd_notify::notify(&states) {
+        if let Err(error) = process::notify_ready() {
             log::warning!(Subsystem::Main, "Could not report readiness to the service manager: {error}");
         }
         match self.background.take() {

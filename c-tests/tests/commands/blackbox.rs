@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use c_tests::lab::{Engine, Lab};
+use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{skip, stage};
 
 #[test]
@@ -42,4 +42,31 @@ fn libqb_reads_the_file() {
         ours.stdout,
         theirs.stdout
     );
+}
+
+#[test]
+fn case_a15_a_file_of_corosync_reads_as_with_libqb() {
+    if !Path::new("/usr/sbin/qb-blackbox").exists() {
+        skip!("qb-blackbox is not installed (package libqb-tools)");
+    }
+    let Some(lab) = Lab::new(2).filter(|_| Engine::Corosync.is_here()) else { return };
+    lab.configure(Config::default().section("quorum {\n  provider: corosync_votequorum\n}"));
+    lab.form(&[Engine::Corosync; 2]);
+    let node = lab.node(1);
+    node.shell("corosync-cmapctl -s runtime.blackbox.dump_flight_data str yes");
+    node.stop();
+    let show = |program: &Path| node.program(program).arg("/var/lib/corosync/fdata").run();
+    let (ours, theirs) = (show(&stage::usr().join("bin/corosync-blackbox")), show(Path::new("/usr/sbin/qb-blackbox")));
+    assert!(ours.stdout.contains("A new membership (1."), "{ours:?}");
+    // qb-blackbox describes the ring buffer first.
+    let records: Vec<&str> = theirs.stdout.lines().skip_while(|line| !line.contains("):")).collect();
+    // It also prints stale text after a percent sign.
+    let percent = " ms (75% of Token Timeout)";
+    assert!(ours.stdout.contains(percent), "{ours:?}");
+    ours.stdout
+        .lines()
+        .zip(&records)
+        .filter(|(ours, _)| !ours.ends_with(percent))
+        .for_each(|(ours, theirs)| assert_eq!(ours, *theirs));
+    assert_eq!(ours.stdout.lines().count(), records.len());
 }

@@ -202,13 +202,13 @@ fn case_a12_a_report_hides_the_key() {
     }
 }
 
-/// A second instance on a machine, whose file names the port of the first.
+/// An instance with its own run directory and file, whose port another program has taken.
 #[test]
 fn says_what_keeps_an_instance_from_reaching_others() {
     let Some(lab) = Lab::new(1) else { return };
     let config = Config::default().members(&[1, 2]);
     lab.configure(config.clone());
-    lab.start(&[1], Engine::Evensong);
+    let taken = lab.node(1).within(|| std::net::UdpSocket::bind("0.0.0.0:5405")).expect("a free port");
     lab.node(1).write("/run/second.conf", config.token(2000).text(1));
     let second = |program: Program| program.env("EVENSONG_RUN_DIR", "/run/second");
     let none = second(evensong(&lab, "status")).run();
@@ -226,7 +226,7 @@ fn says_what_keeps_an_instance_from_reaching_others() {
     assert!(shown.stdout.contains("ss -ulnp sport = :5405"), "{shown:?}");
     let shown = second(evensong(&lab, "report")).run();
     assert!(shown.stdout.contains("\n/run/second.conf matches the active configuration\n"), "{shown:?}");
-    lab.node(1).kill();
+    drop(taken);
     // It is tried again once a second.
     let deadline = Instant::now() + Duration::from_secs(10);
     while second(evensong(&lab, "status")).run().stdout.contains("is isolated") {

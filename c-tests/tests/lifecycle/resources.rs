@@ -106,7 +106,7 @@ fn a_limit_that_is_exceeded_has_the_configured_consequence() {
     let shown = daemon.client(&stage::usr().join("sbin/corosync-cmapctl")).args(["resources.system.memory_used"]).run();
     assert!(shown.stdout.contains("resources.system.memory_used.state (str) = failed\n"), "{}", shown.stdout);
     device.eaten();
-    // Twice as long as its meals are apart.
+    // Several probe intervals.
     std::thread::sleep(Duration::from_secs(2));
     assert_eq!(device.eaten(), b"");
     daemon.stop();

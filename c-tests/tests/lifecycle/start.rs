@@ -65,7 +65,7 @@ fn without_a_file_one_node_runs_and_the_log_says_so() {
 }
 
 /// Runs a program where the socket `syslog` in the daemon's directory is the system log.
-const OTHER_SYSTEM_LOG: [&str; 6] = [
+pub const OTHER_SYSTEM_LOG: [&str; 6] = [
     "unshare",
     "-m",
     "sh",
@@ -117,7 +117,7 @@ fn why_it_does_not_start_is_in_the_system_log() {
     assert!(line.starts_with("<27>") && line.contains("totem.version"), "{line}");
 }
 
-fn may_unshare() -> bool {
+pub fn may_unshare() -> bool {
     let tried = c_tests::Program::new("unshare").args(["-m", "true"]).run();
     tried.code() == Some(0)
 }

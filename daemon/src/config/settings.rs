@@ -32,6 +32,11 @@ fn default_state_dir() -> PathBuf {
     }
 }
 
+/// The first directory of systemd's `StateDirectory=`.
+fn service_state_dir() -> Option<PathBuf> {
+    std::path::absolute(std::env::split_paths(&std::env::var_os("STATE_DIRECTORY")?).next()?).ok()
+}
+
 /// Settings that concern the process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SystemConfig {
@@ -45,6 +50,8 @@ pub struct SystemConfig {
     pub root_cgroup: RootCgroup,
     /// Directory for what must survive a restart.
     pub state_dir: PathBuf,
+    /// The default directory, if `STATE_DIRECTORY` overrides it.
+    pub previous_state_dir: Option<PathBuf>,
 }
 
 impl Default for SystemConfig {
@@ -54,7 +61,8 @@ impl Default for SystemConfig {
             priority: 0,
             lock_memory: true,
             root_cgroup: RootCgroup::Auto,
-            state_dir: default_state_dir(),
+            state_dir: service_state_dir().unwrap_or_else(default_state_dir),
+            previous_state_dir: service_state_dir().map(|_| default_state_dir()),
         }
     }
 }
@@ -115,6 +123,7 @@ pub fn system(root: &Section) -> SystemConfig {
             _ => RootCgroup::Auto,
         },
         state_dir: text("state_dir").map_or(defaults.state_dir, PathBuf::from),
+        previous_state_dir: defaults.previous_state_dir.filter(|_| text("state_dir").is_none()),
     }
 }
 

@@ -28,6 +28,8 @@ pub use stderr::{tell, tell_in_time};
 use syslog::Syslog;
 use targets::Targets;
 
+use crate::sys::fatal;
+
 /// Why the logger did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
@@ -312,8 +314,24 @@ pub fn abort_on_panic() {
             flush(FLUSH_MAX);
         }
         flight::dump_at_the_end(FLUSH_MAX);
-        std::process::abort();
+        fatal::abort();
     }));
+}
+
+/// Logs fatal signals and dumps the blackbox before the process dies.
+pub fn report_fatal_signals() {
+    let report = |signal| {
+        log(Level::Crit, Subsystem::Main, format!("Fatal signal {signal}"));
+        match flight::dump_after_crash() {
+            Some(Ok(path)) => log(Level::Notice, Subsystem::Main, format!("Blackbox written to {}", path.display())),
+            Some(Err(error)) => log(Level::Error, Subsystem::Main, format!("Cannot write the blackbox: {error}")),
+            None => {}
+        }
+        flush(FLUSH_MAX);
+    };
+    if let Err(error) = fatal::install(report) {
+        log(Level::Warning, Subsystem::Main, format!("No blackbox will be written on a fatal signal: {error}"));
+    }
 }
 
 /// Logs at a level: `log::at!(Level::Info, Subsystem::Main, "text {}", value)`.

@@ -1,15 +1,15 @@
-//! The way to the system log: datagrams to its socket.
+//! The connection to syslog: datagrams or, as in syslog(3), NUL-terminated lines if its socket is a stream.
 //!
 //! Its queue may hold no more than ten lines, fewer than a starting daemon has to say, so a full one is waited for;
 //! only the log's thread waits, and most of its time is for the other targets. What is lost is counted, and told.
 
 use std::io;
 use std::os::fd::AsFd;
-use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
+use socket2::{Domain, SockAddr, Socket, Type};
 
 /// Where it listens.
 const SOCKET: &str = "/dev/log";
@@ -23,7 +23,7 @@ const TELL_EVERY: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct Syslog {
     path: PathBuf,
-    socket: Option<UnixDatagram>,
+    socket: Option<(Socket, Type)>,
     /// How long it may be waited for now, and since when no time was added.
     patience: Duration,
     since: Instant,
@@ -60,17 +60,23 @@ impl Syslog {
     /// Whether there was room for it in time.
     fn put(&mut self, line: &str, patience: Duration) -> bool {
         let deadline = Instant::now() + patience;
-        let mut is_fresh = false;
+        let terminated = [line.as_bytes(), b"\0"].concat();
+        let (mut is_fresh, mut sent) = (false, 0);
         loop {
             if self.socket.is_none() && !is_fresh {
-                (self.socket, is_fresh) = (self.connect().ok(), true);
+                let socket = self.connect(Type::DGRAM).or_else(|_| self.connect(Type::STREAM));
+                (self.socket, is_fresh, sent) = (socket.ok(), true, 0);
             }
-            let Some(socket) = &self.socket else { return true };
-            match socket.send(line.as_bytes()) {
+            let Some((socket, kind)) = &self.socket else { return true };
+            let rest = if *kind == Type::STREAM { &terminated[sent..] } else { line.as_bytes() };
+            match socket.send_with_flags(rest, libc::MSG_NOSIGNAL) {
+                Ok(count) if count < rest.len() => sent += count,
                 Ok(_) => return true,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     let left = deadline.saturating_duration_since(Instant::now());
                     if left.is_zero() {
+                        // The next line must not continue a partial one.
+                        self.socket.take_if(|_| sent > 0);
                         return false;
                     }
                     let mut fds = [PollFd::new(socket.as_fd(), PollFlags::POLLOUT)];
@@ -83,17 +89,18 @@ impl Syslog {
         }
     }
 
-    fn connect(&self) -> io::Result<UnixDatagram> {
-        let socket = UnixDatagram::unbound()?;
-        socket.set_nonblocking(true)?;
-        socket.connect(&self.path)?;
-        Ok(socket)
+    fn connect(&self, kind: Type) -> io::Result<(Socket, Type)> {
+        let socket = Socket::new(Domain::UNIX, kind.nonblocking(), None)?;
+        socket.connect(&SockAddr::unix(&self.path)?)?;
+        Ok((socket, kind))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::{BufRead, BufReader};
+    use std::os::unix::net::{UnixDatagram, UnixListener};
 
     fn system_log() -> (tempfile::TempDir, UnixDatagram, Syslog) {
         let dir = tempfile::tempdir().expect("a temporary directory");
@@ -115,6 +122,22 @@ mod tests {
         let mut line = [0; 64];
         let count = socket.recv(&mut line).expect("a line");
         String::from_utf8_lossy(&line[..count]).into_owned()
+    }
+
+    #[test]
+    fn a_stream_is_reconnected_after_syslog_restarts() {
+        let (_dir, _, mut syslog) = system_log();
+        for line in ["before", "after"] {
+            std::fs::remove_file(&syslog.path).expect("the previous socket");
+            let listener = UnixListener::bind(&syslog.path).expect("bind");
+            listener.set_nonblocking(true).expect("non-blocking mode");
+            syslog.send(line, |lost| format!("{lost} lost"));
+            let (stream, _) = listener.accept().expect("a connection");
+            stream.shutdown(std::net::Shutdown::Both).expect("shutdown");
+            let mut received = Vec::new();
+            BufReader::new(stream).read_until(0, &mut received).expect("a line");
+            assert_eq!(received, format!("{line}\0").as_bytes());
+        }
     }
 
     #[test]

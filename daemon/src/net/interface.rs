@@ -4,10 +4,9 @@ use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 
 use nix::errno::Errno;
-use nix::net::if_::InterfaceFlags;
-use nix::sys::socket::{
-    bind, recv, socket, AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType, SockaddrStorage,
-};
+use nix::sys::socket::{bind, recv, socket, AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType};
+
+use crate::sys::netlink;
 
 /// Multicast groups of rtnetlink: links, IPv4 addresses, IPv6 addresses.
 const GROUPS: u32 = 0x1 | 0x10 | 0x100;
@@ -15,23 +14,14 @@ const GROUPS: u32 = 0x1 | 0x10 | 0x100;
 /// Index of the interface that is up and has the address. An error says nothing about the address: asking the
 /// kernel takes a descriptor, and memory.
 pub fn find(address: IpAddr) -> nix::Result<Option<u32>> {
-    let list = nix::ifaddrs::getifaddrs()?;
-    let mut up = list.filter(|interface| interface.flags.contains(InterfaceFlags::IFF_UP));
-    let has = |storage: SockaddrStorage| {
-        let v4 = storage.as_sockaddr_in().map(|address| IpAddr::V4(address.ip()));
-        let found = v4.or_else(|| storage.as_sockaddr_in6().map(|address| IpAddr::V6(address.ip())));
-        // All of 127.0.0.0/8 is there, though only one address is listed.
-        found.is_some_and(|found| {
-            found == address || (found.is_ipv4() && found.is_loopback() && address.is_ipv4() && address.is_loopback())
-        })
-    };
-    let Some(interface) = up.find(|interface| interface.address.is_some_and(has)) else { return Ok(None) };
-    match nix::net::if_::if_nametoindex(interface.interface_name.as_str()) {
-        Ok(index) => Ok(Some(index)),
-        // It went between the two calls.
-        Err(Errno::ENODEV | Errno::ENXIO) => Ok(None),
-        Err(errno) => Err(errno),
-    }
+    // All of 127.0.0.0/8 is local, though only one address is listed.
+    let is_loopback = |address: IpAddr| address.is_ipv4() && address.is_loopback();
+    let matches = |found| found == address || (is_loopback(found) && is_loopback(address));
+    let up = netlink::interfaces_up()?;
+    Ok(netlink::addresses()?
+        .into_iter()
+        .find(|(found, index)| matches(*found) && up.contains(index))
+        .map(|(_, index)| index))
 }
 
 /// A socket that becomes readable when links or addresses change.

@@ -2,15 +2,23 @@
 //! and scheduling, what must survive a restart, telling the service manager.
 
 mod background;
+mod endpoint;
 mod instance;
 mod memory;
+mod migration;
+mod notify;
+mod pid_file;
 mod privileges;
 mod state;
 mod writer;
 
 pub use background::{into_background, Background};
+pub use endpoint::check_endpoint;
 pub use instance::Instance;
 pub use memory::usable as usable_memory;
+pub use migration::restore;
+pub use notify::notify_ready;
+pub use pid_file::PidFile;
 pub use privileges::prepare;
 pub use state::State;
 pub use writer::Writer;

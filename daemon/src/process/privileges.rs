@@ -9,6 +9,7 @@ use nix::sys::resource::{getrlimit, setrlimit, Resource, RLIM_INFINITY};
 
 use crate::config::{RootCgroup, SystemConfig};
 use crate::log::{self, Subsystem};
+use crate::sys::resident::lock_program;
 use crate::sys::scheduling::{set_nice, set_round_robin};
 use evensong_proto::ids::NODES_MAX;
 
@@ -69,12 +70,18 @@ fn file_sizes() {
 }
 
 fn lock_memory() {
-    if setrlimit(Resource::RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY).is_err() {
-        // With a limit in force, locking would make later allocations fail.
-        log::info!(Subsystem::Main, "Memory is not locked: cannot raise RLIMIT_MEMLOCK");
-        return;
+    let is_unlimited = setrlimit(Resource::RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY).is_ok();
+    match (lock_program(), is_unlimited) {
+        (Ok(()), true) => {}
+        (Err(error), true) => log::warning!(Subsystem::Main, "Could not load and lock the program code: {error}"),
+        // Under a limit, locking future mappings would make allocations fail.
+        (locked, false) => {
+            let exception = if locked.is_ok() { ", except for the program code" } else { "" };
+            log::info!(Subsystem::Main, "Memory is not locked{exception}: cannot raise RLIMIT_MEMLOCK");
+            return;
+        }
     }
-    // On fault only: the rings of clients are large and mostly untouched.
+    // The rest is locked on first use, which reads no disk: client rings and stacks are large and mostly untouched.
     let how =
         MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
     if let Err(error) = mlockall(how) {

@@ -1,10 +1,13 @@
-//! The few system calls that need `unsafe`, each behind a safe function.
+//! Kernel interfaces that need `unsafe` or binary layouts, each behind a safe function.
 
 pub mod clock;
+pub mod fatal;
 pub mod fork;
+pub mod netlink;
 pub mod pages;
 #[cfg(test)]
 pub mod refuse;
+pub mod resident;
 pub mod scheduling;
 pub mod socket;
 pub mod wait;

@@ -77,7 +77,9 @@ fn read(path: &Path) -> Result<Vec<Entry>, Failure> {
     let mut bytes = Vec::new();
     let file = std::fs::File::open(path).map_err(|error| failed(&error))?;
     file.take(flight::FILE_MAX as u64).read_to_end(&mut bytes).map_err(|error| failed(&error))?;
-    flight::decode(&bytes).map_err(|error| failed(&error))
+    flight::decode(&bytes).map_err(|error| {
+        failed(&format!("damaged, or not a blackbox file of evensong or libqb 2 on this architecture ({error})"))
+    })
 }
 
 fn priority(entry: &Entry) -> &'static str {
@@ -90,17 +92,31 @@ fn time(entry: &Entry) -> Option<DateTime<Local>> {
 }
 
 fn line(entry: &Entry) -> String {
-    let Entry { place, line, text, .. } = entry;
+    let Entry { place, line, tags, text, .. } = entry;
+    let (place, text) = (escape(place), escape(text.trim_end_matches('\n')));
     let time = time(entry).map(|time| time.format("%b %d %H:%M:%S%.3f").to_string());
     let time = time.unwrap_or_else(|| entry.seconds.to_string());
     let mut out = String::new();
-    let _infallible = writeln!(out, "{:<7} {time} {place}({line}):0: {text}", priority(entry));
+    let _infallible = writeln!(out, "{:<7} {time} {place}({line}):{tags}: {text}", priority(entry));
     out
+}
+
+/// Records quote names that clients chose, which must not forge lines or control the terminal.
+fn escape(text: &str) -> String {
+    text.chars()
+        .map(|c| if c.is_control() && c != '\t' { c.escape_default().to_string() } else { c.to_string() })
+        .collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn control_characters_are_escaped() {
+        let line = line(&Entry { place: "\r".into(), text: "a\n\x1b[2J\n".into(), ..Entry::default() });
+        assert!(line.ends_with(" \\r(0):0: a\\n\\u{1b}[2J\n"), "{line}");
+    }
 
     #[test]
     fn lines_are_those_of_qb_blackbox() {

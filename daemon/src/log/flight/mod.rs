@@ -89,12 +89,16 @@ pub fn keep_at_the_end(dir: &Path) {
     let _other = DIR.set(dir.to_owned());
 }
 
+/// Dumps into the state directory; `None` if the blackbox is off.
+pub fn dump_after_crash() -> Option<std::io::Result<PathBuf>> {
+    DIR.get().filter(|_| is_on()).map(|dir| dump(dir))
+}
+
 /// Writes the record if that takes no longer than `patience`: whoever crashes may hold it.
 pub fn dump_at_the_end(patience: Duration) {
-    let Some(dir) = DIR.get().filter(|dir| dir.is_dir()) else { return };
     let (done, wait) = mpsc::channel();
     // Nobody is left to be told of a failure.
-    if std::thread::Builder::new().spawn(move || done.send(is_on() && dump(dir).is_ok())).is_ok() {
+    if std::thread::Builder::new().spawn(move || done.send(dump_after_crash())).is_ok() {
         let _late = wait.recv_timeout(patience);
     }
 }
@@ -159,6 +163,7 @@ fn entries() -> Vec<Entry> {
             priority,
             place: place.to_owned(),
             line: 0,
+            tags: 0,
             text,
         }
     };

@@ -1,0 +1,27 @@
+//! Carries state over to `STATE_DIRECTORY` from the default directory, which 0.1.0 used regardless of that variable.
+
+use super::State;
+use crate::log::{self, Subsystem};
+
+/// The last ring sequence number and the tracked expected votes.
+///
+/// The values of `previous` count until `state` has a later ring. From then on they are ignored, so that an operator can
+/// lower or reset the tracked votes. The previous files stay in place for a downgrade.
+pub fn restore(state: &State, previous: Option<&State>) -> (u64, u32) {
+    let (seq, votes) = (state.ring_seq(), state.expected_votes());
+    let Some(previous) = previous else { return (seq, votes) };
+    let previous_seq = previous.ring_seq();
+    if previous_seq < seq {
+        return (seq, votes);
+    }
+    let merged_votes = votes.max(previous.expected_votes());
+    // Stored now, before the writer advances the ring sequence number.
+    if merged_votes > votes {
+        state.store_expected_votes(merged_votes);
+    }
+    if (previous_seq, merged_votes) != (seq, votes) {
+        let (from, to) = (previous.dir().display(), state.dir().display());
+        log::notice!(Subsystem::Main, "Importing the state in {from} into STATE_DIRECTORY {to}");
+    }
+    (previous_seq, merged_votes)
+}
