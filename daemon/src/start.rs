@@ -33,7 +33,7 @@ const SIGNALS: [Signal; 6] =
 
 /// Tests the configuration: prints every problem, and whether the file would do.
 pub fn test(args: &Args) -> ExitCode {
-    let (problems, passes) = config::load(Source::locate(args.config.as_deref()), &ident()).for_test(args.strict);
+    let (problems, passes) = config::verify(Source::locate(args.config.as_deref()), &ident()).for_test(args.strict);
     for problem in &problems {
         tell(&format!("{problem}\n"));
     }

@@ -50,7 +50,9 @@ const MISTAKES: &[Mistake] = &[
     ]),
     ("an id is there twice", &[("nodeid: 2", "nodeid: 1")], 8, &[":14: error|\"a\"|\"b\""]),
     ("a node has no address", &[("        ring0_addr: 127.0.0.2\n", "")], 8, &[":12: error|\"b\" has no address|ring0_addr"]),
-    ("a comment behind a value", &[("127.0.0.2", "127.0.0.2   # the second")], 8, &[":15: error|# the second|line of its own"]),
+    ("a comment behind a name", &[("name: b", "name: b # the second")], 0, &[":13: warning|# the second|line of its own"]),
+    ("the uuid that pcs writes", &[("version: 2", "version: 2\n    cluster_uuid: 00112233445566778899aabbccddeeff")], 0, &[]),
+    ("a duplicate name", &[("name: b", "name: a")], 8, &[":12: error: nodelist.node.name|line 7"]),
     ("a file of 2010", &[
         ("totem {", "compatibility: whitetank\naisexec {\n user: root\n}\namf {\n mode: disabled\n}\ntotem {\n threads: 0\n rrp_mode: none"),
         ("nodelist {\n    node {", "service {\n ver: 0\n name: pacemaker"),
@@ -118,6 +120,25 @@ fn an_empty_file_is_called_empty() {
     let done = Setup::default().config("").prepare().program_line().arg("-t").run();
     assert_eq!(done.code(), Some(8));
     assert!(done.stderr.contains("the file is empty"), "{}", done.stderr);
+}
+
+#[test]
+fn odd_sizes_and_forms_get_short_and_true_messages() {
+    let keys: String = (0..70_000).map(|index| format!("k{index}: 1\n")).collect();
+    for (text, status, message) in [
+        (GOOD.replace("name: b", &keys), 0, "69950 more problems are not shown"),
+        ("a {\n".repeat(170_000), 8, "more problems are not shown"),
+        (GOOD.replace("nodelist {", &format!("nodelist {{\n{}", "node {\n}\n".repeat(200))), 8, "more problems"),
+        ("# comment\n".repeat(300_000) + GOOD, 8, "more than the limit of 1048576 bytes"),
+        (format!("{GOOD}a {{\n}}\n"), 0, "a: unknown section, ignored\n"),
+        (format!("# comment\n{GOOD}").replace('\n', "\r"), 0, "CR line ends"),
+        (format!("\u{feff}{GOOD}").replace("127.0.0.2", "127.0.0.2 # b"), 0, "byte order mark"),
+    ] {
+        let done = Setup::default().config(&text).prepare().program_line().arg("-t").run();
+        assert!(done.stderr.lines().count() <= 101, "{message}: {} bytes", done.stderr.len());
+        assert!(done.stderr.contains(message) && !done.stderr.contains("empty"), "{message}: {}", done.stderr);
+        assert_eq!(done.code(), Some(status), "{}", done.stderr);
+    }
 }
 
 /// What a key of the configuration map holds.

@@ -1,7 +1,7 @@
 //! Every section and key of the tree against the table of known ones: ranges, words, spelling.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use super::keys::{kind, rule, Kind, OBSOLETE, RULES};
 use super::parse::{quoted, Entry, Section, Tree};
@@ -54,9 +54,13 @@ fn unknown_section(section: &Section, parent: &str, problems: &mut Problems) {
 }
 
 fn unknown_key(section: &Section, entry: &Entry, problems: &mut Problems) {
+    if section.path == "nodelist.node" && entry.key.starts_with("ring") && entry.key.ends_with("_addr") {
+        let text = "invalid link number; links are numbered 0 to 7";
+        problems.flaw(&entry.at, &section.key_path(&entry.key), text);
+        return;
+    }
     let own = rule(&section.path).map_or(&[][..], |rule| rule.keys);
-    let near = nearest(&entry.key, own.iter().map(|(name, _)| *name).filter(|name| *name != entry.key));
-    let elsewhere = RULES.iter().find(|rule| rule.keys.iter().any(|(name, _)| *name == entry.key));
+    let wants_hint = !problems.is_full(Severity::Warning);
     // The original takes unknown keys but in these two sections.
     let strict = ["uidgid", "totem.interface.member"].contains(&section.path.as_str());
     let path = section.key_path(&entry.key);
@@ -66,14 +70,19 @@ fn unknown_key(section: &Section, entry: &Entry, problems: &mut Problems) {
     } else {
         problems.warning(&entry.at, &path, "unknown key, ignored")
     };
-    if let Some(near) = near {
+    if !wants_hint {
+        return;
+    }
+    let elsewhere = RULES.iter().find(|rule| !rule.path.is_empty() && kind(rule.path, &entry.key).is_some());
+    if let Some(near) = nearest(&entry.key, own.iter().map(|(name, _)| *name)) {
         problem.hint(format!("did you mean \"{near}\"?"));
     } else if let Some(rule) = elsewhere {
         problem.hint(format!("\"{}\" belongs in section {}", entry.key, rule.path));
     }
 }
 
-fn check_value(path: &str, entry: &Entry, kind: Kind, problems: &mut Problems) {
+/// Checks one value against its kind.
+pub fn check_value(path: &str, entry: &Entry, kind: Kind, problems: &mut Problems) {
     let value = entry.value.as_str();
     let complaint = match kind {
         Kind::Text => {
@@ -99,8 +108,7 @@ fn check_value(path: &str, entry: &Entry, kind: Kind, problems: &mut Problems) {
             .then(|| format!("expected one of {}, not {}", words.join(", "), quoted(value))),
         Kind::Word(words) => {
             if !words.contains(&value) {
-                let text = format!("{} is not one of {}; using the default", quoted(value), words.join(", "));
-                problems.warning(&entry.at, path, text);
+                unknown_word(path, entry, words, problems);
             }
             None
         }
@@ -130,6 +138,16 @@ fn check_value(path: &str, entry: &Entry, kind: Kind, problems: &mut Problems) {
     }
 }
 
+fn unknown_word(path: &str, entry: &Entry, words: &'static [&'static str], problems: &mut Problems) {
+    let means_off = ["off", "no", "false", "0"].iter().any(|word| entry.value.to_lowercase().starts_with(word));
+    let (severity, effect) = match path == "totem.secauth" && !means_off {
+        true => (Severity::Flaw, "it does not enable encryption"),
+        false => (Severity::Warning, "using the default"),
+    };
+    let text = format!("{} is not one of {}; {effect}", quoted(&entry.value), words.join(", "));
+    problems.add(severity, Some(&entry.at), path, text).hint(value_hint(&entry.value, Kind::Choice(words)));
+}
+
 /// Why a value that looks right to the eye is not.
 fn value_hint(value: &str, kind: Kind) -> String {
     if value.is_empty() {
@@ -139,7 +157,7 @@ fn value_hint(value: &str, kind: Kind) -> String {
         return format!("it contains the invisible or unexpected character U+{:04X}", u32::from(c));
     }
     if value.contains('#') {
-        return "a comment must be on a line of its own".to_owned();
+        return "\"#\" is part of the value here; put a comment on a line of its own".to_owned();
     }
     if is_quoted(value) {
         return "quotes are part of the value; remove them".to_owned();
@@ -150,6 +168,12 @@ fn value_hint(value: &str, kind: Kind) -> String {
         }
         Kind::Int(0, 255) if ["yes", "on", "true"].contains(&value) => "1 means yes here".to_owned(),
         Kind::Int(0, 255) if ["no", "off", "false"].contains(&value) => "0 means no here".to_owned(),
+        Kind::Int(..) if value.ends_with('s') && value.starts_with(|c: char| c.is_ascii_digit()) => {
+            "write the number without a unit; timeouts in totem and quorum are in milliseconds".to_owned()
+        }
+        Kind::Address if value.contains('/') => "remove the prefix length".to_owned(),
+        Kind::Address if value.parse::<SocketAddr>().is_ok() => "set the port in totem.interface.mcastport".to_owned(),
+        Kind::Address if value.starts_with('[') => "remove the brackets".to_owned(),
         _ => String::new(),
     }
 }
@@ -177,20 +201,21 @@ fn is_quoted(value: &str) -> bool {
 
 /// Keys that stand twice where one value counts: the last one does, as in the original.
 fn repeated(root: &Section, problems: &mut Problems) {
-    let mut seen: BTreeMap<(String, &str), u32> = BTreeMap::new();
-    for path in ["totem", "quorum", "logging", "system", "evensong", "pload", "resources", "quorum.device"] {
-        for entry in root.all(path).into_iter().flat_map(|section| &section.entries) {
-            if let Some(line) = seen.insert((path.to_owned(), &entry.key), entry.at.line) {
-                let text = format!("overrides the value on line {line}");
-                problems.add(Severity::Warning, Some(&entry.at), &format!("{path}.{}", entry.key), text);
+    for rule in RULES {
+        let is_list = match rule.path {
+            "uidgid" | "totem.interface.member" | "logging.logger_subsys" | "logging.logging_daemon" => continue,
+            path => matches!(path, "nodelist.node" | "totem.interface"),
+        };
+        let mut seen = BTreeMap::new();
+        for section in root.all(rule.path) {
+            if is_list {
+                seen.clear();
             }
-        }
-    }
-    for node in root.all("nodelist.node") {
-        for (n, entry) in node.entries.iter().enumerate() {
-            if let Some(earlier) = node.entries[..n].iter().rfind(|earlier| earlier.key == entry.key) {
-                let text = format!("overrides the value on line {}", earlier.at.line);
-                problems.warning(&entry.at, &node.key_path(&entry.key), text);
+            for entry in &section.entries {
+                if let Some(line) = seen.insert(&entry.key, entry.at.line) {
+                    let text = format!("overrides the value on line {line}");
+                    problems.warning(&entry.at, &section.key_path(&entry.key), text);
+                }
             }
         }
     }

@@ -29,7 +29,13 @@ pub fn read(root: &Section, source: &KeySource<'_>, problems: &mut Problems) -> 
     let secauth = root.last("totem", "secauth").filter(|entry| entry.value == "on");
     let enabled_by = |key| root.last("totem", key).or(secauth).filter(|entry| entry.value != "none");
     let (cipher, hash) = (enabled_by("crypto_cipher"), enabled_by("crypto_hash"));
-    let cause = cipher.or(hash)?;
+    let Some(cause) = cipher.or(hash) else {
+        if let Some(entry) = root.last("totem", "keyfile").or_else(|| root.last("totem", "key")) {
+            let text = "ignored: without secauth or crypto_cipher, traffic is not encrypted";
+            problems.warning(&entry.at, &format!("totem.{}", entry.key), text);
+        }
+        return None;
+    };
     let path = format!("totem.{}", cause.key);
     if totem::transport(root) != TransportKind::Knet {
         problems

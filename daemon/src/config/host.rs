@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 const LOOKUP_MAX: Duration = Duration::from_secs(1);
 /// The same where it does not. When the first name server is gone, the next one is asked after five seconds.
 const NEEDED_MAX: Duration = Duration::from_secs(15);
-/// Most names looked up.
-const NAMES_MAX: usize = 64;
+/// Most concurrent lookups.
+const THREADS_MAX: usize = 64;
 
 /// Finds the addresses of a name.
 type LookUp = fn(&str) -> io::Result<Vec<IpAddr>>;
@@ -24,6 +24,7 @@ pub struct Host {
     addresses: Vec<IpAddr>,
     /// `None`: it looks no names up.
     look_up: Option<LookUp>,
+    is_verifying: bool,
 }
 
 fn look_up(name: &str) -> io::Result<Vec<IpAddr>> {
@@ -41,19 +42,29 @@ impl Host {
             };
             list.filter_map(|interface| interface.address.and_then(address)).collect()
         });
-        Host { name, addresses: addresses.unwrap_or_default(), look_up: Some(look_up) }
+        Host { name, addresses: addresses.unwrap_or_default(), look_up: Some(look_up), is_verifying: false }
     }
 
     /// A machine with these facts that looks no names up.
     #[cfg(test)]
     pub fn imagined(name: &str, addresses: &[IpAddr]) -> Host {
-        Host { name: name.to_owned(), addresses: addresses.to_vec(), look_up: None }
+        Host { name: name.to_owned(), addresses: addresses.to_vec(), look_up: None, is_verifying: false }
     }
 
     /// The same machine with a name server.
     #[cfg(test)]
     pub fn with_names(self, look_up: LookUp) -> Host {
         Host { look_up: Some(look_up), ..self }
+    }
+
+    /// The same host for `-t`, which also verifies what a starting daemon would wait for.
+    pub fn verifying(self) -> Host {
+        Host { is_verifying: true, ..self }
+    }
+
+    /// Whether all names must resolve and the local addresses must exist now.
+    pub fn is_verifying(&self) -> bool {
+        self.is_verifying
     }
 
     /// Its name.
@@ -112,14 +123,13 @@ impl Host {
         let mut found = BTreeMap::new();
         let Some(look_up) = self.look_up.filter(|_| !names.is_empty()) else { return found };
         let (sender, receiver) = mpsc::channel();
-        for name in names.iter().take(NAMES_MAX) {
-            let (name, sender) = (name.clone(), sender.clone());
-            // A lookup cannot be called off; a late one ends by itself.
-            let started = std::thread::Builder::new().name("lookup".to_owned()).spawn(move || {
-                let addresses = look_up(&name).ok();
-                // The receiver may have stopped waiting.
-                let _ = sender.send((name, addresses));
-            });
+        for first in 0..names.len().min(THREADS_MAX) {
+            let share: Vec<String> = names[first..].iter().step_by(THREADS_MAX).cloned().collect();
+            let sender = sender.clone();
+            // A lookup cannot be cancelled; the thread ends after it if the receiver has stopped waiting.
+            let started = std::thread::Builder::new()
+                .name("lookup".to_owned())
+                .spawn(move || share.iter().all(|name| sender.send((name.clone(), look_up(name).ok())).is_ok()));
             if started.is_err() {
                 break;
             }

@@ -1,12 +1,13 @@
 //! The `logging` section into the log's settings.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use evensong_core::map::Map;
 
-use super::check::check;
-use super::keys::FACILITIES;
+use super::check::{check, check_value};
+use super::keys::{kind, FACILITIES};
 use super::parse::{Entry, Section, Tree};
 use super::problem::{Place, Problem, Problems, Severity};
 use crate::log::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
@@ -22,6 +23,13 @@ pub fn build(root: &Section, ident: &str, problems: &mut Problems) -> LogConfig 
     let daemons = root.all("logging.logging_daemon").into_iter();
     let (own, others): (Vec<&Section>, Vec<&Section>) =
         daemons.partition(|section| text(section, "name") == "corosync");
+    let mut values = Problems::default();
+    for entry in own.iter().flat_map(|section| &section.entries) {
+        if let Some(kind) = kind("logging", &entry.key) {
+            check_value(&format!("logging.logging_daemon.{}", entry.key), entry, kind, &mut values);
+        }
+    }
+    problems.append_tolerated(values);
     let (subsystems, general): (Vec<&Section>, _) =
         own.into_iter().partition(|section| !text(section, "subsys").is_empty());
     for section in root.all("logging").into_iter().chain(general) {
@@ -41,7 +49,11 @@ pub fn build(root: &Section, ident: &str, problems: &mut Problems) -> LogConfig 
         subsystem(&mut config, section, problems);
     }
     for section in others {
-        problems.info(&section.at, &section.path, "ignored: it applies to another daemon");
+        if text(section, "name").is_empty() {
+            problems.flaw(&section.at, "logging.logging_daemon.name", "missing: name the daemon to configure");
+        } else {
+            problems.info(&section.at, &section.path, "ignored: it applies to another daemon");
+        }
     }
     config
 }
@@ -92,6 +104,9 @@ fn subsystem(config: &mut LogConfig, section: &Section, problems: &mut Problems)
         problems
             .info(&name.at, "logging.logger_subsys.subsys", format!("{} does not exist in this build", name.value))
             .hint(format!("valid subsystems: {}", names.join(", ")));
+    }
+    if let Some(entry) = section.get("to_logfile").filter(|_| target.to_logfile && target.logfile.is_none()) {
+        problems.warning(&entry.at, &section.key_path("to_logfile"), "logfile is not set, so no log file is written");
     }
     config.subsystems.insert(known, target);
 }
@@ -167,11 +182,13 @@ fn facility(word: &str) -> Option<u8> {
 pub fn check_files(root: &Section, config: &LogConfig, problems: &mut Problems) {
     let mut sections = root.all("logging");
     sections.extend(root.all("logging.logger_subsys"));
+    sections.extend(root.all("logging.logging_daemon"));
+    let targets = config.subsystems.values().chain([&config.general]).filter(|target| target.to_logfile);
+    let mut unchecked: BTreeSet<&PathBuf> = targets.filter_map(|target| target.logfile.as_ref()).collect();
     let entries = sections.into_iter().flat_map(|section| section.entries.iter().map(move |entry| (section, entry)));
     for (section, entry) in entries.filter(|(_, entry)| entry.key == "logfile" && !entry.value.is_empty()) {
         let path = logfile(&entry.value);
-        let wanted = |target: &Target| target.to_logfile && target.logfile.as_deref() == Some(path.as_path());
-        if !config.subsystems.values().chain([&config.general]).any(wanted) {
+        if !unchecked.remove(&path) {
             continue;
         }
         let dir = path.parent().unwrap_or(Path::new("/"));

@@ -1,16 +1,16 @@
 //! Configuration: from `corosync.conf` to checked settings, with every problem reported.
 //!
-//! `parse` makes a tree of the text, `keys` knows sections and keys, `check` compares the two
-//! (`spelling` guesses what was meant), `totem`, `ring`, `nodes`, `network`, `knet`, `crypto`, `logging`,
-//! `settings`, `quorum`, `resources` and `uidgid` look at one part each, `problem` is what they report. Nothing stops
-//! at the first error.
+//! `encoding` and `parse` turn the file into a tree, and `check` compares it with the table in `keys`. The other
+//! modules read and check one topic each, and report to `problem`. Nothing stops at the first error.
 //!
 //! Where the file is: `-c FILE`, else the environment's `COROSYNC_MAIN_CONFIG_FILE` (as in
 //! corosync 1.x and 2.x), else `/etc/corosync/corosync.conf`. A file that is named must
 //! exist; when none is named and the usual one is absent, built-in defaults run one node.
 
+mod addresses;
 mod check;
 mod crypto;
+mod encoding;
 mod host;
 mod interface;
 mod keys;
@@ -31,6 +31,7 @@ mod settings;
 mod spelling;
 mod totem;
 mod uidgid;
+mod votes;
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -158,22 +159,27 @@ impl Outcome {
 
 /// Reads and checks a source. `ident` is the program's name in the log.
 pub fn load(source: Source, ident: &str) -> Outcome {
-    load_for(source, ident, None)
+    load_for(source, ident, &Host::this(), None)
+}
+
+/// The same for `-t`, which also resolves every host name.
+pub fn verify(source: Source, ident: &str) -> Outcome {
+    load_for(source, ident, &Host::this().verifying(), None)
 }
 
 /// Reads a source again for a daemon that runs; `before` is what [`in_force`] says.
 pub fn reload(source: Source, before: &Keys) -> Outcome {
-    load_for(source, "", Some(before))
+    load_for(source, "", &Host::this(), Some(before))
 }
 
-fn load_for(source: Source, ident: &str, before: Option<&Keys>) -> Outcome {
+fn load_for(source: Source, ident: &str, host: &Host, before: Option<&Keys>) -> Outcome {
     let path = match &source {
         Source::BuiltIn => return built_in(ident),
         Source::File(path) => path.clone(),
     };
     let file: Arc<Path> = Arc::from(path.as_path());
     match read(&path) {
-        Ok(text) => load_text(&text, &file, ident, &Host::this(), before),
+        Ok(text) => load_text(&text, &file, ident, host, before),
         Err(error) => {
             let mut problems = Problems::default();
             problems.error(&Place { file, line: 0 }, "", error);
@@ -182,7 +188,7 @@ fn load_for(source: Source, ident: &str, before: Option<&Keys>) -> Outcome {
     }
 }
 
-/// Reads a file up to one byte beyond the limit, which the parser then reports.
+/// Reads a file up to one byte beyond the limit, which `encoding` then reports.
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let failed = |error| format!("cannot read the file: {error}");
     let file = std::fs::File::open(path).map_err(failed)?;
@@ -239,15 +245,25 @@ fn alone(node: NodeId) -> Keys {
 /// for one that runs.
 pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before: Option<&Keys>) -> Outcome {
     let mut problems = Problems::default();
-    let mut tree = parse::parse(text, file, &mut problems);
+    let Some(text) = encoding::normalize(text, &Place { file: file.clone(), line: 0 }, &mut problems) else {
+        return Outcome { config: None, problems: problems.into_sorted() };
+    };
+    let mut tree = parse::parse(&text, file, &mut problems);
     check::check(&tree, &mut problems);
     if let Some(before) = before {
         reload::keep_fixed(&mut tree.root, before, &mut problems);
     }
+    build(&tree, &text, ident, host, before, problems)
+}
+
+/// Turns the `tree` of `text` into settings and checks their meaning.
+fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Keys>, mut problems: Problems) -> Outcome {
+    let file = &tree.root.at.file;
     let root = &tree.root;
     let log = logging::build(root, ident, &mut problems);
     logging::check_files(root, &log, &mut problems);
     let system = settings::system(root);
+    settings::check_system(root, &system, &mut problems);
     resources::check(root, &mut problems);
     let own = settings::own(root);
     let limits = settings::limits(root, &mut problems);
@@ -261,7 +277,7 @@ pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before
     let mut keys = Keys::new();
     // In a file with a bracket too few, keys are not where they were meant to be.
     if tree.balanced {
-        local = membership(&tree, &mut nodes, &own, host, &mut problems);
+        local = membership(tree, &mut nodes, &own, host, &mut problems);
         let ids = ring_ids(&nodes, root);
         let at = local.and_then(|local| ids.iter().position(|id| *id == local));
         net = at.and_then(|at| network::read(root, &nodes, at, &ids, &mut problems));
@@ -318,13 +334,21 @@ fn membership(
 ) -> Option<NodeId> {
     let root = &tree.root;
     if root.entries.is_empty() && root.sections.is_empty() {
-        problems
-            .error(&root.at, "", "the file is empty")
-            .hint("see corosync.conf(5); without a file the daemon runs a single node");
+        if !problems.rejected() {
+            problems
+                .error(&root.at, "", "the file is empty or has only comments")
+                .hint("see corosync.conf(5); without a file the daemon runs a single node");
+        }
         return None;
     }
     if nodes.is_empty() && own.single_node {
+        let mut timers = Problems::default();
+        ring::check(root, 1, &mut timers);
+        problems.append_tolerated(timers);
         return Some(NodeId(own.node_id));
+    }
+    if let Some(entry) = root.last("evensong", "nodeid") {
+        problems.warning(&entry.at, "evensong.nodeid", "ignored: it applies only to single_node without a nodelist");
     }
     totem::check(root, nodes, problems);
     if nodes.is_empty() {
@@ -343,6 +367,7 @@ fn membership(
         network::derive_ids(nodes, clear, host, problems);
     }
     let local = nodes::check(nodes, host, problems)?;
+    addresses::check(root, nodes, local, host, problems);
     let node = &nodes[local];
     let id = node.ring_id(clear).map(NodeId);
     // Of one with an address that does not do it has been said.

@@ -23,14 +23,9 @@ pub fn derive_ids(nodes: &mut [Node], clear_high_bit: bool, host: &Host, problem
     for node in nodes {
         let Some((name, at)) = lacks(node) else { continue };
         let literal = name.parse().map(|address| vec![address]).ok();
-        let addresses = literal.as_ref().or_else(|| found.get(&name)).into_iter().flatten();
-        let v4 = |address: &IpAddr| match address {
-            IpAddr::V4(address) => Some(*address),
-            IpAddr::V6(_) => None,
-        };
-        match addresses.filter_map(v4).next() {
-            Some(address) => node.id = Some((id_of(address, clear_high_bit), at)),
-            None => {
+        match literal.as_ref().or_else(|| found.get(&name)).and_then(|addresses| IpVersion::V4.choose(addresses)) {
+            Some(IpAddr::V4(address)) => node.id = Some((id_of(address, clear_high_bit), at)),
+            _ => {
                 let text = format!("{} has no nodeid, and {name} has no IPv4 address to derive one from", node.label());
                 problems.error(&node.at, "nodelist.node.nodeid", text).hint("set nodeid");
             }
@@ -74,14 +69,7 @@ pub fn read(
         broadcast: interface("broadcast").is_some_and(|entry| entry.value == "yes"),
         // The original's udp hears everybody whatever is set; ours does unless told not to.
         block_unlisted: totem("block_unlisted_ips").map_or(transport != TransportKind::Udp, |value| value != "no"),
-        ip_version: match totem("ip_version") {
-            Some("ipv4") => IpVersion::V4,
-            Some("ipv6") => IpVersion::V6,
-            Some("ipv4-6") => IpVersion::V4First,
-            Some("ipv6-4") => IpVersion::V6First,
-            _ if transport == TransportKind::Udp => IpVersion::V4,
-            _ => IpVersion::V6First,
-        },
+        ip_version: ip_version(root),
         downcheck: Duration::from_millis(u64::from(ring::downcheck(root))),
         offload: root.last("evensong", "offload").is_none_or(|entry| entry.value != "no"),
         dscp: totem("ip_dscp").and_then(parse_dscp).unwrap_or(0),
@@ -91,6 +79,18 @@ pub fn read(
         multicast(root, &config, problems);
     }
     Some(config)
+}
+
+/// The address families for which names are resolved.
+pub fn ip_version(root: &Section) -> IpVersion {
+    match root.last("totem", "ip_version").map(|entry| entry.value.as_str()) {
+        Some("ipv4") => IpVersion::V4,
+        Some("ipv6") => IpVersion::V6,
+        Some("ipv4-6") => IpVersion::V4First,
+        Some("ipv6-4") => IpVersion::V6First,
+        _ if totem::transport(root) == TransportKind::Udp => IpVersion::V4,
+        _ => IpVersion::V6First,
+    }
 }
 
 /// The last value for link 0 of a key in the `interface` sections.

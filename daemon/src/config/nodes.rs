@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use super::check::{is_address, parse_int};
 use super::host::Host;
 use super::network::id_of;
-use super::parse::Section;
+use super::parse::{quoted, Section};
 use super::problem::{Place, Problems, Severity};
 use evensong_proto::ids::NODES_MAX;
 
@@ -21,6 +21,8 @@ pub struct Node {
     pub id: Option<(u32, Place)>,
     /// Whether something else stands in its place.
     pub id_is_wrong: bool,
+    /// The line of `nodeid: 0`, which counts as unset.
+    pub zero_id: Option<Place>,
     /// Its votes, if set.
     pub votes: Option<u32>,
     /// Its name, if set.
@@ -66,6 +68,7 @@ pub fn read(root: &Section, problems: &mut Problems) -> Vec<Node> {
                     at: section.at.clone(),
                     id: None,
                     id_is_wrong: false,
+                    zero_id: None,
                     votes: None,
                     name: None,
                     addresses: Default::default(),
@@ -77,6 +80,8 @@ pub fn read(root: &Section, problems: &mut Problems) -> Vec<Node> {
     if nodes.len() > NODES_MAX {
         let text = format!("lists {} nodes; a ring has at most {NODES_MAX}", nodes.len());
         problems.error(&nodes[NODES_MAX].at.clone(), "nodelist", text);
+        // Later checks compare all pairs of nodes.
+        nodes.truncate(NODES_MAX);
     }
     nodes
 }
@@ -89,7 +94,7 @@ fn fill(node: &mut Node, section: &Section) {
             ("nodeid", _) => {
                 let id = parse_int(&entry.value).and_then(|id| u32::try_from(id).ok());
                 node.id_is_wrong = id.is_none();
-                // 0 stands for none: it is made of the address.
+                node.zero_id = (id == Some(0)).then(|| entry.at.clone());
                 node.id = id.filter(|id| *id != 0).map(|id| (id, entry.at.clone()));
             }
             ("quorum_votes", _) => node.votes = entry.value.parse().ok(),
@@ -110,6 +115,7 @@ pub fn check(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usi
                 .error(&node.at, "nodelist.node", format!("{} has no address on any link", node.label()))
                 .hint("add ring0_addr");
         }
+        check_name(node, &nodes[..n], problems);
         if let Some((id, at)) = &node.id {
             let twin = nodes[..n].iter().find(|other| other.id.as_ref().is_some_and(|(other, _)| other == id));
             if let Some(twin) = twin {
@@ -120,6 +126,19 @@ pub fn check(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usi
     }
     links(nodes, problems);
     local(nodes, host, problems)
+}
+
+fn check_name(node: &Node, earlier: &[Node], problems: &mut Problems) {
+    let Some(name) = &node.name else { return };
+    let is_twin = |other: &&Node| other.name.as_ref().is_some_and(|other| other.eq_ignore_ascii_case(name));
+    if let Some(twin) = earlier.iter().find(is_twin) {
+        let text = format!("duplicate name {}: the node on line {} has it too", quoted(name), twin.at.line);
+        problems.flaw(&node.at, "nodelist.node.name", text).hint("each host finds its entry by name");
+    }
+    if name.contains([' ', '\t']) && !name.contains('#') {
+        let text = format!("{} contains white space, so it matches no host name", quoted(name));
+        problems.warning(&node.at, "nodelist.node.name", text);
+    }
 }
 
 fn links(nodes: &[Node], problems: &mut Problems) {
@@ -160,6 +179,11 @@ fn local(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usize> 
     let by_address =
         |node: &Node| texts(node).iter().any(|text| host.is_called(text) || text.parse().is_ok_and(|a| host.has(a)));
     let found = nodes.iter().position(whole_name).or_else(|| nodes.iter().position(same_name));
+    let mut matches = nodes.iter().filter(|node| found.is_none() && by_address(node));
+    if let Some((first, second)) = matches.next().zip(matches.next()).filter(|(a, b)| texts(a) != texts(b)) {
+        let text = format!("{} and {} both match this host; using the first", first.label(), second.label());
+        problems.warning(&second.at, "nodelist.node", text).hint(format!("name the local node {}", host.name()));
+    }
     let found = found.or_else(|| nodes.iter().position(by_address));
     if found.is_some() || nodes.is_empty() {
         return found;

@@ -1,15 +1,13 @@
 //! Text to tree: the syntax of `corosync.conf` as the reader of corosync 3.1.7 takes it.
 //!
-//! Line by line: blanks at both ends and one CR before the newline do not count; a line whose
-//! first other character is `#` is a comment; a line with `{` opens a section, else one with
-//! `:` is a key and its value, else one with `}` alone closes a section; anything else is
-//! wrong. So a `#` or quotes within a value belong to the value, and a `{` makes any line a
-//! section. A line holds [`LINE_MAX`] bytes at most. Unlike the original this reader goes on
-//! after an error, so that all are reported.
+//! Blanks at both ends of a line do not count, and a line that starts with `#` is a comment. A line with `{` opens
+//! a section, else one with `:` is a setting, else `}` closes a section. Quotes belong to the value. A comment may
+//! also end a line, unless that changes a file that corosync accepts. Parsing continues after an error.
 
 use std::path::Path;
 use std::sync::Arc;
 
+use super::keys::{kind, Kind};
 use super::problem::{Place, Problems};
 use super::secret;
 
@@ -114,6 +112,12 @@ impl Section {
         let sections = self.all(path);
         sections.into_iter().flat_map(|section| &section.entries).rfind(|entry| entry.key == key)
     }
+
+    /// The same for a full path such as `totem.token`.
+    pub fn find(&self, path: &str) -> Option<&Entry> {
+        let (section, key) = path.rsplit_once('.')?;
+        self.last(section, key)
+    }
 }
 
 fn join(path: &str, name: &str) -> String {
@@ -133,8 +137,20 @@ pub struct Tree {
     pub balanced: bool,
 }
 
-/// Parses a file's bytes. Never fails: what is wrong is in `problems`, the rest in the tree.
+/// Parses normalized text. Never fails: what is wrong is in `problems`, the rest in the tree.
 pub fn parse(text: &[u8], file: &Arc<Path>, problems: &mut Problems) -> Tree {
+    let earlier = problems.clone();
+    let (tree, comment) = read(text, file, false, problems);
+    let Some(at) = comment else { return tree };
+    *problems = earlier;
+    problems
+        .info(&at, "", "corosync cannot read a comment at the end of a line")
+        .hint("for corosync nodes, put each comment on a line of its own");
+    read(text, file, true, problems).0
+}
+
+/// One pass. Also returns the first trailing comment that corosync would refuse.
+fn read(text: &[u8], file: &Arc<Path>, cuts_text: bool, problems: &mut Problems) -> (Tree, Option<Place>) {
     let root = Section {
         path: String::new(),
         at: Place { file: file.clone(), line: 0 },
@@ -142,20 +158,24 @@ pub fn parse(text: &[u8], file: &Arc<Path>, problems: &mut Problems) -> Tree {
         sections: Vec::new(),
         indent: 0,
     };
-    let mut reader =
-        Reader { open: vec![root], problems, balanced: true, suspect: None, lone_word: None, after_secret: false };
-    if text.len() > FILE_MAX {
-        let at = reader.open[0].at.clone();
-        reader.problems.error(&at, "", format!("file has {} bytes; the limit is {FILE_MAX}", text.len()));
-        return reader.finish(0);
-    }
+    let mut reader = Reader {
+        open: vec![root],
+        problems,
+        balanced: true,
+        suspect: None,
+        lone_word: None,
+        after_secret: false,
+        cuts_text,
+        first_comment: None,
+    };
     let mut line = 0;
     for raw in text.split(|byte| *byte == b'\n') {
         line += 1;
         reader.take(raw, Place { file: file.clone(), line });
     }
+    let comment = reader.first_comment.take();
     // A newline at the end does not begin another line.
-    reader.finish(if text.ends_with(b"\n") { line - 1 } else { line })
+    (reader.finish(if text.ends_with(b"\n") { line - 1 } else { line }), comment)
 }
 
 /// A closing bracket that does not match its section's indentation.
@@ -176,10 +196,20 @@ struct Reader<'a> {
     lone_word: Option<(String, Place)>,
     /// Whether the previous line held the cluster key, which may have been wrapped.
     after_secret: bool,
+    /// Whether `#` starts a comment in free text too.
+    cuts_text: bool,
+    first_comment: Option<Place>,
 }
 
 impl Reader<'_> {
     fn take(&mut self, raw: &[u8], at: Place) {
+        if let comment @ ([] | [b'#', ..] | b"\x0c") = trim_bytes(raw) {
+            if comment.contains(&b'\r') {
+                self.problems.warning(&at, "", "mixed line ends: the text after the CR is part of the comment");
+            }
+            return;
+        }
+        let raw = self.without_comment(raw, &at);
         if raw.len() > LINE_MAX {
             self.problems.error(&at, "", format!("line has {} bytes; the limit is {LINE_MAX}", raw.len()));
             return;
@@ -188,9 +218,7 @@ impl Reader<'_> {
             self.problems.error(&at, "", "line contains a NUL byte");
             return;
         }
-        let raw = raw.strip_suffix(b"\r").unwrap_or(raw);
-        let trimmed = trim_bytes(raw);
-        if matches!(trimmed, [] | [b'#', ..]) || self.take_secret(trimmed, &at) {
+        if self.take_secret(trim_bytes(raw), &at) {
             return;
         }
         let text = String::from_utf8_lossy(raw);
@@ -211,7 +239,9 @@ impl Reader<'_> {
         if let Some((word, word_at)) = word {
             self.neither(&word, &word_at);
         }
-        if let Some((key, value)) = line.split_once(':') {
+        if line.starts_with(';') || line.starts_with("// ") || line.starts_with("/*") {
+            self.problems.error(&at, "", "comments start with \"#\"");
+        } else if let Some((key, value)) = line.split_once(':') {
             self.entry(blank_trim(key), blank_trim(value), at);
         } else if line.contains('}') {
             self.close_section(line, indent, &at);
@@ -220,6 +250,26 @@ impl Reader<'_> {
         } else {
             self.neither(line, &at);
         }
+    }
+
+    /// Cuts off a trailing comment. Corosync takes one after free text as part of the value. It stays so unless the
+    /// file has other trailing comments, because all nodes of a ring must read the same settings.
+    fn without_comment<'a>(&mut self, line: &'a [u8], at: &Place) -> &'a [u8] {
+        let Some(end) = line.windows(2).position(|pair| b" \t{}".contains(&pair[0]) && pair[1] == b'#') else {
+            return line;
+        };
+        let code = &line[..=end];
+        if let Some(colon) = code.iter().position(|byte| *byte == b':').filter(|_| !code.contains(&b'{')) {
+            let key = std::str::from_utf8(trim_bytes(&code[..colon])).unwrap_or_default();
+            match kind(&self.top().path, key) {
+                None | Some(Kind::Secret) => return line,
+                Some(Kind::Text | Kind::Word(_)) if !self.cuts_text => return line,
+                Some(Kind::Obsolete(_) | Kind::Dscp) => return code,
+                Some(_) => {}
+            }
+        }
+        self.first_comment.get_or_insert_with(|| at.clone());
+        code
     }
 
     /// Handles a line that may hold the cluster key without copying its value. False for any other line.
@@ -383,7 +433,6 @@ fn trim_bytes(mut bytes: &[u8]) -> &[u8] {
 /// The bytes of an entry's value in the `text` from which it was parsed.
 pub fn raw_value<'a>(text: &'a [u8], entry: &Entry) -> &'a [u8] {
     let line = text.split(|byte| *byte == b'\n').nth(entry.at.line as usize - 1).unwrap_or_default();
-    let line = line.strip_suffix(b"\r").unwrap_or(line);
     trim_bytes(line.splitn(2, |byte| *byte == b':').nth(1).unwrap_or_default())
 }
 

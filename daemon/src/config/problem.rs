@@ -1,5 +1,6 @@
 //! What is wrong with a configuration, collected rather than stopped at.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
@@ -31,7 +32,8 @@ pub enum Severity {
     Info,
     /// Most likely a mistake; the file is accepted.
     Warning,
-    /// A test rejects the file, a starting daemon goes on without the thing.
+    /// `-t` rejects the file, but the daemon starts and logs a warning. New checks use this, so that an upgrade
+    /// never stops a node from starting.
     Flaw,
     /// The file is rejected.
     Error,
@@ -125,10 +127,17 @@ impl Rejected {
     }
 }
 
+/// Most problems listed per severity; the rest are only counted.
+const LISTED_MAX: usize = 50;
+
 /// The problems found so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Problems {
     list: Vec<Problem>,
+    /// Listed and omitted problems.
+    counts: BTreeMap<Severity, usize>,
+    /// The last omitted problem, which takes the caller's hint.
+    omitted: Option<Problem>,
 }
 
 impl Problems {
@@ -136,8 +145,18 @@ impl Problems {
     pub fn add(&mut self, severity: Severity, at: Option<&Place>, key: &str, text: impl Into<String>) -> &mut Problem {
         let problem =
             Problem { severity, at: at.cloned(), key: key.to_owned(), text: text.into(), hint: String::new() };
+        let is_full = self.is_full(severity);
+        *self.counts.entry(severity).or_default() += 1;
+        if is_full {
+            return self.omitted.insert(problem);
+        }
         self.list.push(problem);
         self.list.last_mut().expect("one was pushed just now")
+    }
+
+    /// Whether further problems of this severity are only counted.
+    pub fn is_full(&self, severity: Severity) -> bool {
+        self.counts.get(&severity).is_some_and(|count| *count >= LISTED_MAX)
     }
 
     /// Adds an error.
@@ -170,14 +189,24 @@ impl Problems {
         self.worst() == Some(Severity::Error)
     }
 
-    /// Takes all from `other`.
-    pub fn append(&mut self, mut other: Problems) {
-        self.list.append(&mut other.list);
+    /// Takes all from `other`, whose errors then fail `-t` but do not prevent the start.
+    pub fn append_tolerated(&mut self, other: Problems) {
+        for Problem { severity, at, key, text, hint } in other.list {
+            self.add(severity.min(Severity::Flaw), at.as_ref(), &key, text).hint(hint);
+        }
+        for (severity, count) in other.counts {
+            *self.counts.entry(severity.min(Severity::Flaw)).or_default() += count.saturating_sub(LISTED_MAX);
+        }
     }
 
     /// All of them in the order of files and lines; those without a place come last.
     pub fn into_sorted(mut self) -> Vec<Problem> {
-        self.list.sort_by_key(|problem| problem.at.as_ref().map_or(u32::MAX, |at| at.line.wrapping_sub(1)));
+        let place = |at: &Place| (at.file.clone(), at.line.wrapping_sub(1));
+        self.list.sort_by_key(|problem| (problem.at.is_none(), problem.at.as_ref().map(place)));
+        if let Some((severity, _)) = self.counts.iter().rfind(|(_, count)| **count > LISTED_MAX) {
+            let text = format!("{} more problems are not shown", self.counts.values().sum::<usize>() - self.list.len());
+            self.list.push(Problem { severity: *severity, at: None, key: String::new(), text, hint: String::new() });
+        }
         self.list
     }
 }

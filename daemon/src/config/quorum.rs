@@ -51,7 +51,8 @@ fn device(root: &Section) -> Option<DeviceOptions> {
 pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &mut Problems) {
     let Some(section) = root.all("quorum").pop() else { return };
     if !options.votequorum {
-        if !section.entries.is_empty() || options.device.is_some() {
+        // An invalid provider has been reported.
+        if root.last("quorum", "provider").is_none() && (!section.entries.is_empty() || options.device.is_some()) {
             problems
                 .warning(&section.at, "quorum", "has no effect without a provider: every partition is quorate")
                 .hint(format!("add provider: {PROVIDER}"));
@@ -65,6 +66,7 @@ pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &m
             problems.error(at, &format!("quorum.{first}"), conflict.text());
         }
         Ok((_, remarks)) => {
+            super::votes::check(root, options, problems);
             for remark in remarks {
                 let at = place(root, remark.key()).unwrap_or(&section.at);
                 problems.add(Severity::Warning, Some(at), &format!("quorum.{}", remark.key()), remark.text());
@@ -75,9 +77,5 @@ pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &m
 
 /// The line of a key below `quorum`.
 fn place<'a>(root: &'a Section, key: &str) -> Option<&'a Place> {
-    let entry = match key.split_once('.') {
-        Some((section, key)) => root.last(&format!("quorum.{section}"), key),
-        None => root.last("quorum", key),
-    };
-    entry.map(|entry| &entry.at)
+    root.find(&format!("quorum.{key}")).map(|entry| &entry.at)
 }

@@ -8,7 +8,7 @@ use evensong_core::time::Span;
 
 use super::check::parse_int;
 use super::parse::{Entry, Section};
-use super::problem::Problems;
+use super::problem::{Problems, Severity};
 use super::totem::place;
 
 /// How often an interface that is down is looked at, and the delay that a network is allowed,
@@ -42,11 +42,66 @@ fn number(entry: &Entry) -> Option<u32> {
 pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
     let options = options(root);
     zeros(root, &TotemConfig::derive(&options, nodes), problems);
-    for fault in faults(&options, nodes) {
+    let faults = faults(&options, nodes);
+    if faults.is_empty() {
+        relations(root, &options, nodes, problems);
+    }
+    for fault in faults {
         let set = |key: &str| root.last("totem", key).filter(|entry| number(entry) != Some(0));
         let entry = set(fault.key).or_else(|| set("consensus")).or_else(|| set("token"));
         let at = entry.map_or_else(|| place(root), |entry| entry.at.clone());
         problems.error(&at, &format!("totem.{}", fault.key), fault.to_string());
+    }
+}
+
+/// Reports combinations that corosync accepts although they make the ring unstable or have no effect.
+fn relations(root: &Section, options: &TotemOptions, nodes: usize, problems: &mut Problems) {
+    use Severity::{Flaw, Info, Warning};
+    let derived = TotemConfig::derive(options, nodes);
+    let [token, retransmit, hold, consensus, send_join] =
+        [derived.token, derived.token_retransmit, derived.hold, derived.consensus, derived.send_join]
+            .map(|span| span.0 / 1_000_000);
+    // At the first of `keys` that is set.
+    let mut report = |severity, keys: &[&str], text: String| {
+        let set = |key: &&str| root.last("totem", key).filter(|entry| number(entry).is_some_and(|value| value != 0));
+        if let Some(entry) = keys.iter().find_map(set) {
+            problems.add(severity, Some(&entry.at), &format!("totem.{}", entry.key), text);
+        }
+    };
+    let timeout = format!("the token timeout of {token} ms");
+    if token * 6 / 5 > u64::from(u32::MAX) {
+        report(Flaw, &["token_coefficient", "token"], "the derived timeouts overflow 32 bits".to_owned());
+    }
+    if retransmit >= token {
+        report(Flaw, &["token_retransmit"], format!("{retransmit} ms is not below {timeout}, so it never applies"));
+    }
+    if hold >= token {
+        report(Flaw, &["hold"], format!("{hold} ms is not below {timeout}, so an idle ring loses its token"));
+    } else if hold >= retransmit {
+        let text = format!("{hold} ms is not below token_retransmit ({retransmit} ms), so an idle ring retransmits");
+        report(Warning, &["hold"], text);
+    }
+    if consensus <= token {
+        let text =
+            format!("{consensus} ms is not above {timeout}, which is safe only with two nodes; use {}", token * 6 / 5);
+        report(if matches!(nodes, 1 | 2) { Info } else { Warning }, &["consensus"], text);
+    }
+    if send_join >= consensus {
+        let text =
+            format!("{send_join} ms is not below the consensus timeout of {consensus} ms, so joins come too late");
+        report(Warning, &["send_join"], text);
+    }
+    if derived.max_messages > derived.window_size {
+        let text = format!("{} exceeds window_size ({}), which limits it", derived.max_messages, derived.window_size);
+        report(Warning, &["max_messages"], text);
+    }
+    if derived.fail_recv_const <= derived.miss_count_const {
+        let text = "fail_recv_const must exceed miss_count_const, or a node can fail before it requests a retransmit";
+        report(Warning, &["fail_recv_const", "miss_count_const"], text.to_owned());
+    }
+    if derived.heartbeat.is_none() {
+        let text = format!("heartbeats are disabled: that many intervals of {retransmit} ms would not beat {timeout}");
+        report(Warning, &["heartbeat_failures_allowed"], text);
     }
 }
 
@@ -62,6 +117,12 @@ fn zeros(root: &Section, derived: &TotemConfig, problems: &mut Problems) {
         ("max_network_delay", u64::from(NETWORK_DELAY)),
         ("merge", ms(derived.merge)),
         ("downcheck", u64::from(DOWNCHECK)),
+        ("token_retransmits_before_loss_const", 4),
+        ("fail_recv_const", derived.fail_recv_const.into()),
+        ("seqno_unchanged_const", derived.seqno_unchanged_const.into()),
+        ("miss_count_const", derived.miss_count_const.into()),
+        ("window_size", derived.window_size.into()),
+        ("max_messages", derived.max_messages.into()),
     ];
     for (key, default) in defaults {
         if let Some(entry) = root.last("totem", key).filter(|entry| number(entry) == Some(0)) {

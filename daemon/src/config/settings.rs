@@ -127,6 +127,29 @@ pub fn system(root: &Section) -> SystemConfig {
     }
 }
 
+/// Checks the values of `system` that the daemon cannot use as written.
+pub fn check_system(root: &Section, system: &SystemConfig, problems: &mut Problems) {
+    let is_out_of_range = |value: &str| value.parse::<i32>().is_ok_and(|nice| !(-20..=19).contains(&nice));
+    if let Some(entry) = root.last("system", "priority") {
+        if is_out_of_range(&entry.value) {
+            let text = format!("{} is out of range (-20 to 19); using {}", entry.value, system.priority.clamp(-20, 19));
+            problems.warning(&entry.at, "system.priority", text);
+        } else if system.round_robin {
+            problems.warning(&entry.at, "system.priority", "has no effect without sched_rr: no");
+        }
+    }
+    let Some(entry) = root.last("system", "state_dir").filter(|entry| !entry.value.is_empty()) else { return };
+    let dir = &system.state_dir;
+    if dir.is_relative() {
+        problems.warning(&entry.at, "system.state_dir", "a relative path depends on the working directory");
+    } else if let Some(file) = dir.ancestors().find(|path| path.exists()).filter(|path| !path.is_dir()) {
+        let text = format!("{} is not a directory, so no state can be stored", file.display());
+        problems.flaw(&entry.at, "system.state_dir", text);
+    } else if !dir.exists() {
+        problems.info(&entry.at, "system.state_dir", format!("{} does not exist and will be created", dir.display()));
+    }
+}
+
 /// Reads the keys of `evensong` about the node.
 pub fn own(root: &Section) -> Own {
     let defaults = Own::default();

@@ -1,7 +1,9 @@
 //! Every kind of mistake in a file: what is said about it, on which line, and whether the file
 //! is taken. The file is a good one with one mistake.
 
+mod forms;
 mod knet;
+mod meaning;
 
 use std::net::IpAddr;
 
@@ -95,7 +97,7 @@ fn keys_and_words() {
     rejected(&with("transport: udpu", "transport: \"udpu\""), &["4: error", "quotes"]);
     rejected(&with("to_syslog: no", "to_syslog: maybe"), &["15: error: logging.to_syslog", "yes, no"]);
     rejected(&with("to_syslog: no", "syslog_priority: loud"), &["15: error: logging.syslog_priority", "notice"]);
-    rejected(&with("127.0.0.1", "127.0.0.1 # me"), &["10: error", "comment must be on a line of its own"]);
+    accepted(&with("127.0.0.1", "127.0.0.1 # me"), &["10: info", "comment on a line of its own"]);
     rejected(&with("nodeid: 1", "nodeid: \u{a0}1"), &["9: error", "\\xc2\\xa0"]);
     accepted(&with("cluster_name: lab", "cluster_name:"), &["3: warning: totem.cluster_name", "empty"]);
     rejected(&load_here(""), &["the file is empty"]);

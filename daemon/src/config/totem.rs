@@ -2,8 +2,11 @@
 //!
 //! What is refused is what corosync 3.1.7 refuses (`corosync.conf(5)`).
 
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
 use super::check::parse_int;
-use super::interface::PORT;
+use super::interface::{link_number, PORT};
 use super::nodes::{Node, LINKS_MAX};
 use super::parse::Section;
 use super::problem::{Place, Problems, Severity};
@@ -26,8 +29,16 @@ pub fn transport(root: &Section) -> TransportKind {
 pub fn check(root: &Section, nodes: &[Node], problems: &mut Problems) {
     version(root, problems);
     ring::check(root, nodes.len(), problems);
-    interfaces(root, nodes, problems);
-    node_ids(root, nodes, problems);
+    // The rules of the default transport would only add false causes to an invalid one.
+    if root
+        .last("totem", "transport")
+        .is_none_or(|entry| entry.value == "knet" || transport(root) != TransportKind::Knet)
+    {
+        interfaces(root, nodes, problems);
+        links(root, nodes, problems);
+        node_ids(root, nodes, problems);
+        other_transports(root, problems);
+    }
     for entry in root.all("totem").into_iter().flat_map(|section| &section.entries) {
         let why = match entry.key.as_str() {
             "nodeid" => "the node id is set in nodelist { node { } }",
@@ -48,7 +59,7 @@ fn version(root: &Section, problems: &mut Problems) {
         None => {
             problems.error(&place(root), "totem.version", "missing; it must be 2");
         }
-        Some(entry) if parse_int(&entry.value) != Some(2) => {
+        Some(entry) if entry.value.parse::<u32>().is_ok_and(|version| version != 2) => {
             problems.error(&entry.at, "totem.version", format!("is {}; only version 2 is supported", entry.value));
         }
         Some(_) => {}
@@ -75,6 +86,10 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
             let text = format!("{ttl} can be set for the udp transport only");
             problems.error(&entry.at, "totem.interface.ttl", text);
         }
+        if let Some((_, entry)) = number("ttl").filter(|(ttl, _)| *ttl == 0 && transport == TransportKind::Udp) {
+            let severity = if nodes.len() == 1 { Severity::Info } else { Severity::Flaw };
+            problems.add(severity, Some(&entry.at), "totem.interface.ttl", "with 0, multicasts do not leave this host");
+        }
         let priority = number("knet_link_priority");
         if let Some((_, entry)) = priority.filter(|(number, _)| *number > 1 && transport != TransportKind::Knet) {
             let text = "can be set for the knet transport only";
@@ -84,6 +99,9 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
             if entry.value.parse::<std::net::IpAddr>().is_ok_and(|address| !address.is_multicast()) {
                 let text = format!("{} is not a multicast address", entry.value);
                 problems.error(&entry.at, "totem.interface.mcastaddr", text);
+            } else if entry.value.parse::<Ipv4Addr>().is_ok_and(|group| group.octets().starts_with(&[224, 0, 0])) {
+                let text = "224.0.0.0/24 is reserved for network control traffic";
+                problems.warning(&entry.at, "totem.interface.mcastaddr", text).hint("use a group in 239.0.0.0/8");
             }
         }
         if let Some(entry) = last("bindnetaddr").filter(|_| !nodes.is_empty()) {
@@ -100,6 +118,39 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
     }
 }
 
+/// Each `interface` section must configure a link of its own that the nodes have.
+fn links(root: &Section, nodes: &[Node], problems: &mut Problems) {
+    let exists: [bool; LINKS_MAX] = std::array::from_fn(|link| nodes.iter().any(|node| node.addresses[link].is_some()));
+    let mut seen = BTreeMap::new();
+    for section in root.all("totem").into_iter().flat_map(|totem| totem.all("totem.interface")) {
+        let link = link_number(section);
+        if let Some(line) = seen.insert(link, section.at.line) {
+            let text = format!("link {link} is already configured on line {line}; the last value of each key applies");
+            problems.warning(&section.at, "totem.interface", text).hint("give each section its own linknumber");
+        } else if exists.contains(&true) && usize::try_from(link).is_ok_and(|link| exists.get(link) == Some(&false)) {
+            let at = section.get("linknumber").map_or(&section.at, |entry| &entry.at);
+            let text = format!("link {link} does not exist: no node has ring{link}_addr");
+            problems.flaw(at, "totem.interface.linknumber", text);
+        }
+    }
+}
+
+/// Warns about settings that the selected transport does not use.
+fn other_transports(root: &Section, problems: &mut Problems) {
+    let transport = transport(root);
+    for section in root.all("totem").into_iter().chain(root.all("totem.interface")) {
+        for entry in &section.entries {
+            let owner = match entry.key.as_str() {
+                "mcastaddr" | "broadcast" if transport != TransportKind::Udp => "udp",
+                key if transport != TransportKind::Knet && (key.starts_with("knet_") || key == "link_mode") => "knet",
+                _ => continue,
+            };
+            let text = format!("ignored: it applies only to the {owner} transport");
+            problems.warning(&entry.at, &section.key_path(&entry.key), text);
+        }
+    }
+}
+
 fn node_ids(root: &Section, nodes: &[Node], problems: &mut Problems) {
     let knet = transport(root) == TransportKind::Knet;
     for node in nodes {
@@ -109,6 +160,13 @@ fn node_ids(root: &Section, nodes: &[Node], problems: &mut Problems) {
                 problems.error(at, "nodelist.node.nodeid", text);
             }
             None if node.id_is_wrong => {}
+            None if node.zero_id.is_some() => {
+                let (severity, text) = match knet {
+                    true => (Severity::Error, "0 is reserved; ids start at 1"),
+                    false => (Severity::Flaw, "0 is reserved; the id is derived from ring0_addr instead"),
+                };
+                problems.add(severity, node.zero_id.as_ref(), "nodelist.node.nodeid", text);
+            }
             None if knet => {
                 problems.error(&node.at, "nodelist.node.nodeid", format!("missing for {}", node.label()));
             }

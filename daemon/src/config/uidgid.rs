@@ -34,9 +34,20 @@ pub fn sections(root: &Section, problems: &mut Problems) -> Access {
 /// Adds what the directory beside `config` grants.
 pub fn directory(config: &Path, access: &mut Access, problems: &mut Problems) {
     let dir = config.parent().unwrap_or(Path::new(".")).join("uidgid.d");
-    let Ok(list) = std::fs::read_dir(&dir) else { return };
+    let whole = Place { file: Arc::from(dir.as_path()), line: 0 };
+    let list = match std::fs::read_dir(&dir) {
+        Ok(list) => list,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return,
+        Err(error) => {
+            problems.warning(&whole, "", format!("cannot read the directory: {error}"));
+            return;
+        }
+    };
     let mut files: Vec<_> = list.flatten().map(|file| file.path()).filter(|path| path.is_file()).collect();
     files.sort();
+    if files.len() > FILES_MAX {
+        problems.flaw(&whole, "", format!("has {} files; only the first {FILES_MAX} are read", files.len()));
+    }
     for path in files.iter().take(FILES_MAX) {
         let place = Place { file: Arc::from(path.as_path()), line: 0 };
         if is_stray(path) {
@@ -46,16 +57,12 @@ pub fn directory(config: &Path, access: &mut Access, problems: &mut Problems) {
         let mut own = Problems::default();
         let granted = file(path, &place, &mut own);
         if own.rejected() {
-            for mut problem in own.into_sorted() {
-                problem.severity = Severity::Warning;
-                problem.hint("the whole file is ignored");
-                problems.add(problem.severity, problem.at.as_ref(), &problem.key, problem.text).hint(problem.hint);
-            }
+            problems.warning(&place, "", "the whole file is ignored because of its errors");
         } else {
-            problems.append(own);
             access.users.extend(granted.users);
             access.groups.extend(granted.groups);
         }
+        problems.append_tolerated(own);
     }
 }
 
@@ -75,6 +82,7 @@ fn file(path: &Path, place: &Place, problems: &mut Problems) -> Access {
             return access;
         }
     };
+    let Some(text) = super::encoding::normalize(&text, place, problems) else { return access };
     let tree = parse::parse(&text, &place.file, problems);
     for entry in &tree.root.entries {
         problems.error(&entry.at, &entry.key, "key outside of a uidgid section");
@@ -87,43 +95,42 @@ fn file(path: &Path, place: &Place, problems: &mut Problems) -> Access {
         for inner in &section.sections {
             problems.error(&inner.at, &inner.path, "subsections are not allowed here");
         }
+        if section.entries.is_empty() {
+            problems.warning(&section.at, "uidgid", "grants nothing: it has no uid or gid");
+        }
         for entry in &section.entries {
+            if !matches!(entry.key.as_str(), "uid" | "gid") {
+                problems.error(&entry.at, &section.key_path(&entry.key), "only uid and gid are allowed here");
+            } else if entry.value.is_empty() {
+                problems.flaw(&entry.at, &section.key_path(&entry.key), "the name or numeric id is missing");
+            }
             grant(&mut access, entry, problems);
         }
     }
     access
 }
 
+/// Adds a user or group. Other keys and empty values have been reported.
 fn grant(access: &mut Access, entry: &Entry, problems: &mut Problems) {
     let value = entry.value.as_str();
+    // Each lookup can be a query to a directory server.
+    if value.is_empty() || problems.is_full(Severity::Error) {
+        return;
+    }
     let number = value.parse::<u32>().ok();
-    match entry.key.as_str() {
-        "uid" => match number.or_else(|| User::from_name(value).ok().flatten().map(|user| user.uid.as_raw())) {
-            Some(id) => {
-                access.users.insert(id);
-            }
-            None => unknown("uid", "user", entry, problems),
-        },
-        "gid" => match number.or_else(|| Group::from_name(value).ok().flatten().map(|group| group.gid.as_raw())) {
-            Some(id) => {
-                access.groups.insert(id);
-            }
-            None => unknown("gid", "group", entry, problems),
-        },
-        // In the main file the key check has said so.
-        other => {
-            if entry.at.file.parent().is_some_and(|dir| dir.ends_with("uidgid.d")) {
-                problems.error(&entry.at, &format!("uidgid.{other}"), "only uid and gid are allowed here");
-            }
-        }
-    }
-}
-
-fn unknown(key: &str, what: &str, entry: &Entry, problems: &mut Problems) {
-    if !entry.value.is_empty() {
-        let text = format!("unknown {what} {}", quoted(&entry.value));
-        problems
-            .error(&entry.at, &format!("uidgid.{key}"), text)
-            .hint("expected a name or a numeric id up to 4294967295");
-    }
+    let (ids, what, id) = match entry.key.as_str() {
+        "uid" => (&mut access.users, "user", number.or_else(|| Some(User::from_name(value).ok()??.uid.as_raw()))),
+        "gid" => (&mut access.groups, "group", number.or_else(|| Some(Group::from_name(value).ok()??.gid.as_raw()))),
+        _ => return,
+    };
+    ids.extend(id);
+    let (severity, text) = match id {
+        Some(u32::MAX) => (Severity::Flaw, format!("{value} is reserved: no {what} can have it")),
+        Some(_) => return,
+        None if value.parse::<i128>().is_ok() => (Severity::Error, format!("{value} is out of range")),
+        None => (Severity::Error, format!("unknown {what} {}", quoted(value))),
+    };
+    problems
+        .add(severity, Some(&entry.at), &format!("uidgid.{}", entry.key), text)
+        .hint("expected a name or a numeric id up to 4294967294");
 }

@@ -36,16 +36,15 @@ pub enum IpVersion {
 }
 
 impl IpVersion {
-    /// The address that counts of those that a name has.
+    /// The address to use among those of a name. Loopback and link-local addresses are the last resort, because
+    /// a host often resolves its own name to one while its peers do not.
     pub fn choose(self, addresses: &[IpAddr]) -> Option<IpAddr> {
-        let v4 = || addresses.iter().find(|address| address.is_ipv4()).copied();
-        let v6 = || addresses.iter().find(|address| address.is_ipv6()).copied();
-        match self {
-            IpVersion::V4 => v4(),
-            IpVersion::V6 => v6(),
-            IpVersion::V4First => v4().or_else(v6),
-            IpVersion::V6First => v6().or_else(v4),
-        }
+        let is_second_choice =
+            |address: &IpAddr| address.is_ipv4() != matches!(self, IpVersion::V4 | IpVersion::V4First);
+        let is_link_local = |address: &IpAddr| matches!(address, IpAddr::V6(v6) if v6.is_unicast_link_local());
+        let takes_both = matches!(self, IpVersion::V4First | IpVersion::V6First);
+        let allowed = addresses.iter().copied().filter(|address| takes_both || !is_second_choice(address));
+        allowed.min_by_key(|address| (address.is_loopback(), is_link_local(address), is_second_choice(address)))
     }
 }
 
@@ -189,7 +188,7 @@ mod tests {
 
     #[test]
     fn the_version_chooses() {
-        let both = [IpAddr::from([10, 0, 0, 1]), IpAddr::V6(Ipv6Addr::LOCALHOST)];
+        let both = [IpAddr::from([10, 0, 0, 1]), IpAddr::from([0xfd00, 0, 0, 0, 0, 0, 0, 1])];
         assert_eq!(IpVersion::V6First.choose(&both), Some(both[1]));
         assert_eq!(IpVersion::V4First.choose(&both), Some(both[0]));
         assert_eq!(IpVersion::V6.choose(&both[..1]), None);

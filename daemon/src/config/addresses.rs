@@ -1,0 +1,125 @@
+//! Checks that the addresses of the nodelist are unique, resolvable and reachable by the other nodes.
+//!
+//! Only `-t` resolves all names. A running daemon leaves that to the transport, so that a slow resolver delays
+//! neither the start nor a reload.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
+
+use super::check::is_address;
+use super::host::Host;
+use super::network;
+use super::nodes::Node;
+use super::parse::Section;
+use super::problem::{Place, Problem, Problems};
+
+/// One `ringN_addr`.
+struct Endpoint<'a> {
+    node: &'a Node,
+    link: usize,
+    host: &'a str,
+    at: &'a Place,
+    /// The address that the transport would use, if known.
+    address: Option<IpAddr>,
+}
+
+impl Endpoint<'_> {
+    fn key(&self) -> String {
+        format!("nodelist.node.ring{}_addr", self.link)
+    }
+
+    fn is_name(&self) -> bool {
+        self.host.parse::<IpAddr>().is_err()
+    }
+
+    fn label(&self) -> String {
+        let resolved = self.address.filter(|_| self.is_name());
+        resolved.map_or_else(|| self.host.to_owned(), |address| format!("{} ({address})", self.host))
+    }
+
+    fn flaw<'a>(&self, problems: &'a mut Problems, text: &str) -> &'a mut Problem {
+        problems.flaw(self.at, &self.key(), format!("{} {text}", self.label()))
+    }
+}
+
+/// Checks all addresses as seen from the node at index `local`.
+pub fn check(root: &Section, nodes: &[Node], local: usize, host: &Host, problems: &mut Problems) {
+    let mut endpoints = Vec::new();
+    for node in nodes {
+        for (link, address) in node.addresses.iter().enumerate() {
+            if let Some((host, at)) = address.as_ref().filter(|(host, _)| is_address(host)) {
+                endpoints.push(Endpoint { node, link, host, at, address: host.parse().ok() });
+            }
+        }
+    }
+    if host.is_verifying() {
+        resolve(root, &mut endpoints, host, problems);
+        let is_absent = |address: IpAddr| !address.is_loopback() && !host.has(address);
+        for own in endpoints.iter().filter(|own| own.node.at == nodes[local].at && own.address.is_some_and(is_absent)) {
+            let text = format!("{} is this host, but no interface has the address {}", own.node.label(), own.label());
+            problems.warning(own.at, &own.key(), text).hint(format!("this host has {}", host.address_list()));
+        }
+    }
+    check_unique(&endpoints, problems);
+    let version = root.last("totem", "ip_version").map(|_| network::ip_version(root));
+    for endpoint in &endpoints {
+        let Some(address) = endpoint.address else { continue };
+        if version.is_some_and(|version| version.choose(&[address]).is_none()) {
+            endpoint.flaw(problems, "is not in the address family that totem.ip_version selects");
+        }
+        check_reachable(endpoint, address, &endpoints, problems);
+    }
+}
+
+fn resolve(root: &Section, endpoints: &mut [Endpoint<'_>], host: &Host, problems: &mut Problems) {
+    let names = endpoints.iter().filter(|endpoint| endpoint.is_name()).map(|endpoint| endpoint.host.to_owned());
+    let found = host.resolve_needed(&Vec::from_iter(names.collect::<BTreeSet<_>>()), |_| false);
+    let version = network::ip_version(root);
+    for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.is_name()) {
+        let Some(addresses) = found.get(endpoint.host) else {
+            endpoint.flaw(problems, "cannot be resolved").hint("add it to /etc/hosts or DNS, or use an IP address");
+            continue;
+        };
+        endpoint.address = version.choose(addresses);
+        if endpoint.address.is_none() {
+            endpoint.flaw(problems, "has no address in the family that totem.ip_version selects");
+        }
+    }
+}
+
+fn check_unique(endpoints: &[Endpoint<'_>], problems: &mut Problems) {
+    let mut seen = BTreeMap::new();
+    for endpoint in endpoints {
+        let identity =
+            endpoint.address.map(|address| address.to_canonical()).ok_or_else(|| endpoint.host.to_lowercase());
+        let first = *seen.entry(identity).or_insert(endpoint);
+        if first.node.at != endpoint.node.at {
+            let (this, other) = (endpoint.node.label(), first.node.label());
+            endpoint.flaw(problems, &format!("is the address of both {this} and {other} (line {})", first.at.line));
+        } else if first.link != endpoint.link {
+            let text = format!("{} is also used for link {}, so it adds no redundancy", endpoint.label(), first.link);
+            problems.warning(endpoint.at, &endpoint.key(), text);
+        }
+    }
+}
+
+fn check_reachable(endpoint: &Endpoint<'_>, address: IpAddr, all: &[Endpoint<'_>], problems: &mut Problems) {
+    let on_link =
+        || all.iter().filter(|other| other.link == endpoint.link).filter_map(|other| Some((other, other.address?)));
+    if address.is_unspecified() || address.is_multicast() || address == Ipv4Addr::BROADCAST {
+        endpoint.flaw(problems, "is not a unicast address").hint("use the address of one of the node's interfaces");
+    } else if let Some((first, _)) = on_link().next().filter(|(_, first)| first.is_ipv4() != address.is_ipv4()) {
+        // Between two literal addresses this is an error, which `nodes` reports.
+        if first.is_name() || endpoint.is_name() {
+            let text = format!("and {} mix IPv4 and IPv6 on one link", first.label());
+            endpoint.flaw(problems, &text).hint("set totem.ip_version");
+        }
+    } else if address.is_loopback()
+        && on_link().any(|(_, other)| other.is_ipv4() == address.is_ipv4() && !other.is_loopback())
+    {
+        let problem = endpoint.flaw(problems, "is a loopback address, which other hosts cannot reach");
+        if endpoint.is_name() {
+            problem.hint("give the name its network address in /etc/hosts");
+        }
+    }
+}

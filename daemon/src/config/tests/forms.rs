@@ -1,0 +1,68 @@
+//! Encodings, line ends and comments.
+
+use super::*;
+
+fn load_bytes(bytes: &[u8]) -> Outcome {
+    load_text(bytes, &Arc::from(Path::new("/nowhere/t.conf")), "test", &Host::imagined("a", &[]), None)
+}
+
+fn saved_forms(text: &str) -> Vec<Vec<u8>> {
+    let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    vec![
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect(),
+        marked.chars().flat_map(|c| u32::from(c).to_be_bytes()).collect(),
+        (marked + "\x1a").into(),
+        text.replace('\n', "\r").into(),
+        text.replace('\n', " \r\r\n").into(),
+        text.replace("logging", "\u{feff}logging").trim_end().into(),
+        text.replace('{', "{ # a: {").replace('}', "}# b: }").replace("1\n", "1\t# {c}\n").into(),
+        text.replace('\n', " # note\n").into(),
+        [text.as_bytes(), b"# caf\xe9", &[b'-'; 2000]].concat(),
+    ]
+}
+
+#[test]
+fn every_saved_form_reads_like_the_clean_file() {
+    let text = format!("# cluster\n{}", two().replace("lab", "l\u{e4}b"));
+    let clean = load_here(&text).for_start().expect("a valid file");
+    for form in saved_forms(&text) {
+        let config = load_bytes(&form).for_start().expect("a valid file");
+        assert_eq!((&config.keys, &config.net), (&clean.keys, &clean.net));
+        assert!(load_bytes(&form).for_test(true).1, "{:?}", config.notes);
+    }
+    for form in saved_forms(&text.replace("nodeid: 2", "nodeid: x")) {
+        rejected(&load_bytes(&form), &["15: error: nodelist.node.nodeid"]);
+    }
+}
+
+/// The multicast address is derived from the name, so every node must read the same one.
+#[test]
+fn a_hash_sign_stays_where_corosync_accepts_it() {
+    let outcome = with("lab", "lab #2");
+    accepted(&outcome, &["3: warning", "part of the value"]);
+    assert_eq!(outcome.for_start().expect("a valid file").node.cluster_name, "lab #2");
+}
+
+#[test]
+fn an_error_is_not_hidden_by_many_warnings() {
+    let unknown: String = (0..500).map(|index| format!("k{index}: 1\n")).collect();
+    let outcome = with("    nodeid: 1", &(unknown + "nodeid: x"));
+    rejected(&outcome, &["509: error"]);
+    has(&outcome, &["warning: 450 more problems"]);
+    assert_eq!(outcome.problems.len(), 52);
+}
+
+proptest::proptest! {
+    #[test]
+    fn damaged_files_either_start_or_have_an_error(form in 0..12_usize, edits: [(usize, u8); 3]) {
+        let mut bytes = saved_forms(&two()).swap_remove(form);
+        let len = bytes.len();
+        edits.into_iter().for_each(|(at, byte)| bytes[at % len] = byte);
+        if let Err(Rejected(errors)) = load_bytes(&bytes).for_start() {
+            assert!(!errors.is_empty());
+        }
+    }
+}
