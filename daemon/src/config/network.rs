@@ -67,8 +67,7 @@ pub fn read(
         cluster_name: totem("cluster_name").unwrap_or_default().to_owned(),
         ttl: number("ttl").and_then(|ttl| u8::try_from(ttl).ok()).unwrap_or(1),
         broadcast: interface("broadcast").is_some_and(|entry| entry.value == "yes"),
-        // The original's udp hears everybody whatever is set; ours does unless told not to.
-        block_unlisted: totem("block_unlisted_ips").map_or(transport != TransportKind::Udp, |value| value != "no"),
+        block_unlisted: totem("block_unlisted_ips") != Some("no"),
         ip_version: ip_version(root),
         downcheck: Duration::from_millis(u64::from(ring::downcheck(root))),
         offload: root.last("evensong", "offload").is_none_or(|entry| entry.value != "no"),

@@ -197,7 +197,7 @@ fn multicast_needs_its_group() {
     let interface = |inner: &str| format!("interface {{\n        {inner}\n    }}");
     let net = udp("").for_start().expect("the group follows").net.expect("there is a peer");
     assert_eq!(net.group(IpAddr::from([127, 0, 0, 1])), Some(IpAddr::from([239, 192, 2, 214])));
-    assert!(!net.block_unlisted && net.ttl == 1);
+    assert!(net.block_unlisted && net.ttl == 1);
     let broadcast = udp(&interface("broadcast: yes")).for_start().expect("it is good").net.expect("there is a peer");
     assert_eq!(broadcast.group(IpAddr::from([127, 0, 0, 1])), Some(IpAddr::from([255, 255, 255, 255])));
     let both = udp(&interface("broadcast: yes\n        mcastaddr: 226.94.1.1"));

@@ -9,7 +9,9 @@ use evensong_proto::ids::NodeId;
 
 use crate::net::Event;
 
-/// Shortest interval between log messages about unlisted senders.
+/// Rejected senders that are remembered.
+const REJECTED_MAX: usize = 32;
+/// Shortest interval between log messages about further ones.
 const UNLISTED_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Pending events, and what has been reported already.
@@ -19,6 +21,7 @@ pub struct Reports {
     fault: Option<String>,
     protocols: BTreeMap<NodeId, &'static str>,
     protocols_logged: BTreeSet<(NodeId, &'static str)>,
+    rejected: BTreeSet<(IpAddr, Option<NodeId>)>,
     unlisted_logged: Option<Instant>,
 }
 
@@ -75,13 +78,36 @@ impl Reports {
         }
     }
 
-    /// Reports packets dropped because of their source address, at a limited rate.
+    /// Reports packets dropped because of their source address.
     pub fn unlisted(&mut self, from: IpAddr, total: u64, now: Instant) {
-        if self.unlisted_logged.is_none_or(|at| now.duration_since(at) >= UNLISTED_INTERVAL) {
-            self.unlisted_logged = Some(now);
+        if self.is_new_rejection(from, None, now) {
             let text = format!("Packet rejected from {from}: address not in the nodelist ({total} rejected so far)");
             self.log(LogLevel::Warning, text);
         }
+    }
+
+    /// Reports packets dropped because their node id does not belong to their source address.
+    pub fn wrong_id(&mut self, from: IpAddr, node: NodeId, now: Instant) {
+        if self.is_new_rejection(from, Some(node), now) {
+            let text = format!(
+                "Packet rejected from {from}: the nodelist does not give that address to node {}. \
+                 All nodes need the same nodelist",
+                node.0
+            );
+            self.log(LogLevel::Warning, text);
+        }
+    }
+
+    /// The first senders are logged once each, and any further ones at a limited rate.
+    fn is_new_rejection(&mut self, from: IpAddr, node: Option<NodeId>, now: Instant) -> bool {
+        if self.rejected.len() < REJECTED_MAX || self.rejected.contains(&(from, node)) {
+            return self.rejected.insert((from, node));
+        }
+        let due = self.unlisted_logged.is_none_or(|at| now.duration_since(at) >= UNLISTED_INTERVAL);
+        if due {
+            self.unlisted_logged = Some(now);
+        }
+        due
     }
 }
 
@@ -99,8 +125,14 @@ mod tests {
     }
 
     #[test]
-    fn unlisted_senders_are_logged_once_a_minute() {
+    fn unlisted_senders_are_logged_once_and_a_crowd_once_a_minute() {
         let (mut reports, start) = (Reports::default(), Instant::now());
+        for host in 0..REJECTED_MAX as u8 {
+            for (seconds, logged) in [(0, true), (600, false)] {
+                reports.unlisted(IpAddr::from([127, 0, 1, host]), 1, start + Duration::from_secs(seconds));
+                assert_eq!(reports.pop().is_some(), logged);
+            }
+        }
         for (seconds, logged) in [(0, true), (59, false), (60, true), (61, false)] {
             reports.unlisted(IpAddr::from([127, 0, 0, 9]), 1, start + Duration::from_secs(seconds));
             assert_eq!(reports.pop().is_some(), logged, "after {seconds} s");

@@ -1,5 +1,6 @@
 //! The udp (multicast) and udpu (unicast) transports: one link, one frame per datagram.
 
+mod identity;
 mod ports;
 #[cfg(test)]
 pub(super) mod tests;
@@ -18,6 +19,7 @@ use evensong_proto::Value;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
+use self::identity::Identities;
 use self::ports::Ports;
 use crate::net::buffers::Buffers;
 use crate::net::interface::{self, Watch};
@@ -49,6 +51,7 @@ pub struct Udp {
     node: NodeId,
     config: NetConfig,
     peers: Peers,
+    identities: Identities,
     ports: Option<Ports>,
     /// The interface that `ports` are bound on.
     index: u32,
@@ -99,6 +102,7 @@ impl Udp {
             node,
             config,
             peers,
+            identities: Identities::default(),
             ports: None,
             index: 0,
             epoll,
@@ -335,6 +339,7 @@ impl Transport for Udp {
             self.names = Some(thread);
         }
         (self.peers, self.config) = (peers, config);
+        self.identities = Identities::default();
         if let Some(ports) = &mut self.ports {
             self.peers.aim(self.config.port, self.index);
             ports.retain(|node| self.peers.list().iter().any(|peer| peer.node == node));
@@ -345,7 +350,7 @@ impl Transport for Udp {
 
     fn apply_map(&mut self, map: &Map) {
         let listed = map.get("totem.block_unlisted_ips").and_then(Value::as_text);
-        self.config.block_unlisted = listed.map_or(self.config.transport == TransportKind::Udpu, |word| word != "no");
+        self.config.block_unlisted = listed != Some("no");
         let downcheck = map.get("runtime.config.totem.downcheck").and_then(Value::as_u64);
         self.config.downcheck = downcheck.map_or(self.config.downcheck, Duration::from_millis);
     }
@@ -387,6 +392,9 @@ impl Transport for Udp {
         if let Some(from) = self.stranger.take() {
             self.reports.unlisted(from, self.stats.unlisted, now);
         }
+        if let Some((from, node)) = self.identities.rejected.take() {
+            self.reports.wrong_id(from, node, now);
+        }
         if let Some((from, protocol)) = self.foreign.take() {
             if let Some(peer) = self.peers.list().iter().find(|peer| peer.address == Some(from)) {
                 self.reports.foreign(peer.node, from, protocol);
@@ -395,7 +403,8 @@ impl Transport for Udp {
     }
 
     fn receive(&mut self, frames: &mut Vec<Run>) -> bool {
-        let Udp { ports: Some(ports), buffers, stats, peers, config, held, stranger, foreign, .. } = self else {
+        let Udp { ports: Some(ports), buffers, stats, peers, config, held, stranger, foreign, identities, .. } = self
+        else {
             return false;
         };
         let own = peers.own();
@@ -415,7 +424,9 @@ impl Transport for Udp {
             if let Some(protocol) = foreign::foreign(run.frame(0)) {
                 *foreign = Some((from, protocol));
             }
-            list.push(run);
+            if identities.admit(from, run.frame(0), peers) {
+                list.push(run);
+            }
         };
         match ports {
             Ports::Udpu { main, .. } => main.receive(buffers, stats, accept, |from, run| keep(frames, from, run)),
