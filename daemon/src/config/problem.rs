@@ -5,6 +5,8 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
+use evensong_proto::text::printable;
+
 use crate::log::Level;
 
 /// A line of a file.
@@ -19,8 +21,8 @@ pub struct Place {
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
-            0 => write!(f, "{}", self.file.display()),
-            line => write!(f, "{}:{line}", self.file.display()),
+            0 => write!(f, "{}", printable(self.file.as_os_str().as_encoded_bytes())),
+            line => write!(f, "{}:{line}", printable(self.file.as_os_str().as_encoded_bytes())),
         }
     }
 }
@@ -105,11 +107,11 @@ impl fmt::Display for Problem {
         }
         write!(f, "{}: ", self.severity.word())?;
         if !self.key.is_empty() {
-            write!(f, "{}: ", self.key)?;
+            write!(f, "{}: ", printable(&self.key))?;
         }
-        write!(f, "{}", self.text)?;
+        write!(f, "{}", printable(&self.text))?;
         if !self.hint.is_empty() {
-            write!(f, " ({})", self.hint)?;
+            write!(f, " ({})", printable(&self.hint))?;
         }
         Ok(())
     }

@@ -7,6 +7,8 @@
 use std::fmt::Write;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use evensong_proto::text::printable;
+
 use super::level::{Level, LogConfig, Subsystem, Timestamp};
 use crate::sys::clock::local_time;
 
@@ -94,7 +96,7 @@ impl Format {
         }
         .unwrap_or_default();
         // One message is one line, whatever is in it.
-        line.extend(record.text.trim_end().chars().map(|c| if c.is_control() { ' ' } else { c }));
+        line.push_str(&printable(record.text.trim_end()));
     }
 }
 
@@ -154,6 +156,6 @@ mod tests {
         let config = LogConfig { fileline: true, function_name: true, ..LogConfig::default() };
         let line = Format::new(&config).for_stderr(&record("a\nb\u{1b}[1m\n"));
         assert!(line.contains(".042 notice "), "{line}");
-        assert!(line.ends_with("[MAIN  ] src/x.rs:evensongd::x:7 a b [1m\n"), "{line}");
+        assert!(line.ends_with("[MAIN  ] src/x.rs:evensongd::x:7 a\\x0Ab\\x1B[1m\n"), "{line}");
     }
 }

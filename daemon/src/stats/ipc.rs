@@ -101,7 +101,8 @@ fn client_of(key: &str) -> Option<ClientId> {
 
 /// Empty if the process has exited.
 fn process_name(pid: i32) -> String {
-    std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default().trim_end().to_owned()
+    // The kernel may truncate a name in the middle of a character.
+    String::from_utf8_lossy(&std::fs::read(format!("/proc/{pid}/comm")).unwrap_or_default()).trim_end().to_owned()
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ pub mod quorum;
 pub mod reply;
 pub mod request;
 mod status;
+pub mod text;
 mod types;
 mod value;
 pub mod votequorum;

@@ -10,7 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use chrono::{DateTime, Local};
 use clap::Parser;
 use evensong_command::output::Record;
-use evensong_command::{code_name, print, print_json, Failure, Maps};
+use evensong_command::{code_name, print, print_json, printable, Failure, Maps};
 use evensong_core::flight::{self, Entry};
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
@@ -96,6 +96,7 @@ fn line(entry: &Entry) -> String {
     let (place, text) = (escape(place), escape(text.trim_end_matches('\n')));
     let time = time(entry).map(|time| time.format("%b %d %H:%M:%S%.3f").to_string());
     let time = time.unwrap_or_else(|| entry.seconds.to_string());
+    let (place, text) = (printable(place), printable(text));
     let mut out = String::new();
     let _infallible = writeln!(out, "{:<7} {time} {place}({line}):{tags}: {text}", priority(entry));
     out

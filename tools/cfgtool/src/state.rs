@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use evensong_command::output::cfg::{Endpoint, Link, Links, Nodes, Peer, PeerLink};
-use evensong_command::{complain, print, print_json, Failure, Maps};
+use evensong_command::{complain, print, print_json, printable, Failure, Maps};
 use evensong_proto::cfg::{Answer, LinkStatus, Request};
 use evensong_proto::ids::NodeId;
 use evensong_proto::Status;
@@ -167,7 +167,7 @@ fn below(maps: &Maps) -> BTreeMap<u8, String> {
     let keys = maps.all("totem.interface.").unwrap_or_default();
     let transport = |(key, value): &(String, evensong_proto::Value)| {
         let link = key.strip_prefix("totem.interface.")?.strip_suffix(".knet_transport")?;
-        Some((link.parse().ok()?, value.as_text()?.to_owned()))
+        Some((link.parse().ok()?, printable(value.as_text()?)))
     };
     keys.iter().filter_map(transport).collect()
 }

@@ -5,7 +5,7 @@ use std::os::fd::AsFd;
 use std::time::Duration;
 
 use evensong_command::output::cmap::Change;
-use evensong_command::{code_name, value, Failure, Maps};
+use evensong_command::{code_name, printable_json, value, Failure, Maps};
 use evensong_proto::cmap::{Answer, Event, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::Value;
@@ -78,7 +78,7 @@ fn tell(word: &str, key: &str, value: &Value, style: Style) {
     let mut text = Vec::new();
     if style.json {
         let object = serde_json::json!(Change { event: word, key: value::json(key, value) });
-        text.extend(format!("{object}\n").into_bytes());
+        text.extend(printable_json(&format!("{object}\n")).into_bytes());
     } else {
         text.extend(format!("{word}> ").into_bytes());
         line(key, value, style, &mut text);

@@ -3,12 +3,12 @@
 
 mod follow;
 
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
-use evensong_command::{code_name, complain, print_json, value, Failure, Maps};
+use evensong_command::{code_name, complain, print_json, printable, value, Failure, Maps};
 use evensong_proto::cmap::Request;
 use evensong_proto::{Status, Value};
 
@@ -95,6 +95,8 @@ struct Style {
     binary: bool,
     quiet: bool,
     json: bool,
+    /// Strings are not escaped, because a script asked for their exact value.
+    exact: bool,
 }
 
 fn main() -> ExitCode {
@@ -102,7 +104,8 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
-    let style = Style { binary: arguments.binary, quiet: arguments.quiet, json: arguments.json };
+    let exact = (arguments.get || arguments.quiet) && !std::io::stdout().is_terminal();
+    let style = Style { binary: arguments.binary, quiet: arguments.quiet, json: arguments.json, exact };
     let keys = &arguments.keys;
     let tracks = arguments.track || arguments.track_prefix;
     let Arguments { get, set, delete, delete_prefix, .. } = arguments;
@@ -257,7 +260,8 @@ fn line(key: &str, value: &Value, style: Style, text: &mut Vec<u8>) {
         if !style.quiet {
             text.extend(b" = ");
         }
-        text.extend(value::shown(value));
+        let shown = value::shown(value);
+        text.extend(if style.exact { shown } else { printable(shown).into_bytes() });
     }
     text.push(b'\n');
 }

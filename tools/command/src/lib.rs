@@ -17,6 +17,8 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::Parser;
 pub use evensong_client::{Service, Session};
+use evensong_proto::text::is_unprintable;
+pub use evensong_proto::text::printable;
 use serde::Serialize;
 
 pub use failure::{code_name, corosync_is_running, instance, Failure};
@@ -57,14 +59,28 @@ pub fn print(text: &str) {
     let _gone = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }
 
-/// Writes a line to standard error.
+/// Writes lines to standard error, with unprintable characters escaped.
 pub fn complain(text: &str) {
+    let text = text.split('\n').map(printable).collect::<Vec<_>>().join("\n");
     let _gone = writeln!(std::io::stderr(), "{text}");
 }
 
 /// Prints a value as JSON, for `--json`.
 pub fn print_json(value: &impl Serialize) -> Result<(), Failure> {
     let text = serde_json::to_string_pretty(value).map_err(|error| Failure::new(error.to_string()))?;
-    print(&format!("{text}\n"));
+    print(&format!("{}\n", printable_json(&text)));
     Ok(())
+}
+
+/// Escapes the unprintable characters that JSON allows in strings. The value stays the same.
+pub fn printable_json(json: &str) -> String {
+    let mut out = String::with_capacity(json.len());
+    for c in json.chars() {
+        if c != '\n' && is_unprintable(c) {
+            out += &format!("\\u{:04x}", u32::from(c));
+        } else {
+            out.push(c);
+        }
+    }
+    out
 }

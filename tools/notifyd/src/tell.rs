@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use evensong_command::complain;
+use evensong_command::{complain, printable};
 use syslog::{Facility, Formatter3164, Logger, LoggerBackend};
 use zbus::blocking::connection::Builder;
 use zbus::blocking::Connection;
@@ -38,7 +38,7 @@ impl Tellers {
     /// Tells everybody.
     pub fn tell(&mut self, (event, local): (&Event, &Local)) {
         if self.events {
-            let line = event.line(local);
+            let line = printable(event.line(local).to_string());
             if self.print {
                 complain(&format!("[notice] {line}"));
             }
@@ -52,7 +52,7 @@ impl Tellers {
     /// Tells what went wrong: to the log, and where events are printed, or this is in the foreground.
     pub fn complain(&mut self, text: &str) {
         complain(&if self.print { format!("[error] {text}") } else { text.to_owned() });
-        text.lines().for_each(|line| self.log.write(line, true));
+        text.lines().for_each(|line| self.log.write(printable(line), true));
     }
 }
 

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use evensong_command::output::quorum as json;
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
-use evensong_command::{code_name, complain, print, print_json, Failure};
+use evensong_command::{code_name, complain, print, print_json, printable, Failure};
 use evensong_proto::votequorum::Info;
 
 use crate::Order;
@@ -76,7 +76,7 @@ pub fn all(cluster: &Cluster, partition: &Partition, style: Style) -> Result<(),
          Votequorum information\n----------------------\nExpected votes:   {}\nHighest expected: {}\n\
          Total votes:      {}\nQuorum:           {} {blocked}\nFlags:            {}\n",
         chrono::Local::now().format("%a %b %e %H:%M:%S %Y"),
-        cluster.provider,
+        printable(&cluster.provider),
         partition.members.len(),
         if partition.quorate { "Yes" } else { "No" },
         info.expected,
@@ -171,14 +171,15 @@ fn table(cluster: &Cluster, listed: &[Member], style: Style) -> String {
         if with_devices {
             let _infallible = write!(text, "{:>10} ", device_state(member));
         }
-        let _infallible = writeln!(text, "{}{}", member.name, if member.node == cluster.own { " (local)" } else { "" });
+        let _infallible =
+            writeln!(text, "{}{}", printable(&member.name), if member.node == cluster.own { " (local)" } else { "" });
     }
     if let Some(info) = listed.first().and_then(|first| first.info.as_ref()).filter(|_| any_device) {
         let votes = listed.iter().any(|member| member.node == cluster.own && member.has(flag::DEVICE_VOTES));
         // One that does not vote here is shown without votes, so that the column adds up.
         let (counted, left) =
             if votes { (info.device_votes, String::new()) } else { (0, format!(" (votes {})", info.device_votes)) };
-        let name = String::from_utf8_lossy(&info.device);
+        let name = printable(&info.device);
         let _infallible = writeln!(text, "{}{counted:>10}            {name}{left}", id(0));
     }
     text

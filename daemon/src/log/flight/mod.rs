@@ -16,6 +16,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use evensong_core::flight::Entry;
 use evensong_core::wire::frame::FrameType;
 use evensong_proto::ids::NodeId;
+use evensong_proto::text::printable;
 
 use crate::log::{Level, Subsystem};
 
@@ -109,8 +110,10 @@ pub fn note(level: Level, subsystem: Subsystem, text: &str) {
     if !flight.on {
         return;
     }
+    // qb-blackbox prints records verbatim.
+    let text = printable(text.trim_end());
     flight.texts += text.len();
-    flight.records.push_back((SystemTime::now(), level, subsystem, text.to_owned()));
+    flight.records.push_back((SystemTime::now(), level, subsystem, text));
     while flight.records.len() > RECORDS_MAX || flight.texts > TEXTS_MAX {
         let Some((_, _, _, text)) = flight.records.pop_front() else { break };
         flight.texts -= text.len();
