@@ -8,6 +8,7 @@ pub mod config;
 pub mod flight;
 pub mod flow;
 pub mod frames;
+pub mod health;
 pub mod input;
 pub mod knet;
 pub mod links;

@@ -8,6 +8,7 @@ mod changes;
 mod control;
 mod framed;
 mod meter;
+mod monitor;
 mod traffic;
 mod views;
 
@@ -24,7 +25,7 @@ use crate::frames::Frames;
 use crate::input::{Input, Placement};
 use crate::links::Link;
 use crate::output::{LogEvent, LogLevel, Output};
-use crate::ring::{Event, Ring};
+use crate::ring::{Event, Ring, Vitals};
 use crate::run::Run;
 use crate::service::context::{ControlService, Maps, Outgoing};
 use crate::service::cpg::{self, Cpg};
@@ -66,6 +67,7 @@ pub struct Node {
     counters: Counters,
     traffic: traffic::Traffic,
     meter: meter::Meter,
+    health: monitor::MonitorState,
     ring_keys: RingKeys,
 }
 
@@ -112,6 +114,7 @@ impl Node {
             counters: Counters::default(),
             traffic: traffic::Traffic::default(),
             meter: meter::Meter::default(),
+            health: monitor::MonitorState::default(),
             ring_keys: RingKeys::default(),
             config,
         }
@@ -148,6 +151,7 @@ impl Node {
                 self.ring.start(now, &mut self.outputs);
             }
             Input::Tick => {
+                self.monitor().check();
                 self.flow(now).announce();
                 if let Some(token) = self.flow.poll_token(now) {
                     self.receive(&token.into());
@@ -208,7 +212,28 @@ impl Node {
         Flow { state: flow, node: flow::Context { cpg, evs, ring, outputs, now } }
     }
 
+    /// The node's health as of the last input.
+    pub fn health(&mut self) -> crate::health::Report {
+        self.monitor().report()
+    }
+
+    #[inline]
+    fn monitor(&mut self) -> monitor::Monitor<'_> {
+        monitor::Monitor {
+            state: &mut self.health,
+            config: &self.config.totem,
+            ring: Vitals::of(&self.ring, self.now),
+            sync: &self.sync,
+            awaits_device: self.in_process.is_some_and(|service| !self.control.is_through(service)),
+            flow: &self.flow,
+            cpg: &self.cpg,
+            outputs: &mut self.outputs,
+            now: self.now,
+        }
+    }
+
     fn on_packets(&mut self, run: Run) {
+        self.monitor().check();
         // The token may be among these frames.
         self.flow(self.now).announce();
         if !(self.flow.wants_token() && self.ring.is_operational() && self.ring.takes_messages()) {

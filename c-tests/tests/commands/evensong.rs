@@ -193,7 +193,7 @@ fn case_a12_a_report_hides_the_key() {
     let key = "s3cret".repeat(30);
     configure(&format!("key: {key}"));
     lab.start(&[1], Engine::Evensong);
-    for line in ["key: KEY", "key: newKEY"] {
+    for line in ["key: KEY", "key: newKEY", "key: KEY #", "key: \"KEY\"", "key = KEY", "key: KEY{KEY", "key:\nKEY"] {
         configure(&line.replace("KEY", &key));
         for command in ["report", "report --json"] {
             let shown = evensong(&lab, command).run().stdout;

@@ -74,6 +74,8 @@ pub struct Holds {
     /// Bytes that have passed the first blocker of a group, by group and serial number.
     overdrawn: BTreeMap<(GroupKey, u64), u64>,
     serial: u64,
+    /// The oldest hold that blocks senders.
+    pub oldest_block: Option<Blocker>,
 }
 
 impl Holds {
@@ -130,6 +132,7 @@ impl Holds {
                 *first = blocker.min(*first);
             }
         }
+        self.oldest_block = self.by_group.values().min().copied().filter(|first| first.pressure == Pressure::Block);
         self.overdrawn
             .retain(|(group, serial), _| self.by_group.get(group).is_some_and(|first| first.serial == *serial));
     }

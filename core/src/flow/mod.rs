@@ -18,7 +18,8 @@ pub(crate) mod wire;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::ids::{ClientId, GroupName, NodeId};
+use evensong_proto::text::printable;
 use evensong_proto::{Part, Request, TotemConfchg};
 
 pub(crate) use self::context::Context;
@@ -33,6 +34,7 @@ use self::token::HeldToken;
 use self::weight::Weight;
 use self::wire::FlowMessage;
 use crate::config::{NodeConfig, ReaderLimits};
+use crate::health::Fault;
 use crate::output::Output;
 use crate::ring::mutation::Mutation;
 use crate::run::Run;
@@ -156,6 +158,19 @@ impl FlowState {
     #[cfg(feature = "simulated")]
     pub fn has_holds(&self) -> bool {
         !self.holds.is_empty()
+    }
+
+    /// Whether a reader on any node blocks a group.
+    #[inline]
+    pub fn is_blocked(&self) -> bool {
+        self.holds.oldest_block.is_some()
+    }
+
+    /// The group that has been blocked longest. `names` are the known process groups.
+    pub fn fault<'a>(&self, mut names: impl Iterator<Item = &'a GroupName>) -> Option<Fault> {
+        let Blocker { group, node, pid, .. } = self.holds.oldest_block?;
+        let name = names.find(|name| GroupKey::cpg(name) == group).map(GroupName::bytes);
+        Some(Fault::Blocked { group: name.map(|name| printable(name.strip_suffix(b"\0").unwrap_or(name))), node, pid })
     }
 
     /// Whether an arriving token must be held.

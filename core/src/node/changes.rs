@@ -88,6 +88,7 @@ impl Node {
                     let text = "Completed service synchronization, ready to provide service.".to_owned();
                     let event = LogEvent { level: LogLevel::Notice, subsystem: "MAIN", text };
                     self.outputs.push_back(Output::Log(Box::new(event)));
+                    self.monitor().check();
                 }
             }
         }

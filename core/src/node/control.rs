@@ -13,7 +13,7 @@ use crate::output::Output;
 use crate::service::context::{Context, ControlService, Outcome, Outgoing};
 use crate::service::registry::Registry;
 use crate::service::Message;
-use crate::stats::{cleared_by, is_ring_key, SCHEDMISS};
+use crate::stats::{cleared_by, health, is_ring_key, SCHEDMISS};
 use crate::wire::service::Incoming;
 
 impl Node {
@@ -82,6 +82,7 @@ impl Node {
 
     /// A request of a client of these services.
     pub(super) fn on_control(&mut self, client: ClientId, request: ControlRequest) {
+        self.monitor().check();
         if let ControlRequest::Cmap(request) = &request {
             self.prepare(client, request);
         }
@@ -97,6 +98,10 @@ impl Node {
         let stats = self.stats();
         self.maps.config.refresh("runtime.config.totem.window_size", Value::U32(stats.window.frames));
         self.maps.config.refresh("runtime.config.totem.max_messages", Value::U32(stats.window.visit_frames));
+        if let Request::Get { key } | Request::IterationStart { prefix: key } | Request::TrackAdd { key, .. } = request
+        {
+            self.show_health(key);
+        }
         match (self.control.cmap().reads_figures(client), request) {
             (false, Request::Get { key }) => {
                 if let Some(value) = self.traffic.value(key) {
@@ -121,6 +126,14 @@ impl Node {
                 self.outputs.push_back(Output::ClearFigures(cleared));
             }
             _ => {}
+        }
+    }
+
+    /// Updates the health keys if `prefix` selects any.
+    fn show_health(&mut self, prefix: &str) {
+        if health::overlaps(prefix) {
+            let report = self.health();
+            self.show(health::keys(report));
         }
     }
 
@@ -157,6 +170,7 @@ impl Node {
         for key in self.control.cmap_mut().take_due() {
             let own = self.ring_keys.all(&stats).into_iter().filter(|(name, _)| name.starts_with(&key));
             self.show(own);
+            self.show_health(&key);
             if !is_ring_key(&key) {
                 self.outputs.push_back(Output::ReadFigure { key });
             }

@@ -53,6 +53,11 @@ impl Apart {
         self.own.contains(&node) || self.others.contains(&node)
     }
 
+    /// The excluded nodes that this node cannot reach, or that are known to be still running.
+    pub fn excluded(&self, now: Instant) -> Vec<NodeId> {
+        self.own.union(&self.heard(now).into_iter().collect()).copied().collect()
+    }
+
     /// Nodes that were heard lately.
     fn heard(&self, now: Instant) -> Vec<NodeId> {
         self.heard.iter().filter(|(_, at)| now.since(**at).0 <= 3 * PROBE.0).map(|(node, _)| *node).collect()

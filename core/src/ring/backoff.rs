@@ -66,6 +66,11 @@ impl Backoff {
         self.excluded.clone_from(&self.suspects);
     }
 
+    /// The nodes with which merging is postponed.
+    pub fn excluded(&self, now: Instant) -> Vec<NodeId> {
+        self.excluded.iter().copied().filter(|_| now < self.until).collect()
+    }
+
     /// What to do when a merge detect is due.
     pub fn announce(&self, now: Instant) -> Announce {
         match self.unprobed {

@@ -402,6 +402,12 @@ impl Forming {
             .collect()
     }
 
+    /// The wanted nodes that have not agreed yet.
+    pub fn awaited(&self) -> Vec<NodeId> {
+        let agrees = |node: &NodeId| self.words.get(node).is_some_and(|word| word.agrees(&self.proc, &self.failed));
+        self.wanted.iter().copied().filter(|node| *node != self.me && !agrees(node)).collect()
+    }
+
     /// How many nodes are known.
     pub fn known_nodes(&self) -> usize {
         self.known.len()

@@ -73,7 +73,11 @@ impl<M> Ring<M> {
         let [transitional, regular] = confchg::changes(self.ring, &self.members, together, &members);
         outputs.push_back(Output::Log(Box::new(formed(&regular, &transitional))));
         let left = transitional.left.clone();
-        if let Some(line) = self.leaves.finish(&left) {
+        let failed = self.leaves.finish(&left);
+        if failed.is_some() || (left.is_empty() && members == self.members) {
+            self.disruptions.record(&left, &self.config, self.awake);
+        }
+        if let Some(line) = failed {
             Self::log(outputs, LogLevel::Notice, line);
         }
         self.pending.push_back(Pending::Config(Arc::new(transitional)));

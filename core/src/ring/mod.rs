@@ -33,6 +33,7 @@ mod sound;
 mod stall;
 mod timers;
 mod visit;
+mod vitals;
 mod window;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -56,8 +57,10 @@ use self::queue::Queue;
 use self::recovery::Recovery;
 use self::stall::Stall;
 use self::timers::{Timer, Timers};
+pub use self::vitals::Vitals;
 use self::window::{Entry, Window};
 use crate::config::{payload_limit, NodeConfig, TotemConfig};
+use crate::health::Disruptions;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::pack::{Assembler, Piece};
 use crate::run::Run;
@@ -195,6 +198,7 @@ pub struct Ring<M> {
     counters: RingCounters,
     retransmit_log: RetransmitLog,
     leaves: Leaves,
+    disruptions: Disruptions,
 }
 
 impl<M> Ring<M> {
@@ -245,6 +249,7 @@ impl<M> Ring<M> {
             counters: RingCounters::default(),
             retransmit_log: RetransmitLog::default(),
             leaves: Leaves::default(),
+            disruptions: Disruptions::default(),
         }
     }
 

@@ -34,6 +34,8 @@ pub(super) struct Stall {
     unpaced: Option<Span>,
     next_visit: Instant,
     confirmed: Option<NodeId>,
+    /// The member without progress in the latest visit, and the time of that visit.
+    pub lagging: Option<(NodeId, Instant)>,
     /// A token that arrived before its visit was due.
     pub deferred: Option<Token>,
 }
@@ -45,6 +47,7 @@ impl Stall {
         if visits <= 1 {
             *self = Stall { since: now, ..Stall::default() };
         }
+        self.lagging = (visits > 0).then_some((member, now));
         let lasted = now.since(self.since);
         // corosync leaves after `fail_recv_const` rotations, however little time they took.
         let about_to_leave = visits >= config.fail_recv_const / 4 * 3;

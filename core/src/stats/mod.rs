@@ -1,6 +1,7 @@
 //! Statistics of the ring as plain values, and their keys in the cmap statistics map.
 //! No other module of the core spells out such a key.
 
+pub mod health;
 mod keys;
 pub mod knet;
 mod links;

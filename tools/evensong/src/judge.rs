@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use evensong_command::output::status::{Client, Group, Node, Picture, Problem, Severity};
+use evensong_command::printable;
 
 /// Part of packets sent again from which on the network is to blame, and how many a second it takes.
 const LOSS: f64 = 0.01;
@@ -24,6 +25,7 @@ pub fn problems(picture: &Picture) -> Vec<Problem> {
     let mut problems = Vec::new();
     problems.extend(quorum(picture));
     problems.extend(cut_off(picture).or_else(|| forming(picture)).or_else(|| away(picture)));
+    problems.extend(picture.observed.iter().cloned());
     problems.extend(strangers(picture));
     problems.extend(too_long(picture));
     problems.extend(links(picture));
@@ -37,6 +39,9 @@ pub fn problems(picture: &Picture) -> Vec<Problem> {
             "This host is overloaded, swapping or was paused; other nodes may declare it failed",
         )
     }));
+    for Problem { what, advice, .. } in &mut problems {
+        (*what, *advice) = (printable(&what), printable(&advice));
+    }
     problems.sort_by_key(|problem| std::cmp::Reverse(problem.severity));
     problems
 }
@@ -55,7 +60,9 @@ fn quorum(picture: &Picture) -> Option<Problem> {
         return None;
     }
     let has = |flag: &str| quorum.flags.contains(&flag);
-    let (what, advice) = if quorum.total_votes >= quorum.needed_votes && has("WaitForAll") {
+    let (what, advice) = if picture.cut_off.is_some() {
+        ("No quorum: this node is isolated".to_owned(), "Repair the local network fault below")
+    } else if quorum.total_votes >= quorum.needed_votes && has("WaitForAll") {
         let what = format!(
             "No quorum: waiting for all nodes (wait_for_all): {} of {} votes",
             quorum.total_votes, quorum.expected_votes
@@ -77,6 +84,8 @@ fn cut_off(picture: &Picture) -> Option<Problem> {
     let port = picture.ring.port;
     let advice = if why.contains("in use") {
         format!("Stop the process that holds the port (possibly corosync); find it with ss -ulnp sport = :{port}")
+    } else if why.contains("loopback") {
+        "Correct this node's entry in /etc/hosts, or put an address that peers can reach in the nodelist".to_owned()
     } else {
         "Check that the interface is up and has this node's address from corosync.conf: ip address".to_owned()
     };
@@ -100,7 +109,10 @@ fn away(picture: &Picture) -> Option<Problem> {
     let (verb, daemon) = if away.len() == 1 { ("is", "its daemon") } else { ("are", "their daemons") };
     let since = if away.iter().any(|node| node.seen) { "offline" } else { "offline (never seen)" };
     let port = picture.ring.port;
-    let advice = if picture.deaf {
+    let advice = if picture.undecryptable > 0 && away.iter().all(|node| !node.seen) {
+        let count = picture.undecryptable;
+        format!("{count} packets failed authentication: all nodes need the same key, cipher and hash. See the log")
+    } else if picture.deaf {
         format!(
             "This node receives no packets: check its network interface, switch port and firewall (UDP port {port})"
         )
@@ -350,6 +362,14 @@ pub mod tests {
         assert_eq!(told[0].severity, Severity::Critical);
         assert_eq!(told[1].what, "node2, node3 are offline");
         assert!(told[1].advice.contains("ping 192.0.2.2"), "{told:?}");
+    }
+
+    #[test]
+    fn an_isolated_node_does_not_blame_the_others() {
+        let cut_off = Some("node1 resolves only to the loopback address 127.0.1.1".to_owned());
+        let found = problems(&Picture { cut_off, ..alone() });
+        assert_eq!(found[0].what, "No quorum: this node is isolated. Activity blocked");
+        assert!(found.len() == 2 && found[1].advice.contains("/etc/hosts"), "{found:?}");
     }
 
     #[test]

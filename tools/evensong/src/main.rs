@@ -40,7 +40,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum What {
-    /// Print the cluster status; exits with 0 if healthy, 2 if not quorate, 3 if degraded
+    /// Print the cluster status; exits with 0 if healthy, 2 if not quorate, 3 if degraded or stalled
     Status {
         /// Print JSON, with all groups and clients
         #[arg(long)]
@@ -84,7 +84,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
 }
 
 fn status(json: bool) -> Result<u8, Failure> {
-    let picture = Source::open()?.sample(SAMPLE)?;
+    let picture = Source::query(|source| source.sample(SAMPLE))?;
     if json {
         print_json(&picture)?;
     } else {
@@ -94,7 +94,7 @@ fn status(json: bool) -> Result<u8, Failure> {
 }
 
 fn exit_status(picture: &Picture) -> u8 {
-    match picture.problems.iter().map(|problem| problem.severity).max() {
+    match picture.severity() {
         _ if !picture.quorum.quorate => NOT_QUORATE,
         Some(Severity::Warning | Severity::Critical) => TROUBLED,
         None => 0,

@@ -4,6 +4,7 @@ use std::fmt::Write;
 use std::io::IsTerminal;
 
 use evensong_command::output::status::{Picture, Problem, Severity};
+use evensong_command::printable;
 use ratatui::crossterm::style::{Color, ContentStyle, Stylize};
 
 use crate::table::{self, Look, Table};
@@ -60,15 +61,15 @@ pub fn text(picture: &Picture, colours: Colours) -> String {
 }
 
 fn headline(picture: &Picture, colours: Colours) -> String {
-    let worst = picture.problems.iter().map(|problem| problem.severity).max();
-    let (word, colour) = match worst {
-        Some(Severity::Critical) => ("not quorate", Color::Red),
-        Some(Severity::Warning) => ("degraded", Color::Yellow),
-        None => ("healthy", Color::Green),
+    let verdict = picture.verdict();
+    let (word, colour) = match picture.severity() {
+        Some(Severity::Critical) => (verdict, Color::Red),
+        Some(Severity::Warning) => (verdict, Color::Yellow),
+        None => (verdict, Color::Green),
     };
     let (members, all) = (picture.members(), picture.nodes.len());
     let word = colours.paint(word, ContentStyle::new().with(colour).bold());
-    let name = if picture.cluster.is_empty() { "(unnamed)" } else { &picture.cluster };
+    let name = printable(if picture.cluster.is_empty() { "(unnamed)" } else { &picture.cluster });
     format!("Cluster {name}: {word}; {members} of {all} nodes online\n")
 }
 

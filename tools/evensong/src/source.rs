@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use evensong_command::groups::{self, escaped};
 use evensong_command::output::status::{
-    Client, Counters, Device, Group, HeldUp, Link, Node, Picture, Process, Quorum, Ring,
+    Client, Counters, Device, Group, HeldUp, Link, Node, Picture, Problem, Process, Quorum, Ring, Severity,
 };
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, corosync_is_running, instance, Failure, Maps, Service, Session};
+use evensong_core::stats::health;
 use evensong_daemon::net::way::longest_packet;
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
@@ -37,6 +39,12 @@ const SERVICES: [(&str, &str); 6] =
 const CURRENT: u32 = 1;
 /// How long the daemon may take to tell how things are.
 const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Longest time for a whole query. Single calls have no timeout.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(15);
+/// Longest wait for the token of an idle ring, and the interval between checks for it.
+const TOKEN_WAIT: Duration = Duration::from_secs(3);
+const TOKEN_POLL: Duration = Duration::from_millis(50);
 
 /// Keys of a map, by name.
 type Keys = BTreeMap<String, Value>;
@@ -80,11 +88,34 @@ impl Source {
         Ok(Source { cluster: Cluster::connect()?, config, figures, groups, ring, before: None })
     }
 
-    /// How things are, with what happens in a second; it is counted for that long.
+    /// Connects and runs `work`. Fails if the daemon freezes meanwhile.
+    pub fn query<T: Send + 'static>(work: fn(&mut Source) -> Result<T, Failure>) -> Result<T, Failure> {
+        let mut source = Source::open()?;
+        let (sender, result) = mpsc::channel();
+        std::thread::spawn(move || sender.send(work(&mut source)));
+        result.recv_timeout(QUERY_TIMEOUT).map_err(|error| match error {
+            RecvTimeoutError::Timeout => Failure::connect("Cannot get the cluster status", Status::Timeout),
+            RecvTimeoutError::Disconnected => Failure::new("Cannot get the cluster status: internal error"),
+        })?
+    }
+
+    /// A snapshot with rates over at least `time`. It waits for a token visit, so that a ring which has just stopped
+    /// does not pass as healthy.
     pub fn sample(&mut self, time: Duration) -> Result<Picture, Failure> {
         self.look()?;
+        let began = Instant::now();
         std::thread::sleep(time);
+        while began.elapsed() < TOKEN_WAIT && self.awaits_token(began.elapsed()).map_err(lost)? {
+            std::thread::sleep(TOKEN_POLL);
+        }
         self.look()
+    }
+
+    /// Whether the ring counts as running, but has not proved it within `period`.
+    fn awaits_token(&self, period: Duration) -> Result<bool, Status> {
+        let running = self.figures.text(health::DELIVERY)?.is_some_and(|state| state == "running");
+        Ok(running
+            && self.figures.number(health::SINCE_PROGRESS)?.is_some_and(|ms| Duration::from_millis(ms) >= period))
     }
 
     /// All keys of both maps.
@@ -127,6 +158,8 @@ impl Source {
                 port: port.unwrap_or(DEFAULT_PORT),
                 packet_bytes: size.filter(|size| *size != 0).map_or(DEFAULT_PACKET, |size| size + longer),
                 window_bytes: number(&figures, "stats.window.bytes"),
+                delivery: figures.get(health::DELIVERY).and_then(Value::as_text).map(str::to_owned),
+                since_progress_ms: number(&figures, health::SINCE_PROGRESS),
                 cipher,
                 hash,
             },
@@ -135,6 +168,8 @@ impl Source {
             groups: self.groups()?,
             clients: clients(&figures, std::process::id()),
             counters: counters(&figures, &sent),
+            observed: observed(&figures),
+            undecryptable: number(&figures, "stats.network.dropped.crypto"),
             held_up: held_up(&figures),
             deaf: number(&figures, "stats.srp.firewall_enabled_or_nic_failure") != 0,
             cut_off: figures.get("stats.network.trouble").and_then(Value::as_text).map(str::to_owned),
@@ -284,6 +319,16 @@ fn counters(figures: &Keys, sent: &Keys) -> Counters {
         packets_resent: ring("mcast_retx"),
         tokens: ring("orf_token_rx"),
     }
+}
+
+fn observed(figures: &Keys) -> Vec<Problem> {
+    let text = |key: &str| figures.get(key).and_then(Value::as_text).unwrap_or_default().to_owned();
+    let problem = |subject| {
+        let [what, advice] = health::diagnosis_keys(subject).map(|key| text(&key));
+        let stalled = subject == "ring" && text(health::DELIVERY) == "stalled";
+        Problem { severity: if stalled { Severity::Critical } else { Severity::Warning }, what, advice }
+    };
+    health::SUBJECTS.into_iter().map(problem).filter(|problem| !problem.what.is_empty()).collect()
 }
 
 fn held_up(figures: &Keys) -> Option<HeldUp> {

@@ -7,7 +7,7 @@ use std::path::Path;
 use evensong_command::output::cmap::Key;
 use evensong_command::output::report::{Difference, File, Report};
 use evensong_command::output::status::Picture;
-use evensong_command::{print, print_json, value, Failure};
+use evensong_command::{print, print_json, printable, value, Failure};
 use evensong_core::input::MapEdit;
 use evensong_core::map::Map;
 use evensong_daemon::compare::{compare, Comparison, FILE_FIGURE};
@@ -22,9 +22,7 @@ const MASK: &str = "(hidden)";
 
 /// Asks and prints; the exit status is that of `status`.
 pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
-    let mut source = Source::open()?;
-    let picture = source.sample(SAMPLE)?;
-    let [mut config, figures] = source.keys()?;
+    let (picture, [mut config, figures]) = Source::query(|source| Ok((source.sample(SAMPLE)?, source.keys()?)))?;
     let mut map = Map::default();
     for (key, value) in &config {
         // It came out of such a map.
@@ -103,12 +101,12 @@ fn text(picture: &Picture, compared: Option<&Comparison>, map: &Map, figures: &[
 
 fn put<'a>(keys: impl Iterator<Item = (&'a str, &'a Value)>, text: &mut String) {
     for (key, value) in keys {
-        let _infallible = writeln!(text, "{key}: {}", shown(value));
+        let _infallible = writeln!(text, "{key}: {}", printable(value::shown(value)));
     }
 }
 
 fn file(compared: &Comparison, map: &Map, text: &mut String) {
-    let path = compared.file.display();
+    let path = printable(compared.file.as_os_str().as_encoded_bytes());
     let differences: Vec<_> = compared.changes.iter().filter_map(|change| difference(change, map)).collect();
     *text += &match (compared.good, differences.len()) {
         (false, _) => format!("{path} has errors: the daemon would reject it\n"),
@@ -117,7 +115,7 @@ fn file(compared: &Comparison, map: &Map, text: &mut String) {
     };
     for (key, in_force, in_file) in differences {
         let [in_force, in_file] = [in_force, in_file].map(|value| value.map_or_else(|| "unset".to_owned(), shown));
-        let _infallible = writeln!(text, "{key}: {in_force} active, {in_file} in the file");
+        let _infallible = writeln!(text, "{key}: {} active, {} in the file", printable(in_force), printable(in_file));
     }
     for problem in &compared.problems {
         let _infallible = writeln!(text, "{problem}");

@@ -1,6 +1,7 @@
 //! The tables that both commands show: what stands in them, and how wide.
 
 use evensong_command::output::status::{Client, Group, Link, Node, Picture};
+use evensong_command::printable;
 
 /// How a row looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,14 +24,17 @@ impl Table {
     /// Head and rows, with columns under one another.
     pub fn lines(&self) -> (String, Vec<(Look, String)>) {
         let width = |(at, head): (usize, &&str)| {
-            let cells = self.rows.iter().filter_map(|(_, cells)| cells.get(at)).map(|cell| cell.chars().count());
+            let cells =
+                self.rows.iter().filter_map(|(_, cells)| cells.get(at)).map(|cell| printable(cell).chars().count());
             cells.max().unwrap_or_default().max(head.trim().len())
         };
         let widths: Vec<usize> = self.head.iter().enumerate().map(width).collect();
         let line = |cells: &mut dyn Iterator<Item = &str>| {
-            let columns = cells.zip(&widths).zip(self.head).map(|((cell, width), head)| match head.starts_with(' ') {
-                true => format!("{cell:>width$}"),
-                false => format!("{cell:<width$}"),
+            let columns = cells.map(printable).zip(&widths).zip(self.head).map(|((cell, width), head)| {
+                match head.starts_with(' ') {
+                    true => format!("{cell:>width$}"),
+                    false => format!("{cell:<width$}"),
+                }
             });
             columns.collect::<Vec<_>>().join("  ").trim_end().to_owned()
         };
@@ -174,7 +178,7 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
         let packets = format!("{packets_sent}/s sent, {packets_received}/s received, {resent}/s retransmits");
         lines.push(("Packets", packets));
     }
-    lines
+    lines.into_iter().map(|(name, text)| (name, printable(text))).collect()
 }
 
 #[cfg(test)]

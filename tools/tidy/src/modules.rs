@@ -9,7 +9,7 @@ const CORE: &[&str] = &[
     "time+seq+run+flight",
     "wire",
     "pack+map+config+links",
-    "input+output+frames",
+    "input+output+frames health",
     "stats",
     "ring sync service knet",
     "flow",

@@ -14,6 +14,7 @@ use crate::run::Run;
 use crate::time::Span;
 use crate::wire::frame::FrameType;
 
+mod health;
 mod knet;
 mod lies;
 mod logs;
@@ -34,6 +35,8 @@ struct Cluster {
     seen: BTreeMap<u32, Vec<String>>,
     /// Every how many-th frame is lost, tokens among them; 0: none.
     lose: u32,
+    /// A type of frame that is always lost.
+    filtered: Option<FrameType>,
     sent: u32,
     quorum: QuorumOptions,
     /// The ring that the votequorum client of a node was told of last.
@@ -60,6 +63,7 @@ impl Cluster {
             stored: BTreeMap::new(),
             seen: BTreeMap::new(),
             lose: 0,
+            filtered: None,
             sent: 0,
             quorum,
             told: BTreeMap::new(),
@@ -136,6 +140,7 @@ impl Cluster {
             let all: Vec<u32> = self.nodes.keys().copied().filter(|other| *other != id).collect();
             self.sent += 1;
             let lost = self.lose != 0 && self.sent.is_multiple_of(self.lose);
+            let lost = lost || self.filtered.is_some_and(|kind| frame[3] == kind as u8);
             for other in all.into_iter().filter(|other| (to == 0 || to == *other) && !lost) {
                 if !self.cut.contains(&(id, other)) && !self.cut.contains(&(other, id)) {
                     self.wire.push_back((self.now.after(DELAY), other, frame.clone()));

@@ -83,6 +83,11 @@ impl Groups {
         self.by_name.get(name).copied()
     }
 
+    /// The names of all groups in use.
+    pub fn names(&self) -> impl Iterator<Item = &GroupName> {
+        self.by_name.keys()
+    }
+
     /// All processes of all groups.
     pub fn processes(&self) -> &[Process] {
         &self.processes

@@ -247,6 +247,11 @@ impl Cpg {
         &self.groups.get(group).listeners
     }
 
+    /// The names of all groups.
+    pub fn names(&self) -> impl Iterator<Item = &GroupName> {
+        self.groups.names()
+    }
+
     /// Name of a group.
     pub fn name(&self, group: GroupIndex) -> &GroupName {
         &self.groups.get(group).name

@@ -35,6 +35,12 @@ pub struct Picture {
     /// Whether the daemon reports that it receives no packets.
     #[serde(skip)]
     pub deaf: bool,
+    /// The faults that the daemon has diagnosed.
+    #[serde(skip)]
+    pub observed: Vec<Problem>,
+    /// Packets that failed authentication or decryption.
+    #[serde(skip)]
+    pub undecryptable: u64,
     /// The network error that isolates this node.
     #[serde(skip)]
     pub cut_off: Option<String>,
@@ -56,6 +62,10 @@ pub struct Ring {
     pub packet_bytes: u64,
     /// Congestion window: the bytes that all nodes may send in one token rotation. 0 if the daemon reports none.
     pub window_bytes: u64,
+    /// Whether the ring delivers messages: `running`, `interrupted` or `stalled`. Null if the daemon does not report it.
+    pub delivery: Option<String>,
+    /// Time since the token last proved that all members receive.
+    pub since_progress_ms: u64,
     /// The cipher that encrypts packets; null if there is none.
     pub cipher: Option<String>,
     /// The hash that authenticates packets; null if there is none.
@@ -211,7 +221,7 @@ pub struct Problem {
 pub enum Severity {
     /// Redundancy or performance is reduced.
     Warning,
-    /// The partition is not quorate.
+    /// The partition is not quorate, or message delivery has stalled.
     Critical,
 }
 
@@ -268,6 +278,21 @@ impl Picture {
     /// What a node is called.
     pub fn title(&self, node: u32) -> String {
         self.nodes.iter().find(|other| other.node == node).map_or_else(|| format!("node {node}"), Node::title)
+    }
+
+    /// The overall state in a word or two.
+    pub fn verdict(&self) -> &'static str {
+        match self.severity() {
+            Some(Severity::Critical) if self.quorum.quorate => "stalled",
+            Some(Severity::Critical) => "not quorate",
+            Some(Severity::Warning) => "degraded",
+            None => "healthy",
+        }
+    }
+
+    /// The severity of the worst problem.
+    pub fn severity(&self) -> Option<Severity> {
+        self.problems.iter().map(|problem| problem.severity).max()
     }
 
     /// How many nodes are on the ring.

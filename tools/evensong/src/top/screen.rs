@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
 use evensong_command::output::status::{Client, Group, Picture, Severity};
+use evensong_command::printable;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Style, Stylize};
@@ -197,18 +198,22 @@ impl Screen {
 
     fn headline(&self) -> Line<'static> {
         let picture = &self.picture;
-        let worst = picture.problems.iter().map(|problem| problem.severity).max();
-        let (word, colour) = match worst {
+        let verdict = picture.verdict();
+        let (word, colour) = match picture.severity() {
             _ if self.silence().is_some() => ("unknown", Color::Red),
-            Some(Severity::Critical) => ("not quorate", Color::Red),
-            Some(Severity::Warning) => ("degraded", Color::Yellow),
-            None => ("healthy", Color::Green),
+            Some(Severity::Critical) => (verdict, Color::Red),
+            Some(Severity::Warning) => (verdict, Color::Yellow),
+            None => (verdict, Color::Green),
         };
         let pace = if self.held { "paused".to_owned() } else { format!("every {} s", self.interval.as_secs_f64()) };
         let (members, all) = (picture.members(), picture.nodes.len());
         let rest = format!("  {members} of {all} nodes  seen from {}  {pace}", picture.title(picture.node));
         let word = Span::from(format!(" {word} ")).style(Style::new().fg(Color::Black).bg(colour).bold());
-        Line::from(vec![Span::from(format!("{}  ", picture.cluster)).bold(), word, Span::from(rest)])
+        Line::from(vec![
+            Span::from(format!("{}  ", printable(&picture.cluster))).bold(),
+            word,
+            Span::from(printable(rest)),
+        ])
     }
 
     /// Why what is shown may no longer be so.

@@ -1,0 +1,299 @@
+//! Every fault that the lab can inject shows in `evensong status` and in the log, and ends there when it is repaired.
+
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use c_tests::compile::source;
+use c_tests::lab::{Config, Engine::Evensong, Group, Lab, DEEP_QUEUE};
+use c_tests::{compile, stage, Against, Finished};
+
+const TIMEOUT: Duration = Duration::from_secs(40);
+/// Labs that run at once. They mostly wait for timeouts.
+const PARALLEL: usize = 4;
+
+fn config(transport: &str) -> Config {
+    let config = Config::default().totem("token_coefficient: 0");
+    if transport == "knet" {
+        config.knet().links(&[0, 1])
+    } else {
+        config.transport(transport)
+    }
+}
+
+fn status(lab: &Lab, node: usize) -> Finished {
+    lab.node(node).program(stage::usr().join("bin/evensong")).arg("status").timeout(TIMEOUT).run()
+}
+
+#[track_caller]
+fn await_status(lab: &Lab, node: usize, what: &str, holds: impl Fn(&Finished) -> bool) -> Finished {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        let shown = status(lab, node);
+        if holds(&shown) {
+            return shown;
+        }
+        assert!(Instant::now() < deadline, "expected {what}:\n{}{}\n{}", shown.stdout, shown.stderr, lab.log_tails());
+    }
+}
+
+#[track_caller]
+fn await_problem(lab: &Lab, node: usize, phrase: &str) {
+    let shown = await_status(lab, node, phrase, |shown| shown.stdout.contains(phrase));
+    assert!(matches!(shown.code(), Some(2 | 3)) && !shown.stdout.contains("healthy"), "{shown:?}");
+}
+
+/// Waits until no problem is left but those about the recent past, which a loaded machine also causes.
+#[track_caller]
+fn await_recovery(lab: &Lab) {
+    await_status(lab, 1, "recovery", |shown| {
+        let mut problems = shown.stdout.lines().filter(|line| line.trim_start().starts_with('!'));
+        let past = problems.all(|line| line.contains("was not scheduled") || line.contains("is unstable"));
+        shown.code() == Some(0) || (shown.code() == Some(3) && past)
+    });
+}
+
+/// A fault in a ring of three, as node 1 must report it.
+struct Scenario {
+    name: &'static str,
+    transport: &'static str,
+    inject: fn(&Lab),
+    repair: fn(&Lab),
+    status: &'static str,
+    log: &'static str,
+}
+
+/// What most faults come to.
+const NODE_LOST: Scenario = Scenario {
+    name: "partition",
+    transport: "udpu",
+    inject: |lab| lab.split(&[&[1, 2], &[3]]),
+    repair: |lab| {
+        lab.heal();
+        lab.loss(3, 0);
+    },
+    status: "node3 is offline",
+    log: "leave message. failed: 3",
+};
+
+const SCENARIOS: [Scenario; 15] = [
+    Scenario {
+        name: "crash loop",
+        inject: |lab| {
+            for _ in 0..3 {
+                lab.node(3).kill();
+                lab.node(3).restart();
+                lab.wait_for_ring(&[1, 2, 3]);
+            }
+        },
+        status: "Membership is unstable",
+        log: "Membership is unstable",
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "MTU black hole",
+        inject: |lab| lab.drop_above(3, 1000),
+        status: "Node 3 receives the token but not the data",
+        log: "totem.netmtu",
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "multicast without unicast",
+        transport: "udp",
+        inject: |lab| lab.rules(3, "add rule netdev lab loss ip daddr 10.88.0.3 drop\n"),
+        status: "Cluster lab: stalled",
+        log: "Message delivery stalled",
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "unicast without multicast",
+        transport: "udp",
+        inject: |lab| lab.rules(3, "add rule netdev lab loss ip daddr 224.0.0.0/4 drop\n"),
+        status: "check that multicast works",
+        log: "check that multicast works",
+        ..NODE_LOST
+    },
+    NODE_LOST,
+    Scenario { name: "crash", inject: |lab| lab.node(3).kill(), repair: |lab| lab.node(3).restart(), ..NODE_LOST },
+    Scenario {
+        name: "shutdown",
+        inject: |lab| _ = lab.node(3).stop(),
+        repair: |lab| lab.node(3).restart(),
+        log: "left: 3",
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "frozen peer",
+        inject: |lab| lab.node(3).pause(),
+        repair: |lab| lab.node(3).resume(),
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "local pause",
+        inject: |lab| {
+            lab.node(1).pause();
+            lab.wait_for_ring(&[2, 3]);
+            lab.node(1).resume();
+        },
+        status: "was not scheduled",
+        log: "was not scheduled",
+        ..NODE_LOST
+    },
+    Scenario { name: "cut between peers", inject: |lab| lab.cut(2, 3), status: "two-way connectivity", ..NODE_LOST },
+    Scenario {
+        name: "one-way cut",
+        inject: |lab| lab.cut_one_way(3, 1),
+        status: "two-way connectivity",
+        log: "No two-way connectivity with node 3",
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "interface down",
+        inject: |lab| lab.unplug(1),
+        repair: |lab| lab.plug(1),
+        status: "This node is isolated",
+        log: "interface is down",
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "packet loss",
+        inject: |lab| lab.loss(3, 15),
+        status: "the network is dropping packets",
+        log: "Retransmit List",
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "congested link",
+        inject: |lab| {
+            lab.switch_port(3).shape(1, DEEP_QUEUE);
+            lab.node(2).within(|| {
+                let socket = std::net::UdpSocket::bind("10.88.0.2:0").expect("a socket");
+                (0..1000).for_each(|_| _ = socket.send_to(&[0; 1000], "10.88.0.3:9").expect("a route"));
+            });
+        },
+        repair: |lab| lab.switch_port(3).unshape(),
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "knet link cut",
+        transport: "knet",
+        inject: |lab| lab.cut_link(3, 1),
+        status: "Link 1 to node3 is down",
+        log: "host: 3 link: 1 is down",
+        ..NODE_LOST
+    },
+];
+
+impl Scenario {
+    fn run(&self) {
+        let Some(lab) = Lab::new(3) else { return };
+        // A member that misses data stays, so that only the lack of delivery reveals it.
+        lab.configure(config(self.transport).totem("fail_recv_const: 10000000"));
+        lab.single();
+        lab.form(&[Evensong; 3]);
+        let mut group = Group::join(&lab, "talk", &[1, 2]);
+        group.talk(&[0], 50, 3000);
+        await_recovery(&lab);
+        (self.inject)(&lab);
+        await_problem(&lab, 1, self.status);
+        lab.node(1).wait_for_log(self.log);
+        (self.repair)(&lab);
+        await_recovery(&lab);
+        let delivered = group.stream(1).count();
+        group.wait_for_messages(&[1], delivered + 5);
+    }
+}
+
+#[test]
+fn every_fault_shows_in_the_status_and_the_log() {
+    let (queue, failed) = (Mutex::new(SCENARIOS.iter()), Mutex::new(Vec::new()));
+    let next = || queue.lock().expect("not poisoned").next();
+    std::thread::scope(|scope| {
+        for _ in 0..PARALLEL {
+            scope.spawn(|| {
+                while let Some(scenario) = next() {
+                    if std::panic::catch_unwind(|| scenario.run()).is_err() {
+                        failed.lock().expect("not poisoned").push(scenario.name);
+                    }
+                }
+            });
+        }
+    });
+    assert_eq!(failed.into_inner().expect("not poisoned"), [""; 0]);
+}
+
+#[test]
+fn a_ring_that_has_just_stopped_is_not_healthy() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(config("udpu").token(4000));
+    lab.form(&[Evensong; 2]);
+    await_recovery(&lab);
+    lab.node(2).pause();
+    let shown = status(&lab, 1);
+    assert_eq!(shown.code(), Some(3), "{shown:?}");
+}
+
+#[test]
+fn stuck_synchronization_names_what_it_waits_for() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(config("udpu").section(
+        "quorum {\n  provider: corosync_votequorum\n  device {\n    model: net\n    votes: 1\n    \
+         timeout: 100000\n    sync_timeout: 100000\n  }\n}",
+    ));
+    lab.form(&[Evensong]);
+    let device = lab.node(1).client(compile(&source("lab/silent_device.c"), Against::Staged));
+    device.run().expect_success();
+    lab.node(2).launch(Evensong);
+    for (node, cause) in [(1, "is waiting for the quorum device"), (2, "synchronization is waiting for node 1")] {
+        lab.node(node).wait_for_log(cause);
+        await_problem(&lab, node, cause);
+    }
+    device.run().expect_success();
+    lab.node(2).wait_for_log("Message delivery resumed");
+}
+
+#[test]
+fn case_s1_a_stray_node_does_not_disturb_a_cluster() {
+    let udp = || config("udp").token(3000);
+    let open = || udp().totem("block_unlisted_ips: no");
+    let second_pair = |config: Config| config.members(&[3, 4]).id(3, 1).id(4, 2);
+    let udpu = || udp().transport("udpu").members(&[1, 2, 3]);
+    for (cluster, stray, strays) in [
+        (udp().members(&[1, 2]), udp().members(&[1, 2, 3]), &[3][..]),
+        (udp().members(&[1, 2]), second_pair(udp()), &[3, 4]),
+        (open().members(&[1, 2]), open().members(&[1, 2, 3]), &[3]),
+        (open().members(&[1, 2]), second_pair(udp()), &[3, 4]),
+        (udpu(), udpu().id(3, 7), &[3]),
+    ] {
+        let Some(lab) = Lab::new(4) else { return };
+        lab.configure(cluster);
+        strays.iter().for_each(|node| lab.configure_node(*node, &stray));
+        let ring = lab.form(&[Evensong; 2]);
+        let mut group = Group::join(&lab, "talk", &[1, 2]);
+        lab.start(strays, Evensong);
+        let rejected = "Packet rejected from 10.88.0.3";
+        lab.node(1).wait_for_log(rejected);
+        group.talk(&[0, 1], 100, 100);
+        group.wait_for_messages(&[0, 1], 100);
+        assert_eq!(lab.wait_for_ring(&[1, 2]), ring, "{}", lab.log_tails());
+        assert_eq!(lab.node(1).log().matches(rejected).count(), 1, "{}", lab.log_tails());
+    }
+}
+
+#[test]
+fn a_blocked_group_shows_on_an_uninvolved_node() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(config("udpu").section("evensong {\n  reader_backlog_soft: 2M\n  reader_timeout_ms: 600000\n}"));
+    lab.form(&[Evensong; 2]);
+    let mut sender = Group::join(&lab, "held", &[2]);
+    let mut reader = lab.node(2).client(compile(&source("lab/flow.c"), Against::Staged)).args(["held", "0"]).spawn();
+    for command in ["stall", "join"] {
+        reader.say(command);
+        reader.line().expect("an answer");
+    }
+    sender.talk(&[0], 100, 200_000);
+    await_problem(&lab, 1, "Group held is blocked: process ");
+    assert!(lab.node(1).wait_for_log("Group held is blocked").contains(" on node 2 "));
+    drop((reader, sender));
+    lab.node(1).wait_for_log("No group is blocked any more");
+    await_recovery(&lab);
+}

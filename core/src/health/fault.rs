@@ -1,0 +1,121 @@
+//! The faults that a node can observe, each with its likely cause and remedy.
+
+use evensong_proto::ids::NodeId;
+
+use crate::time::Span;
+
+/// Most nodes that a message lists.
+const NAMED: usize = 8;
+
+/// An observed fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// The token is overdue.
+    TokenLate,
+    /// The token circulates, but this member keeps missing a frame.
+    NotReceiving(NodeId),
+    /// Gather waits for these nodes.
+    NoConsensus(Vec<NodeId>),
+    /// These nodes have agreed on a ring, but have not finished commit and recovery.
+    NotInstalled(Vec<NodeId>),
+    /// Service synchronization waits for these nodes.
+    Synchronizing(Vec<NodeId>),
+    /// Service synchronization waits for the local quorum device.
+    QuorumDevice,
+    /// The ring re-forms repeatedly.
+    Unstable {
+        /// Unplanned membership changes.
+        count: u32,
+        /// Time since the first.
+        within: Span,
+        /// The members that were lost last, if any were.
+        last_lost: Vec<NodeId>,
+    },
+    /// These nodes run, but lack two-way connectivity with a member.
+    PartialConnectivity(Vec<NodeId>),
+    /// A ring with these nodes stalled, so merging is postponed.
+    MergeBackoff(Vec<NodeId>),
+    /// A reader blocks the senders of a group.
+    Blocked {
+        /// The printable name, if it is a process group.
+        group: Option<String>,
+        /// The reader's node.
+        node: NodeId,
+        /// The reader's process.
+        pid: u32,
+    },
+}
+
+/// A fault as text for operators.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Diagnosis {
+    /// The observation.
+    pub what: String,
+    /// The likely cause and remedy.
+    pub advice: &'static str,
+}
+
+impl Fault {
+    /// Puts it into words.
+    pub fn diagnosis(&self) -> Diagnosis {
+        const DATA_PATH: &str =
+            "Check the path MTU (totem.netmtu) and packet loss. With transport udp, also check that multicast works";
+        let (what, advice) = match self {
+            Fault::TokenLate => (
+                "The token is overdue".to_owned(),
+                "A member has failed, is paused or is unreachable, or the network is congested",
+            ),
+            Fault::NotReceiving(node) => (format!("Node {} receives the token but not the data", node.0), DATA_PATH),
+            Fault::NoConsensus(awaited) => (
+                format!("A new ring is forming, waiting for {}", nodes(awaited)),
+                "If this persists, check the daemons there, firewalls, and that all nodes have the same nodelist",
+            ),
+            Fault::NotInstalled(members) => (
+                format!("The token has not completed the new ring of {}", nodes(members)),
+                "If this persists, check unicast traffic between them, and that all have the same nodelist",
+            ),
+            Fault::Synchronizing(awaited) => (
+                format!("Service synchronization is waiting for {}", nodes(awaited)),
+                "If this persists, check the log and the quorum device there",
+            ),
+            Fault::QuorumDevice => (
+                "Service synchronization is waiting for the quorum device".to_owned(),
+                "Check corosync-qdevice and its server; the wait ends after quorum.device.sync_timeout",
+            ),
+            Fault::Unstable { count, within, last_lost } => {
+                let lost =
+                    if last_lost.is_empty() { String::new() } else { format!(", last losing {}", nodes(last_lost)) };
+                let seconds = within.0.div_ceil(1_000_000_000);
+                (
+                    format!("Membership is unstable: the ring re-formed {count} times in {seconds} s{lost}"),
+                    "Check for packet loss, a flapping link, and overloaded or crashing nodes, or raise totem.token",
+                )
+            }
+            Fault::PartialConnectivity(excluded) => (
+                format!("The ring formed without {} for lack of two-way connectivity", nodes(excluded)),
+                "Check firewalls and routes between every pair of nodes, and that all have the same nodelist",
+            ),
+            Fault::MergeBackoff(peers) => {
+                (format!("The last ring with {} carried the token but not the data", nodes(peers)), DATA_PATH)
+            }
+            Fault::Blocked { group, node, pid } => {
+                let group = group.as_ref().map_or_else(|| "A group".to_owned(), |name| format!("Group {name}"));
+                (
+                    format!("{group} is blocked: process {pid} on node {} has too many unread events", node.0),
+                    "Check whether that process hangs; see evensong.reader_backlog_soft and reader_timeout_ms",
+                )
+            }
+        };
+        Diagnosis { what, advice }
+    }
+}
+
+fn nodes(nodes: &[NodeId]) -> String {
+    let list = nodes.iter().take(NAMED).map(|node| node.0.to_string()).collect::<Vec<_>>().join(", ");
+    match nodes.len() {
+        0 => "the other nodes".to_owned(),
+        1 => format!("node {list}"),
+        2..=NAMED => format!("nodes {list}"),
+        count => format!("nodes {list} and {} more", count - NAMED),
+    }
+}

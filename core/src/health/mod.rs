@@ -1,0 +1,89 @@
+//! Observes whether the ring delivers messages, and logs when it does not. It never affects the protocol.
+//!
+//! Health has no timer. A node with peers handles a packet or a tick several times per token timeout in every state,
+//! and is checked then and before a client reads the result.
+
+mod disruptions;
+mod fault;
+
+pub use self::disruptions::Disruptions;
+pub use self::fault::{Diagnosis, Fault};
+use crate::config::TotemConfig;
+use crate::time::{Instant, Span};
+
+/// Interval at which a lasting fault is logged again.
+const REMINDER: Span = Span::from_millis(30_000);
+
+/// Whether the ring delivers messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Delivery {
+    /// The token circulates and all members receive.
+    Running,
+    /// It does not, but no longer than a membership change may take.
+    Interrupted,
+    /// The protocol should have recovered by now.
+    Stalled,
+}
+
+/// A node's health at one instant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// Whether messages are delivered.
+    pub delivery: Delivery,
+    /// Time since the ring last proved that it delivers.
+    pub since_progress: Span,
+    /// Why messages are not delivered.
+    pub ring: Option<Diagnosis>,
+    /// Repeated unplanned membership changes.
+    pub membership: Option<Diagnosis>,
+    /// Why running nodes are kept out of the ring.
+    pub exclusion: Option<Diagnosis>,
+    /// A group under backpressure.
+    pub group: Option<Diagnosis>,
+}
+
+/// The time in which the protocol replaces a ring with a failed member.
+pub fn recovery_time(config: &TotemConfig) -> Span {
+    Span(config.token.0.saturating_add(config.consensus.0))
+}
+
+/// What to log about a condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// It has outlasted its grace period, or a reminder is due.
+    Raised,
+    /// It was logged and has ended.
+    Cleared,
+}
+
+/// Times one condition and limits the rate of its log lines.
+#[derive(Debug, Default)]
+pub struct Alarm {
+    since: Option<Instant>,
+    logged: Option<Instant>,
+}
+
+impl Alarm {
+    /// Records whether the condition holds.
+    #[inline]
+    pub fn update(&mut self, holds: bool, grace: Span, now: Instant) -> Option<Notice> {
+        if !holds {
+            return std::mem::take(self).logged.map(|_| Notice::Cleared);
+        }
+        let since = *self.since.get_or_insert(now);
+        (now >= self.logged.map_or(since.after(grace), |at| at.after(REMINDER))).then(|| {
+            self.logged = Some(now);
+            Notice::Raised
+        })
+    }
+
+    /// Whether the condition held at the last update.
+    pub fn holds(&self) -> bool {
+        self.since.is_some()
+    }
+
+    /// Whether it has outlasted its grace period.
+    pub fn is_raised(&self) -> bool {
+        self.logged.is_some()
+    }
+}

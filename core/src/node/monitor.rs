@@ -1,0 +1,106 @@
+//! Checks the health of a node's ring, synchronization and flow control.
+
+use std::collections::VecDeque;
+
+use crate::config::TotemConfig;
+use crate::flow::FlowState;
+use crate::health::{recovery_time, Alarm, Delivery, Diagnosis, Fault, Notice, Report};
+use crate::output::{LogEvent, LogLevel, Output};
+use crate::ring::Vitals;
+use crate::service::cpg::Cpg;
+use crate::service::Message;
+use crate::sync::Sync;
+use crate::time::{Instant, Span};
+
+/// What is kept between checks.
+#[derive(Debug, Default)]
+pub struct MonitorState {
+    /// When the ring last proved that it delivers; at first, the time of the first check.
+    progress: Option<Instant>,
+    interrupted: Alarm,
+    unstable: Alarm,
+    blocked: Alarm,
+}
+
+/// The observed parts of a node at one instant.
+pub struct Monitor<'a> {
+    pub state: &'a mut MonitorState,
+    pub config: &'a TotemConfig,
+    pub ring: Vitals<'a, Message>,
+    pub sync: &'a Sync,
+    /// Whether a local service delays synchronization. Only votequorum does, for its device.
+    pub awaits_device: bool,
+    pub flow: &'a FlowState,
+    pub cpg: &'a Cpg,
+    pub outputs: &'a mut VecDeque<Output>,
+    pub now: Instant,
+}
+
+impl Monitor<'_> {
+    /// Logs faults that last, and their end.
+    #[inline]
+    pub fn check(&mut self) {
+        let (now, grace, progress) = (self.now, recovery_time(self.config), self.ring.progress());
+        let interrupted = progress.is_none_or(|visit| self.ring.is_overdue(visit));
+        if let Some(notice) = self.state.interrupted.update(interrupted, grace, now) {
+            let ended = format!("Message delivery resumed after {} ms", self.since_progress().0 / 1_000_000);
+            self.log(notice, self.interruption(), &ended);
+        }
+        self.state.progress = progress.or(self.state.progress).or(Some(now));
+        if let Some(notice) = self.state.unstable.update(self.ring.disruptions().is_unstable(now), Span(0), now) {
+            self.log(notice, self.instability(), "Membership is stable again");
+        }
+        if let Some(notice) = self.state.blocked.update(self.flow.is_blocked(), grace, now) {
+            self.log(notice, self.blocked_group(), "No group is blocked any more");
+        }
+    }
+
+    /// Checks, and returns all current faults.
+    pub fn report(&mut self) -> Report {
+        self.check();
+        Report {
+            delivery: match &self.state.interrupted {
+                alarm if alarm.is_raised() => Delivery::Stalled,
+                alarm if alarm.holds() => Delivery::Interrupted,
+                _ => Delivery::Running,
+            },
+            since_progress: self.since_progress(),
+            ring: self.interruption(),
+            membership: self.instability(),
+            exclusion: self.ring.exclusion().map(|fault| fault.diagnosis()),
+            group: self.blocked_group(),
+        }
+    }
+
+    fn since_progress(&self) -> Span {
+        self.now.since(self.state.progress.unwrap_or(self.now))
+    }
+
+    fn interruption(&self) -> Option<Diagnosis> {
+        self.state.interrupted.holds().then(|| {
+            let sync =
+                || if self.awaits_device { Fault::QuorumDevice } else { Fault::Synchronizing(self.sync.missing()) };
+            let Diagnosis { what, advice } = self.ring.fault().unwrap_or_else(sync).diagnosis();
+            let state = if self.state.interrupted.is_raised() { "stalled" } else { "interrupted" };
+            let ms = self.since_progress().0 / 1_000_000;
+            Diagnosis { what: format!("Message delivery {state} for {ms} ms. {what}"), advice }
+        })
+    }
+
+    fn instability(&self) -> Option<Diagnosis> {
+        self.state.unstable.holds().then(|| self.ring.disruptions().fault(self.now).diagnosis())
+    }
+
+    fn blocked_group(&self) -> Option<Diagnosis> {
+        self.flow.fault(self.cpg.names()).map(|fault| fault.diagnosis())
+    }
+
+    #[cold]
+    fn log(&mut self, notice: Notice, diagnosis: Option<Diagnosis>, ended: &str) {
+        let (level, text) = match (notice, diagnosis) {
+            (Notice::Raised, Some(Diagnosis { what, advice })) => (LogLevel::Warning, format!("{what}. {advice}")),
+            _ => (LogLevel::Notice, ended.to_owned()),
+        };
+        self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem: "MAIN", text })));
+    }
+}

@@ -1,0 +1,92 @@
+//! Health reports and their log lines, on virtual time.
+
+use super::*;
+use crate::health::{Delivery, Report};
+
+const ALL: [u32; 3] = [1, 2, 3];
+
+fn formed() -> Cluster {
+    let mut cluster = Cluster::new(&ALL);
+    cluster.run(1000);
+    cluster
+}
+
+fn health(cluster: &mut Cluster) -> Report {
+    cluster.feed(1, Input::Tick);
+    cluster.nodes.get_mut(&1).expect("a running node").health()
+}
+
+fn logged(cluster: &Cluster, phrase: &str) -> usize {
+    cluster.logs.iter().filter(|(id, line)| *id == 1 && line.contains(phrase)).count()
+}
+
+#[track_caller]
+fn expect(cluster: &mut Cluster, delivery: Delivery, phrase: &str) {
+    let report = health(cluster);
+    assert!(report.delivery == delivery && report.ring.clone().unwrap_or_default().what.contains(phrase), "{report:?}");
+}
+
+#[test]
+fn an_idle_ring_is_always_healthy_and_a_lone_node_has_no_timer() {
+    let mut cluster = formed();
+    for _ in 0..500 {
+        cluster.run(70);
+        expect(&mut cluster, Delivery::Running, "");
+    }
+    let mut lone = Cluster::new(&[1]);
+    lone.run(100_000);
+    expect(&mut lone, Delivery::Running, "");
+    assert_eq!(lone.nodes[&1].next_deadline(), None);
+}
+
+#[test]
+fn a_failed_node_interrupts_delivery_without_a_stall() {
+    let mut cluster = formed();
+    cluster.nodes.remove(&3);
+    cluster.run(2000);
+    expect(&mut cluster, Delivery::Interrupted, "token is overdue");
+    cluster.run(2000);
+    expect(&mut cluster, Delivery::Interrupted, "waiting for node 3");
+    cluster.run(10_000);
+    expect(&mut cluster, Delivery::Running, "");
+    assert_eq!(logged(&cluster, "Message delivery"), 0);
+}
+
+#[test]
+fn a_ring_that_never_forms_is_logged_at_a_limited_rate() {
+    let mut cluster = formed();
+    cluster.filtered = Some(FrameType::Token);
+    cluster.run(50_000);
+    expect(&mut cluster, Delivery::Stalled, "new ring of nodes 1, 2, 3");
+    cluster.filtered = None;
+    cluster.run(10_000);
+    expect(&mut cluster, Delivery::Running, "");
+    assert_eq!(["delivery stalled", "delivery resumed"].map(|phrase| logged(&cluster, phrase)), [2, 1]);
+}
+
+#[test]
+fn a_circulating_token_alone_is_not_health() {
+    let mut cluster = formed();
+    cluster.filtered = Some(FrameType::Mcast);
+    cluster.join(1);
+    cluster.run(1700);
+    expect(&mut cluster, Delivery::Interrupted, "Node 2 receives the token but not the data");
+}
+
+#[test]
+fn only_unplanned_changes_make_the_membership_unstable() {
+    let mut cluster = formed();
+    for (clean, unstable) in [(true, false); 4].into_iter().chain([(false, false), (false, false), (false, true)]) {
+        if clean {
+            cluster.feed(3, Input::Stop);
+        }
+        cluster.nodes.remove(&3);
+        cluster.run(10_000);
+        cluster.start(3, &ALL);
+        cluster.run(2000);
+        assert_eq!(health(&mut cluster).membership.is_some(), unstable);
+    }
+    assert_eq!(logged(&cluster, "last losing node 3"), 1);
+    cluster.run(70_000);
+    assert_eq!((health(&mut cluster).membership, logged(&cluster, "stable again")), (None, 1));
+}

@@ -1,0 +1,41 @@
+//! The keys under `stats.health`.
+
+use evensong_proto::Value;
+
+use crate::health::{Delivery, Diagnosis, Report};
+
+const PREFIX: &str = "stats.health.";
+/// `running`, `interrupted` or `stalled`.
+pub const DELIVERY: &str = "stats.health.delivery";
+/// Milliseconds since the ring last proved that it delivers.
+pub const SINCE_PROGRESS: &str = "stats.health.since_progress_ms";
+/// The subjects of diagnoses.
+pub const SUBJECTS: [&str; 4] = ["ring", "membership", "exclusion", "group"];
+
+/// The keys of a subject's observation and advice. Both are empty while it has no fault.
+pub fn diagnosis_keys(subject: &str) -> [String; 2] {
+    ["what", "advice"].map(|part| format!("{PREFIX}{subject}.{part}"))
+}
+
+/// Whether a key or prefix may select any of these keys.
+pub fn overlaps(prefix: &str) -> bool {
+    prefix.starts_with(PREFIX) || PREFIX.starts_with(prefix)
+}
+
+/// All keys with their values.
+pub fn keys(report: Report) -> Vec<(String, Value)> {
+    let delivery = match report.delivery {
+        Delivery::Running => "running",
+        Delivery::Interrupted => "interrupted",
+        Delivery::Stalled => "stalled",
+    };
+    let mut keys = vec![
+        (DELIVERY.to_owned(), Value::text(delivery)),
+        (SINCE_PROGRESS.to_owned(), Value::U64(report.since_progress.0 / 1_000_000)),
+    ];
+    for (subject, diagnosis) in SUBJECTS.iter().zip([report.ring, report.membership, report.exclusion, report.group]) {
+        let Diagnosis { what, advice } = diagnosis.unwrap_or_default();
+        keys.extend(diagnosis_keys(subject).into_iter().zip([Value::text(what), Value::text(advice)]));
+    }
+    keys
+}
