@@ -263,6 +263,7 @@ fn case_s1_a_stray_node_does_not_disturb_a_cluster() {
         (open().members(&[1, 2]), open().members(&[1, 2, 3]), &[3]),
         (open().members(&[1, 2]), second_pair(udp()), &[3, 4]),
         (udpu(), udpu().id(3, 7), &[3]),
+        (udpu().knet(), udpu().knet().id(3, 7), &[3]),
     ] {
         let Some(lab) = Lab::new(4) else { return };
         lab.configure(cluster);

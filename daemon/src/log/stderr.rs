@@ -3,6 +3,8 @@
 use std::io::Write;
 use std::time::Duration;
 
+use evensong_proto::text::printable;
+
 /// How long a daemon that does not start waits for standard error to be read.
 const TELL_MAX: Duration = Duration::from_secs(3);
 
@@ -23,5 +25,6 @@ pub fn tell_in_time(text: String) {
 
 /// Writes to standard error, which may be closed.
 pub fn tell(text: &str) {
+    let text = text.split('\n').map(printable).collect::<Vec<_>>().join("\n");
     let _told = std::io::stderr().write_all(text.as_bytes());
 }
