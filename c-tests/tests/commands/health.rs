@@ -4,12 +4,13 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use c_tests::compile::source;
-use c_tests::lab::{Config, Engine::Evensong, Group, Lab, DEEP_QUEUE};
+use c_tests::lab::Engine::{Corosync, Evensong};
+use c_tests::lab::{Config, Group, Lab, DEEP_QUEUE};
 use c_tests::{compile, stage, Against, Finished};
 
 const TIMEOUT: Duration = Duration::from_secs(40);
 /// Labs that run at once. They mostly wait for timeouts.
-const PARALLEL: usize = 4;
+const PARALLEL: usize = 6;
 
 fn config(transport: &str) -> Config {
     let config = Config::default().totem("token_coefficient: 0");
@@ -297,4 +298,23 @@ fn a_blocked_group_shows_on_an_uninvolved_node() {
     drop((reader, sender));
     lab.node(1).wait_for_log("No group is blocked any more");
     await_recovery(&lab);
+}
+
+/// The access list relies on corosync sending multicasts from its listed address, which need not be the primary one.
+#[test]
+fn corosync_on_a_host_with_several_addresses_is_no_stray() {
+    if !Corosync.is_here() {
+        return;
+    }
+    for config in
+        [config("udp"), config("udp").interface(0, "broadcast: yes"), config("udp").ipv6().totem("ip_version: ipv6")]
+    {
+        let Some(lab) = Lab::new(2) else { return };
+        lab.node(2).shell(
+            "ip -4 address flush eth0 && ip address add 10.88.0.102/24 broadcast + dev eth0 && \
+             ip address add 10.88.0.2/24 broadcast + dev eth0 && ip address add fd88::102/64 dev eth0 nodad",
+        );
+        lab.configure(config);
+        lab.form(&[Evensong, Corosync]);
+    }
 }

@@ -86,8 +86,8 @@ fn case_b30_a_majority_keeps_quorum_when_one_pair_cannot_talk() {
     assert!(view(&lab, &[1, 2, 3]).starts_with("quorate 1"));
 }
 
-/// A node that was taken off the list comes back with its old file, and the others do not shut it out. They
-/// hear it, and it hears none of them.
+/// A node that was taken off the list comes back with its old file. The others accept unlisted addresses,
+/// but not its node id.
 #[test]
 fn case_b38_a_removed_node_that_is_not_shut_out_costs_three_changes_at_most_and_no_quorum() {
     let Some(lab) = Lab::new(4) else { return };
