@@ -3,6 +3,7 @@
 //! Members of a group talk all the while, and everything they get is compared afterwards: damage,
 //! order, gaps, and that those who go from one ring to the next together have the same messages.
 
+mod addresses;
 mod cases;
 mod faults;
 mod forming;

@@ -28,6 +28,8 @@ pub struct Listed {
 #[derive(Debug)]
 pub struct Peers {
     own: Listed,
+    /// The loopback address of a local name that has no other. It is used only if the peers are on this host too.
+    own_loopback: Option<IpAddr>,
     list: Vec<Listed>,
     ip_version: IpVersion,
 }
@@ -49,6 +51,7 @@ impl Peers {
         };
         Peers {
             own: listed(NodeId(0), own),
+            own_loopback: None,
             list: peers.iter().map(|peer| listed(peer.node, &peer.host)).collect(),
             ip_version,
         }
@@ -71,6 +74,18 @@ impl Peers {
     /// The address of this node.
     pub fn own(&self) -> Option<IpAddr> {
         self.own.address
+    }
+
+    /// Why this node has no address; `None` if it has one, or while no lookup has failed.
+    pub fn own_fault(&self) -> Option<String> {
+        let Listed { host, address: None, trouble, .. } = &self.own else { return None };
+        let is_answered = |peer: &Listed| peer.address.is_some() || !peer.trouble.is_empty();
+        match self.own_loopback {
+            Some(own) => self.list.iter().any(is_answered).then(|| {
+                format!("{host} resolves only to the loopback address {own}, which other hosts cannot reach")
+            }),
+            None => (!trouble.is_empty()).then(|| format!("Cannot resolve the local node's name {host}: {trouble}")),
+        }
     }
 
     /// Whether one of the other nodes has the address.
@@ -106,7 +121,7 @@ impl Peers {
         said: &mut Vec<(bool, String)>,
     ) -> bool {
         let mut changed = false;
-        for listed in self.list.iter_mut().chain([&mut self.own]) {
+        for (listed, is_own) in self.list.iter_mut().map(|peer| (peer, false)).chain([(&mut self.own, true)]) {
             let Some(answer) = answers.get(&listed.host) else { continue };
             let found = answer.clone().and_then(|found| {
                 let known = listed.address.filter(|known| found.contains(known));
@@ -115,6 +130,7 @@ impl Peers {
                     .ok_or_else(|| "no address matches totem.ip_version".to_owned())
             });
             match found {
+                Ok(address) if is_own && address.is_loopback() => self.own_loopback = Some(address),
                 Ok(address) => {
                     if listed.address != Some(address) {
                         said.push((true, format!("Resolved {} to {address}", listed.host)));
@@ -130,7 +146,16 @@ impl Peers {
                 Err(_) => {}
             }
         }
-        changed
+        self.settle_for_loopback(said) || changed
+    }
+
+    fn settle_for_loopback(&mut self, said: &mut Vec<(bool, String)>) -> bool {
+        let mut peers = self.list.iter().filter_map(|peer| peer.address).peekable();
+        let is_one_host = peers.peek().is_some() && peers.all(|address| address.is_loopback());
+        let Some(own) = self.own_loopback.filter(|_| is_one_host && self.own.address.is_none()) else { return false };
+        said.push((true, format!("Resolved {} to {own}", self.own.host)));
+        self.own.address = Some(own);
+        true
     }
 }
 
@@ -138,6 +163,22 @@ impl Peers {
 mod tests {
     use super::*;
     use crate::net::udp::tests::config;
+
+    #[test]
+    fn a_local_name_falls_back_to_loopback_only_among_loopback_peers() {
+        let answer = |peers: &mut Peers, name: &str, address: [u8; 4]| {
+            peers.found(&BTreeMap::from([(name.to_owned(), Ok(vec![address.into()]))]), &mut Vec::new());
+            (peers.own(), peers.own_fault().is_some())
+        };
+        let [mut local, mut remote] = [(); 2].map(|()| Peers::new(&config("a", &["b"], 5405)));
+        assert_eq!(answer(&mut local, "a", [127, 0, 1, 1]), (None, false));
+        assert_eq!(answer(&mut local, "b", [127, 0, 1, 2]), (Some([127, 0, 1, 1].into()), false));
+        assert_eq!(answer(&mut remote, "b", [10, 0, 0, 2]), (None, false));
+        assert_eq!(answer(&mut remote, "a", [127, 0, 1, 1]), (None, true));
+        for address in [[10, 0, 0, 1], [127, 0, 1, 1]] {
+            assert_eq!(answer(&mut remote, "a", address), (Some([10, 0, 0, 1].into()), false));
+        }
+    }
 
     #[test]
     fn names_get_their_addresses() {

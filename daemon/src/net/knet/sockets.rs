@@ -38,23 +38,19 @@ struct Endpoint {
     bound: Option<(SocketAddr, Port)>,
     /// Why the link cannot work.
     fault: Option<String>,
+    /// Whether the link has ever had a usable local address.
+    enabled: bool,
 }
 
 impl Endpoint {
     /// Binds the socket if necessary, and checks the local address.
-    fn check(&mut self, name: &str, around: &mut Binding<'_>) -> Result<(), String> {
-        let own = self.peers.own().ok_or_else(|| format!("The local node's name {name} has not been resolved yet"))?;
+    fn check(&mut self, around: &mut Binding<'_>) -> Result<(), String> {
+        let Some(own) = self.peers.own() else { return self.peers.own_fault().map_or(Ok(()), Err) };
         let found = interface::find(own);
         self.index = found.ok().flatten().unwrap_or(self.index);
         let (address, port) = (socket_address(own, self.port, self.index), self.port);
         if self.bound.as_ref().is_none_or(|(bound, _)| *bound != address) {
             self.bind(address, around).map_err(|error| format!("Cannot bind to {own}, port {port}: {error}"))?;
-        }
-        let remote = |peer: &Listed| peer.address.is_some_and(|address| !address.is_loopback());
-        if own.is_loopback() && self.peers.list().iter().any(remote) {
-            return Err(format!(
-                "{name} resolves to the loopback address {own}, which other hosts cannot reach: check /etc/hosts"
-            ));
         }
         match found {
             Ok(None) => Err(format!("The local address {own} is not on any interface that is up")),
@@ -110,7 +106,7 @@ impl Sockets {
             let kept = old.iter().position(|link| link.number == number).map(|at| old.remove(at));
             self.0.push(match kept {
                 Some(kept) => Endpoint { port, peers: kept.peers.carried_over(peers), ..kept },
-                None => Endpoint { number, port, peers, index: 0, bound: None, fault: None },
+                None => Endpoint { number, port, peers, index: 0, bound: None, fault: None, enabled: false },
             });
         }
         old.iter().for_each(|link| transmitter.set_port(link.number, None));
@@ -119,11 +115,12 @@ impl Sockets {
     /// Binds the missing sockets and reports faults. Returns whether all links are in order.
     pub fn check(&mut self, mut around: Binding<'_>) -> bool {
         let (mut destinations, redundant) = (BTreeMap::new(), self.0.len() > 1);
-        for (link, config) in self.0.iter_mut().zip(&around.config.knet.links) {
-            let fault = link.check(&config.own, &mut around).err();
+        for link in &mut self.0 {
+            let fault = link.check(&mut around).err();
             if let Some(fault) = fault.as_ref().filter(|_| redundant && fault != link.fault) {
                 around.reports.log(LogLevel::Warning, format!("Link {}: {fault}", link.number.0));
             }
+            link.enabled |= fault.is_none() && link.bound.is_some();
             link.fault = fault;
             link.peers.aim(link.port, link.index);
             let destination = |peer: &Listed| Some((Path { node: peer.node, link: link.number }, peer.to?));
@@ -192,7 +189,7 @@ impl Sockets {
     /// The links of all nodes, as clients see them.
     pub fn status(&self, local: NodeId, engine: &Engine) -> Vec<Link> {
         let own =
-            self.0.iter().map(|link| links::one(local, link.number.0, link.peers.own(), true, TransportKind::Knet));
+            self.0.iter().map(|link| links::one(local, link.number.0, link.peers.own(), link.enabled, TransportKind::Knet));
         let peers = engine.links().filter_map(|status| {
             let (node, link) = (status.path.node, self.link(status.path.link)?);
             let (address, source) = (link.address_of(node), link.peers.own());

@@ -25,7 +25,7 @@ use crate::net::buffers::Buffers;
 use crate::net::interface::{self, Watch};
 use crate::net::names::Names;
 use crate::net::outbox::{count, Outbox};
-use crate::net::peers::{self, Peers};
+use crate::net::peers::Peers;
 use crate::net::plan::{NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, Destination, SOCKET_BUFFER};
 use crate::net::reports::Reports;
@@ -241,7 +241,7 @@ impl Udp {
         if self.peers.own() != before {
             self.close();
         }
-        if changed {
+        if changed || self.peers.own().is_none() {
             self.peers.aim(self.config.port, self.index);
             self.look(now);
         }
@@ -272,11 +272,10 @@ impl Udp {
                 self.reports.log(LogLevel::Notice, "The network interface is down.".to_owned());
             }
             None => {
-                let why = match self.peers.own() {
-                    Some(own) => format!("The local address {own} is not on any interface that is up"),
-                    None => format!("The local node's name {} has not been resolved yet", self.config.own),
-                };
-                self.reports.fault(why);
+                let absent = |own| format!("The local address {own} is not on any interface that is up");
+                if let Some(why) = self.peers.own().map(absent).or_else(|| self.peers.own_fault()) {
+                    self.reports.fault(why);
+                }
             }
         }
         // While there are sockets, the kernel tells when that may have changed.
@@ -297,14 +296,6 @@ impl Udp {
                 if let Ok(SocketBuffers { receive, send }) = ports.hearing().buffers() {
                     self.reports
                         .log(LogLevel::Debug, format!("Socket buffers: receive {receive} bytes, send {send} bytes"));
-                }
-                let far = |peer: &peers::Listed| peer.address.is_some_and(|address| !address.is_loopback());
-                if own.is_loopback() && self.peers.list().iter().any(far) {
-                    let text = format!(
-                        "{} resolves to the loopback address {own}, which other hosts cannot reach: check /etc/hosts",
-                        self.config.own
-                    );
-                    self.reports.log(LogLevel::Error, text);
                 }
                 self.reports.clear_fault();
                 self.ports = Some(ports);

@@ -1,0 +1,72 @@
+//! Nodes that are listed by name or with large ids.
+
+use c_tests::lab::{Config, Engine, Lab, Node};
+use c_tests::stage;
+
+const QUORUM: &str = "quorum {\n provider: corosync_votequorum\n two_node: 1\n wait_for_all: 0\n}";
+const QUORATE: &str = "This node is within the primary component";
+
+/// Two nodes listed by name, each of which can be quorate alone.
+fn named_pair(transport: &str) -> Option<Lab> {
+    let lab = Lab::new(2)?;
+    let text = Config::default().transport(transport).section(QUORUM).text(2).replace("10.88.0.", "node");
+    for node in lab.nodes() {
+        node.write("/etc/corosync/corosync.conf", &text);
+        node.write("/etc/host.conf", "multi on\n");
+    }
+    Some(lab)
+}
+
+/// The exit status and all output of a command.
+fn run(node: &Node, command: &str) -> (Option<i32>, String) {
+    let done = node.client("sh").args(["-c", &format!("PATH={0}/sbin:{0}/bin {command}", stage::usr().display())]).run();
+    (done.code(), done.stdout + &done.stderr)
+}
+
+#[test]
+fn a_name_uses_its_reachable_address_without_an_error() {
+    for transport in ["udpu", "knet"] {
+        let Some(lab) = named_pair(transport) else { return };
+        for node in lab.nodes() {
+            node.write("/etc/hosts", format!("127.0.1.1 node{}\n10.88.0.1 node1\n10.88.0.2 node2\n", node.number()));
+        }
+        lab.form(&[Engine::Evensong; 2]);
+        for node in lab.nodes() {
+            assert_eq!(run(node, "evensongd -t --strict"), (Some(0), String::new()));
+            assert!(!node.log().contains(" error "), "{}", node.log());
+        }
+    }
+}
+
+#[test]
+fn a_node_is_not_quorate_until_it_has_a_reachable_address() {
+    for transport in ["udpu", "knet"] {
+        let Some(lab) = named_pair(transport) else { return };
+        let node = lab.node(1);
+        node.write("/etc/hosts", "127.0.1.1 node1\n10.88.0.2 node2\n");
+        node.start(Engine::Evensong);
+        node.wait_for_log("loopback address 127.0.1.1");
+        node.wait_for_log("Members[1]: 1");
+        for (command, status) in [("evensongd -t", 8), ("evensong status", 2)] {
+            let (code, text) = run(node, command);
+            assert!(code == Some(status) && text.contains("127.0.1.1") && text.contains("/etc/hosts"), "{text}");
+        }
+        assert!(!node.log().contains(QUORATE), "{}", node.log());
+        node.write("/etc/hosts", "10.88.0.1 node1\n10.88.0.2 node2\n");
+        node.wait_for_log(QUORATE);
+        lab.node(2).start(Engine::Evensong);
+        lab.wait_for_ring(&[1, 2]);
+    }
+}
+
+#[test]
+fn ring_ids_are_hexadecimal() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(Config::default().id(1, 1001).id(2, 1002).section(QUORUM));
+    lab.form(&[Engine::Evensong; 2]);
+    lab.node(1).wait_for_log("A new membership (3e9.");
+    for command in ["corosync-quorumtool -s", "evensong status"] {
+        let (_, text) = run(lab.node(1), command);
+        assert!(text.contains(" 3e9."), "{text}");
+    }
+}
