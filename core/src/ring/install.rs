@@ -125,7 +125,7 @@ impl<M> Ring<M> {
 /// The log line that operators know: ring in hexadecimal, who joined, who left.
 fn formed(regular: &TotemConfchg, transitional: &TotemConfchg) -> LogEvent {
     let RingId { rep, seq } = regular.ring;
-    let mut text = format!("A new membership ({}.{seq:x}) was formed. Members", rep.0);
+    let mut text = format!("A new membership ({:x}.{seq:x}) was formed. Members", rep.0);
     for (word, nodes) in [("joined", &regular.joined), ("left", &transitional.left)] {
         if !nodes.is_empty() {
             text.push_str(&format!(" {word}:"));

@@ -421,7 +421,7 @@ impl<M> Ring<M> {
 
     fn cannot_receive_text(&self) -> String {
         format!(
-            "FAILED TO RECEIVE: frame {} of ring {}.{:x} is still missing after {} token rotations; leaving the ring",
+            "FAILED TO RECEIVE: frame {} of ring {:x}.{:x} is still missing after {} token rotations; leaving the ring",
             self.window.my_aru().next().0,
             self.ring.rep.0,
             self.ring.seq,

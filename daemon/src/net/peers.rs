@@ -81,9 +81,11 @@ impl Peers {
         let Listed { host, address: None, trouble, .. } = &self.own else { return None };
         let is_answered = |peer: &Listed| peer.address.is_some() || !peer.trouble.is_empty();
         match self.own_loopback {
-            Some(own) => self.list.iter().any(is_answered).then(|| {
-                format!("{host} resolves only to the loopback address {own}, which other hosts cannot reach")
-            }),
+            Some(own) => {
+                self.list.iter().any(is_answered).then(|| {
+                    format!("{host} resolves only to the loopback address {own}, which other hosts cannot reach")
+                })
+            }
             None => (!trouble.is_empty()).then(|| format!("Cannot resolve the local node's name {host}: {trouble}")),
         }
     }

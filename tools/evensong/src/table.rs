@@ -1,5 +1,6 @@
 //! The tables that both commands show: what stands in them, and how wide.
 
+use evensong_command::output::quorum::ring_text;
 use evensong_command::output::status::{Client, Group, Link, Node, Picture};
 use evensong_command::printable;
 
@@ -153,8 +154,13 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
     lines.push((
         "Ring",
         match picture.nodes.len() {
-            0 | 1 => format!("{}, single node", ring.id),
-            _ => format!("{}, {}, token timeout {} ms{window}", ring.id, ring.transport, ring.token_timeout_ms),
+            0 | 1 => format!("{}, single node", ring_text(&ring.id)),
+            _ => format!(
+                "{}, {}, token timeout {} ms{window}",
+                ring_text(&ring.id),
+                ring.transport,
+                ring.token_timeout_ms
+            ),
         },
     ));
     if ring.transport == "knet" {

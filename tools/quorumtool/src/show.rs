@@ -68,6 +68,7 @@ pub fn all(cluster: &Cluster, partition: &Partition, style: Style) -> Result<(),
             members: listed.iter().map(|member| shown(cluster, member)).collect(),
         });
     }
+    let ring = json::ring_text(&ring);
     let own = if style.hexadecimal { format!("{:#010x}", cluster.own) } else { cluster.own.to_string() };
     let blocked = if info.flags & flag::QUORATE != 0 { " " } else { "Activity blocked" };
     let text = format!(

@@ -64,7 +64,7 @@ fn peer(way: Way, from: NodeId) -> String {
 }
 
 fn name(ring: RingId) -> String {
-    format!("{}.{}", ring.rep.0, ring.seq)
+    format!("{:x}.{:x}", ring.rep.0, ring.seq)
 }
 
 fn list(nodes: &[NodeId]) -> String {

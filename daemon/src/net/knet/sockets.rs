@@ -188,8 +188,10 @@ impl Sockets {
 
     /// The links of all nodes, as clients see them.
     pub fn status(&self, local: NodeId, engine: &Engine) -> Vec<Link> {
-        let own =
-            self.0.iter().map(|link| links::one(local, link.number.0, link.peers.own(), link.enabled, TransportKind::Knet));
+        let own = self
+            .0
+            .iter()
+            .map(|link| links::one(local, link.number.0, link.peers.own(), link.enabled, TransportKind::Knet));
         let peers = engine.links().filter_map(|status| {
             let (node, link) = (status.path.node, self.link(status.path.link)?);
             let (address, source) = (link.address_of(node), link.peers.own());

@@ -61,3 +61,9 @@ pub struct Device {
     /// Whether `master_wins` is set.
     pub master_wins: bool,
 }
+
+/// A ring id as corosync prints it, with both parts in hexadecimal. In JSON the representative is decimal.
+pub fn ring_text(json: &str) -> String {
+    let parts = json.split_once('.').and_then(|(node, seq)| Some((node.parse::<u32>().ok()?, seq)));
+    parts.map_or_else(|| json.to_owned(), |(node, seq)| format!("{node:x}.{seq}"))
+}
