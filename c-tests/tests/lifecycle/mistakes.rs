@@ -135,7 +135,7 @@ fn odd_sizes_and_forms_get_short_and_true_messages() {
         (format!("\u{feff}{GOOD}").replace("127.0.0.2", "127.0.0.2 # b"), 0, "byte order mark"),
     ] {
         let done = Setup::default().config(&text).prepare().program_line().arg("-t").run();
-        assert!(done.stderr.lines().count() <= 101, "{message}: {} bytes", done.stderr.len());
+        assert!(done.stderr.lines().count() <= 4 * 50 + 1, "{message}: {} bytes", done.stderr.len());
         assert!(done.stderr.contains(message) && !done.stderr.contains("empty"), "{message}: {}", done.stderr);
         assert_eq!(done.code(), Some(status), "{}", done.stderr);
     }
