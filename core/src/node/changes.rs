@@ -1,7 +1,7 @@
 //! A change of the ring, worked off: the synchronization's steps, and what nodes say about
 //! themselves in it (version of their configuration, what they can do).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use evensong_proto::cursor::{DecodeError, Order};
@@ -33,6 +33,8 @@ pub(super) struct Peers {
     ring: RingId,
     /// What the members can do.
     capabilities: BTreeMap<NodeId, Capability>,
+    /// Members that asked for the capability step. This is known before any service synchronizes.
+    evensong: BTreeSet<NodeId>,
 }
 
 impl Node {
@@ -52,6 +54,7 @@ impl Node {
         }
         self.peers.ring = change.ring;
         self.peers.capabilities.clear();
+        self.peers.evensong.clear();
         let services: Vec<u32> = SERVICES.into_iter().chain(self.control.in_sync()).collect();
         self.steps = self.sync.start(change.ring, &change.members, &services).into();
         self.take_steps();
@@ -145,6 +148,14 @@ impl Node {
 
     /// A message of the synchronization's own group.
     pub(super) fn on_sync_message(&mut self, origin: NodeId, message: &SyncMessage) {
+        if let SyncMessage::Build { ring, services } = message {
+            if *ring == self.peers.ring
+                && services.contains(&capability::SERVICE)
+                && self.ring.members().contains(&origin)
+            {
+                self.peers.evensong.insert(origin);
+            }
+        }
         self.steps.extend(self.sync.take(origin, message));
         self.take_steps();
     }
@@ -183,6 +194,7 @@ impl Node {
         match self.ring.members() {
             [] => false,
             [_] => true,
+            many if self.sync.is_running() => many.iter().all(|node| self.peers.evensong.contains(node)),
             many => many.iter().all(|node| self.peers.capabilities.contains_key(node)),
         }
     }

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use evensong_proto::ids::ClientId;
 
 /// Clients with a state of type `T` each.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Clients<T> {
     ids: Vec<ClientId>,
     states: Vec<T>,

@@ -285,7 +285,7 @@ impl Described {
 
     fn votes(&mut self, message: &Message) {
         match message {
-            Message::About { node, votes, expected, flags } => {
+            Message::About { node, votes, expected, flags, .. } => {
                 let words = [("nodeid", node.0), ("votes", *votes), ("expected_votes", *expected), ("flags", *flags)];
                 self.words(16, &words);
             }

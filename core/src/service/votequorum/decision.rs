@@ -59,6 +59,8 @@ pub struct Half<'a> {
     pub had_quorum: &'a [NodeId],
     /// Lowest and highest id when there was quorum last.
     pub ends: Option<(NodeId, NodeId)>,
+    /// Whether a member runs corosync, whose verdict a restarted node has to match.
+    pub with_corosync: bool,
 }
 
 impl Half<'_> {
@@ -80,7 +82,9 @@ impl Half<'_> {
                 // This node has been started and knows nothing of the others: only the first of all
                 // with a true half excludes that they have quorum. (The original does not ask: with a
                 // part that was restarted, two could have it.)
-                Some(first) if self.ends.is_none() => first == 0 && self.expected.is_multiple_of(2),
+                Some(first) if self.ends.is_none() && !self.with_corosync => {
+                    first == 0 && self.expected.is_multiple_of(2)
+                }
                 Some(first) => !nodes[..first].iter().any(|node| self.had_quorum.contains(node)),
                 None => false,
             },

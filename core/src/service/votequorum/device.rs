@@ -15,7 +15,7 @@ use crate::service::context::Context;
 use crate::time::Instant;
 
 /// What is known of it.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Device {
     /// Its name in the whole cluster; empty: none is registered.
     pub name: Vec<u8>,

@@ -6,13 +6,19 @@
 //! the configuration, `decision` is the rule, `nodes` is what is known of everyone, `count` puts
 //! them together and tells programs; `change` follows the membership, `hear` the messages of
 //! others (`wire`), `device` the quorum device, `requests` the clients.
+//!
+//! Corosync's protocol leaves out state that the verdict depends on. Evensong adds it in a `report`, which draws on
+//! the node's `history`. If all members report, the `ballot` decides; otherwise each counts as corosync does.
 
+mod ballot;
 mod change;
 mod count;
 mod decision;
 mod device;
 mod hear;
+pub mod history;
 mod nodes;
+pub mod report;
 mod requests;
 pub mod settings;
 pub mod wire;
@@ -25,7 +31,9 @@ use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::votequorum::{Answer, Request};
 use evensong_proto::{Status, TotemConfchg, Value};
 
+use self::ballot::Ballot;
 use self::device::Device;
+use self::history::History;
 use self::nodes::Nodes;
 use self::settings::Settings;
 use self::wire::Message;
@@ -46,7 +54,7 @@ const CANNOT_START: u8 = 20;
 const CANCEL_WAIT: &str = "quorum.cancel_wait_for_all";
 
 /// One client.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Client {
     /// What it gave when it started tracking.
     tracks: Option<u64>,
@@ -55,7 +63,7 @@ struct Client {
 }
 
 /// The service.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Votequorum {
     clients: Clients<Client>,
     /// Whether this is the node's quorum provider.
@@ -87,6 +95,18 @@ pub struct Votequorum {
     tracked: u32,
     /// When those who are gone no longer count.
     window_end: Option<Instant>,
+    ballot: Ballot,
+    history: History,
+    /// Whether this node has reported in the current synchronization, so that others can complete it.
+    reported: bool,
+    /// The votes of which a majority is needed, if `allow_downscale` keeps that above the expected votes; else 0.
+    held_basis: u32,
+    /// Whether `two_node` is suspended because a ring had more than two members.
+    outgrown: bool,
+    /// Highest expected votes that a quorate member announced in the current synchronization.
+    inherited: Option<u32>,
+    /// Whether the log already warns about a tie-breaker list in a mixed ring.
+    warned: bool,
 }
 
 impl Votequorum {
@@ -112,6 +132,13 @@ impl Votequorum {
             floor: 0,
             tracked: config.quorum.tracked_votes,
             window_end: None,
+            ballot: Ballot::default(),
+            history: History::default(),
+            reported: false,
+            held_basis: 0,
+            outgrown: false,
+            inherited: None,
+            warned: false,
         }
     }
 
@@ -131,10 +158,22 @@ impl Votequorum {
             self.device.votes = votes;
         }
         self.set_floor(self.settings.expected, context);
-        show(context, "two_node", Value::U8(u8::from(self.settings.two_node)));
+        self.set_outgrown(self.outgrown, context);
         if self.options.device.is_some() {
             show(context, "qdevice_can_operate", Value::U8(u8::from(self.settings.device.may_vote)));
         }
+    }
+
+    fn two_node(&self) -> bool {
+        self.settings.two_node && !self.outgrown
+    }
+
+    fn set_outgrown(&mut self, outgrown: bool, context: &mut Context<'_>) {
+        if outgrown && self.two_node() {
+            log_remarks(&[settings::Remark::TwoNodeOutgrown], context);
+        }
+        self.outgrown = outgrown && self.settings.two_node;
+        show(context, "two_node", Value::U8(u8::from(self.two_node())));
     }
 
     fn show_tie_breaker(&self, context: &mut Context<'_>) {
@@ -156,7 +195,7 @@ impl Votequorum {
 /// Sets a key of `runtime.votequorum`.
 fn show(context: &mut Context<'_>, key: &str, value: Value) {
     // Only a full map can refuse it; it holds no part of the service's state.
-    let _refused = context.maps.config.set(&format!("runtime.votequorum.{key}"), value);
+    let _refused = context.maps.config.set(&["runtime.votequorum.", key].concat(), value);
 }
 
 fn say(context: &mut Context<'_>, message: Message) {
@@ -302,7 +341,7 @@ impl ControlService for Votequorum {
         let window = !self.changing && self.window_end.take_if(due).is_some();
         let device = self.device.deadline.take_if(due).is_some();
         if window && self.quorate {
-            self.count(count::Change::ToThoseHere, context);
+            self.end_window(context);
         }
         if device {
             self.lose_device(context);

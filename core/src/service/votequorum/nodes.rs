@@ -30,7 +30,7 @@ pub mod flag {
 const NODES_MAX: usize = 386;
 
 /// Where a node is; the numbers are `VOTEQUORUM_NODESTATE_*`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u32)]
 pub enum State {
     /// On this ring.
@@ -42,7 +42,7 @@ pub enum State {
 }
 
 /// One node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Known {
     /// The node.
     pub node: NodeId,

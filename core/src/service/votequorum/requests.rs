@@ -85,7 +85,7 @@ impl Votequorum {
         let votes = self.nodes.votes(has(flag::DEVICE_VOTES).then_some(self.device.votes));
         let settings = &self.settings;
         let flags = [
-            (settings.two_node, info::TWO_NODE),
+            (self.two_node(), info::TWO_NODE),
             (self.quorate, info::QUORATE),
             (settings.wait_for_all, info::WAIT_FOR_ALL),
             (settings.last_man_standing, info::LAST_MAN_STANDING),
@@ -113,7 +113,7 @@ impl Votequorum {
     /// Expecting fewer votes than are here makes no sense, and quorum must not be lost by it.
     fn set_expected(&mut self, votes: u32, context: &mut Context<'_>) -> Result<(), Status> {
         let here = self.nodes.votes(self.device_vote());
-        let bounds = Bounds { expected: votes, least: 0, two_node: self.settings.two_node };
+        let bounds = Bounds { expected: votes, least: 0, two_node: self.two_node() };
         if votes < here.total || self.quorate && needed(here, bounds) > here.total {
             return Err(Status::InvalidParam);
         }
@@ -129,7 +129,7 @@ impl Votequorum {
         };
         let before = std::mem::replace(place.ok_or(Status::NameNotFound)?, votes);
         let here = self.nodes.votes(self.device_vote());
-        let needed = needed(here, Bounds { expected: 0, least: 0, two_node: self.settings.two_node });
+        let needed = needed(here, Bounds { expected: 0, least: 0, two_node: self.two_node() });
         if needed < here.total / 2 || needed > here.total {
             match node {
                 NodeId(0) => self.device.votes = before,

@@ -82,6 +82,8 @@ pub enum Remark {
     Conflict(Conflict),
     /// `two_node` is off: there is a tie-breaker.
     TwoNodeOff,
+    /// `two_node` is off: the cluster is larger.
+    TwoNodeOutgrown,
     /// `auto_tie_breaker` is off: it needs `wait_for_all` where the number of votes is odd.
     TieBreakerOff,
     /// `auto_tie_breaker_node` says nothing that can be used; `auto_tie_breaker` is off.
@@ -100,7 +102,7 @@ impl Remark {
     pub fn key(self) -> &'static str {
         match self {
             Remark::Conflict(conflict) => conflict.keys()[0],
-            Remark::TwoNodeOff => "two_node",
+            Remark::TwoNodeOff | Remark::TwoNodeOutgrown => "two_node",
             Remark::TieBreakerOff => "auto_tie_breaker",
             Remark::TieBreakerNode | Remark::TieBreakerNodeAlone => "auto_tie_breaker_node",
         }
@@ -111,6 +113,7 @@ impl Remark {
         match self {
             Remark::Conflict(conflict) => conflict.text(),
             Remark::TwoNodeOff => "has no effect together with auto_tie_breaker",
+            Remark::TwoNodeOutgrown => "is ignored because the cluster has more than two nodes; remove it",
             Remark::TieBreakerOff => "has no effect: it requires wait_for_all when the number of votes is odd",
             Remark::TieBreakerNode => "must be lowest, highest or a list of node ids; the tie-breaker is disabled",
             Remark::TieBreakerNodeAlone => "has no effect without auto_tie_breaker",
@@ -119,7 +122,7 @@ impl Remark {
 }
 
 /// Which half goes on when a cluster falls into two.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum TieBreaker {
     /// The one with the lowest id of the last quorate membership.
     Lowest,
@@ -155,7 +158,7 @@ impl TieBreaker {
 }
 
 /// The quorum device's part.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Device {
     /// Its votes; `None`: they stay as they are.
     pub votes: Option<u32>,
@@ -180,7 +183,7 @@ impl Default for Device {
 }
 
 /// What counts.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Settings {
     /// Votes of this node.
     pub votes: u32,
@@ -287,6 +290,10 @@ impl Settings {
     fn derive_features(&mut self, basis: &Basis<'_>, remarks: &mut Vec<Remark>) {
         let gives_way = basis.options.device.is_some() && basis.registered;
         self.two_node = basis.options.two_node && !gives_way;
+        if self.two_node && basis.exceeds_two_nodes() {
+            self.two_node = false;
+            remarks.push(Remark::TwoNodeOutgrown);
+        }
         self.tie_breaker = self.wanted_tie_breaker.clone();
         if self.wait_follows {
             self.wait_for_all = self.two_node;
@@ -307,8 +314,7 @@ impl Settings {
         }
     }
 
-    /// The device's part; returns the votes that it has because nobody set any, and that
-    /// therefore nobody has counted yet.
+    /// The device's part; returns how many of its votes are expected from the start.
     fn derive_device(&mut self, basis: &Basis<'_>, remarks: &mut Vec<Remark>) -> u32 {
         let Basis { options, expected, listed, registered, .. } = *basis;
         let Some(device) = &options.device else {
@@ -340,7 +346,9 @@ impl Settings {
             may_vote: found.iter().all(harmless),
         };
         remarks.extend(found.into_iter().map(Remark::Conflict));
-        derived.unwrap_or(0)
+        // Corosync adds configured votes only as nodes join. If they raise the threshold, a majority of the nodes
+        // and a minority with the device could both be quorate until then.
+        derived.or(device.votes.filter(|votes| listed.saturating_add(*votes) / 2 > listed / 2)).unwrap_or(0)
     }
 }
 
@@ -353,6 +361,14 @@ impl<'a> Basis<'a> {
         let listed = options.nodes.iter().fold(0_u32, |sum, node| sum.saturating_add(node.votes));
         let expected = options.expected_votes.filter(|votes| *votes != 0);
         Basis { node, options, listed, expected, tracked, registered }
+    }
+
+    /// Without a nodelist, the size of the cluster follows from the expected votes.
+    fn exceeds_two_nodes(&self) -> bool {
+        match self.options.nodes.len() {
+            0 => self.expected.unwrap_or(0) > self.options.votes.unwrap_or(1).saturating_mul(2),
+            listed => listed > 2,
+        }
     }
 }
 

@@ -1,8 +1,10 @@
 //! Several services that hear the same messages in the same order, without a ring underneath:
 //! memberships as the tests want them.
 
+mod agreement;
 mod partitions;
 mod scenarios;
+mod search;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -55,6 +57,8 @@ struct Cluster {
     nodes: BTreeMap<u32, One>,
     now: Instant,
     seq: u64,
+    /// Whether nodeinfo messages lose their reports, so that nodes count as in a ring with older members.
+    mixed: bool,
 }
 
 /// The options of a list of nodes with one vote each.
@@ -66,7 +70,7 @@ fn listed(nodes: std::ops::RangeInclusive<u32>) -> QuorumOptions {
 impl Cluster {
     /// All nodes of the list, started, each by itself.
     fn new(options: &QuorumOptions) -> Cluster {
-        let mut cluster = Cluster { nodes: BTreeMap::new(), now: Instant(0), seq: 0 };
+        let mut cluster = Cluster { nodes: BTreeMap::new(), now: Instant(0), seq: 0, mixed: false };
         for node in &options.nodes {
             cluster.start(node.node.0, options);
         }
@@ -134,7 +138,10 @@ impl Cluster {
                 return;
             }
             for (origin, ring, exec) in said {
-                let message = exec.as_incoming().expect("valid headers");
+                let mut message = exec.as_incoming().expect("valid headers");
+                if self.mixed && message.function == 0 {
+                    message.bytes = &message.bytes[..32];
+                }
                 for one in self.nodes.values_mut().filter(|one| one.service.ring == ring) {
                     one.with(self.now, |service, context| service.deliver(NodeId(origin), &message, context))
                         .expect("a valid message");

@@ -2,7 +2,7 @@
 //!
 //! | function | size | fields |
 //! |---|---|---|
-//! | 0 about a node | 32 | 16 node u32, 0: the sender's device; 20 votes u32; 24 expected votes u32; 28 flags u32 |
+//! | 0 about a node | 32 | 16 node u32, 0: the sender's device; 20 votes u32; 24 expected votes u32; 28 flags u32; then an optional [`Report`] |
 //! | 1 change | 32 | 16 node u32; 20 value u32; 24 what u8: 1 expected votes, 2 votes, 3 wait no longer |
 //! | 2 device | 280 | 16 u32: 1 registered, 0 not any more; 20 name, 255 bytes |
 //! | 3 device renamed | 528 | 16 old name, 255 bytes; 271 new name, 255 bytes |
@@ -12,6 +12,7 @@
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::NodeId;
 
+use super::report::Report;
 use super::DEVICE_NAME_MAX;
 use crate::wire::service::{begin, SERVICE_HEADER};
 
@@ -36,6 +37,8 @@ pub enum Message {
         expected: u32,
         /// Bits of `nodes::flag`.
         flags: u32,
+        /// Absent for a device, and from corosync and release 0.1.0.
+        report: Option<Report>,
     },
     /// Everybody expects this many votes.
     Expect {
@@ -84,10 +87,13 @@ impl Message {
             writer.zeros(7);
         };
         match self {
-            Message::About { node, votes, expected, flags } => {
-                begin(out, SERVICE, 0, SHORT);
+            Message::About { node, votes, expected, flags, report } => {
+                begin(out, SERVICE, 0, SHORT + report.map_or(0, |_| Report::SIZE));
                 let mut writer = Writer::new(out, Order::NATIVE);
                 [node.0, *votes, *expected, *flags].into_iter().for_each(|value| writer.u32(value));
+                if let Some(report) = report {
+                    report.encode(&mut writer);
+                }
             }
             Message::Expect { node, votes } => change(out, 1, *node, *votes),
             Message::Votes { node, votes } => change(out, 2, *node, *votes),
@@ -119,6 +125,7 @@ impl Message {
                 votes: reader.u32("votes")?,
                 expected: reader.u32("expected votes")?,
                 flags: reader.u32("flags")?,
+                report: Report::decode(&mut reader)?,
             },
             1 => {
                 let node = NodeId(reader.u32("node")?);

@@ -46,11 +46,10 @@ fn options(count: u32) -> Vec<(&'static str, QuorumOptions)> {
     ]
 }
 
-/// Which of the parts have quorum; all members of a part must say the same, but for those who
-/// are `new`.
-fn quorate<'a>(cluster: &Cluster, parts: &'a [Vec<u32>], new: impl Fn(u32) -> bool) -> Vec<&'a [u32]> {
+/// Which of the parts have quorum; all members of a part must say the same.
+fn quorate<'a>(cluster: &Cluster, parts: &'a [Vec<u32>]) -> Vec<&'a [u32]> {
     let verdict = |part: &&Vec<u32>| {
-        let says = |wanted: bool| part.iter().any(|node| !new(*node) && cluster.quorate(*node) == wanted);
+        let says = |wanted: bool| part.iter().any(|node| cluster.quorate(*node) == wanted);
         assert!(!says(true) || !says(false), "{part:?} do not agree");
         part.iter().any(|node| cluster.quorate(*node))
     };
@@ -75,15 +74,15 @@ fn expected(name: &str, count: u32, part: &[u32]) -> bool {
 #[test]
 fn b45_a_cluster_that_falls_apart() {
     let mut seen = 0;
-    for count in 2..=6 {
+    for (count, mixed) in (2..=6).map(|count| (count, false)).chain((2..=5).map(|count| (count, true))) {
         for (name, options) in options(count) {
             for parts in splits(count, 3) {
-                let mut cluster = Cluster::new(&options);
+                let mut cluster = Cluster { mixed, ..Cluster::new(&options) };
                 let all: Vec<u32> = (1..=count).collect();
                 cluster.ring(&all);
-                assert_eq!(quorate(&cluster, std::slice::from_ref(&all), |_| false).len(), 1, "{name}: all are there");
+                assert_eq!(quorate(&cluster, std::slice::from_ref(&all)).len(), 1, "{name}: all are there");
                 parts.iter().for_each(|part| cluster.ring(part));
-                let quorate = quorate(&cluster, &parts, |_| false);
+                let quorate = quorate(&cluster, &parts);
                 assert!(quorate.len() < 2, "{name}: {quorate:?} of {count}");
                 for part in &parts {
                     let is = quorate.contains(&part.as_slice());
@@ -103,15 +102,15 @@ fn b45_a_cluster_that_falls_apart() {
 /// was. Who was there when there was quorum last may still have it elsewhere.
 #[test]
 fn b45_parts_that_form_their_rings_anew() {
-    for count in 2..=6 {
+    for (count, mixed) in (2..=6).map(|count| (count, false)).chain((2..=5).map(|count| (count, true))) {
         for (name, options) in options(count) {
             for parts in splits(count, 2) {
-                let mut cluster = Cluster::new(&options);
+                let mut cluster = Cluster { mixed, ..Cluster::new(&options) };
                 cluster.ring(&(1..=count).collect::<Vec<_>>());
                 for turn in 0..3 {
                     parts.iter().for_each(|part| cluster.begin(part));
                     parts.iter().for_each(|part| cluster.ring(part));
-                    let quorate = quorate(&cluster, &parts, |_| false);
+                    let quorate = quorate(&cluster, &parts);
                     for part in &parts {
                         let is = quorate.contains(&part.as_slice());
                         assert_eq!(is, expected(name, count, part), "{name}: {part:?} of {parts:?}, turn {turn}");
@@ -132,7 +131,7 @@ fn b45_a_tie_breaker_between_nodes_with_other_votes() {
                 let mut cluster = Cluster::new(&options);
                 cluster.ring(&(1..=count).collect::<Vec<_>>());
                 parts.iter().for_each(|part| cluster.ring(part));
-                let quorate = quorate(&cluster, &parts, |_| false);
+                let quorate = quorate(&cluster, &parts);
                 assert!(quorate.len() < 2, "{name}: {quorate:?} of {:?}", options.nodes);
             }
         }
@@ -183,9 +182,7 @@ proptest! {
                 cluster.begin(&(1..=count).collect::<Vec<_>>());
             }
             parts.iter().for_each(|part| cluster.ring(part));
-            // Who was restarted knows nothing of a whole cluster that a tie-breaker could be for.
-            let new = |node| options.auto_tie_breaker && turn.restarted[node as usize - 1];
-            let quorate = quorate(&cluster, &parts, new);
+let quorate = quorate(&cluster, &parts);
             prop_assert!(quorate.len() < 2, "{}: {:?}", name, quorate);
             if options.auto_tie_breaker {
                 cluster.ring(&(1..=count).collect::<Vec<_>>());

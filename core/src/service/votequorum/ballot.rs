@@ -1,0 +1,326 @@
+//! The verdict of a ring whose members all send a [`Report`].
+//!
+//! A ballot is a replicated state machine. Its only inputs are the ring's messages in agreed order and the end of
+//! synchronization, so all members reach the same verdicts. Nothing here may depend on local state.
+
+use evensong_proto::ids::NodeId;
+
+use super::decision::{needed, Bounds, Votes};
+use super::history::{Epoch, Objections};
+use super::nodes::flag;
+use super::report::{claim, Report};
+use super::wire::Message;
+
+/// A member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Entry {
+    /// Its id.
+    pub node: NodeId,
+    /// Its expected votes.
+    pub expected: u32,
+    /// Its report, as amended by the ring's decisions.
+    pub report: Report,
+    votes: u32,
+    device_flags: u32,
+    quorate: bool,
+    waiting: bool,
+    left: bool,
+}
+
+/// What the ring has decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Decision {
+    /// The verdict.
+    pub quorate: bool,
+    /// Whether `wait_for_all` withholds quorum.
+    pub waiting: bool,
+    /// Votes present.
+    pub total: u32,
+    /// Votes needed without a tie-breaker.
+    pub needed: u32,
+    /// Expected votes.
+    pub expected: u32,
+    basis: u32,
+}
+
+/// A change that applies to all members, so it waits for the end of synchronization.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Command {
+    Expect(u32),
+    Votes(NodeId, u32),
+    CancelWait,
+    Leave(NodeId),
+    Lower,
+}
+
+impl Command {
+    fn supersedes(self, earlier: Command) -> bool {
+        match (self, earlier) {
+            (Command::Expect(_), Command::Expect(_)) => true,
+            (Command::Votes(node, _), Command::Votes(other, _)) => node == other,
+            _ => self == earlier,
+        }
+    }
+}
+
+/// The shared state of one ring.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Ballot {
+    members: Vec<NodeId>,
+    entries: Vec<Entry>,
+    deferred: Vec<Command>,
+    decision: Option<Decision>,
+}
+
+impl Ballot {
+    /// For a new ring.
+    pub fn new(members: &[NodeId]) -> Ballot {
+        Ballot { members: members.to_vec(), ..Ballot::default() }
+    }
+
+    /// `None` during synchronization, and if a member runs corosync or release 0.1.0.
+    pub fn decision(&self) -> Option<Decision> {
+        self.decision
+    }
+
+    /// The members that have reported.
+    pub fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    /// The votes of the quorum device.
+    pub fn device_votes(&self) -> u32 {
+        self.reports().map(|report| report.device_votes).max().unwrap_or(0)
+    }
+
+    /// Applies a delivered message. The caller drops reports that describe another ring.
+    pub fn deliver(&mut self, origin: NodeId, message: &Message) {
+        match *message {
+            Message::About { node, votes, expected, flags, report: Some(report) }
+                if node == origin && self.members.contains(&node) =>
+            {
+                let (quorate, waiting) = (flags & flag::QUORATE != 0, flags & flag::WAITING != 0);
+                let device_flags = flags & flag::OF_DEVICE;
+                self.enter(Entry { node, expected, report, votes, device_flags, quorate, waiting, left: false });
+                if flags & flag::LEAVING != 0 {
+                    self.submit(Command::Leave(node));
+                } else if report.claims(claim::WINDOW_EXPIRED) {
+                    self.submit(Command::Lower);
+                } else if self.decision.is_some() {
+                    self.decide();
+                }
+            }
+            Message::Expect { votes, .. } if votes > 0 => self.submit(Command::Expect(votes)),
+            Message::Votes { node, votes } if node == NodeId(0) || self.members.contains(&node) => {
+                self.submit(Command::Votes(node, votes));
+            }
+            Message::WaitNoLonger { .. } => self.submit(Command::CancelWait),
+            _ => {}
+        }
+    }
+
+    /// Synchronization has ended.
+    pub fn conclude(&mut self) {
+        if self.entries.len() < self.members.len() {
+            return;
+        }
+        let of_quorate = self.entries.iter().filter(|entry| entry.quorate).map(|entry| entry.report.device_votes).max();
+        let votes = of_quorate.unwrap_or_else(|| self.device_votes());
+        self.entries.iter_mut().for_each(|entry| entry.report.device_votes = votes);
+        self.decide();
+        for command in std::mem::take(&mut self.deferred) {
+            self.submit(command);
+        }
+    }
+
+    fn enter(&mut self, new: Entry) {
+        match self.entries.binary_search_by_key(&new.node, |entry| entry.node) {
+            Err(at) => self.entries.insert(at, new),
+            Ok(at) if self.decision.is_none() => self.entries[at] = new,
+            Ok(at) => {
+                // The ring may have decided more since the message was sent, so only its settings count.
+                let old = self.entries[at];
+                let Report { epoch, objections, primary_votes, basis, .. } = old.report;
+                let report = Report { epoch, objections, primary_votes, basis, ..new.report };
+                let waiting = old.waiting && report.claims(claim::WAIT_FOR_ALL);
+                self.entries[at] = Entry { votes: new.votes, device_flags: new.device_flags, report, waiting, ..old };
+            }
+        }
+    }
+
+    fn submit(&mut self, command: Command) {
+        let Some(decision) = self.decision else {
+            self.deferred.retain(|earlier| !command.supersedes(*earlier));
+            self.deferred.push(command);
+            return;
+        };
+        let tracked = self.reports().map(|report| report.tracked).min().unwrap_or(0);
+        for entry in &mut self.entries {
+            match command {
+                Command::Expect(votes) => {
+                    (entry.expected, entry.report.basis) = (votes.max(tracked), votes.max(tracked));
+                    entry.report.floor = if entry.report.floor > 0 { votes } else { 0 };
+                    entry.report.flags &= !claim::LOWERED;
+                }
+                Command::Votes(NodeId(0), votes) => entry.report.device_votes = votes,
+                Command::Votes(node, votes) if node == entry.node => entry.votes = votes,
+                Command::CancelWait => {
+                    entry.waiting = false;
+                    entry.report.objections.rival = Epoch::default();
+                    entry.report.flags &= !claim::LOWERED;
+                }
+                Command::Leave(node) if node == entry.node => entry.left = true,
+                _ => {}
+            }
+        }
+        // An inquorate ring must not gain quorum by shrinking.
+        if decision.quorate && matches!(command, Command::Leave(_) | Command::Lower) {
+            let floor = self.reports().map(|report| report.floor).min().unwrap_or(0).min(decision.basis);
+            let present = self.votes_of(|_| true);
+            if present > 0 {
+                for entry in &mut self.entries {
+                    (entry.expected, entry.report.basis) = (present, present.max(floor));
+                }
+            }
+        }
+        self.decide();
+    }
+
+    fn reports(&self) -> impl Iterator<Item = &Report> {
+        self.entries.iter().map(|entry| &entry.report)
+    }
+
+    fn all_claim(&self, bit: u32) -> bool {
+        self.reports().all(|report| report.claims(bit))
+    }
+
+    fn any_device(&self, flags: u32) -> bool {
+        self.entries.iter().any(|entry| !entry.left && entry.device_flags & flags == flags)
+    }
+
+    fn votes_of(&self, selected: impl Fn(&Entry) -> bool) -> u32 {
+        let voters = self.entries.iter().filter(|entry| !entry.left && selected(entry));
+        voters.fold(0, |sum, entry| sum.saturating_add(entry.votes))
+    }
+
+    /// The highest basis among the selected members, with its expected votes.
+    fn highest(&self, selected: impl Fn(&Entry) -> bool) -> Option<(u32, u32)> {
+        self.entries.iter().filter(|entry| selected(entry)).map(|entry| (entry.report.basis, entry.expected)).max()
+    }
+
+    /// Reaches a verdict and makes it the state of all members.
+    fn decide(&mut self) {
+        let known = self.votes_of(|_| true).saturating_add(self.device_votes());
+        for entry in &mut self.entries {
+            entry.expected = entry.expected.max(known);
+            entry.report.basis = entry.report.basis.max(entry.expected);
+        }
+        let decision = Count::new(self).decision();
+        for entry in &mut self.entries {
+            let report = &mut entry.report;
+            entry.quorate = decision.quorate;
+            entry.waiting = !decision.quorate && report.claims(claim::WAIT_FOR_ALL);
+            if decision.quorate {
+                (entry.expected, report.basis) = (decision.expected, decision.basis);
+                // This ring is the latest primary now, and all members belong to it.
+                report.epoch = Epoch(u64::MAX);
+                let tie = if report.claims(claim::KEEPS_HOLDER) { Epoch::default() } else { report.epoch };
+                report.objections = Objections { tie, ..Objections::default() };
+            }
+            if report.tracked > 0 {
+                report.tracked = report.tracked.max(entry.expected);
+            }
+        }
+        self.decision = Some(decision);
+    }
+}
+
+/// One evaluation of a ballot.
+struct Count<'a> {
+    ballot: &'a Ballot,
+    /// The latest primary of any member.
+    latest: Epoch,
+    /// The arbiter votes for a ring, so a vote cast on one member counts for all.
+    cast: u32,
+    total: u32,
+    lowered: bool,
+    has_holder: bool,
+    minority: bool,
+    rival: bool,
+}
+
+impl<'a> Count<'a> {
+    fn new(ballot: &'a Ballot) -> Count<'a> {
+        let latest = ballot.reports().map(|report| report.epoch).max().unwrap_or(Epoch::START);
+        let current = || ballot.reports().filter(|report| report.epoch == latest);
+        // A majority of the latest primary would know of any successor, so the doubts of others are moot.
+        let informed = ballot.votes_of(|entry| entry.report.epoch == latest);
+        let certain = current().all(|report| informed > report.primary_votes / 2);
+        let witnesses = || ballot.reports().filter(|report| !certain || report.epoch == latest);
+        let cast = if ballot.any_device(flag::DEVICE_VOTES) { ballot.device_votes() } else { 0 };
+        Count {
+            ballot,
+            latest,
+            cast,
+            total: ballot.votes_of(|_| true).saturating_add(cast),
+            lowered: latest > Epoch::START && current().any(|report| report.claims(claim::LOWERED)),
+            has_holder: ballot.reports().all(|report| report.objections.tie < latest),
+            minority: witnesses().any(|report| report.objections.minority >= latest),
+            rival: witnesses().any(|report| report.objections.rival >= latest),
+        }
+    }
+
+    /// Members can differ in their expected votes. Tries each value that the ring is entitled to.
+    fn decision(&self) -> Decision {
+        let ballot = self.ballot;
+        let highest = ballot.highest(|_| true).unwrap_or_default();
+        let strictest = self.judge(highest, self.total);
+        if self.lowered && self.minority {
+            // Nodes that were dropped do not count towards a lowered threshold.
+            let full = ballot.reports().map(|report| report.configured).fold(highest.0, u32::max);
+            let decision = self.judge((full, full), self.total);
+            return if decision.quorate || strictest.quorate { decision } else { strictest };
+        }
+        let is_current = |entry: &Entry| self.latest > Epoch::START && entry.report.epoch == self.latest;
+        let inherited = [
+            // A threshold that was lowered for an earlier primary has lapsed.
+            ballot.highest(|entry| entry.quorate && (is_current(entry) || !entry.report.claims(claim::LOWERED))),
+            ballot.highest(|entry| is_current(entry) && (entry.quorate || self.lowered)),
+        ];
+        let inherited = inherited.into_iter().flatten().map(|threshold| self.judge(threshold, self.total));
+        // Members that would be quorate by themselves are not blocked by one with an outdated configuration.
+        let by_themselves = || {
+            let known = ballot.highest(is_current).map_or(0, |(basis, _)| basis);
+            let least = ballot.reports().map(|report| report.tracked).fold(known, u32::max);
+            let lower = ballot.entries.iter().filter(|entry| (least..highest.0).contains(&entry.report.basis));
+            let decisions = lower.map(|entry| {
+                let support = ballot.votes_of(|other| other.report.basis <= entry.report.basis);
+                self.judge((entry.report.basis, entry.expected), support.saturating_add(self.cast))
+            });
+            decisions.filter(|decision| decision.quorate).max_by_key(|decision| decision.basis)
+        };
+        inherited.chain([strictest]).find(|decision| decision.quorate).or_else(by_themselves).unwrap_or(strictest)
+    }
+
+    /// The verdict if `support` votes count towards this threshold.
+    fn judge(&self, (basis, expected): (u32, u32), support: u32) -> Decision {
+        let Count { ballot, total, .. } = *self;
+        let nodes = ballot.entries.iter().filter(|entry| !entry.left).count() as u32;
+        let votes = Votes { total, voters: nodes + u32::from(ballot.any_device(flag::DEVICE_VOTES)), expected: basis };
+        let needed = needed(votes, Bounds { two_node: ballot.all_claim(claim::TWO_NODE), ..Bounds::default() });
+
+        let ties = ballot.all_claim(claim::TIE_BREAKER);
+        let odd_ties = ties && !basis.is_multiple_of(2) && ballot.all_claim(claim::ODD_TIES);
+        let may_tie = ties && basis.is_multiple_of(2) || odd_ties && !self.minority;
+        let wins_tie = may_tie && self.has_holder && support == basis / 2;
+
+        // The absent part of the latest primary may be quorate without a majority of the cluster.
+        let contested = self.rival && (self.lowered || odd_ties && !self.has_holder && total <= needed);
+        let waits = |entry: &Entry| entry.waiting || contested && entry.report.claims(claim::WAIT_FOR_ALL);
+        let awaited = if contested { basis } else { expected };
+        let waiting = total < awaited && ballot.entries.iter().all(waits);
+
+        let enough = support >= needed || wins_tie || ballot.any_device(flag::DEVICE_VOTES | flag::DEVICE_WINS);
+        Decision { quorate: enough && !waiting, waiting, total, needed, expected, basis }
+    }
+}

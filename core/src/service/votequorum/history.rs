@@ -1,0 +1,157 @@
+//! A node's memory of primaries (quorate rings), and the objections that it raises against a new ring.
+//!
+//! A tie-breaker and `last_man_standing` grant quorum to less than a majority of the cluster. That is safe only
+//! relative to the latest primary, as in dynamic linear voting. An interrupted synchronization may have completed
+//! on other members, so its ring counts as a possible primary until this node is quorate again.
+
+use evensong_proto::ids::{NodeId, RingId};
+
+use super::settings::TieBreaker;
+
+/// Most interrupted rings that are remembered. One that is dropped objects to every ring.
+const INTERRUPTED_MAX: usize = 32;
+
+/// Orders primaries. The default precedes all others and means "none".
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Epoch(pub u64);
+
+impl Epoch {
+    /// The node has not been quorate since it started.
+    pub const START: Epoch = Epoch(1);
+
+    /// The epoch of a ring.
+    pub fn of(ring: RingId) -> Epoch {
+        Epoch(ring.seq.saturating_add(2))
+    }
+}
+
+/// For each objection to a ring, the latest primary that raises it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Objections {
+    /// The ring lacks that primary's tie-breaker node.
+    pub tie: Epoch,
+    /// The ring lacks a majority of that primary.
+    pub minority: Epoch,
+    /// The nodes outside the ring are a majority of that primary.
+    pub rival: Epoch,
+}
+
+/// A ring that was or may have been quorate.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Primary {
+    /// When it formed.
+    pub epoch: Epoch,
+    /// Its members and their votes.
+    pub members: Vec<(NodeId, u32)>,
+}
+
+impl Primary {
+    /// The votes of its members.
+    pub fn votes(&self) -> u32 {
+        self.members.iter().fold(0, |sum, (_, votes)| sum.saturating_add(*votes))
+    }
+
+    /// The node that decides a tie after this primary. Ids compare as signed numbers, as in corosync.
+    pub fn holder(&self, tie_breaker: Option<&TieBreaker>) -> Option<NodeId> {
+        let ids = || self.members.iter().map(|(node, _)| *node);
+        match tie_breaker? {
+            TieBreaker::Lowest => ids().min_by_key(|node| node.0.cast_signed()),
+            TieBreaker::Highest => ids().max_by_key(|node| node.0.cast_signed()),
+            TieBreaker::Nodes(list) => list.iter().find(|node| ids().any(|id| id == **node)).or(list.first()).copied(),
+        }
+    }
+
+    /// Whether the selected members are more than half of it, or half with the tie-breaker node.
+    fn is_majority(&self, holder: Option<NodeId>, selected: impl Fn(NodeId) -> bool) -> bool {
+        let weight =
+            |(node, votes): &(NodeId, u32)| if selected(*node) { i64::from(*votes) } else { -i64::from(*votes) };
+        let lead: i64 = self.members.iter().map(weight).sum();
+        !self.members.is_empty() && (lead > 0 || lead == 0 && holder.is_some_and(selected))
+    }
+}
+
+/// The latest primary of this node, and the possible ones since.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct History {
+    primary: Primary,
+    interrupted: Vec<Primary>,
+    dropped: Epoch,
+}
+
+impl Default for History {
+    fn default() -> History {
+        History::starting_at(Primary { epoch: Epoch::START, members: Vec::new() })
+    }
+}
+
+impl History {
+    /// The history of a node that is quorate in `primary`.
+    pub fn starting_at(primary: Primary) -> History {
+        History { primary, interrupted: Vec::new(), dropped: Epoch::default() }
+    }
+
+    /// The latest ring in which this node was quorate.
+    pub fn primary(&self) -> &Primary {
+        &self.primary
+    }
+
+    /// That ring and all possible primaries since, oldest first.
+    pub fn candidates(&self) -> impl Iterator<Item = &Primary> {
+        std::iter::once(&self.primary).chain(&self.interrupted)
+    }
+
+    /// Records a ring that may have become quorate on other members.
+    pub fn interrupt(&mut self, ring: Primary) {
+        self.interrupted.retain(|earlier| earlier.members != ring.members);
+        if self.interrupted.len() == INTERRUPTED_MAX {
+            self.dropped = self.interrupted.remove(0).epoch;
+        }
+        self.interrupted.push(ring);
+    }
+
+    /// Whether `ring` has the tie-breaker node of any candidate.
+    pub fn may_break_tie(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> bool {
+        self.candidates().filter_map(|primary| primary.holder(tie_breaker)).any(|node| ring.contains(&node))
+    }
+
+    /// Whether `ring` has a majority of any candidate.
+    pub fn may_succeed(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> bool {
+        self.candidates().any(|primary| primary.is_majority(primary.holder(tie_breaker), |node| ring.contains(&node)))
+    }
+
+    /// The objections to a ring with these members.
+    pub fn objections(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> Objections {
+        let mut found = Objections { tie: self.dropped, minority: self.dropped, rival: self.dropped };
+        let present = |node: NodeId| ring.contains(&node);
+        for primary in self.candidates() {
+            let holder = primary.holder(tie_breaker);
+            if !holder.is_some_and(present) {
+                found.tie = found.tie.max(primary.epoch);
+            }
+            if !primary.is_majority(holder, present) {
+                found.minority = found.minority.max(primary.epoch);
+            }
+            if primary.is_majority(holder, |node| !present(node)) {
+                found.rival = found.rival.max(primary.epoch);
+            }
+        }
+        found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_is_bounded_and_a_dropped_ring_still_objects() {
+        let ring =
+            |other: u32| Primary { epoch: Epoch(other.into()), members: vec![(NodeId(1), 1), (NodeId(other), 1)] };
+        let mut history = History::starting_at(ring(2));
+        let objection = |history: &History| history.objections(&[NodeId(1)], Some(&TieBreaker::Lowest)).tie;
+        (0..100).for_each(|_| history.interrupt(ring(3)));
+        assert_eq!((history.interrupted.len(), objection(&history)), (1, Epoch(0)));
+        (4..=100).for_each(|other| history.interrupt(ring(other)));
+        assert_eq!((history.interrupted.len(), objection(&history)), (INTERRUPTED_MAX, Epoch(68)));
+    }
+}

@@ -1,0 +1,99 @@
+//! The report: evensong's trailer on a nodeinfo message, with the local state that affects the verdict.
+//!
+//! Corosync and release 0.1.0 ignore it. It is the tag `0x4556_5131` (u32), then the fields of [`Report`] in
+//! order. Bytes after them are ignored, and so is a trailer with another tag.
+
+use evensong_proto::cursor::{DecodeError, Reader, Writer};
+
+use super::history::{Epoch, Objections};
+
+const TAG: u32 = 0x4556_5131;
+
+/// Bits of [`Report::flags`].
+pub mod claim {
+    /// `two_node` is in effect.
+    pub const TWO_NODE: u32 = 1;
+    /// A ring had more than two members although `two_node` is set.
+    pub const OUTGROWN: u32 = 2;
+    /// `wait_for_all` is in effect.
+    pub const WAIT_FOR_ALL: u32 = 4;
+    /// `auto_tie_breaker` is in effect.
+    pub const TIE_BREAKER: u32 = 8;
+    /// The tie-breaker also applies to an odd number of expected votes.
+    pub const ODD_TIES: u32 = 16;
+    /// Once this ring is quorate, the tie-breaker node is one of its members.
+    pub const KEEPS_HOLDER: u32 = 32;
+    /// `last_man_standing` has lowered the expected votes.
+    pub const LOWERED: u32 = 64;
+    /// `last_man_standing_window` has just expired.
+    pub const WINDOW_EXPIRED: u32 = 128;
+}
+
+/// The trailer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Report {
+    /// Bits of [`claim`].
+    pub flags: u32,
+    /// Sequence number of the ring that it describes. A queued message can be delivered in a later ring.
+    pub ring: u64,
+    /// The sender's latest primary.
+    pub epoch: Epoch,
+    /// The sender's objections to the ring.
+    pub objections: Objections,
+    /// The votes of that primary's members.
+    pub primary_votes: u32,
+    /// The votes of which a majority is needed. Only `allow_downscale` keeps it above the expected votes.
+    pub basis: u32,
+    /// The expected votes of the configuration.
+    pub configured: u32,
+    /// The lowest basis that `allow_downscale` permits, or 0.
+    pub floor: u32,
+    /// The value of `expected_votes_tracking`, or 0.
+    pub tracked: u32,
+    /// The votes of the quorum device, cast or not.
+    pub device_votes: u32,
+}
+
+impl Report {
+    /// Encoded size in bytes.
+    pub const SIZE: usize = 72;
+
+    /// Whether a bit of [`claim`] is set.
+    pub fn claims(&self, bit: u32) -> bool {
+        self.flags & bit != 0
+    }
+
+    pub(super) fn encode(&self, writer: &mut Writer<'_>) {
+        writer.u32(TAG);
+        writer.u32(self.flags);
+        let Objections { tie, minority, rival } = self.objections;
+        for value in [self.ring, self.epoch.0, tie.0, minority.0, rival.0] {
+            writer.u64(value);
+        }
+        for value in [self.primary_votes, self.basis, self.configured, self.floor, self.tracked, self.device_votes] {
+            writer.u32(value);
+        }
+    }
+
+    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Option<Report>, DecodeError> {
+        if reader.left() < Report::SIZE || reader.u32("tag")? != TAG {
+            return Ok(None);
+        }
+        Ok(Some(Report {
+            flags: reader.u32("claims")?,
+            ring: reader.u64("ring")?,
+            epoch: Epoch(reader.u64("epoch")?),
+            objections: Objections {
+                tie: Epoch(reader.u64("tie objection")?),
+                minority: Epoch(reader.u64("minority objection")?),
+                rival: Epoch(reader.u64("rival objection")?),
+            },
+            primary_votes: reader.u32("primary votes")?,
+            basis: reader.u32("basis")?,
+            configured: reader.u32("configured votes")?,
+            floor: reader.u32("floor")?,
+            tracked: reader.u32("tracked votes")?,
+            device_votes: reader.u32("device votes")?,
+        }))
+    }
+}

@@ -1,0 +1,231 @@
+//! Exhaustive breadth-first search over the real service. docs/QUORUM.md describes the model and its limits.
+//!
+//! A step involves some nodes and leaves the others in their old ring, so every interleaving of partitions is
+//! covered. Its result depends on those nodes alone, which allows node states to be shared and steps to be cached.
+
+mod model;
+mod setups;
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use self::model::{Action, Exception, Host, Runner, Side};
+use self::setups::Setup;
+
+const NODES_MAX: usize = 6;
+
+/// A set of nodes; bit 0 is node 1.
+type Set = u8;
+/// For each node, an index into `Search::hosts`.
+type State = [u32; NODES_MAX];
+/// An action and the nodes that it involves.
+type Step = (Action, Set);
+
+fn indexes(set: Set) -> impl Iterator<Item = usize> + Clone {
+    (0..NODES_MAX).filter(move |at| set >> at & 1 == 1)
+}
+
+fn name(set: Set) -> String {
+    indexes(set).map(|at| (at + 1).to_string()).collect()
+}
+
+fn project(state: State, set: Set) -> State {
+    std::array::from_fn(|at| if set >> at & 1 == 1 { state[at] } else { u32::MAX })
+}
+
+struct Search<'a> {
+    setup: &'a Setup,
+    runner: Runner<'a>,
+    hosts: Vec<Host>,
+    numbers: HashMap<u64, u32>,
+    steps: HashMap<(Action, State), State>,
+    sides: HashMap<(Action, State), Option<Side>>,
+    parents: HashMap<State, Option<(State, Step)>>,
+    exceptions: BTreeSet<Exception>,
+}
+
+impl<'a> Search<'a> {
+    fn new(setup: &'a Setup) -> Search<'a> {
+        let (hosts, numbers, steps, sides, parents, exceptions) = Default::default();
+        Search { setup, runner: Runner::new(setup), hosts, numbers, steps, sides, parents, exceptions }
+    }
+
+    fn intern(&mut self, hosts: Vec<Host>) -> State {
+        let mut state = [u32::MAX; NODES_MAX];
+        for host in hosts {
+            let at = host.index();
+            state[at] = *self.numbers.entry(host.fingerprint()).or_insert_with(|| {
+                self.hosts.push(host);
+                self.hosts.len() as u32 - 1
+            });
+        }
+        state
+    }
+
+    fn members(&self, state: State, set: Set) -> impl Iterator<Item = &Host> + Clone {
+        indexes(set).map(move |at| &self.hosts[state[at] as usize])
+    }
+
+    fn failure(&self, mut state: State, what: &str) -> String {
+        let mut trace = vec![what.to_owned()];
+        while let Some((parent, (action, set))) = self.parents[&state] {
+            trace.push(format!("{action:?} {}", name(set)));
+            state = parent;
+        }
+        trace.reverse();
+        format!("{} nodes, {}: {}", self.setup.nodes, self.setup.name, trace.join("; "))
+    }
+
+    fn execute(&mut self, state: State, (action, set): Step) -> Result<Vec<Host>, String> {
+        let mut hosts: Vec<Host> = self.members(state, set).cloned().collect();
+        if self.runner.run(action, &mut hosts) {
+            Ok(hosts)
+        } else {
+            Err(self.failure(state, &format!("{action:?} {}: the members disagree", name(set))))
+        }
+    }
+
+    fn successor(&mut self, state: State, step: Step) -> Result<State, String> {
+        let key = (step.0, project(state, step.1));
+        let changed = match self.steps.get(&key) {
+            Some(changed) => *changed,
+            None => {
+                let hosts = self.execute(state, step)?;
+                let changed = self.intern(hosts);
+                self.steps.insert(key, changed);
+                changed
+            }
+        };
+        Ok(std::array::from_fn(|at| if changed[at] == u32::MAX { state[at] } else { changed[at] }))
+    }
+
+    /// The rings that are synchronized and that no member has left.
+    fn rings(&self, state: State) -> Vec<Set> {
+        let mut rings = BTreeSet::new();
+        for ring in self.members(state, self.setup.all()).filter_map(Host::ring) {
+            if self.members(state, ring.1).all(|member| member.ring() == Some(ring)) {
+                rings.insert(ring.1);
+            }
+        }
+        rings.into_iter().collect()
+    }
+
+    /// Checks the rings of a state together with every ring that could form next.
+    fn check(&mut self, state: State) -> Result<(), String> {
+        let standing = self.rings(state).into_iter().filter_map(|set| Side::of(self.members(state, set)));
+        let mut sides: Vec<Side> = standing.collect();
+        let standing = sides.len();
+        for set in 1..=self.setup.all() {
+            for action in self.setup.ways_to_form() {
+                let key = (*action, project(state, set));
+                let side = match self.sides.get(&key) {
+                    Some(side) => *side,
+                    None => {
+                        let side = Side::of(self.execute(state, (*action, set))?.iter());
+                        self.sides.insert(key, side);
+                        side
+                    }
+                };
+                // Refusing quorum is always safe, so the search also demands it.
+                let grows = || sides[..standing].iter().any(|side| side.members & !set == 0 && !side.has_device);
+                if side.is_none()
+                    && (self.setup.owes_quorum(set) || grows())
+                    && self.members(state, self.setup.all()).all(Host::is_ordinary)
+                {
+                    return Err(self.failure(state, &format!("{action:?} {} is not quorate", name(set))));
+                }
+                sides.extend(side);
+            }
+        }
+        for (at, one) in sides.iter().enumerate() {
+            // An arbiter votes for one ring at a time.
+            let is_rival = |other: &&Side| one.members & other.members == 0 && !(one.has_device && other.has_device);
+            for other in sides[..at].iter().filter(is_rival) {
+                let Some(exception) = one.exception.or(other.exception) else {
+                    let what = format!("{} and {} are both quorate", name(one.members), name(other.members));
+                    return Err(self.failure(state, &what));
+                };
+                self.exceptions.insert(exception);
+            }
+        }
+        Ok(())
+    }
+
+    /// Visits every state within `depth` steps of a cold start or of the complete ring.
+    fn explore(&mut self, depth: usize, interruptions: bool) -> Result<(), String> {
+        let hosts = (0..self.setup.nodes).map(|at| self.runner.first_start(at)).collect();
+        let cold = self.intern(hosts);
+        self.parents.insert(cold, None);
+        let join = (Action::Form, self.setup.all());
+        let whole = self.successor(cold, join)?;
+        self.parents.insert(whole, Some((cold, join)));
+        let mut frontier = vec![whole, cold];
+        let mut visited: HashSet<State> = frontier.iter().copied().collect();
+        frontier.iter().try_for_each(|state| self.check(*state))?;
+        for _ in 0..depth {
+            for state in std::mem::take(&mut frontier) {
+                for step in self.setup.steps(&self.rings(state), interruptions) {
+                    let next = self.successor(state, step)?;
+                    if !visited.insert(next) {
+                        continue;
+                    }
+                    frontier.push(next);
+                    if let std::collections::hash_map::Entry::Vacant(entry) = self.parents.entry(next) {
+                        entry.insert(Some((state, step)));
+                        self.check(next)?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Searches every setup whose name contains `filter`. Each bound is a number of nodes, the depth with all steps,
+/// and the depth without interrupted synchronization. Returns the exceptions that led to two quorate rings.
+fn search(bounds: &[[usize; 3]], filter: &str) -> BTreeSet<Exception> {
+    let (mut failures, mut exceptions) = (0, BTreeSet::new());
+    for &[nodes, depth, plain_depth] in bounds {
+        assert!((2..=NODES_MAX).contains(&nodes), "the search takes 2 to {NODES_MAX} nodes, not {nodes}");
+        let (mut setups, mut states) = (0, 0);
+        for setup in setups::all(nodes).iter().filter(|setup| setup.name.contains(filter)) {
+            let mut search = Search::new(setup);
+            if let Err(trace) = search.explore(plain_depth, false).and_then(|()| search.explore(depth, true)) {
+                println!("{trace}");
+                failures += 1;
+            }
+            (setups, states) = (setups + 1, states + search.parents.len());
+            exceptions.extend(search.exceptions);
+        }
+        assert!(setups > 0, "no setup of {nodes} nodes matches {filter:?}");
+        println!("{nodes} nodes, depth {depth} ({plain_depth} uninterrupted): {setups} setups, {states} states");
+    }
+    println!("documented exceptions reached: {exceptions:?}");
+    assert_eq!(failures, 0, "setups with a violation");
+    exceptions
+}
+
+#[test]
+fn case_a18_small_clusters_keep_both_invariants() {
+    let reached = search(&[[2, 2, 2], [3, 1, 1]], "");
+    // The search must be able to see two quorate rings.
+    for exception in [Exception::TwoNode, Exception::Operator, Exception::UncountedNodes] {
+        assert!(reached.contains(&exception), "{exception:?}");
+    }
+}
+
+#[test]
+fn case_a18_larger_clusters_keep_both_invariants() {
+    search(&[[4, 0, 1], [5, 0, 0], [6, 0, 0]], "");
+}
+
+#[test]
+#[ignore = "takes minutes: make quorum-search"]
+fn deep_search() {
+    const USAGE: &str = "QUORUM_DEPTHS must be a list of NODES:DEPTH:UNINTERRUPTED_DEPTH";
+    let parse = |bound: &str| {
+        let numbers: Vec<usize> = bound.split(':').map(|number| number.parse().expect(USAGE)).collect();
+        numbers.try_into().expect(USAGE)
+    };
+    let bounds: Vec<[usize; 3]> = std::env::var("QUORUM_DEPTHS").expect(USAGE).split(' ').map(parse).collect();
+    search(&bounds, &std::env::var("QUORUM_SETUP").unwrap_or_default());
+}

@@ -1,0 +1,382 @@
+//! The environment of the search: it drives real services through one step, and notes when a documented
+//! exception starts to apply.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use super::super::*;
+use super::setups::Setup;
+use super::Set;
+use crate::service::votequorum::history::Epoch;
+
+const DEVICE: &[u8] = b"Q";
+/// After every timeout. All other inputs happen at time 0.
+const LATER: Instant = Instant(1 << 50);
+
+/// What happens in a step. Nodes are given by index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Action {
+    /// A ring forms, and the device, if any, refuses its vote.
+    Form,
+    /// The device votes on the first member and times out on the others.
+    FormWithVote,
+    /// A ring forms and outlasts `last_man_standing_window`.
+    FormAndExpire,
+    /// Synchronization is interrupted before votequorum's turn.
+    AbortUnreported,
+    /// It is interrupted after all reports were delivered.
+    AbortAtBarrier,
+    /// All members report; these complete it and the others receive nothing.
+    CompleteOn(Set),
+    Restart,
+    /// A node loads one of the setup's files.
+    Reload(u8, u8),
+    /// The window or the device timeout expires on one node.
+    Timeout(u8),
+    CastVote(u8),
+    /// A clean shutdown and a restart.
+    Leave(u8),
+    ExpectPresent(u8),
+    DoubleVotes(u8),
+    CancelWait(u8),
+}
+
+/// The rows of "When two partitions can be quorate" in docs/QUORUM.md. None excuses disagreement within a ring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Exception {
+    TwoNode,
+    MasterWins,
+    LastManWithoutWait,
+    WindowDuringSplit,
+    ForgottenPrimary,
+    UncountedNodes,
+    Operator,
+}
+
+/// A quorate ring.
+#[derive(Clone, Copy, Debug)]
+pub struct Side {
+    pub members: Set,
+    pub has_device: bool,
+    pub exception: Option<Exception>,
+}
+
+impl Side {
+    pub fn of<'a>(mut hosts: impl Iterator<Item = &'a Host> + Clone) -> Option<Side> {
+        hosts.clone().any(|host| host.announced).then(|| Side {
+            members: hosts.clone().map(|host| 1 << host.index()).sum(),
+            has_device: hosts.clone().any(|host| host.service.device_vote().is_some()),
+            exception: hosts.find_map(|host| host.exception),
+        })
+    }
+}
+
+#[derive(Clone)]
+pub struct Host {
+    service: Votequorum,
+    file: u8,
+    /// Messages that wait for a working ring.
+    queue: Vec<Outgoing>,
+    /// The verdict that clients were told.
+    announced: bool,
+    /// The latest primary that a restart erased, if an option depends on it.
+    forgotten: Epoch,
+    /// Spreads to the nodes that share a ring with this one.
+    exception: Option<Exception>,
+}
+
+impl Host {
+    pub fn index(&self) -> usize {
+        self.service.nodes.me().node.0 as usize - 1
+    }
+
+    /// Its ring, once synchronized.
+    pub fn ring(&self) -> Option<(RingId, Set)> {
+        let service = &self.service;
+        (!service.changing).then(|| (service.ring, service.members.iter().map(|node| 1 << (node.0 - 1)).sum()))
+    }
+
+    /// Whether no exception or change of configuration can justify a loss of quorum.
+    pub fn is_ordinary(&self) -> bool {
+        matches!(self.exception, None | Some(Exception::TwoNode)) && self.file == 0 && self.queue.is_empty()
+    }
+
+    pub fn fingerprint(&self) -> u64 {
+        // No `..`: a new field must be added here. `before` and `had_quorum` matter only in mixed rings.
+        let Votequorum {
+            clients: _,
+            used: _,
+            options: _,
+            warned: _,
+            before: _,
+            had_quorum: _,
+            settings,
+            nodes,
+            device,
+            needed,
+            quorate,
+            waits,
+            ring,
+            members,
+            changing,
+            released,
+            ends,
+            floor,
+            tracked,
+            window_end,
+            ballot,
+            history,
+            reported,
+            held_basis,
+            outgrown,
+            inherited,
+        } = &self.service;
+        let mut hasher = DefaultHasher::new();
+        (settings, device, needed, quorate, waits, ring, members, changing, released, ends).hash(&mut hasher);
+        (floor, tracked, window_end, ballot, history, reported, held_basis, outgrown, inherited).hash(&mut hasher);
+        (nodes.me(), self.file, self.announced, self.forgotten, self.exception).hash(&mut hasher);
+        for node in 1..=super::NODES_MAX as u32 {
+            // Of an absent node only the votes are used again.
+            let known = nodes.get(NodeId(node));
+            (known.map(|known| known.votes), known.filter(|known| known.state != nodes::State::Dead)).hash(&mut hasher);
+        }
+        self.queue.iter().for_each(|message| message.bytes.hash(&mut hasher));
+        hasher.finish()
+    }
+}
+
+pub struct Runner<'a> {
+    setup: &'a Setup,
+    config: NodeConfig,
+    maps: Maps,
+    outputs: VecDeque<Output>,
+    agreed: bool,
+}
+
+impl<'a> Runner<'a> {
+    pub fn new(setup: &'a Setup) -> Runner<'a> {
+        Runner { setup, config: NodeConfig::default(), maps: Maps::default(), outputs: VecDeque::new(), agreed: true }
+    }
+
+    fn call(&mut self, host: &mut Host, work: impl FnOnce(&mut Votequorum, &mut Context<'_>)) {
+        self.config.node = host.service.nodes.me().node;
+        let mut verdicts = Vec::new();
+        let mut context = Context {
+            now: Instant(0),
+            config: &self.config,
+            members: &[],
+            all_ours: true,
+            links: &[],
+            maps: &mut self.maps,
+            outputs: &mut self.outputs,
+            sends: &mut host.queue,
+            verdicts: &mut verdicts,
+            adjusted: &mut None,
+        };
+        work(&mut host.service, &mut context);
+        self.outputs.clear();
+        host.announced = verdicts.last().map_or(host.announced, |verdict| verdict.quorate);
+    }
+
+    fn request(&mut self, host: &mut Host, request: Request) {
+        self.call(host, |service, context| _ = service.request(CLIENT, request, context));
+    }
+
+    fn poll(&mut self, host: &mut Host, votes: bool) {
+        self.request(host, Request::Poll { name: DEVICE.to_vec(), votes, ring: Some(host.service.ring) });
+    }
+
+    fn expire(&mut self, host: &mut Host) {
+        self.call(host, |service, context| {
+            context.now = LATER;
+            service.tick(context);
+        });
+    }
+
+    pub fn first_start(&mut self, at: usize) -> Host {
+        let service = Votequorum::new(&NodeConfig { node: NodeId(at as u32 + 1), ..NodeConfig::default() });
+        let exception = self.setup.exception();
+        let mut hosts =
+            [Host { service, file: 0, queue: Vec::new(), announced: false, forgotten: Epoch(0), exception }];
+        self.run(Action::Restart, &mut hosts);
+        let [host] = hosts;
+        host
+    }
+
+    fn restart(&mut self, host: &mut Host) {
+        let old = &host.service;
+        let is_fixed = self.setup.has("single") && self.setup.nodes.is_multiple_of(2);
+        if old.settings.last_man_standing || old.settings.tie_breaker.is_some() && !is_fixed {
+            let known =
+                old.history.candidates().map(|primary| primary.epoch).chain(old.reported.then(|| Epoch::of(old.ring)));
+            host.forgotten = known.fold(host.forgotten, Epoch::max);
+        }
+        let quorum = QuorumOptions { tracked_votes: old.tracked, ..self.setup.files[usize::from(host.file)].clone() };
+        let ring = old.ring;
+        host.service = Votequorum::new(&NodeConfig { node: old.nodes.me().node, quorum, ..NodeConfig::default() });
+        (host.service.ring, host.announced, host.queue) = (ring, false, Vec::new());
+        self.call(host, |service, context| {
+            service.start(context);
+            service.connect(CLIENT, context);
+        });
+        let alone = std::slice::from_mut(host);
+        self.form(Action::Form, alone);
+        if self.setup.has("device") {
+            self.request(&mut alone[0], Request::Register { name: DEVICE.to_vec() });
+            self.deliver(alone, Set::MAX);
+            self.request(
+                &mut alone[0],
+                Request::MasterWins { name: DEVICE.to_vec(), wins: self.setup.has("master_wins") },
+            );
+            self.deliver(alone, Set::MAX);
+        }
+    }
+
+    /// Delivers all queued messages to `receivers`, and compares the verdicts after each.
+    fn deliver(&mut self, hosts: &mut [Host], receivers: Set) {
+        while let Some(sender) = hosts.iter_mut().find(|host| !host.queue.is_empty()) {
+            let (origin, message) = (sender.service.nodes.me().node, sender.queue.remove(0));
+            let message = message.as_incoming().expect("valid headers");
+            for host in hosts.iter_mut().filter(|host| receivers >> host.index() & 1 == 1) {
+                self.call(host, |service, context| {
+                    service.deliver(origin, &message, context).expect("a valid message")
+                });
+            }
+            self.compare(hosts);
+        }
+    }
+
+    fn compare(&mut self, hosts: &[Host]) {
+        let says = |verdict| hosts.iter().any(|host| !host.service.changing && host.announced == verdict);
+        self.agreed &= !(says(true) && says(false)) && hosts.iter().all(|host| host.announced == host.service.quorate);
+    }
+
+    fn form(&mut self, action: Action, hosts: &mut [Host]) {
+        let members: Vec<NodeId> = hosts.iter().map(|host| host.service.nodes.me().node).collect();
+        let seq = hosts.iter().map(|host| host.service.ring.seq).max().unwrap_or(0) + 4;
+        let ring = RingId { rep: members[0], seq };
+        let change =
+            Arc::new(TotemConfchg { transitional: false, ring, members, left: Vec::new(), joined: Vec::new() });
+        hosts.iter_mut().for_each(|host| self.call(host, |service, context| service.on_config(&change, context)));
+        let (receivers, completers) = match action {
+            Action::AbortUnreported => return,
+            Action::AbortAtBarrier => (Set::MAX, 0),
+            Action::CompleteOn(set) => (set, set),
+            _ => (Set::MAX, Set::MAX),
+        };
+        let latest = hosts.iter().map(|host| host.service.history.primary().epoch).max();
+        // Only a tie-breaker list without `wait_for_all` gives anything to nodes that have all just started.
+        let has_claim = latest > Some(Epoch::START) || self.setup.name == "list";
+        let misled = has_claim && hosts.iter().map(|host| host.forgotten).max() > latest;
+        // Totem holds ordinary messages back during synchronization.
+        let held: Vec<_> = hosts.iter_mut().map(|host| std::mem::take(&mut host.queue)).collect();
+        for (at, host) in hosts.iter_mut().enumerate() {
+            self.call(host, |service, context| service.process(context));
+            match action {
+                Action::FormWithVote if at > 0 => self.expire(host),
+                _ if host.service.options.device.is_some() => self.poll(host, action == Action::FormWithVote),
+                _ => {}
+            }
+        }
+        self.deliver(hosts, receivers);
+        let partial = hosts.len() < self.setup.nodes;
+        for (host, held) in hosts.iter_mut().zip(held) {
+            if completers >> host.index() & 1 == 1 {
+                self.call(host, |service, context| service.activate(context));
+                let is_majority = 2 * host.service.as_primary().votes() > host.service.settings.expected;
+                if misled && host.announced && partial && (!is_majority || host.service.settings.wait_for_all) {
+                    host.exception.get_or_insert(Exception::ForgottenPrimary);
+                }
+            }
+            host.queue.extend(held);
+        }
+        self.compare(hosts);
+        if completers == Set::MAX {
+            self.deliver(hosts, Set::MAX);
+        }
+    }
+
+    /// An input on one node. `hosts` is its ring if that is intact, or else the node alone.
+    fn input(&mut self, action: Action, at: u8, hosts: &mut [Host]) {
+        let count = hosts.len();
+        let at = hosts.iter().position(|host| host.index() == usize::from(at)).expect("a member");
+        let host = &mut hosts[at];
+        let intact = !host.service.changing && host.service.members.len() == count;
+        let before = *host.service.nodes.me();
+        match action {
+            Action::Reload(_, file) => {
+                host.file = file;
+                host.service.options = self.setup.files[usize::from(file)].clone();
+                self.call(host, Votequorum::renew);
+            }
+            Action::Timeout(_) => {
+                self.expire(host);
+                if !intact && host.service.nodes.me().expected < before.expected {
+                    host.exception.get_or_insert(Exception::WindowDuringSplit);
+                }
+            }
+            Action::CastVote(_) => self.poll(host, true),
+            Action::Leave(_) => self.call(host, |service, context| service.leave(context)),
+            Action::ExpectPresent(_) => self.request(host, Request::SetExpected { votes: count as u32 }),
+            Action::DoubleVotes(_) => self.request(host, Request::SetVotes { node: before.node, votes: 2 }),
+            _ => self.call(host, |_, context| say(context, Message::WaitNoLonger { node: before.node })),
+        }
+        if matches!(action, Action::ExpectPresent(_) | Action::DoubleVotes(_)) {
+            host.exception.get_or_insert(Exception::Operator);
+        }
+        if intact {
+            self.compare(hosts);
+            self.deliver(hosts, Set::MAX);
+        }
+        if matches!(action, Action::Leave(_)) {
+            self.restart(&mut hosts[at]);
+        }
+    }
+
+    /// Runs a step; false if members of one ring disagreed at any point.
+    pub fn run(&mut self, action: Action, hosts: &mut [Host]) -> bool {
+        use Action::{CancelWait, CastVote, DoubleVotes, ExpectPresent, Leave, Reload, Timeout};
+        self.agreed = true;
+        match action {
+            Action::Restart => self.restart(&mut hosts[0]),
+            Reload(at, _)
+            | Timeout(at)
+            | CastVote(at)
+            | Leave(at)
+            | ExpectPresent(at)
+            | DoubleVotes(at)
+            | CancelWait(at) => self.input(action, at, hosts),
+            _ => self.form(action, hosts),
+        }
+        if action == Action::FormAndExpire {
+            hosts.iter_mut().for_each(|host| self.expire(host));
+            self.deliver(hosts, Set::MAX);
+        }
+        self.maps.config.take_changes();
+        // A complete ring makes all nodes count each other.
+        let complete = action == Action::Form && hosts.len() == self.setup.nodes;
+        let inherited = hosts
+            .iter()
+            .find_map(|host| host.exception)
+            .filter(|found| !complete || *found != Exception::UncountedNodes);
+        let exception = inherited.or_else(|| hosts.iter().find_map(|host| self.exception_of(host)));
+        hosts.iter_mut().for_each(|host| host.exception = exception);
+        self.agreed
+    }
+
+    fn exception_of(&self, host: &Host) -> Option<Exception> {
+        let service = &host.service;
+        let file = &service.options;
+        let undercounts = service.nodes.me().expected < self.setup.nodes as u32;
+        if file.last_man_standing && file.wait_for_all != Some(true) && undercounts {
+            return Some(Exception::LastManWithoutWait);
+        }
+        let is_low = file.nodes.is_empty() && file.expected_votes < Some(self.setup.nodes as u32);
+        // Plain majorities of two files that differ by one node overlap, unless the unlisted node helps to form one.
+        let is_short = host.file == 1
+            && (self.setup.nodes.is_multiple_of(2)
+                || file.two_node && file.nodes.len() <= 2
+                || file.auto_tie_breaker
+                || file.device.is_some());
+        (is_low && undercounts || is_short).then_some(Exception::UncountedNodes)
+    }
+}
