@@ -1,8 +1,9 @@
 //! What must survive a restart: the number of the last ring, so that no ring id comes twice, and
 //! the most votes that were ever expected, where the configuration asks for it.
 //!
-//! The files have the original's names and formats (`ringid_NODE` and `ev_tracking`, a number
-//! each in the machine's order), so a node keeps its state when it changes from one to the other.
+//! Each file is one number in host byte order. `ringid_NODE` is shared with corosync. The votes are not: corosync
+//! lets a value in its `ev_tracking` replace the nodelist's total and never updates it, so a stale one can make a
+//! minority quorate.
 //! A file that is missing, short or unreadable counts as no number, with a message: it never stops
 //! a start. Once the loop runs, a thread does the writing (see `writer`): a disk may take any time.
 
@@ -15,6 +16,9 @@ use evensong_core::ring::number;
 use evensong_proto::ids::NodeId;
 
 use crate::log::{self, Subsystem};
+
+/// Where corosync and release 0.1.0 keep the expected votes.
+const LEGACY_VOTES: &str = "ev_tracking";
 
 /// The directory with the files.
 #[derive(Clone, Debug)]
@@ -30,7 +34,7 @@ impl State {
     /// The files of a node in `dir`.
     pub fn new(dir: &Path, node: NodeId, alone: bool) -> State {
         let ring = dir.join(format!("ringid_{}", node.0));
-        State { dir: dir.to_owned(), ring, votes: dir.join("ev_tracking"), durable: !alone }
+        State { dir: dir.to_owned(), ring, votes: dir.join("expected_votes"), durable: !alone }
     }
 
     /// The directory.
@@ -58,7 +62,25 @@ impl State {
 
     /// The most votes that were ever expected, 0 when that is not known.
     pub fn expected_votes(&self) -> u32 {
-        read(&self.votes).map_or(0, u32::from_ne_bytes)
+        read_votes(&self.votes).max(read_votes(&self.dir.join(LEGACY_VOTES)))
+    }
+
+    /// Moves the value out of `ev_tracking`. That file is removed only after the value is safely on disk.
+    pub fn migrate_expected_votes(&self) {
+        let legacy = self.dir.join(LEGACY_VOTES);
+        if read_votes(&legacy) == 0 {
+            return;
+        }
+        let votes = self.expected_votes();
+        let written = State { durable: true, ..self.clone() }.write(&self.votes, &votes.to_ne_bytes());
+        let (from, to) = (legacy.display(), self.votes.display());
+        match written.and_then(|()| std::fs::remove_file(&legacy)) {
+            Ok(()) => log::notice!(Subsystem::Main, "Moved the tracked expected votes ({votes}) from {from} to {to}"),
+            Err(error) => log::warning!(
+                Subsystem::Main,
+                "Cannot move {from} to {to}: {error}; delete it before running corosync on this node"
+            ),
+        }
     }
 
     /// Stores the most votes that were ever expected.
@@ -88,6 +110,10 @@ impl State {
         }
         Ok(())
     }
+}
+
+fn read_votes(path: &Path) -> u32 {
+    read(path).map_or(0, u32::from_ne_bytes)
 }
 
 /// The bytes of a number, if they can be read and are as many as they should be.
@@ -127,6 +153,21 @@ mod tests {
                 std::fs::write(&state.votes, rubbish).expect("it can be written");
                 assert_eq!((state.ring_seq(), state.expected_votes()), (0, 0));
             }
+        }
+    }
+
+    #[test]
+    fn migration_keeps_the_higher_value_even_if_it_fails() {
+        for (old, new, blocked) in [(5_u32, 0, false), (5, 3, false), (3, 5, false), (5, 3, true)] {
+            let dir = tempfile::tempdir().expect("a temporary directory");
+            let (state, legacy) = (State::new(dir.path(), NodeId(7), true), dir.path().join(LEGACY_VOTES));
+            state.store_expected_votes(new);
+            std::fs::write(&legacy, old.to_ne_bytes()).expect("it can be written");
+            if blocked {
+                std::fs::create_dir(state.votes.with_extension("new")).expect("it can be created");
+            }
+            state.migrate_expected_votes();
+            assert_eq!((state.expected_votes(), legacy.exists()), (5, blocked));
         }
     }
 
