@@ -1,7 +1,7 @@
 //! A simulator of whole clusters: every node of the core in one thread, on virtual time, with
 //! a network and with clients, all determined by one seed.
 //!
-//! - [`options`]: what a run is like, drawn from its seed
+//! - [`options`], [`quorum_options`]: what a run is like, drawn from its seed
 //! - [`world`], [`queue`], [`network`], [`host`], `lives`, `lists`: what there is and what happens
 //! - [`faults`]: what goes wrong
 //! - [`knet`]: the knet transport, its links and their faults
@@ -28,6 +28,7 @@ pub mod options;
 pub mod payload;
 mod prompt;
 pub mod queue;
+pub mod quorum_options;
 pub mod rng;
 pub mod run;
 pub mod scenario;

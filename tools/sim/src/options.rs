@@ -6,10 +6,10 @@ use evensong_core::config::{ReaderLimits, TotemOptions};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::seq::Seq;
 
-use crate::check::quorum::Rule;
 use crate::faults::Kind;
 use crate::knet::KnetOptions;
 use crate::network::Link;
+use crate::quorum_options::Rule;
 use crate::rng::Rng;
 use crate::shaper::{Shape, Side};
 use crate::workload::Spec;

@@ -1,64 +1,43 @@
-//! Quorum: partitions that may act at the same time would be a split cluster.
+//! Quorum: members of a ring agree, and separate rings are not both quorate.
 //!
-//! A program on each node hears every verdict. What the options drawn here promise does not depend
-//! on time: any two memberships that ever had quorum have a member in common, so the second can
-//! only have come about when that member had left the first. All members of a ring say the same.
-//! (`two_node`, `last_man_standing` and tie-breakers promise less; the tests of the service itself
-//! go through those.)
+//! A client on each node receives every verdict. Agreement is checked for all options. With a fixed majority, any
+//! two rings that were ever quorate share a member. Otherwise no two are quorate at
+//! once, unless an exception in docs/QUORUM.md may apply; the core's exhaustive search delimits those more tightly.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use evensong_core::config::quorum::{NodeVotes, QuorumOptions};
+use evensong_core::service::votequorum::settings::Settings;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::quorum::Event;
 
 use super::{wrong, Checked, Checker, Property};
-use crate::rng::Rng;
+use crate::quorum_options::Rule;
 
 /// The connection of the program that hears verdicts; clients that make load have higher numbers.
 pub const OBSERVER: ClientId = ClientId(0);
 
-/// Which options of quorum the nodes have.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Rule {
-    /// No quorum provider.
-    #[default]
-    None,
-    /// More than half of the votes.
-    Majority,
-    /// The same, once all were there.
-    WaitForAll,
-    /// The same, and the most votes ever expected are remembered.
-    Tracking,
-}
-
-impl Rule {
-    /// Draws one, with chance of its own: seeds stay what they are otherwise.
-    pub fn draw(seed: u64) -> Rule {
-        Rng::new(seed, 7).pick(&[Rule::None, Rule::Majority, Rule::Majority, Rule::WaitForAll, Rule::Tracking])
-    }
-
-    /// For the configuration of nodes with these ids.
-    pub fn options(self, nodes: &[NodeId], tracked_votes: u32) -> QuorumOptions {
-        QuorumOptions {
-            votequorum: self != Rule::None,
-            nodes: nodes.iter().map(|node| NodeVotes { node: *node, votes: 1 }).collect(),
-            wait_for_all: Some(self == Rule::WaitForAll),
-            expected_votes_tracking: self == Rule::Tracking,
-            tracked_votes,
-            ..QuorumOptions::default()
-        }
-    }
+/// The latest verdict of a host.
+#[derive(Debug)]
+struct Last {
+    life: u32,
+    ring: RingId,
+    members: Vec<NodeId>,
+    quorate: bool,
 }
 
 /// What was said so far.
 #[derive(Debug, Default)]
 pub struct Verdicts {
-    /// For each ring, and its members: two rings of a host that lost its memory can have one id.
+    /// The first verdict in each ring. Two rings of a host that lost its state can have one id.
     rings: BTreeMap<(RingId, Vec<NodeId>), bool>,
-    /// What each host said last.
-    last: BTreeMap<usize, (RingId, bool)>,
+    last: BTreeMap<usize, Last>,
+    quorate: BTreeSet<Vec<NodeId>>,
+    restarted: bool,
+    /// The first two disjoint rings that were ever quorate.
+    disjoint: Option<String>,
+    /// The first two that were intact and quorate at once, before any restart.
+    concurrent: Option<String>,
 }
 
 impl Checker {
@@ -69,33 +48,68 @@ impl Checker {
             // Before the first ring.
             return Ok(());
         }
-        let node = self.views[host].node.0;
+        let (node, life) = (self.views[host].node.0, self.views[host].life);
         let verdicts = &mut self.verdicts;
-        verdicts.last.insert(host, (*ring, *quorate));
-        let others = verdicts.rings.entry((*ring, members.clone())).or_insert(*quorate);
-        if *others != *quorate {
+        let before =
+            verdicts.last.insert(host, Last { life, ring: *ring, members: members.clone(), quorate: *quorate });
+        verdicts.restarted |= before.as_ref().is_some_and(|before| before.life != life);
+        // Later verdicts in a ring alternate, so it is enough to compare the first and, in `check_quorum`, the last.
+        let is_first = members.len() > 1 && before.is_none_or(|before| before.ring != *ring);
+        if is_first && verdicts.rings.entry((*ring, members.clone())).or_insert(*quorate) != quorate {
             let text = format!("node {node} says {quorate} in ring {}:{}, others did not", ring.rep.0, ring.seq);
             return wrong(Property::Quorum, text);
         }
-        let apart = |other: &Vec<NodeId>| !other.iter().any(|node| members.contains(node));
-        let quorate_ones = verdicts.rings.iter().filter(|(_, quorate)| **quorate).map(|((_, members), _)| members);
-        match quorate_ones.filter(|_| *quorate).find(|other| apart(other)) {
-            Some(other) => wrong(Property::Quorum, format!("{members:?} and {other:?} both had quorum")),
-            None => Ok(()),
+        if *quorate {
+            verdicts.quorate.insert(members.clone());
+            let is_intact = |ring: &[NodeId]| {
+                verdicts.last.values().filter(|last| last.quorate && last.members == ring).count() == ring.len()
+            };
+            for other in verdicts.quorate.iter().filter(|other| !other.iter().any(|node| members.contains(node))) {
+                let text = || format!("{members:?} and {other:?} both had quorum");
+                verdicts.disjoint.get_or_insert_with(text);
+                if !verdicts.restarted && is_intact(members) && is_intact(other) {
+                    verdicts.concurrent.get_or_insert_with(text);
+                }
+            }
         }
+        Ok(())
     }
 
-    /// When all is settled: a ring of more than half has quorum, unless it waits for the others.
+    /// When all is settled: no split was seen that the options forbid, and each ring has the verdict that it is due.
     pub fn check_quorum(&self, rule: Rule) -> Checked {
-        for (host, view) in self.views.iter().enumerate().filter(|(_, view)| view.alive && rule != Rule::None) {
+        let ids: BTreeSet<NodeId> = self.views.iter().map(|view| view.node).collect();
+        let options = rule.options(&Vec::from_iter(ids), 0);
+        if !options.votequorum {
+            return Ok(());
+        }
+        let (settings, _) = Settings::at_start(self.views[0].node, &options).expect("only valid options are drawn");
+        let unguarded = settings.two_node || settings.last_man_standing && !settings.wait_for_all;
+        let fixed = !settings.two_node && !settings.last_man_standing && settings.tie_breaker.is_none();
+        let split = if fixed { &self.verdicts.disjoint } else { &self.verdicts.concurrent };
+        // A window that expires during a split matters only if the others are still a majority of the cluster.
+        let racy = settings.last_man_standing && (self.views.len() > 3 || settings.tie_breaker.is_some());
+        if let Some(text) = split.as_ref().filter(|_| !unguarded && !racy) {
+            return wrong(Property::Quorum, format!("{text} with {options:?}"));
+        }
+        let listed: u32 = options.nodes.iter().map(|node| node.votes).sum();
+        let expected = settings.expected.max(listed + settings.device.votes.unwrap_or(0));
+        let mut settled = BTreeMap::new();
+        for (host, view) in self.views.iter().enumerate().filter(|(_, view)| view.alive) {
             let Some(config) = view.config.map(|config| &self.configs[config]) else { continue };
-            let (here, all) = (config.members.len(), self.views.len());
             let said = self.verdicts.last.get(&host);
-            let enough = 2 * here > all && (rule != Rule::WaitForAll || here == all);
-            let excused = rule == Rule::WaitForAll && 2 * here > all;
-            let right = said.is_some_and(|(ring, quorate)| *ring == config.ring && (*quorate == enough || excused));
+            let right = said.is_some_and(|said| {
+                let present: u32 =
+                    options.nodes.iter().filter(|node| said.members.contains(&node.node)).map(|node| node.votes).sum();
+                let majority = 2 * present > expected;
+                let allowed = if said.quorate {
+                    majority || !fixed
+                } else {
+                    !majority || settings.wait_for_all && present < expected
+                };
+                said.ring == config.ring && allowed && *settled.entry(said.ring).or_insert(said.quorate) == said.quorate
+            });
             if !right {
-                let text = format!("node {} is in {}, and says {said:?}", view.node.0, config.name());
+                let text = format!("node {} is in {}, and says {said:?} with {options:?}", view.node.0, config.name());
                 return wrong(Property::Quorum, text);
             }
         }
@@ -119,7 +133,14 @@ mod tests {
         assert!(say(&mut checker, 0, 4, &[1, 2], true).is_ok());
         assert!(say(&mut checker, 2, 4, &[3], false).is_ok());
         assert!(say(&mut checker, 1, 8, &[2, 3], true).is_ok(), "node 2 has left the first");
-        assert!(say(&mut checker, 0, 8, &[1], true).is_err());
+        let is_fixed = |rule: &Rule| {
+            let options = rule.options(&[1, 2, 3].map(NodeId), 0);
+            !options.last_man_standing && !options.auto_tie_breaker
+        };
+        let rule = (0..).map(Rule::Drawn).find(is_fixed).expect("some seed draws it");
+        assert!(checker.check_quorum(rule).is_ok());
+        assert!(say(&mut checker, 0, 8, &[1], true).is_ok());
+        assert!(checker.check_quorum(rule).is_err());
     }
 
     #[test]

@@ -1,0 +1,89 @@
+//! Draws the votequorum options of a run.
+
+use evensong_core::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
+use evensong_core::service::votequorum::settings::Settings;
+use evensong_proto::ids::NodeId;
+
+use crate::rng::Rng;
+
+/// The quorum options that all nodes share.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Rule {
+    /// No quorum provider.
+    #[default]
+    None,
+    /// Votequorum, with the options that this seed yields.
+    Drawn(u64),
+}
+
+impl Rule {
+    /// Draws from a separate random stream, so the rest of a run does not depend on it.
+    pub fn draw(seed: u64) -> Rule {
+        let mut rng = Rng::new(seed, 7);
+        if rng.one_in(8) {
+            Rule::None
+        } else {
+            Rule::Drawn(rng.draw())
+        }
+    }
+
+    /// The options for these nodes, in ascending order of id.
+    pub fn options(self, nodes: &[NodeId], tracked_votes: u32) -> QuorumOptions {
+        let Rule::Drawn(seed) = self else { return QuorumOptions::default() };
+        let rng = &mut Rng::new(seed, 7);
+        loop {
+            let options = draw_options(rng, nodes);
+            if Settings::at_start(nodes[0], &options).is_ok() {
+                return QuorumOptions { tracked_votes, ..options };
+            }
+        }
+    }
+}
+
+fn draw_options(rng: &mut Rng, ids: &[NodeId]) -> QuorumOptions {
+    let most = rng.pick(&[1, 1, 1, 3]);
+    let nodes: Vec<_> = ids.iter().map(|node| NodeVotes { node: *node, votes: rng.between(1, most) as u32 }).collect();
+    let listed: u32 = nodes.iter().map(|node| node.votes).sum();
+    let tie_breaker = rng.one_in(3).then(|| match rng.below(3) {
+        0 => "lowest".to_owned(),
+        1 => "highest".to_owned(),
+        _ => format!("{} {}", rng.pick(ids).0, rng.pick(ids).0),
+    });
+    QuorumOptions {
+        votequorum: true,
+        nodes,
+        expected_votes: rng.one_in(8).then_some(listed + 1),
+        two_node: rng.one_in(5),
+        wait_for_all: rng.pick(&[None, Some(false), Some(true)]),
+        last_man_standing: rng.one_in(3),
+        last_man_standing_window_ms: rng.pick(&[None, Some(100), Some(1000)]),
+        auto_tie_breaker: tie_breaker.is_some(),
+        auto_tie_breaker_node: tie_breaker,
+        allow_downscale: rng.one_in(5),
+        expected_votes_tracking: rng.one_in(4),
+        // No client registers it: its votes are expected but never cast.
+        device: rng.one_in(4).then(|| DeviceOptions { votes: rng.pick(&[None, Some(1)]), ..DeviceOptions::default() }),
+        ..QuorumOptions::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn case_a18_every_option_is_drawn() {
+        let ids = [1, 2, 3, 4].map(NodeId);
+        let drawn: String = (0..200)
+            .map(|seed| Rule::draw(seed).options(&ids, 0))
+            .fold(String::new(), |text, options| text + &format!("{options:?}"));
+        for option in
+            ["two_node", "last_man_standing", "auto_tie_breaker", "allow_downscale", "expected_votes_tracking"]
+        {
+            assert!(drawn.contains(&format!("{option}: true")), "{option}");
+        }
+        for text in ["wait_for_all: Some(true)", "expected_votes: Some", "device: Some", "votes: 3", "highest"] {
+            assert!(drawn.contains(text), "{text}");
+        }
+    }
+}
