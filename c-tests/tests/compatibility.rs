@@ -72,7 +72,12 @@ fn state_files_are_read_and_keep_their_format() {
     assert!((before + 1..=before + 8).contains(&seq), "ring sequence number {seq} does not follow {before}");
     // The daemon reserves sequence numbers ahead of their use.
     assert!((seq..=seq + 256).contains(&after), "{after} is stored for ring sequence number {seq}");
-    assert_eq!(fs::read(daemon.dir().join("ev_tracking")).expect("a file"), 3u32.to_le_bytes());
+    assert_eq!(fs::read(daemon.dir().join("expected_votes")).expect("a file"), 3u32.to_le_bytes());
+    assert!(!daemon.dir().join("ev_tracking").exists(), "corosync would use the stale value");
+    daemon.restart();
+    let status =
+        parse(&daemon.client(&stage::usr().join("sbin/corosync-quorumtool")).args(["-s", "--json"]).run().stdout);
+    assert_eq!(status["highest_expected"], 3, "after the migration");
 }
 
 #[test]
@@ -129,7 +134,7 @@ fn record(directory: &Path, node: &Node, outputs: &[(&str, String)]) {
     for (name, text) in outputs {
         fs::write(directory.join(format!("json/{name}.json")), text).expect("a writable directory");
     }
-    let script = "set -e; for name in ringid_1 ev_tracking fdata; do cat /var/lib/corosync/$name >\"$0/$name\"; done
+    let script = "set -e; for name in ringid_1 expected_votes fdata; do cat /var/lib/corosync/$name >\"$0/$name\"; done
         corosync-blackbox \"$0/fdata\" >\"$0/fdata.txt\"; evensong schema >\"$0/json/schema.json\"";
     command(node, script).arg(directory).run().expect_success();
 }

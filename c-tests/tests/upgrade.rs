@@ -205,5 +205,9 @@ fn the_state_directory_is_carried_over_both_ways() {
         assert_eq!(status["highest_expected"], votes, "{build:?}");
         quorumtool.args(["-v", &(votes + 1).to_string()]).run().expect_success();
         assert!(lab.node(1).stop().0.success());
+        if matches!(build, Current) {
+            // The downgrade step in docs/QUORUM.md.
+            lab.node(1).shell("cd /var/lib/corosync && cp expected_votes ev_tracking");
+        }
     }
 }

@@ -53,7 +53,7 @@ fn case_a14_state_directory_is_used_and_earlier_state_is_imported_once() {
         assert!(!is_quorate_after_restart(&mut daemon), "7 votes are still expected");
         assert!(seq(new) > 5000 && seq(&old) == 5000);
     }
-    fs::remove_file(new.join("ev_tracking")).expect("the imported file");
+    fs::remove_file(new.join("expected_votes")).expect("the imported file");
     assert!(is_quorate_after_restart(&mut daemon), "a reset is not undone");
 }
 

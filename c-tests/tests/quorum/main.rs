@@ -1,5 +1,6 @@
 //! Quorum in labs: the same on our nodes, on the original's, and where both are on one ring.
 
+mod agreement;
 mod cases;
 mod news;
 mod table;

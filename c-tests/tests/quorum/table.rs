@@ -33,7 +33,6 @@ const FOUR: &[Row] = &[
     (4, "auto_tie_breaker: 1\nauto_tie_breaker_node: highest", "12|34 1|234 1|2|34"),
     (4, "last_man_standing: 1", "1|234 1|2|34 1|2|3|4"),
     (4, "expected_votes: 6", "12|34 1234 -1"),
-    (4, "two_node: 1", "1|234 12|34"),
 ];
 const LARGE: &[Row] = &[
     (5, "auto_tie_breaker: 1\nwait_for_all: 1", "12|345 12345 1|2345 12345 12|34|5"),
@@ -117,7 +116,7 @@ fn verdicts(engines: [Engine; 2], row: &Row) -> Option<String> {
         let quorate = said.iter().filter(|line| line.starts_with("quorate 1")).count();
         assert!(
             quorate < 2 || options.contains("two_node"),
-            "{seen}{step}: two parts have quorum:\n{}",
+            "{seen}{step}: two parts have quorum on {engines:?}:\n{}",
             said.join("\n")
         );
         seen += &said.iter().map(|line| format!("{step:>12}: {line}\n")).collect::<String>();

@@ -6,8 +6,9 @@ use crate::log::{self, Subsystem};
 /// The last ring sequence number and the tracked expected votes.
 ///
 /// The values of `previous` count until `state` has a later ring. From then on they are ignored, so that an operator can
-/// lower or reset the tracked votes. The previous files stay in place for a downgrade.
+/// lower or reset the tracked votes. The previous files stay in their directory for a downgrade.
 pub fn restore(state: &State, previous: Option<&State>) -> (u64, u32) {
+    previous.into_iter().chain([state]).for_each(State::migrate_expected_votes);
     let (seq, votes) = (state.ring_seq(), state.expected_votes());
     let Some(previous) = previous else { return (seq, votes) };
     let previous_seq = previous.ring_seq();

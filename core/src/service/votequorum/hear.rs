@@ -53,6 +53,7 @@ impl Votequorum {
                 }
             }
             Message::Expect { votes, .. } => {
+                self.inherited = self.inherited.map(|_| votes);
                 self.expect(votes);
                 self.tell_expected(context);
                 self.set_floor(votes, context);

@@ -1,0 +1,119 @@
+//! Real daemons in histories that once split a ring's verdict or made two partitions quorate.
+
+use std::time::{Duration, Instant};
+
+use c_tests::compile::{compile, source, Against};
+use c_tests::lab::Engine::{self, Corosync, Evensong};
+use c_tests::lab::Lab;
+
+use crate::{config, PATIENCE};
+
+const LIST: &str = "auto_tie_breaker: 1\nauto_tie_breaker_node: 1 3";
+
+fn cluster(engines: &[Engine], options: &str) -> Option<Lab> {
+    if !engines.iter().all(|engine| engine.is_here()) {
+        return None;
+    }
+    let lab = Lab::new(engines.len())?;
+    lab.configure(config(options).token(1000).totem("token_coefficient: 0"));
+    lab.form(engines);
+    Some(lab)
+}
+
+/// Waits until these nodes are a ring and the view of each starts with `wanted`.
+fn expect(lab: &Lab, ring: &[usize], wanted: &str) {
+    lab.wait_for_ring(ring);
+    let program = compile(&source("lab/view.c"), Against::Staged);
+    let deadline = Instant::now() + PATIENCE;
+    for number in ring {
+        loop {
+            let view = lab.node(*number).client(&program).arg(lab.nodes().len().to_string()).run().stdout;
+            if view.starts_with(wanted) && view.matches(':').count() == ring.len() {
+                break;
+            }
+            assert!(Instant::now() < deadline, "node {number} of {ring:?}: wanted {wanted}, got {view}");
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    }
+}
+
+fn stop(lab: &Lab, numbers: &[usize]) {
+    numbers.iter().for_each(|number| assert!(lab.node(*number).stop().0.success()));
+}
+
+fn rejoin_a_shrunken_cluster(others: Engine) {
+    let engines = [others, Evensong, others, others, others, Evensong];
+    let Some(lab) = cluster(&engines, "last_man_standing: 1\nlast_man_standing_window: 1000") else { return };
+    stop(&lab, &[2, 6]);
+    expect(&lab, &[1, 3, 4, 5], "quorate 1, expected 4");
+    lab.split(&[&[1, 3, 4, 5], &[2, 6]]);
+    lab.start(&[2, 6], Evensong);
+    expect(&lab, &[2, 6], "quorate 0");
+    stop(&lab, &[1]);
+    expect(&lab, &[3, 4, 5], "quorate 1, expected 3");
+    lab.heal();
+    expect(&lab, &[2, 3, 4, 5, 6], "quorate 1, expected 5, total 5, quorum 3");
+    stop(&lab, &[3, 4]);
+    expect(&lab, &[2, 5, 6], "quorate 1");
+}
+
+#[test]
+fn case_a03_last_man_standing_has_one_verdict() {
+    rejoin_a_shrunken_cluster(Evensong);
+}
+
+#[test]
+fn case_a03_with_corosync() {
+    rejoin_a_shrunken_cluster(Corosync);
+}
+
+#[test]
+fn case_a04_corosync_inherits_no_stale_expected_votes() {
+    if !Corosync.is_here() {
+        return;
+    }
+    let Some(lab) = Lab::new(5) else { return };
+    lab.configure(config("expected_votes_tracking: 1").members(&[1, 2, 3]));
+    // Node 1 ran release 0.1.0 before.
+    lab.node(1).write("/var/lib/corosync/ev_tracking", 3_u32.to_ne_bytes());
+    lab.start(&[1, 2], Evensong);
+    expect(&lab, &[1, 2], "quorate 1, expected 3");
+    stop(&lab, &[1, 2]);
+    lab.configure(config("expected_votes_tracking: 1"));
+    lab.start(&[1, 2], Corosync);
+    expect(&lab, &[1, 2], "quorate 0, expected 5");
+}
+
+#[test]
+fn case_a05a_a_restarted_node_shares_the_verdict_of_its_half() {
+    for others in [Evensong, Corosync] {
+        let Some(lab) = cluster(&[others, others, others, Evensong], LIST) else { return };
+        for (number, rest, verdict) in
+            [(1, &[2, 3, 4][..], "quorate 1"), (2, &[3, 4], "quorate 1"), (4, &[3], "quorate 0")]
+        {
+            stop(&lab, &[number]);
+            expect(&lab, rest, verdict);
+        }
+        lab.node(4).restart();
+        expect(&lab, &[3, 4], "quorate 1");
+        assert_eq!(lab.node(4).log().contains("auto_tie_breaker_node lists"), others == Corosync);
+    }
+}
+
+#[test]
+fn case_a05b_a_tie_breaker_list_in_a_mixed_ring_is_warned_about() {
+    let Some(lab) = cluster(&[Evensong, Evensong, Evensong, Corosync], LIST) else { return };
+    (1..=3).for_each(|number| _ = lab.node(number).wait_for_log("auto_tie_breaker_node lists several nodes"));
+}
+
+#[test]
+fn case_p5_two_node_is_ignored_with_three_nodes() {
+    let Some(lab) = cluster(&[Evensong; 3], "two_node: 1") else { return };
+    lab.split(&[&[1, 2], &[3]]);
+    expect(&lab, &[1, 2], "quorate 1");
+    expect(&lab, &[3], "quorate 0");
+    let checked = lab.node(3).shell(&format!("{} -t 2>&1", Evensong.path().display()));
+    for text in [checked, lab.node(3).log()] {
+        assert!(text.lines().any(|line| line.contains("two_node") && line.contains("more than two nodes")), "{text}");
+    }
+}
