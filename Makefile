@@ -17,6 +17,8 @@ TEST_ARGS  ?=
 SIM_ARGS   ?=
 FUZZ_SECONDS ?= 120
 SOAK_SECONDS ?= 14400
+# nodes:depth:depth without interrupted synchronization
+QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
 LOAD_PROFILES = congestion readers reader-faults
 
@@ -34,7 +36,7 @@ TOOL  := $(STAGE)/evensong-stage
 DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbindir '$(SBINDIR)' \
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
-.PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check soak mutations watchdog \
+.PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage install uninstall abi compare clean
 
 all: stage
@@ -50,7 +52,8 @@ help:
 	@echo '                   (RELEASE_TREE=DIR: use a checkout of 0.1.0 that is already built)'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, fixed seeds, seeds from the commit id'
-	@echo 'make soak          real daemons under restarts and partitions for STORM_SECONDS=1800,'
+	@echo 'make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
+	@echo 'make soak          the quorum search, real daemons under restarts and partitions for STORM_SECONDS=1800,'
 	@echo '                   then the simulator with new seeds for SOAK_SECONDS=14400'
 	@echo 'make mutations     disable one protocol rule at a time; the simulator must detect each'
 	@echo 'make loom          model-check the wake-up protocol of the shared-memory ring buffers'
@@ -114,9 +117,12 @@ sim-check:
 	done
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seeds 400 --time 10 --keep-going
 
+quorum-search:
+	QUORUM_DEPTHS='$(QUORUM_DEPTHS)' $(CARGO) test --profile plain -p evensong-core --lib deep_search -- --ignored --nocapture
+
 # daemons in labs first, restarts and partitions side by side; then the simulator: a quarter of the time each for
 # ordinary runs, knet links, flow control, and runs with half an hour of faults without a break
-soak: need stage
+soak: need stage quorum-search
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
 	    $(CARGO) test -p c-tests --test storm -- --nocapture
 	EVENSONG_LAB_KNET=1 $(CARGO) test -p c-tests --test backpressure -- --skip over_knet
