@@ -253,9 +253,11 @@ impl<'a> Count<'a> {
     fn new(ballot: &'a Ballot) -> Count<'a> {
         let latest = ballot.reports().map(|report| report.epoch).max().unwrap_or(Epoch::START);
         let current = || ballot.reports().filter(|report| report.epoch == latest);
-        // A majority of the latest primary would know of any successor, so the doubts of others are moot.
+        // A majority of the latest primary with its tie-breaker node would know of any successor, so the doubts
+        // of others are moot.
+        let lacks_holder = |report: &Report| report.claims(claim::TIE_BREAKER) && report.objections.tie >= latest;
         let informed = ballot.votes_of(|entry| entry.report.epoch == latest);
-        let certain = current().all(|report| informed > report.primary_votes / 2);
+        let certain = current().all(|report| informed > report.primary_votes / 2 && !lacks_holder(report));
         let witnesses = || ballot.reports().filter(|report| !certain || report.epoch == latest);
         let cast = if ballot.any_device(flag::DEVICE_VOTES) { ballot.device_votes() } else { 0 };
         Count {
@@ -282,9 +284,11 @@ impl<'a> Count<'a> {
             return if decision.quorate || strictest.quorate { decision } else { strictest };
         }
         let is_current = |entry: &Entry| self.latest > Epoch::START && entry.report.epoch == self.latest;
+        // Once a threshold is lowered, only the latest primary's counts: a member that misses the end of this
+        // synchronization goes on using it.
+        let has_lapsed = |entry: &Entry| !is_current(entry) && (self.lowered || entry.report.claims(claim::LOWERED));
         let inherited = [
-            // A threshold that was lowered for an earlier primary has lapsed.
-            ballot.highest(|entry| entry.quorate && (is_current(entry) || !entry.report.claims(claim::LOWERED))),
+            ballot.highest(|entry| entry.quorate && !has_lapsed(entry)),
             ballot.highest(|entry| is_current(entry) && (entry.quorate || self.lowered)),
         ];
         let inherited = inherited.into_iter().flatten().map(|threshold| self.judge(threshold, self.total));

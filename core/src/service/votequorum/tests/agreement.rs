@@ -3,7 +3,8 @@
 use super::*;
 
 /// Runs steps from the complete ring. `12+` forms a ring that must be quorate on all members, `12-` one that must
-/// not be, and `12?` one whose synchronization is interrupted. `r12` restarts nodes and `w` lets the window expire.
+/// not be, and `12?` one whose synchronization is interrupted; `1!` completes it on node 1.
+/// `r12` restarts nodes and `w` lets the window expire.
 fn play(nodes: u32, options: &QuorumOptions, steps: &str) -> Cluster {
     let mut cluster = Cluster::new(options);
     (1..=nodes).for_each(|node| cluster.start(node, options));
@@ -13,6 +14,7 @@ fn play(nodes: u32, options: &QuorumOptions, steps: &str) -> Cluster {
         match step.trim_matches(char::is_numeric) {
             "w" => cluster.pass(10_000),
             "r" => members.iter().for_each(|node| cluster.start(*node, options)),
+            "!" => cluster.finish(&members),
             "?" => cluster.begin(&members),
             verdict => {
                 cluster.ring(&members);
@@ -51,6 +53,7 @@ fn dropped_nodes_do_not_count_towards_a_lowered_threshold() {
     play(5, &last_man(5, true), "123+ 45- w 12+ 345- 12345+");
     play(3, &last_man(3, true), "12+ 3- w 13+ 2-");
     let ties = |nodes| QuorumOptions { auto_tie_breaker: true, ..last_man(nodes, true) };
+    play(4, &ties(4), "12+ w 13? 3! 1+ 234-");
     play(3, &ties(3), "12+ w 13+ 3- 1+ 23-");
     play(5, &QuorumOptions { allow_downscale: true, ..ties(5) }, "123+ w 13+ 245-");
 }
@@ -92,6 +95,9 @@ fn an_odd_cluster_has_no_majority_beside_the_winner_of_a_tie() {
     let options = QuorumOptions { wait_for_all: Some(true), ..tie_breaker(5, "lowest") };
     play(5, &options, "1234+ 5- 12+ 345- 12345+");
     play(5, &options, "123+ 45- 145+ 23-");
+    let mut weighted = QuorumOptions { nodes: listed(1..=4).nodes, ..options };
+    weighted.nodes[1].votes = 2;
+    play(4, &weighted, "12+ 134? 1! 14+ 23-");
     play(5, &QuorumOptions { expected_votes: Some(5), ..tie_breaker(0, "lowest") }, "1234+ 12- 345+");
 }
 

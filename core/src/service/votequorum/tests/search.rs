@@ -3,6 +3,8 @@
 //! A step involves some nodes and leaves the others in their old ring, so every interleaving of partitions is
 //! covered. Its result depends on those nodes alone, which allows node states to be shared and steps to be cached.
 
+#![allow(clippy::disallowed_types, reason = "the hash tables are never iterated")]
+
 mod model;
 mod setups;
 
