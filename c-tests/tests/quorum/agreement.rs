@@ -112,7 +112,7 @@ fn case_p5_two_node_is_ignored_with_three_nodes() {
     lab.split(&[&[1, 2], &[3]]);
     expect(&lab, &[1, 2], "quorate 1");
     expect(&lab, &[3], "quorate 0");
-    let checked = lab.node(3).shell(&format!("{} -t 2>&1", Evensong.path().display()));
+    let checked = lab.node(3).shell(&format!("{} -t 2>&1 || true", Evensong.path().display()));
     for text in [checked, lab.node(3).log()] {
         assert!(text.lines().any(|line| line.contains("two_node") && line.contains("more than two nodes")), "{text}");
     }

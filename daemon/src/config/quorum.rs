@@ -2,7 +2,7 @@
 //! say; here it gets its place in the file.
 
 use evensong_core::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
-use evensong_core::service::votequorum::settings::Settings;
+use evensong_core::service::votequorum::settings::{Remark, Settings};
 use evensong_proto::ids::NodeId;
 
 use super::nodes::Node;
@@ -67,7 +67,9 @@ pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &m
         }
         Ok((_, remarks)) => {
             super::votes::check(root, options, problems);
-            for remark in remarks {
+            // `votes::check` has then compared two_node with the nodelist.
+            let compared = !options.nodes.is_empty() && !options.auto_tie_breaker;
+            for remark in remarks.into_iter().filter(|remark| !compared || *remark != Remark::TwoNodeOutgrown) {
                 let at = place(root, remark.key()).unwrap_or(&section.at);
                 problems.add(Severity::Warning, Some(at), &format!("quorum.{}", remark.key()), remark.text());
             }

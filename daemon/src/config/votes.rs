@@ -113,7 +113,8 @@ impl<'a> Checker<'a> {
             0 | 2 => {}
             1 => self.report(Warning, "two_node", "is set, but the nodelist has only 1 node"),
             count => {
-                let text = format!("is set, but the nodelist has {count} nodes: two partitions can both be quorate");
+                let text =
+                    format!("is set, but the nodelist has {count} nodes: it is ignored with more than two nodes");
                 self.report(Flaw, "two_node", text);
             }
         }
