@@ -190,7 +190,11 @@ impl Votequorum {
     }
 
     /// Every verdict passes through here; true if it has changed.
-    fn set_verdict(&mut self, quorate: bool, context: &mut Context<'_>) -> bool {
+    pub(super) fn set_verdict(&mut self, quorate: bool, context: &mut Context<'_>) -> bool {
+        if let Some(withheld) = &mut self.withheld {
+            *withheld = quorate;
+            return false;
+        }
         if quorate {
             self.history = History::starting_at(self.as_primary());
         }

@@ -103,6 +103,9 @@ pub struct Votequorum {
     held_basis: u32,
     /// Whether `two_node` is suspended because a ring had more than two members.
     outgrown: bool,
+    /// The verdict by votes, until the node has bound a local address. Before that its peers may be running without
+    /// any way to reach it, so it is not quorate.
+    withheld: Option<bool>,
     /// Highest expected votes that a quorate member announced in the current synchronization.
     inherited: Option<u32>,
     /// Whether the log already warns about a tie-breaker list in a mixed ring.
@@ -137,6 +140,7 @@ impl Votequorum {
             reported: false,
             held_basis: 0,
             outgrown: false,
+            withheld: None,
             inherited: None,
             warned: false,
         }
@@ -209,6 +213,11 @@ fn log_remarks(remarks: &[settings::Remark], context: &mut Context<'_>) {
     }
 }
 
+/// Whether the local node has links, none of which is enabled.
+fn lacks_address(context: &Context<'_>) -> bool {
+    crate::links::of(context.links, context.config.node).map(|link| link.enabled).max() == Some(false)
+}
+
 impl ControlService for Votequorum {
     fn on_request(
         &mut self,
@@ -241,6 +250,7 @@ impl ControlService for Votequorum {
                 return;
             }
         }
+        self.withheld = lacks_address(context).then_some(false);
         show(context, "this_node_id", Value::U32(context.config.node.0));
         self.take_settings(context);
         if self.options.auto_tie_breaker {
@@ -250,6 +260,13 @@ impl ControlService for Votequorum {
             self.set_waits(true, context);
         }
         self.count(count::Change::Grows, context);
+    }
+
+    fn on_links(&mut self, context: &mut Context<'_>) {
+        let released = self.withheld.take_if(|_| !lacks_address(context));
+        if released == Some(true) && !self.changing && self.set_verdict(true, context) {
+            self.announce(context);
+        }
     }
 
     fn connect(&mut self, client: ClientId, _: &mut Context<'_>) {

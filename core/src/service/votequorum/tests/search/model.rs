@@ -107,6 +107,7 @@ impl Host {
             used: _,
             options: _,
             warned: _,
+            withheld: _,
             before: _,
             had_quorum: _,
             settings,
