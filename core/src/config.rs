@@ -22,6 +22,8 @@ pub struct NodeConfig {
     pub cluster_name: String,
     /// All nodes that are configured, sorted; this node among them.
     pub nodes: Vec<NodeId>,
+    /// Whether there is no nodelist, so that peers may exist although `nodes` has none.
+    pub discovery: bool,
     /// Sequence number of the last ring that this node was in (0: none).
     pub last_ring_seq: u64,
     /// Bytes of a datagram as configured (`totem.netmtu`): a recovery copy of a frame fills it.
@@ -206,6 +208,13 @@ pub fn payload_limit(config: &NodeConfig) -> usize {
     (config.frame_size as usize).saturating_sub(2 * MCAST_HEADER)
 }
 
+impl NodeConfig {
+    /// Whether other nodes can join the ring.
+    pub fn has_peers(&self) -> bool {
+        self.discovery || self.nodes.iter().any(|node| *node != self.node)
+    }
+}
+
 impl Default for NodeConfig {
     /// One node by itself: id 1, cluster name `evensong`.
     fn default() -> NodeConfig {
@@ -213,6 +222,7 @@ impl Default for NodeConfig {
             node: NodeId(1),
             cluster_name: "evensong".to_owned(),
             nodes: vec![NodeId(1)],
+            discovery: false,
             last_ring_seq: 0,
             frame_size: 1500,
             honour_safe: true,

@@ -32,6 +32,7 @@ fn net(own: u8, peer: u8, offload: bool) -> Box<dyn Transport> {
         downcheck: Duration::from_secs(1),
         offload,
         dscp: 0,
+        discovery: false,
         knet: Default::default(),
     };
     open(NodeId(u32::from(own)), config, Instant::now()).expect("loopback is there")

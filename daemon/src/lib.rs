@@ -24,6 +24,8 @@ mod watchdog;
 use std::io::Write;
 use std::process::ExitCode;
 
+pub use config::upgrade;
+
 /// The program: its exit status.
 pub fn main() -> ExitCode {
     match args::parse(std::env::args_os()) {

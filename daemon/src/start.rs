@@ -80,7 +80,7 @@ pub fn run(args: &Args) -> Result<u8, Error> {
     }
     flight::keep_at_the_end(&config.system.state_dir);
     log::report_fatal_signals();
-    let state_in = |dir: &Path| State::new(dir, config.node.node, config.node.nodes.len() < 2);
+    let state_in = |dir: &Path| State::new(dir, config.node.node, !config.node.has_peers());
     let state = state_in(&config.system.state_dir);
     let previous = config.system.previous_state_dir.as_deref().map(state_in);
     (config.node.last_ring_seq, config.node.quorum.tracked_votes) = process::restore(&state, previous.as_ref());

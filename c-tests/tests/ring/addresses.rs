@@ -18,7 +18,7 @@ fn named_pair(transport: &str) -> Option<Lab> {
 }
 
 /// The exit status and all output of a command.
-fn run(node: &Node, command: &str) -> (Option<i32>, String) {
+pub fn run(node: &Node, command: &str) -> (Option<i32>, String) {
     let done =
         node.client("sh").args(["-c", &format!("PATH={0}/sbin:{0}/bin {command}", stage::usr().display())]).run();
     (done.code(), done.stdout + &done.stderr)

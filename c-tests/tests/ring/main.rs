@@ -8,6 +8,7 @@ mod cases;
 mod faults;
 mod forming;
 mod loss;
+mod old_files;
 mod pace;
 mod parts;
 

@@ -211,7 +211,7 @@ impl<M> Ring<M> {
         Ring {
             me: config.node,
             config: config.totem,
-            has_peers: config.nodes.iter().any(|node| *node != config.node),
+            has_peers: config.has_peers(),
             honour_safe: config.honour_safe,
             always_frame: config.always_frame,
             state: State::Idle,

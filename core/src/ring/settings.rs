@@ -12,7 +12,7 @@ impl<M> Ring<M> {
     /// for them.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) {
         self.config = config.totem;
-        self.has_peers = config.nodes.iter().any(|node| *node != config.node);
+        self.has_peers = config.has_peers();
         if self.has_peers && self.is_alone() && !self.timers.runs(Timer::MergeDetect) {
             self.timers.set(Timer::MergeDetect, now.after(self.config.merge));
         }

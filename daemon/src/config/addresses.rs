@@ -25,6 +25,10 @@ struct Endpoint<'a> {
 
 impl Endpoint<'_> {
     fn key(&self) -> String {
+        // Only a node from a member list has no section of its own.
+        if self.node.at == *self.at {
+            return "totem.interface.member.memberaddr".to_owned();
+        }
         format!("nodelist.node.ring{}_addr", self.link)
     }
 

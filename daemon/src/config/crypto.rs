@@ -5,13 +5,15 @@ use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
+use super::legacy::UPGRADE_HINT;
 use super::parse::{quoted, raw_value, Entry, Section, QUOTED_MAX};
 use super::problem::{Problems, Severity};
 use super::totem;
 use crate::net::knet::crypto::{Cipher, CryptoConfig, Hash, Key, KeyError};
 use crate::net::TransportKind;
 
-const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
+/// The key file unless `keyfile` or `key` is set.
+pub const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
 const KEYGEN_HINT: &str = "generate a key file with corosync-keygen and copy it to all nodes";
 
 /// Where the key comes from, and whether it is used.
@@ -40,7 +42,7 @@ pub fn read(root: &Section, source: &KeySource<'_>, problems: &mut Problems) -> 
     if totem::transport(root) != TransportKind::Knet {
         problems
             .error(&cause.at, &path, "only the knet transport can encrypt or authenticate")
-            .hint("set transport: knet on all nodes; without this setting, traffic is unprotected");
+            .hint(format!("{UPGRADE_HINT}; without this setting, traffic is unprotected"));
         return None;
     }
     if hash.is_none() {

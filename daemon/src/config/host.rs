@@ -14,6 +14,9 @@ const NEEDED_MAX: Duration = Duration::from_secs(15);
 /// Most concurrent lookups.
 const THREADS_MAX: usize = 64;
 
+/// The default key files of corosync and openais.
+const KEY_FILES: [&str; 2] = [super::crypto::DEFAULT_KEY_FILE, "/etc/ais/authkey"];
+
 /// Finds the addresses of a name.
 type LookUp = fn(&str) -> io::Result<Vec<IpAddr>>;
 
@@ -21,7 +24,9 @@ type LookUp = fn(&str) -> io::Result<Vec<IpAddr>>;
 #[derive(Clone, Debug)]
 pub struct Host {
     name: String,
-    addresses: Vec<IpAddr>,
+    /// Each address with its netmask, in the kernel's order.
+    addresses: Vec<(IpAddr, Option<IpAddr>)>,
+    key_files: &'static [&'static str],
     /// `None`: it looks no names up.
     look_up: Option<LookUp>,
     is_verifying: bool,
@@ -40,15 +45,28 @@ impl Host {
                 let v4 = storage.as_sockaddr_in().map(|address| IpAddr::V4(address.ip()));
                 v4.or_else(|| storage.as_sockaddr_in6().map(|address| IpAddr::V6(address.ip())))
             };
-            list.filter_map(|interface| interface.address.and_then(address)).collect()
+            list.filter_map(|interface| Some((address(interface.address?)?, interface.netmask.and_then(address))))
+                .collect()
         });
-        Host { name, addresses: addresses.unwrap_or_default(), look_up: Some(look_up), is_verifying: false }
+        Host {
+            name,
+            addresses: addresses.unwrap_or_default(),
+            key_files: &KEY_FILES,
+            look_up: Some(look_up),
+            is_verifying: false,
+        }
     }
 
     /// A machine with these facts that looks no names up.
     #[cfg(test)]
     pub fn imagined(name: &str, addresses: &[IpAddr]) -> Host {
-        Host { name: name.to_owned(), addresses: addresses.to_vec(), look_up: None, is_verifying: false }
+        Host {
+            name: name.to_owned(),
+            addresses: addresses.iter().map(|address| (*address, Some([255, 255, 255, 0].into()))).collect(),
+            key_files: &[],
+            look_up: None,
+            is_verifying: false,
+        }
     }
 
     /// The same machine with a name server.
@@ -86,12 +104,28 @@ impl Host {
     pub fn has(&self, address: IpAddr) -> bool {
         address == IpAddr::V4(Ipv4Addr::LOCALHOST)
             || address == IpAddr::V6(Ipv6Addr::LOCALHOST)
-            || self.addresses.contains(&address)
+            || self.addresses.iter().any(|(own, _)| *own == address)
+    }
+
+    /// Its addresses in the subnet of `network`: that address itself first, then primary before secondary ones.
+    pub fn addresses_on(&self, network: IpAddr) -> Vec<IpAddr> {
+        let on_subnet = |(own, mask): &(IpAddr, Option<IpAddr>)| match (own, mask, network) {
+            (IpAddr::V4(own), Some(IpAddr::V4(mask)), IpAddr::V4(network)) => own & mask == network & mask,
+            (IpAddr::V6(own), Some(IpAddr::V6(mask)), IpAddr::V6(network)) => own & mask == network & mask,
+            _ => false,
+        };
+        let subnet = self.addresses.iter().copied().filter(on_subnet).map(|(own, _)| own);
+        self.has(network).then_some(network).into_iter().chain(subnet).collect()
+    }
+
+    /// Whether a cluster key may exist in a default place.
+    pub fn has_default_key(&self) -> bool {
+        self.key_files.iter().any(|path| std::fs::exists(path).unwrap_or(true))
     }
 
     /// Its addresses, for a message.
     pub fn address_list(&self) -> String {
-        let mut list: Vec<String> = self.addresses.iter().map(ToString::to_string).collect();
+        let mut list: Vec<String> = self.addresses.iter().map(|(address, _)| address.to_string()).collect();
         list.sort();
         list.dedup();
         if list.is_empty() {

@@ -117,12 +117,15 @@ const TOTEM: &[(&str, Kind)] = &[
     ("rrp_problem_count_threshold", NO_RRP),
     ("rrp_problem_count_mcast_threshold", NO_RRP),
     ("rrp_autorecovery_check_timeout", NO_RRP),
+    ("fail_to_recv_const", Obsolete("use fail_recv_const")),
+    ("crypto_type", Obsolete("use crypto_cipher and crypto_hash")),
+    ("crypto_accept", Obsolete("use crypto_cipher and crypto_hash")),
     ("vsftype", Obsolete("virtual synchrony is built in; configure quorum in the quorum section")),
 ];
 
 const INTERFACE: &[(&str, Kind)] = &[
     ("linknumber", U8),
-    // The address in the list of nodes takes its place, whatever it is.
+    // Beside a nodelist it is ignored, whatever it is.
     ("bindnetaddr", Text),
     ("mcastaddr", Address),
     ("mcastport", U16),
@@ -293,6 +296,7 @@ pub const OBSOLETE: &[(&str, &str)] = &[
     ("service", "service plug-ins are not loaded; start applications separately"),
     ("amf", "the availability management framework is not supported"),
     ("event", "event service options are not supported"),
+    ("logging.logger", "use logger_subsys"),
     ("confdb", "the configuration is read only from the file"),
     ("runtime", "runtime keys cannot be set in the file"),
 ];

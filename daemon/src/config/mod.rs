@@ -15,6 +15,7 @@ mod host;
 mod interface;
 mod keys;
 mod knet;
+mod legacy;
 mod links;
 mod logging;
 mod map;
@@ -31,6 +32,7 @@ mod settings;
 mod spelling;
 mod totem;
 mod uidgid;
+pub mod upgrade;
 mod votes;
 
 use std::io::Read;
@@ -62,6 +64,9 @@ use crate::net::{NetConfig, TransportKind};
 pub const DEFAULT_FILE: &str = "/etc/corosync/corosync.conf";
 /// Environment variable that names the file.
 pub const FILE_ENV: &str = "COROSYNC_MAIN_CONFIG_FILE";
+/// The fallbacks for both under the name `aisexec`.
+const OPENAIS_FILE: &str = "/etc/ais/openais.conf";
+const OPENAIS_FILE_ENV: &str = "OPENAIS_MAIN_CONFIG_FILE";
 /// Name of the cluster when none is set.
 const CLUSTER_NAME: &str = "evensong";
 /// Largest packet when none is set: udp and udpu, knet.
@@ -92,11 +97,18 @@ pub enum Source {
 impl Source {
     /// Finds the source, given the value of `-c`.
     pub fn locate(named: Option<&Path>) -> Source {
-        let env = std::env::var_os(FILE_ENV).filter(|name| !name.is_empty()).map(PathBuf::from);
+        let program = std::env::args_os().next().map(PathBuf::from);
+        Source::locate_as(named, program.is_some_and(|path| path.ends_with("aisexec")))
+    }
+
+    fn locate_as(named: Option<&Path>, is_aisexec: bool) -> Source {
+        let variable = |name| std::env::var_os(name).filter(|name| !name.is_empty()).map(PathBuf::from);
+        let env = variable(FILE_ENV).or_else(|| variable(OPENAIS_FILE_ENV).filter(|_| is_aisexec));
         match named.map(Path::to_owned).or(env) {
             // The daemon changes its working directory and may read the file again.
             Some(path) => Source::File(std::path::absolute(&path).unwrap_or(path)),
             None if Path::new(DEFAULT_FILE).exists() => Source::File(PathBuf::from(DEFAULT_FILE)),
+            None if is_aisexec && Path::new(OPENAIS_FILE).exists() => Source::File(PathBuf::from(OPENAIS_FILE)),
             None => Source::BuiltIn,
         }
     }
@@ -143,9 +155,8 @@ pub struct Outcome {
 
 impl Outcome {
     /// For a starting daemon: the settings, or the errors.
-    pub fn for_start(mut self) -> Result<DaemonConfig, Rejected> {
-        self.problems.retain(|problem| problem.severity == Severity::Error);
-        self.config.ok_or(Rejected(self.problems))
+    pub fn for_start(self) -> Result<DaemonConfig, Rejected> {
+        self.config.ok_or_else(|| Rejected::from_all(self.problems))
     }
 
     /// For `-t`: what to print, and whether the file passes. A file that passes also starts. Warnings make it
@@ -250,6 +261,9 @@ pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before
     };
     let mut tree = parse::parse(&text, file, &mut problems);
     check::check(&tree, &mut problems);
+    if legacy::applies(&tree.root) {
+        legacy::add_defaults(&mut tree.root);
+    }
     if let Some(before) = before {
         reload::keep_fixed(&mut tree.root, before, &mut problems);
     }
@@ -277,12 +291,16 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
     let mut keys = Keys::new();
     // In a file with a bracket too few, keys are not where they were meant to be.
     if tree.balanced {
-        local = membership(tree, &mut nodes, &own, host, &mut problems);
+        let is_legacy = legacy::applies(root);
+        (local, net) = match is_legacy {
+            true => legacy::read(root, host, &mut problems).unzip(),
+            false => (membership(tree, &mut nodes, &own, host, &mut problems), None),
+        };
         let ids = ring_ids(&nodes, root);
         let at = local.and_then(|local| ids.iter().position(|id| *id == local));
-        net = at.and_then(|at| network::read(root, &nodes, at, &ids, &mut problems));
+        net = at.and_then(|at| network::read(root, &nodes, at, &ids, &mut problems)).or(net);
         knet::check_unsupported(root, &nodes, &mut problems);
-        if !nodes.is_empty() {
+        if is_legacy || !nodes.is_empty() {
             let source = crypto::KeySource { text, state_dir: &system.state_dir, has_peers: nodes.len() > 1 };
             let crypto = crypto::read(root, &source, &mut problems);
             if let Some(net) = &mut net {
@@ -298,6 +316,12 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
         frame_size(root, transport, &mut problems);
         let facts = map::Facts { ids: &ids, local: at, net: net.as_ref(), access: &access };
         keys = map::keys(root, &facts, &mut problems);
+        if let Some((id, net)) = local.zip(net.as_ref()).filter(|_| is_legacy) {
+            keys.extend(legacy::keys(id, net));
+        }
+        if let Some(before) = before {
+            legacy::check_reload(root, before, &keys, &mut problems);
+        }
     }
     let rejected = problems.rejected();
     let problems = problems.into_sorted();
@@ -311,7 +335,7 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
         source: Source::File(file.to_path_buf()),
         node,
         keys,
-        net: net.filter(|_| nodes.len() > 1),
+        net: net.filter(|net| net.discovery || nodes.len() > 1),
         transport,
         log,
         system,
@@ -351,6 +375,7 @@ fn membership(
         problems.warning(&entry.at, "evensong.nodeid", "ignored: it applies only to single_node without a nodelist");
     }
     totem::check(root, nodes, problems);
+    legacy::check_redundancy(root, problems);
     if nodes.is_empty() {
         problems.error(&root.at, "nodelist", "the file lists no nodes").hint(
             "list every node in nodelist { node { } }, or set evensong { single_node: \
@@ -362,7 +387,7 @@ fn membership(
         let text = format!("the nodelist has {} nodes", nodes.len());
         problems.error(&entry.at, "evensong.single_node", text);
     }
-    let clear = clears_high_bit(root);
+    let clear = totem::clears_high_bit(root);
     if totem::transport(root) != TransportKind::Knet {
         network::derive_ids(nodes, clear, host, problems);
     }
@@ -378,13 +403,9 @@ fn membership(
     id
 }
 
-fn clears_high_bit(root: &Section) -> bool {
-    root.last("totem", "clear_node_high_bit").is_some_and(|entry| entry.value == "yes")
-}
-
 /// The ids of all nodes, in the order of the list.
 fn ring_ids(nodes: &[Node], root: &Section) -> Vec<NodeId> {
-    let clear = clears_high_bit(root);
+    let clear = totem::clears_high_bit(root);
     // One that has none has been reported; it still counts as a node.
     let unknown = |n: usize| u32::MAX - n as u32;
     nodes.iter().enumerate().map(|(n, node)| NodeId(node.ring_id(clear).unwrap_or(unknown(n)))).collect()
@@ -392,7 +413,10 @@ fn ring_ids(nodes: &[Node], root: &Section) -> Vec<NodeId> {
 
 /// Bytes of a packet.
 fn frame_size(root: &Section, transport: TransportKind, problems: &mut Problems) -> u32 {
-    let v6 = || root.all("nodelist.node").into_iter().flat_map(|node| &node.entries).any(is_v6_address);
+    let (section, key) =
+        if legacy::applies(root) { ("totem.interface", "bindnetaddr") } else { ("nodelist.node", "ring0_addr") };
+    let is_v6 = |entry: &parse::Entry| entry.value.parse::<std::net::Ipv6Addr>().is_ok();
+    let v6 = || root.all(section).into_iter().filter_map(|section| section.get(key)).any(is_v6);
     let default = match transport {
         TransportKind::Knet => MTU.1,
         TransportKind::Udp | TransportKind::Udpu if v6() => MTU_V6,
@@ -409,10 +433,6 @@ fn frame_size(root: &Section, transport: TransportKind, problems: &mut Problems)
     mtu.clamp(MTU_MIN, MTU.1)
 }
 
-fn is_v6_address(entry: &parse::Entry) -> bool {
-    entry.key == "ring0_addr" && entry.value.parse::<std::net::Ipv6Addr>().is_ok()
-}
-
 fn node_config(
     root: &Section,
     transport: TransportKind,
@@ -427,6 +447,7 @@ fn node_config(
         node,
         cluster_name: name.unwrap_or(CLUSTER_NAME).to_owned(),
         nodes,
+        discovery: legacy::applies(root),
         last_ring_seq: 0,
         frame_size: frame_size(root, transport, &mut Problems::default()),
         honour_safe: own.safe_delivery,

@@ -9,6 +9,7 @@ use evensong_proto::ids::NodeId;
 use super::check::{parse_dscp, parse_int};
 use super::host::Host;
 use super::interface::{port, Interface};
+use super::legacy::UPGRADE_HINT;
 use super::nodes::Node;
 use super::parse::{Entry, Section};
 use super::problem::Problems;
@@ -62,6 +63,7 @@ pub fn read(
         transport,
         own,
         peers,
+        discovery: false,
         port: port(root, link),
         group: interface("mcastaddr").and_then(|entry| entry.value.parse().ok()),
         cluster_name: totem("cluster_name").unwrap_or_default().to_owned(),
@@ -113,7 +115,7 @@ fn check_single_link(nodes: &[Node], problems: &mut Problems) {
         problems.error(&node.at, "nodelist.node.ring0_addr", text);
     }
     for (_, at) in nodes.iter().flat_map(|node| node.addresses[1..].iter().flatten()) {
-        problems.error(at, "nodelist.node", "multiple links require the knet transport").hint("keep only ring0_addr");
+        problems.error(at, "nodelist.node", "multiple links require the knet transport").hint(UPGRADE_HINT);
     }
 }
 

@@ -32,6 +32,25 @@ pub struct Node {
 }
 
 impl Node {
+    fn new(at: &Place) -> Node {
+        Node {
+            at: at.clone(),
+            id: None,
+            id_is_wrong: false,
+            zero_id: None,
+            votes: None,
+            name: None,
+            addresses: Default::default(),
+        }
+    }
+
+    /// A node of which only the address on link 0 is known.
+    pub fn at_address(host: &str, at: &Place) -> Node {
+        let mut node = Node::new(at);
+        node.addresses[0] = Some((host.to_owned(), at.clone()));
+        node
+    }
+
     /// How messages call it.
     pub fn label(&self) -> String {
         match (&self.name, &self.id) {
@@ -64,15 +83,7 @@ pub fn read(root: &Section, problems: &mut Problems) -> Vec<Node> {
         }
         for (position, section) in list.sections.iter().filter(|section| section.name() == "node").enumerate() {
             if position == nodes.len() {
-                nodes.push(Node {
-                    at: section.at.clone(),
-                    id: None,
-                    id_is_wrong: false,
-                    zero_id: None,
-                    votes: None,
-                    name: None,
-                    addresses: Default::default(),
-                });
+                nodes.push(Node::new(&section.at));
             }
             fill(&mut nodes[position], section);
         }

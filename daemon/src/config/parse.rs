@@ -39,6 +39,8 @@ pub struct Section {
     pub path: String,
     /// The line that opens it.
     pub at: Place,
+    /// The line that closes it; 0 if none does.
+    pub last_line: u32,
     /// Keys directly in it.
     pub entries: Vec<Entry>,
     /// Sections directly in it.
@@ -49,7 +51,14 @@ pub struct Section {
 impl Section {
     /// An empty one.
     pub fn new(path: &str, at: &Place) -> Section {
-        Section { path: path.to_owned(), at: at.clone(), entries: Vec::new(), sections: Vec::new(), indent: 0 }
+        Section {
+            path: path.to_owned(),
+            at: at.clone(),
+            last_line: 0,
+            entries: Vec::new(),
+            sections: Vec::new(),
+            indent: 0,
+        }
     }
 
     /// The section's own name.
@@ -151,13 +160,7 @@ pub fn parse(text: &[u8], file: &Arc<Path>, problems: &mut Problems) -> Tree {
 
 /// One pass. Also returns the first trailing comment that corosync would refuse.
 fn read(text: &[u8], file: &Arc<Path>, cuts_text: bool, problems: &mut Problems) -> (Tree, Option<Place>) {
-    let root = Section {
-        path: String::new(),
-        at: Place { file: file.clone(), line: 0 },
-        entries: Vec::new(),
-        sections: Vec::new(),
-        indent: 0,
-    };
+    let root = Section::new("", &Place { file: file.clone(), line: 0 });
     let mut reader = Reader {
         open: vec![root],
         problems,
@@ -342,7 +345,7 @@ impl Reader<'_> {
             self.balanced = false;
             return;
         }
-        self.open.push(Section { path, at: opened, entries: Vec::new(), sections: Vec::new(), indent });
+        self.open.push(Section { path, at: opened, last_line: 0, entries: Vec::new(), sections: Vec::new(), indent });
     }
 
     fn entry(&mut self, key: &str, value: &str, at: Place) {
@@ -381,7 +384,7 @@ impl Reader<'_> {
             self.balanced = false;
             return;
         }
-        let section = self.open.pop().expect("checked above");
+        let section = Section { last_line: at.line, ..self.open.pop().expect("checked above") };
         if indent < section.indent && self.suspect.is_none() {
             self.suspect = Some(Suspect { path: section.path.clone(), opened: section.at.line, closed: at.line });
         }

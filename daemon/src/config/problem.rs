@@ -123,6 +123,12 @@ impl fmt::Display for Problem {
 pub struct Rejected(pub Vec<Problem>);
 
 impl Rejected {
+    /// The errors among `problems`.
+    pub fn from_all(mut problems: Vec<Problem>) -> Rejected {
+        problems.retain(|problem| problem.severity == Severity::Error);
+        Rejected(problems)
+    }
+
     /// Whether all errors are in the `logging` section, which has its own exit status.
     pub fn only_logging(&self) -> bool {
         !self.0.is_empty() && self.0.iter().all(Problem::is_about_logging)

@@ -3,6 +3,7 @@
 
 mod forms;
 mod knet;
+mod legacy;
 mod meaning;
 
 use std::net::IpAddr;
@@ -282,14 +283,6 @@ fn strict_makes_warnings_count() {
     let outcome = || with("version: 2", "version: 2\n    tokenn: 5000");
     assert!(outcome().for_test(false).1);
     assert!(!outcome().for_test(true).1);
-}
-
-#[test]
-fn old_files_are_told_what_is_gone() {
-    let text = "aisexec {\n    user: root\n}\ntotem {\n    version: 2\n    interface {\n        bindnetaddr: 10.0.0.0\n    }\n}\n";
-    let outcome = load_here(text);
-    rejected(&outcome, &["1: warning: aisexec", "obsolete"]);
-    rejected(&outcome, &["error: nodelist", "lists no nodes"]);
 }
 
 /// The address in the list of nodes counts, as in the original: nobody looks at this one. Priority 0 stands for

@@ -25,6 +25,11 @@ pub fn transport(root: &Section) -> TransportKind {
     }
 }
 
+/// Whether ids that are derived from addresses stay below 2^31.
+pub fn clears_high_bit(root: &Section) -> bool {
+    root.last("totem", "clear_node_high_bit").is_some_and(|entry| entry.value == "yes")
+}
+
 /// Checks all of it.
 pub fn check(root: &Section, nodes: &[Node], problems: &mut Problems) {
     version(root, problems);
@@ -41,7 +46,7 @@ pub fn check(root: &Section, nodes: &[Node], problems: &mut Problems) {
     }
     for entry in root.all("totem").into_iter().flat_map(|section| &section.entries) {
         let why = match entry.key.as_str() {
-            "nodeid" => "the node id is set in nodelist { node { } }",
+            "nodeid" if !nodes.is_empty() => "the node id is set in nodelist { node { } }",
             "threads" if transport(root) != TransportKind::Knet => "only the knet transport has send workers",
             _ => continue,
         };
@@ -109,10 +114,10 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
             problems.warning(&entry.at, "totem.interface.bindnetaddr", text);
         }
         for member in &section.sections {
-            if member.name() == "member" {
+            if member.name() == "member" && (!nodes.is_empty() || transport != TransportKind::Udpu) {
                 problems
-                    .warning(&member.at, &member.path, "member lists are obsolete and ignored")
-                    .hint("list the nodes in nodelist { node { } }");
+                    .warning(&member.at, &member.path, "ignored")
+                    .hint("member lists apply only to udpu without a nodelist");
             }
         }
     }

@@ -104,6 +104,7 @@ impl<S: Surroundings> EventLoop<S> {
     pub(super) fn anything_heard(&mut self) -> bool {
         let Some(network) = &mut self.network else { return false };
         if network.runs.is_empty() {
+            network.net.set_members(self.node.members());
             network.more = network.net.receive(&mut network.runs);
         }
         !network.runs.is_empty()

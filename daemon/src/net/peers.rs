@@ -100,6 +100,21 @@ impl Peers {
         &self.list
     }
 
+    /// Replaces the peers with discovered nodes.
+    pub fn replace(&mut self, nodes: &BTreeMap<NodeId, IpAddr>) {
+        let peers: Vec<Peer> =
+            nodes.iter().map(|(node, address)| Peer { node: *node, host: address.to_string() }).collect();
+        self.list = Peers::of_link(&self.own.host, &peers, self.ip_version).list;
+    }
+
+    /// Gives each peer the id that was discovered at its address, or 0.
+    pub fn identify(&mut self, nodes: &BTreeMap<NodeId, IpAddr>) {
+        for peer in &mut self.list {
+            peer.node =
+                nodes.iter().find(|(_, address)| peer.address == Some(**address)).map_or(NodeId(0), |(node, _)| *node);
+        }
+    }
+
     /// Says where frames go: to `port`, over interface `index`.
     pub fn aim(&mut self, port: u16, index: u32) {
         for peer in &mut self.list {

@@ -66,6 +66,8 @@ pub struct NetConfig {
     pub own: String,
     /// The other nodes.
     pub peers: Vec<Peer>,
+    /// Whether node ids are learned from the network. `peers` then have id 0 with udpu, and udp has none.
+    pub discovery: bool,
     /// UDP port; `udp` sends from the one below.
     pub port: u16,
     /// Multicast group, if set; otherwise it follows from the cluster's name.

@@ -98,6 +98,24 @@ impl Reports {
         }
     }
 
+    /// Reports a sender that claims the id of a member.
+    pub fn duplicate_id(&mut self, from: IpAddr, node: NodeId, now: Instant) {
+        if self.is_new_rejection(from, Some(node), now) {
+            let text = format!(
+                "Packet rejected from {from}: node id {} is in use. Each node needs its own totem.nodeid",
+                node.0
+            );
+            self.log(LogLevel::Error, text);
+        }
+    }
+
+    /// Reports a sender without a known id that uses an incompatible protocol.
+    pub fn foreign_sender(&mut self, from: IpAddr, protocol: &str, now: Instant) {
+        if self.is_new_rejection(from, None, now) {
+            self.log(LogLevel::Error, format!("{from} speaks {protocol} and cannot join this ring"));
+        }
+    }
+
     /// The first senders are logged once each, and any further ones at a limited rate.
     fn is_new_rejection(&mut self, from: IpAddr, node: Option<NodeId>, now: Instant) -> bool {
         if self.rejected.len() < REJECTED_MAX || self.rejected.contains(&(from, node)) {

@@ -52,6 +52,9 @@ pub trait Transport: AsFd + Debug + Send {
     /// Applies the settings that clients can change through cmap.
     fn apply_map(&mut self, map: &Map);
 
+    /// Tells a transport that discovers its peers which of them are in the ring.
+    fn set_members(&mut self, _members: &[NodeId]) {}
+
     /// Resolves all host names and checks the local addresses again.
     fn refresh(&mut self, now: Instant);
 

@@ -51,7 +51,10 @@ impl State {
         let ids = listed.iter().filter(|(key, _)| is_id(key)).filter_map(|(_, value)| value.as_u64());
         let mut ids: Vec<u32> = ids.filter_map(|id| u32::try_from(id).ok()).collect();
         if ids.is_empty() {
-            // A node that runs without a list has itself.
+            // Without a nodelist, the nodes are the past and present members.
+            let id = |key: &str| key.strip_prefix("runtime.members.")?.strip_suffix(".status")?.parse::<u32>().ok();
+            let members = maps.all("runtime.members.").map_err(no_list)?;
+            ids.extend(members.iter().filter_map(|(key, _)| id(key)).filter(|id| *id != own));
             ids.push(own);
         }
         ids.sort_unstable();

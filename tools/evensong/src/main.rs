@@ -6,6 +6,7 @@
 //! `source` asks the daemon, through the interfaces that every program has, and makes a `Picture` of the
 //! answers; `judge` says what is wrong in it; `table` lays it out; `report`, `support` and `top` show it.
 
+mod config;
 mod judge;
 mod report;
 mod source;
@@ -55,6 +56,9 @@ enum What {
         #[arg(long)]
         json: bool,
     },
+    /// Work with configuration files
+    #[command(subcommand)]
+    Config(config::Command),
     /// Print the JSON Schema for the --json output of evensong and the corosync-* commands
     Schema,
     /// Show the cluster status live
@@ -78,6 +82,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     match arguments.what {
         What::Status { json } => status(json),
         What::Report { config, json } => support::run(config.as_deref(), json),
+        What::Config(command) => config::run(command),
         What::Schema => print_json(&output::schema()).map(|()| 0),
         What::Top { interval } => top::run(interval).map(|()| 0),
     }

@@ -242,8 +242,10 @@ impl Source {
             let name = text("name".to_owned()).unwrap_or_default();
             nodes.insert(id as u32, Node { name, addresses, links, ..Node::default() });
         }
-        for id in members {
-            nodes.entry(*id).or_default();
+        // Without a nodelist, former members are the only nodes known to be missing.
+        let id = |key: &String| key.strip_prefix("runtime.members.")?.strip_suffix(".status")?.parse().ok();
+        for id in seen.keys().filter(|_| listed.is_empty()).filter_map(id).chain(members.iter().copied()) {
+            nodes.entry(id).or_default();
         }
         for (id, node) in &mut nodes {
             node.node = *id;

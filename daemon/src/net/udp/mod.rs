@@ -1,5 +1,6 @@
 //! The udp (multicast) and udpu (unicast) transports: one link, one frame per datagram.
 
+mod discovery;
 mod identity;
 mod ports;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use evensong_proto::Value;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
+use self::discovery::Discovery;
 use self::identity::Identities;
 use self::ports::Ports;
 use crate::net::buffers::Buffers;
@@ -52,6 +54,8 @@ pub struct Udp {
     config: NetConfig,
     peers: Peers,
     identities: Identities,
+    /// Replaces `identities` where there is no nodelist.
+    discovery: Option<Discovery>,
     ports: Option<Ports>,
     /// The interface that `ports` are bound on.
     index: u32,
@@ -100,6 +104,7 @@ impl Udp {
         }
         let mut net = Udp {
             node,
+            discovery: config.discovery.then(|| Discovery::new(node)),
             config,
             peers,
             identities: Identities::default(),
@@ -126,13 +131,27 @@ impl Udp {
     /// Addresses and links of all nodes, if they are not what was told last.
     fn changed_links(&mut self) -> Option<Vec<Link>> {
         let (up, transport) = (self.is_up(), self.config.transport);
-        let others = self.peers.list().iter().map(|peer| (peer.node, peer.address));
+        let others =
+            self.peers.list().iter().filter(|peer| peer.node != NodeId(0)).map(|peer| (peer.node, peer.address));
         let link = |(node, address)| links::one(node, 0, address, up, transport);
         let now: Vec<Link> = others.chain([(self.node, self.peers.own())]).map(link).collect();
         (now != self.links).then(|| {
             self.links.clone_from(&now);
             now
         })
+    }
+
+    /// Brings ids, destinations and sockets in line with the current peers.
+    fn update_peers(&mut self) {
+        match &self.discovery {
+            Some(discovery) if self.config.transport == TransportKind::Udp => self.peers.replace(discovery.addresses()),
+            Some(discovery) => self.peers.identify(discovery.addresses()),
+            None => {}
+        }
+        if let Some(ports) = &mut self.ports {
+            self.peers.aim(self.config.port, self.index);
+            ports.retain(|node| self.peers.list().iter().any(|peer| peer.node == node));
+        }
     }
 
     /// Whether there are sockets.
@@ -331,10 +350,7 @@ impl Transport for Udp {
         }
         (self.peers, self.config) = (peers, config);
         self.identities = Identities::default();
-        if let Some(ports) = &mut self.ports {
-            self.peers.aim(self.config.port, self.index);
-            ports.retain(|node| self.peers.list().iter().any(|peer| peer.node == node));
-        }
+        self.update_peers();
         self.refresh(now);
         Ok(())
     }
@@ -344,6 +360,12 @@ impl Transport for Udp {
         self.config.block_unlisted = listed != Some("no");
         let downcheck = map.get("runtime.config.totem.downcheck").and_then(Value::as_u64);
         self.config.downcheck = downcheck.map_or(self.config.downcheck, Duration::from_millis);
+    }
+
+    fn set_members(&mut self, members: &[NodeId]) {
+        if let Some(discovery) = &mut self.discovery {
+            discovery.set_members(members);
+        }
     }
 
     fn refresh(&mut self, now: Instant) {
@@ -386,25 +408,44 @@ impl Transport for Udp {
         if let Some((from, node)) = self.identities.rejected.take() {
             self.reports.wrong_id(from, node, now);
         }
+        if let Some((from, node)) = self.discovery.as_mut().and_then(|discovery| discovery.conflict.take()) {
+            self.reports.duplicate_id(from, node, now);
+        }
         if let Some((from, protocol)) = self.foreign.take() {
-            if let Some(peer) = self.peers.list().iter().find(|peer| peer.address == Some(from)) {
+            if self.discovery.is_some() {
+                self.reports.foreign_sender(from, protocol, now);
+            } else if let Some(peer) = self.peers.list().iter().find(|peer| peer.address == Some(from)) {
                 self.reports.foreign(peer.node, from, protocol);
             }
         }
     }
 
     fn receive(&mut self, frames: &mut Vec<Run>) -> bool {
-        let Udp { ports: Some(ports), buffers, stats, peers, config, held, stranger, foreign, identities, .. } = self
+        let Udp {
+            ports: Some(ports),
+            buffers,
+            stats,
+            peers,
+            config,
+            held,
+            stranger,
+            foreign,
+            identities,
+            discovery,
+            ..
+        } = self
         else {
             return false;
         };
         let own = peers.own();
+        // Without a nodelist, multicast is open to all, and unicast can answer only its members.
+        let blocks = if config.discovery { config.transport == TransportKind::Udpu } else { config.block_unlisted };
         let mut accept = |from: IpAddr, stats: &mut Stats| {
             if Some(from) == own {
                 stats.own += 1;
                 return false;
             }
-            if config.block_unlisted && !peers.has(from) {
+            if blocks && !peers.has(from) {
                 stats.unlisted += 1;
                 *stranger = Some(from);
                 return false;
@@ -415,11 +456,16 @@ impl Transport for Udp {
             if let Some(protocol) = foreign::foreign(run.frame(0)) {
                 *foreign = Some((from, protocol));
             }
-            if identities.admit(from, run.frame(0), peers) {
+            let admitted = match discovery {
+                // A join can arrive in one run with the frames before it.
+                Some(discovery) => run.frames().all(|frame| discovery.admit(from, frame)),
+                None => identities.admit(from, run.frame(0), peers),
+            };
+            if admitted {
                 list.push(run);
             }
         };
-        match ports {
+        let more = match ports {
             Ports::Udpu { main, .. } => main.receive(buffers, stats, accept, |from, run| keep(frames, from, run)),
             Ports::Udp { group, token, .. } => {
                 // A token is delivered after all multicasts that arrived before it.
@@ -435,7 +481,11 @@ impl Transport for Udp {
                 frames.append(held);
                 more
             }
+        };
+        if self.discovery.as_mut().is_some_and(Discovery::take_changed) {
+            self.update_peers();
         }
+        more
     }
 
     fn send(&mut self, outbox: &mut Outbox) {

@@ -38,6 +38,7 @@ pub fn config(own: &str, peers: &[&str], port: u16) -> NetConfig {
         downcheck: Duration::from_millis(50),
         offload: true,
         dscp: 0,
+        discovery: false,
         knet: Default::default(),
     }
 }

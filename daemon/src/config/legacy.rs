@@ -1,0 +1,208 @@
+//! Files of openais and corosync 1 and 2 that have no nodelist.
+//!
+//! `bindnetaddr` selects the local address, and the node id is `totem.nodeid` or that address. Peers are the
+//! `member` entries with udpu, and any node in the multicast group with udp. The transport learns their ids.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use evensong_proto::ids::{NodeId, NODES_MAX};
+use evensong_proto::Value;
+
+use super::check::is_address;
+use super::host::Host;
+use super::map::Keys;
+use super::nodes::Node;
+use super::parse::{quoted, Entry, Section};
+use super::problem::{Problems, Severity};
+use super::{addresses, network, settings, totem};
+use crate::net::{NetConfig, Peer, TransportKind};
+
+/// The remedy for settings that only knet can honour.
+pub const UPGRADE_HINT: &str = "\"evensong config upgrade\" prints the equivalent knet file";
+/// The cmap keys of the local id and address.
+const ID_KEY: &str = "totem.nodeid";
+const ADDRESS_KEY: &str = "totem.interface.0.bindnetaddr";
+
+/// Whether the file describes its cluster without a nodelist.
+pub fn applies(root: &Section) -> bool {
+    root.all("nodelist").is_empty()
+        && !settings::own(root).single_node
+        && root.last("totem", "transport").is_none_or(|entry| entry.value != "knet")
+        && (root.last("totem.interface", "bindnetaddr").is_some() || !members(root).is_empty())
+}
+
+/// The `memberaddr` entries within a section.
+pub fn members(section: &Section) -> Vec<&Entry> {
+    let entries = section.all("totem.interface.member").into_iter().flat_map(|member| &member.entries);
+    entries.filter(|entry| entry.key == "memberaddr" && is_address(&entry.value)).collect()
+}
+
+/// The ring that an `interface` section configures.
+pub fn ring_number(section: &Section) -> u8 {
+    let entry = section.get("linknumber").or_else(|| section.get("ringnumber"));
+    entry.and_then(|entry| entry.value.parse().ok()).unwrap_or(0)
+}
+
+/// Whether the file leaves `secauth` at its old default, which was on.
+pub fn implies_secauth(root: &Section) -> bool {
+    ["secauth", "crypto_hash"].iter().all(|key| root.last("totem", key).is_none())
+}
+
+/// Writes the defaults of such a file into the tree, from where they also reach cmap.
+pub fn add_defaults(root: &mut Section) {
+    let at = totem::place(root);
+    let entry = |key: &str, value: String| Some(Entry { key: key.to_owned(), value, at: at.clone() });
+    if root.last("totem", "transport").is_none() {
+        root.put("totem", "transport", entry("transport", "udp".to_owned()));
+    }
+    // The list gives the total only if every member has one vote.
+    let counts_members = root.last("quorum", "provider").is_some()
+        && root.last("quorum", "expected_votes").is_none()
+        && root.last("quorum", "votes").is_none_or(|entry| entry.value == "1");
+    if counts_members && totem::transport(root) == TransportKind::Udpu {
+        root.put("quorum", "expected_votes", entry("expected_votes", members(root).len().to_string()));
+    }
+}
+
+/// Refuses redundant rings over udp and udpu. Returns whether the file has them.
+pub fn check_redundancy(root: &Section, problems: &mut Problems) -> bool {
+    let second = root.all("totem.interface").into_iter().find(|section| ring_number(section) != 0);
+    let mode = root.last("totem", "rrp_mode").filter(|entry| entry.value != "none");
+    let (at, key) = match (second, mode) {
+        _ if totem::transport(root) == TransportKind::Knet => return false,
+        (Some(_), Some(mode)) => (&mode.at, "totem.rrp_mode"),
+        (Some(second), None) if applies(root) => (&second.at, "totem.interface"),
+        _ => return false,
+    };
+    // With a nodelist, 0.1.0 started on the first ring.
+    let severity = if applies(root) { Severity::Error } else { Severity::Flaw };
+    problems.add(severity, Some(at), key, "redundant rings require the knet transport").hint(UPGRADE_HINT);
+    true
+}
+
+/// Reads the local node's id and its network; `None` after a reported error.
+pub fn read(root: &Section, host: &Host, problems: &mut Problems) -> Option<(NodeId, NetConfig)> {
+    check_default_secauth(root, host, problems);
+    if check_redundancy(root, problems) {
+        return None;
+    }
+    totem::check(root, &[], problems);
+    let is_unicast = totem::transport(root) == TransportKind::Udpu;
+    let members = if is_unicast { members(root) } else { Vec::new() };
+    if is_unicast && !(1..=NODES_MAX).contains(&members.len()) {
+        let text = format!("udpu needs a nodelist or 1 to {NODES_MAX} members, not {}", members.len());
+        problems.error(&totem::place(root), "totem.interface.member", text);
+        return None;
+    }
+    let candidates = bind_candidates(root, host, problems)?;
+    let mut own = candidates[0];
+    let mut peers = Vec::new();
+    if is_unicast {
+        let local;
+        (local, own) = local_member(root, &members, &candidates, host, problems)?;
+        let nodes: Vec<Node> = members.iter().map(|entry| Node::at_address(&entry.value, &entry.at)).collect();
+        addresses::check(root, &nodes, local, host, problems);
+        let hosts = members.iter().map(|entry| &entry.value).filter(|host| **host != members[local].value);
+        peers.extend(BTreeSet::from_iter(hosts).into_iter().map(|host| Peer { node: NodeId(0), host: host.clone() }));
+    }
+    let id = node_id(root, own, problems)?;
+    let net = network::read(root, &[Node::at_address(&own.to_string(), &root.at)], 0, &[id], problems)?;
+    Some((id, NetConfig { peers, discovery: true, ..net }))
+}
+
+/// The old daemons did not start without the key, so the cluster was protected only if there is one.
+fn check_default_secauth(root: &Section, host: &Host, problems: &mut Problems) {
+    let hint = format!("{UPGRADE_HINT}; secauth: off accepts unprotected traffic");
+    let is_unclear = |entry: &&Entry| entry.value != "on" && !entry.value.starts_with("off");
+    if let Some(entry) = root.last("totem", "secauth").filter(is_unclear) {
+        let text = "any value but off enabled encryption before corosync 3, and only knet can encrypt";
+        problems.error(&entry.at, "totem.secauth", text).hint(hint);
+    } else if implies_secauth(root) {
+        let has_key = host.has_default_key() || ["keyfile", "key"].iter().any(|key| root.last("totem", key).is_some());
+        let severity = if has_key { Severity::Error } else { Severity::Warning };
+        let text = "not set, which enabled encryption before corosync 3; udp and udpu do not encrypt";
+        problems.add(severity, Some(&totem::place(root)), "totem.secauth", text).hint(hint);
+    }
+}
+
+/// The local addresses that `bindnetaddr` allows, best first; at least one.
+fn bind_candidates(root: &Section, host: &Host, problems: &mut Problems) -> Option<Vec<IpAddr>> {
+    let key = "totem.interface.bindnetaddr";
+    let Some(entry) = root.find(key) else {
+        problems.error(&totem::place(root), key, "missing: without a nodelist it selects the local address");
+        return None;
+    };
+    let Some(network) = resolve(root, &[entry], host, |_| true)[0] else {
+        let text = format!("expected a network address or a local address, not {}", quoted(&entry.value));
+        problems.error(&entry.at, key, text);
+        return None;
+    };
+    let candidates = host.addresses_on(network);
+    if candidates.is_empty() {
+        let text = format!("no interface is on the network {network}; this host has {}", host.address_list());
+        problems.error(&entry.at, key, text);
+        return None;
+    }
+    Some(candidates)
+}
+
+/// The address of each entry. Lookups end once an address is `wanted`.
+fn resolve(root: &Section, entries: &[&Entry], host: &Host, wanted: impl Fn(&IpAddr) -> bool) -> Vec<Option<IpAddr>> {
+    let literal = |entry: &Entry| entry.value.parse::<IpAddr>().ok();
+    let is_done = entries.iter().filter_map(|entry| literal(entry)).any(|address| wanted(&address));
+    let names = entries.iter().filter(|entry| !is_done && literal(entry).is_none() && is_address(&entry.value));
+    let names: Vec<String> = names.map(|entry| entry.value.clone()).collect();
+    let found = host.resolve_needed(&names, |found| found.values().flatten().any(&wanted));
+    let version = network::ip_version(root);
+    entries.iter().map(|entry| literal(entry).or_else(|| version.choose(found.get(&entry.value)?))).collect()
+}
+
+/// The index and address of the member that this host is.
+fn local_member(
+    root: &Section,
+    members: &[&Entry],
+    candidates: &[IpAddr],
+    host: &Host,
+    problems: &mut Problems,
+) -> Option<(usize, IpAddr)> {
+    let addresses = resolve(root, members, host, |address| candidates.contains(address));
+    let found =
+        candidates.iter().find_map(|own| Some((addresses.iter().position(|member| *member == Some(*own))?, *own)));
+    if found.is_none() {
+        let text = format!("no member has the local address {}", candidates[0]);
+        problems.error(&members[0].at, "totem.interface.member", text).hint("list every node, including this one");
+    }
+    found
+}
+
+fn node_id(root: &Section, own: IpAddr, problems: &mut Problems) -> Option<NodeId> {
+    match (root.find(ID_KEY).and_then(|entry| entry.value.parse().ok()), own) {
+        (Some(id @ 1..), _) => Some(NodeId(id)),
+        (_, IpAddr::V4(own)) => Some(NodeId(network::id_of(own, totem::clears_high_bit(root)))),
+        (_, IpAddr::V6(_)) => {
+            problems.error(&totem::place(root), ID_KEY, "missing: it cannot be derived from an IPv6 address");
+            None
+        }
+    }
+}
+
+/// The local id and address as cmap keys.
+pub fn keys(id: NodeId, net: &NetConfig) -> [(String, Value); 2] {
+    [(ID_KEY.to_owned(), Value::U32(id.0)), (ADDRESS_KEY.to_owned(), Value::text(net.own.clone()))]
+}
+
+/// Rejects a reload that adds or removes the nodelist, or changes the local node of a file without one.
+pub fn check_reload(root: &Section, before: &Keys, after: &Keys, problems: &mut Problems) {
+    let was_legacy = !before.contains_key("nodelist.local_node_pos")
+        && before.get("evensong.single_node").and_then(Value::as_text) != Some("yes");
+    if was_legacy != applies(root) {
+        problems.error(&root.at, "nodelist", "a reload cannot add or remove the nodelist").hint("restart the daemon");
+    } else if let Some(key) = [ADDRESS_KEY, ID_KEY]
+        .iter()
+        .find(|key| was_legacy && !problems.rejected() && before.get(**key) != after.get(**key))
+    {
+        let text = "a reload cannot change the local address or node id";
+        problems.error(&totem::place(root), key, text).hint("restart the daemon");
+    }
+}
