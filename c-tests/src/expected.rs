@@ -44,6 +44,13 @@ pub fn original(name: &str, done: &Finished) {
     }
 }
 
+/// Compares with what was recorded on corosync. No listed difference applies, and nothing is recorded.
+pub fn exactly(name: &str, done: &Finished) {
+    if let Some(report) = text::difference(&read(&file(&directory(), name, "txt")), &transcript(done)) {
+        panic!("{name} differs from corosync:\n{report}{}", done.stderr);
+    }
+}
+
 /// Compares what a program printed on ours.
 pub fn ours(name: &str, kind: Kind, done: &Finished) {
     ours_in(&directory(), name, kind, done);

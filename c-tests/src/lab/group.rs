@@ -54,8 +54,13 @@ impl Group {
 
     /// As `add`, with another build of the member program.
     pub fn add_executable(&mut self, node: &Node, executable: &Path) -> usize {
+        self.add_program(node, node.client(executable))
+    }
+
+    /// As `add`, with a member program whose environment the caller has prepared.
+    pub fn add_program(&mut self, node: &Node, program: crate::Program) -> usize {
         let stream = Stream { original: node.engine() == Some(Engine::Corosync), ..Stream::default() };
-        let running = node.client(executable).arg(&self.name).timeout(Duration::from_secs(3600)).spawn();
+        let running = program.arg(&self.name).timeout(Duration::from_secs(3600)).spawn();
         self.members.push(Member { node: node.number(), running, stream });
         self.members.len() - 1
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use evensong_proto::DEFAULT_RUN_DIR;
 
 use super::listener::Listener;
-use super::openais;
+use super::{openais, qb};
 use crate::log::{self, Subsystem};
 
 /// Settings of the foreign dialects.
@@ -18,7 +18,7 @@ pub struct ForeignIpc {
 }
 
 impl ForeignIpc {
-    /// Opens the listeners. Foreign clients know only one socket name, so it belongs to the instance with the default
+    /// Opens the listeners. Foreign clients know fixed socket names, so these belong to the instance with the default
     /// run directory. Any user can bind an abstract name, so a failure must not prevent the start.
     pub fn listen(self, run_dir: &Path) -> Vec<Listener> {
         if !self.enabled || run_dir != Path::new(DEFAULT_RUN_DIR) {
@@ -33,6 +33,6 @@ impl ForeignIpc {
                 openais::SOCKET_NAME
             );
         });
-        openais.into_iter().collect()
+        openais.into_iter().chain(qb::listen()).collect()
     }
 }

@@ -1,7 +1,8 @@
 //! The IPC server: accepts local clients, feeds their requests to the node, and delivers replies and events.
 //!
 //! A wire dialect implements the traits of `listener` and `connection`; `native` is evensong's own, `openais`
-//! that of statically linked openais clients.
+//! that of statically linked openais clients, `qb` that of corosync's libraries. `shared` guards the memory and files
+//! that foreign clients control.
 //!
 //! The rest is common to all dialects: `clients` is the connection table, `requests` the inbound path and `server`
 //! the outbound one. `backlog`, `lag` and `reassembly` hold per-client state and do not know the table.
@@ -21,9 +22,11 @@ mod listener;
 mod monitor;
 pub mod native;
 mod openais;
+mod qb;
 mod reassembly;
 mod requests;
 mod server;
+mod shared;
 mod stats;
 #[cfg(test)]
 mod tests;

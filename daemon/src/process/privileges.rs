@@ -15,7 +15,8 @@ use evensong_proto::ids::NODES_MAX;
 
 /// Descriptors that do not belong to clients: with udpu one for each of the other nodes, and some.
 const OWN_DESCRIPTORS: u64 = 64 + NODES_MAX as u64;
-/// Descriptors per client: an openais client has two sockets and an epoll set.
+/// Descriptors per client: an openais client has two sockets and an epoll set; a libqb client has a socket, an epoll
+/// set, and its directory or a timer.
 const CLIENT_DESCRIPTORS: u64 = 3;
 /// Descriptors of pending connections: up to 256, with two each.
 const PENDING_DESCRIPTORS: u64 = 512;

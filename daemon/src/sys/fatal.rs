@@ -46,14 +46,16 @@ pub fn install(report: fn(Signal)) -> io::Result<()> {
         // Process 1 of a container ignores signals that it sends to itself.
         abort();
     })?;
+    Ok(SIGNALS.into_iter().try_for_each(catch)?)
+}
+
+/// Installs the handler for one signal.
+pub(super) fn catch(signal: Signal) -> nix::Result<()> {
     // The alternate stack, which the Rust runtime gives every thread, lets the handler run after a stack overflow.
     let action =
         SigAction::new(SigHandler::SigAction(handle), SaFlags::SA_ONSTACK | SaFlags::SA_RESTART, SigSet::empty());
-    for signal in SIGNALS {
-        // SAFETY: the handler uses only atomics and async-signal-safe system calls.
-        unsafe { sigaction(signal, &action) }?;
-    }
-    Ok(())
+    // SAFETY: the handler uses only atomics and async-signal-safe system calls.
+    unsafe { sigaction(signal, &action) }.map(drop)
 }
 
 /// Aborts the process without a report.
@@ -63,6 +65,11 @@ pub fn abort() -> ! {
 }
 
 extern "C" fn handle(number: libc::c_int, info: *mut libc::siginfo_t, _context: *mut libc::c_void) {
+    // SAFETY: the kernel passes a valid `siginfo_t`, which has an address with this signal and code.
+    let fault = unsafe { (number == libc::SIGBUS && (*info).si_code == libc::BUS_ADRERR).then(|| (*info).si_addr()) };
+    if fault.is_some_and(|address| super::mapping::recover(address.addr())) {
+        return;
+    }
     let (Ok(signal), Some(wakeup)) = (Signal::try_from(number), WAKEUP.get()) else { abort() };
     // SAFETY: the kernel passes a valid `siginfo_t`, which has a sender if the code is not positive.
     let is_external = unsafe { (*info).si_code <= 0 && (*info).si_pid() != libc::getpid() };

@@ -3,6 +3,7 @@
 pub mod clock;
 pub mod fatal;
 pub mod fork;
+pub mod mapping;
 pub mod netlink;
 pub mod pages;
 #[cfg(test)]

@@ -36,6 +36,19 @@ impl<'a> Body<'a> {
         Body { start: memory.pointer(area, at, len), len, memory: PhantomData }
     }
 
+    /// Bytes of any other mapping.
+    ///
+    /// # Safety
+    /// The range stays readable for `'a`, and no mutable reference covers it.
+    pub unsafe fn of_raw(start: NonNull<u8>, len: u32) -> Body<'a> {
+        Body { start, len, memory: PhantomData }
+    }
+
+    /// The address of the first byte.
+    pub fn as_ptr(self) -> *const u8 {
+        self.start.as_ptr()
+    }
+
     /// Length in bytes.
     pub fn len(self) -> u32 {
         self.len

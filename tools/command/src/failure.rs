@@ -43,14 +43,17 @@ pub fn instance() -> Option<PathBuf> {
     std::env::var_os(RUN_DIR_ENV).filter(|folder| !folder.is_empty()).map(PathBuf::from)
 }
 
-/// Whether corosync's abstract cmap socket exists in this network namespace. Needs no privileges.
+/// Whether the abstract cmap socket of this network namespace belongs to corosync. Needs no privileges.
 pub fn corosync_is_running() -> bool {
     std::fs::read("/proc/net/unix").is_ok_and(|table| lists_cmap_socket(&String::from_utf8_lossy(&table)))
 }
 
 fn lists_cmap_socket(table: &str) -> bool {
+    let names = || table.lines().filter_map(|line| line.split_whitespace().nth(7));
+    // evensongd has the same socket. Its native one is listed even if this mount namespace cannot reach it.
+    let native = PathBuf::from(DEFAULT_RUN_DIR).join(SOCKET_NAME);
     // The kernel prints NUL as `@`, and libqb pads the name with NULs.
-    table.lines().filter_map(|line| line.split_whitespace().nth(7)).any(|name| name.trim_end_matches('@') == "@cmap")
+    names().any(|name| name.trim_end_matches('@') == "@cmap") && !names().any(|name| native.as_os_str() == name)
 }
 
 /// What a failed connection means.
@@ -80,6 +83,7 @@ mod tests {
     fn corosync_is_recognized_by_its_socket() {
         let listed = |name| lists_cmap_socket(&format!("0: 00000002 00000000 00010000 0001 01 4711 {name}\n"));
         assert_eq!(["@cmap", "@cmap@@@", "@cmap2", "/run/cmap", ""].map(listed), [true, true, false, false, false]);
+        assert!(!listed("@cmap\n0: 00000002 00000000 00010000 0001 01 4712 /run/evensong/ipc.sock"));
     }
 
     #[test]

@@ -1,0 +1,53 @@
+//! Clients with Debian's corosync libraries and libqb on our daemon. Their socket names belong to a network namespace,
+//! so every test runs in a lab.
+
+mod admission;
+mod bad_input;
+mod behaviour;
+
+use std::ffi::OsStr;
+use std::time::Duration;
+
+use c_tests::compile::source;
+use c_tests::lab::{Config, Engine, Group, Lab, Node};
+use c_tests::{compile, Against, Program, Running};
+
+fn lab(nodes: usize) -> Option<Lab> {
+    Engine::Corosync.is_here().then(|| Lab::new(nodes))?
+}
+
+/// A running node with these lines in its `evensong` section.
+fn single(settings: &str) -> Option<Lab> {
+    let lab = lab(1)?;
+    lab.configure(Config::default().section(&format!("evensong {{\n{settings}\n}}")));
+    lab.form(&[Engine::Evensong]);
+    Some(lab)
+}
+
+/// A program with the system's libraries. Should it load ours, they find no daemon.
+fn debian(node: &Node, path: impl AsRef<OsStr>) -> Program {
+    let program = node.program(path).env_remove("LD_LIBRARY_PATH").env("EVENSONG_RUN_DIR", "/nonexistent");
+    program.timeout(Duration::from_secs(90))
+}
+
+/// A scenario of `qb/client.c`.
+fn client(node: &Node, line: &str) -> Program {
+    debian(node, compile(&source("qb/client.c"), Against::System)).args(line.split(' '))
+}
+
+/// Runs a scenario up to its pause.
+fn paused(node: &Node, line: &str) -> Running {
+    let mut running = client(node, line).spawn();
+    running.expect_line("ready");
+    running
+}
+
+/// Runs a scenario to its end and returns its status.
+fn outcome(mut running: Running) -> String {
+    running.hush();
+    running.expect_line("CS_")
+}
+
+fn add_member(group: &mut Group, node: &Node) -> usize {
+    group.add_program(node, debian(node, compile(&source("lab/member.c"), Against::System)))
+}

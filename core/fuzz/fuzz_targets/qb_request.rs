@@ -1,0 +1,14 @@
+//! libFuzzer's entry point; the target itself is `codec/fuzz.rs` of the daemon's libqb dialect.
+#![no_main]
+
+#[allow(dead_code)]
+#[path = "../../../daemon/src/ipc/qb/codec/mod.rs"]
+mod codec;
+#[path = "../../../daemon/src/ipc/qb/codec/fuzz.rs"]
+mod entry;
+
+use codec::{cpg, setup, Action, Codec, Message, MESSAGE_MAX, SERVICES};
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+    entry::run(data);
+});

@@ -1,0 +1,85 @@
+//! The messages of libcmap. A key is a 16-bit length@0 and 256 bytes@8.
+//!
+//! The library's handle of a tracker serves as the daemon's too, so both tracking responses return their argument.
+
+use evensong_proto::cmap::{Answer, Event, Request};
+use evensong_proto::{Status, Value, VALUE_MAX};
+
+use super::{Action, Decoded, Fields, Malformed, Message, STATUS};
+
+pub const TRACK_ADD: u32 = 7;
+pub const TRACK_DELETE: u32 = 8;
+/// The longest valid request of any service but cpg.
+pub const ARGUMENTS_MAX: usize = 296 + VALUE_MAX;
+const KEY_SIZE: usize = 256;
+
+pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malformed> {
+    let key = || -> Result<String, Malformed> {
+        let bytes = fields.text(24, usize::from(fields.u16(16)?).min(KEY_SIZE))?;
+        Ok(String::from_utf8_lossy(bytes).into_owned())
+    };
+    let ask = |request: Request| Action::control(request);
+    Ok(match id {
+        0 => match value(fields)? {
+            Some(value) => ask(Request::Set { key: key()?, value }).answered(id, STATUS),
+            None => Action::Refuse(Status::InvalidParam).answered(id, STATUS),
+        },
+        1 => ask(Request::Delete { key: key()? }).answered(id, STATUS),
+        2 => ask(Request::Get { key: key()? }).answered_with(id, 40, fields.u64(280)?),
+        3 => ask(Request::Adjust { key: key()?, step: fields.u32(280)? as i32 }).answered(id, STATUS),
+        4 => ask(Request::IterationStart { prefix: key()? }).answered(id, 32),
+        5 => ask(Request::IterationNext { iteration: fields.u64(16)? }).answered(id, 304),
+        6 => ask(Request::IterationEnd { iteration: fields.u64(16)? }).answered(id, STATUS),
+        TRACK_ADD => {
+            let (events, mark) = (fields.u32(280)?, fields.u64(288)?);
+            ask(Request::TrackAdd { key: key()?, events, mark }).answered_with(id, 32, mark)
+        }
+        TRACK_DELETE => {
+            let mark = fields.u64(16)?;
+            ask(Request::TrackDelete { mark }).answered_with(id, 32, mark)
+        }
+        9 => ask(Request::UseMap { map: fields.u32(16)? }).answered(10, STATUS),
+        _ => Action::unknown(),
+    })
+}
+
+/// The value to set, if it is valid. A string may include its final NUL.
+fn value(fields: Fields<'_>) -> Result<Option<Value>, Malformed> {
+    let Ok(len @ 0..=VALUE_MAX) = usize::try_from(fields.u64(280)?) else { return Ok(None) };
+    let value = Value::from_bytes(fields.bytes(288, 1)?[0], fields.bytes(296, len)?);
+    Ok(value.filter(|value| !matches!(value, Value::Text(text) if text.len() + 1 < len)))
+}
+
+/// `capacity`: the size of the caller's buffer for a value; 0 asks only for length and type.
+pub(super) fn answer(out: &mut Message, answer: &Answer, capacity: u64) {
+    match answer {
+        Answer::Value { value } => {
+            let bytes = value.c_bytes();
+            out.u64(24, bytes.len() as u64).bytes(32, &[value.kind()]);
+            match capacity {
+                0 => out,
+                _ if capacity < bytes.len() as u64 => out.status(Status::InvalidParam.code()),
+                _ => out.bytes(40, &bytes),
+            }
+        }
+        Answer::Iteration { iteration } => out.u64(24, *iteration),
+        Answer::Item { key, value } => {
+            name(out, 24, key).u64(288, value.c_bytes().len() as u64).bytes(296, &[value.kind()])
+        }
+    };
+}
+
+fn name<'a>(out: &'a mut Message, at: usize, key: &str) -> &'a mut Message {
+    out.bytes(at, &(key.len().min(KEY_SIZE - 1) as u16).to_ne_bytes()).text(at + 8, KEY_SIZE, key.as_bytes())
+}
+
+/// Encodes an event.
+pub fn event(out: &mut Message, Event::Changed { mark, event, key, old, new }: &Event) {
+    name(out.start(9, 336), 32, key).u64(24, *mark).u32(296, *event);
+    for (at, value) in [(304, new), (312, old)] {
+        if let Some(value) = value {
+            let (bytes, end) = (value.c_bytes(), out.len());
+            out.bytes(at, &[value.kind()]).u64(at + 16, bytes.len() as u64).bytes(end, &bytes);
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! The messages of libcpg. A group name is length@0 and 128 bytes@8; a member is node@0, pid@8 and reason@16.
+
+use evensong_proto::event::CPG_MEMBERS_MAX;
+use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX};
+use evensong_proto::{
+    request, CpgConfchg, CpgMember, Guarantee, IterationKind, Part, Payload, ReplyBody, Request, Status, TotemConfchg,
+    MAX_ATOMIC,
+};
+
+use super::{Action, Decoded, Fields, Malformed, Message, STATUS};
+
+pub const JOIN: u32 = 0;
+pub const LEAVE: u32 = 1;
+pub const MCAST: u32 = 2;
+const CONFCHG: u32 = 4;
+/// The longest request without its payload.
+pub const ARGUMENTS_MAX: usize = 168;
+const NAME_SIZE: usize = 8 + GROUP_NAME_MAX;
+const MCAST_PAYLOAD: u32 = 40;
+const FRAGMENT_PAYLOAD: u32 = 56;
+
+/// A zero-copy buffer holds an `int`, the daemon's 64-bit key, and a multicast request.
+pub const BUFFER_KEY: u32 = align_of::<u64>() as u32;
+const BUFFER_REQUEST: u32 = BUFFER_KEY + 8;
+pub const BUFFER_PAYLOAD: u32 = BUFFER_REQUEST + MCAST_PAYLOAD;
+
+#[inline]
+pub(super) fn decode(id: u32, fields: Fields<'_>, len: u32, joined: bool) -> Result<Decoded<'_>, Malformed> {
+    let node = Action::node;
+    Ok(match id {
+        MCAST => (Action::Node { request: mcast(fields, len)?, payload_at: MCAST_PAYLOAD }, None),
+        JOIN => {
+            let (pid, flags) = (fields.u32(152)?, fields.u32(160)?);
+            with_group(fields, |group| Request::CpgJoin { pid, group, flags })?.answered(JOIN, STATUS)
+        }
+        LEAVE => {
+            let pid = fields.u32(152)?;
+            with_group(fields, |group| Request::CpgLeave { pid, group })?.answered(LEAVE, STATUS)
+        }
+        3 => with_group(fields, |group| Request::CpgMembership { group })?.answered(3, 32),
+        4 => node(Request::CpgLocalGet).answered(7, 32),
+        5 => iteration(fields)?.answered(9, 32),
+        6 => node(Request::CpgIterationNext { iteration: fields.u64(16)? }).answered(10, 168),
+        7 => node(Request::CpgIterationEnd { iteration: fields.u64(16)? }).answered(11, STATUS),
+        8 => node(Request::CpgFinalize).answered(12, STATUS),
+        9 => Action::MapBuffer { size: fields.size(16)? as u64, path: fields.text(24, 128)? }.answered(14, STATUS),
+        10 => Action::UnmapBuffer { key: fields.u64(24)? }.answered(15, STATUS),
+        11 if joined => Action::SendBuffer { key: fields.u64(16)? }.answered(16, STATUS),
+        11 => Action::Refuse(Status::NotExist).answered(16, STATUS),
+        12 => Action::Node { request: fragment(fields, len)?, payload_at: FRAGMENT_PAYLOAD }.answered(18, STATUS),
+        _ => Action::unknown(),
+    })
+}
+
+/// Decodes the message in a zero-copy buffer of `size` bytes from its start.
+pub fn decode_buffer(head: &[u8], size: u32) -> Result<Request, Status> {
+    let fields = Fields(head.get(BUFFER_REQUEST as usize..).unwrap_or_default());
+    if fields.u32(32).is_ok_and(|len| len > MAX_ATOMIC) {
+        return Err(Status::TooBig);
+    }
+    mcast(fields, size.saturating_sub(BUFFER_REQUEST)).map_err(|_| Status::InvalidParam)
+}
+
+fn with_group(
+    fields: Fields<'_>,
+    request: impl FnOnce(Box<GroupName>) -> Request,
+) -> Result<Action<'static>, Malformed> {
+    let group = fields.bytes(24, GROUP_NAME_MAX)?.get(..fields.u32(16)? as usize).and_then(GroupName::new);
+    Ok(group.map_or(Action::Refuse(Status::NameTooLong), |group| Action::node(request(Box::new(group)))))
+}
+
+fn iteration(fields: Fields<'_>) -> Result<Action<'static>, Malformed> {
+    // The name is uninitialized unless it is needed.
+    let unnamed = Fields(&[0; ARGUMENTS_MAX]);
+    let (kind, fields) = match fields.u32(152)? {
+        1 => (IterationKind::NameOnly, unnamed),
+        2 => (IterationKind::OneGroup, fields),
+        3 => (IterationKind::All, unnamed),
+        _ => return Ok(Action::Refuse(Status::InvalidParam)),
+    };
+    with_group(fields, |group| Request::CpgIterationStart { kind, group })
+}
+
+#[inline]
+fn mcast(fields: Fields<'_>, size: u32) -> Result<Request, Malformed> {
+    let payload = payload(MCAST_PAYLOAD, fields.u32(32)?, size)?;
+    Ok(Request::CpgMcast { guarantee: guarantee(fields.u32(24)?), payload })
+}
+
+fn fragment(fields: Fields<'_>, size: u32) -> Result<Request, Malformed> {
+    let (total, payload) = (fields.u32(32)?, payload(FRAGMENT_PAYLOAD, fields.u32(40)?, size)?);
+    let part = u16::try_from(fields.u32(48)?).ok().and_then(request::part).ok_or(Malformed::Field("fragment type"))?;
+    if payload.len() > total {
+        return Err(Malformed::Field("total length"));
+    }
+    Ok(Request::CpgPartialMcast { guarantee: guarantee(fields.u32(24)?), part, total, payload })
+}
+
+fn payload(at: u32, len: u32, size: u32) -> Result<Payload, Malformed> {
+    let valid = len <= MAX_ATOMIC && at + len <= size;
+    valid.then_some(Payload::Caller { key: 0, len }).ok_or(Malformed::Field("message length"))
+}
+
+fn guarantee(number: u32) -> Guarantee {
+    match number {
+        0 => Guarantee::Unordered,
+        1 => Guarantee::Fifo,
+        3 => Guarantee::Safe,
+        _ => Guarantee::Agreed,
+    }
+}
+
+pub(super) fn answer(out: &mut Message, body: &ReplyBody) {
+    match body {
+        ReplyBody::CpgMembership(list) => out.count(24, capped(list).len()).words(32, members(capped(list))),
+        ReplyBody::NodeId(node) => out.u32(24, node.0),
+        ReplyBody::Iteration(iteration) => out.u64(24, *iteration),
+        ReplyBody::IterationItem { group, node, pid } => name(out, group).words(160, [node.0, *pid]),
+        _ => out,
+    };
+}
+
+/// The library copies lists to its stack without checking their length.
+fn capped<T>(list: &[T]) -> &[T] {
+    &list[..list.len().min(CPG_MEMBERS_MAX)]
+}
+
+fn members(list: &[CpgMember]) -> impl Iterator<Item = u32> + '_ {
+    list.iter().flat_map(|member| [member.node.0, 0, member.pid, 0, member.reason, 0])
+}
+
+fn name<'a>(out: &'a mut Message, group: &GroupName) -> &'a mut Message {
+    out.count(24, group.bytes().len()).bytes(32, group.bytes())
+}
+
+/// Encodes a change of the group. The counts and the lists are in different orders.
+pub fn confchg(out: &mut Message, change: &CpgConfchg) {
+    let lists @ [all, left, joined] = [&change.members, &change.left, &change.joined].map(|list| capped(list));
+    name(out.start(CONFCHG, 184), &change.group).count(160, all.len()).count(168, joined.len()).count(176, left.len());
+    out.words(184, lists.into_iter().flat_map(members));
+}
+
+/// Encodes a change of the ring.
+pub fn totem_confchg(out: &mut Message, change: &TotemConfchg) {
+    let nodes = capped(&change.members);
+    out.start(13, 48 + 4 * nodes.len()).ring(24, change.ring).count(40, nodes.len()).nodes(44, nodes);
+}
+
+/// The encoded group name that every delivery repeats.
+#[derive(Clone, Copy, Debug)]
+pub struct Group([u8; NAME_SIZE]);
+
+impl Default for Group {
+    fn default() -> Group {
+        Group([0; NAME_SIZE])
+    }
+}
+
+impl Group {
+    /// Adopts the group of an encoded event if that is a configuration change.
+    #[inline]
+    pub fn follow(&mut self, event: &[u8]) {
+        if let (Ok(CONFCHG), Ok(name)) = (Fields(event).u32(0), Fields(event).bytes(24, NAME_SIZE)) {
+            self.0.copy_from_slice(name);
+        }
+    }
+
+    /// Encodes what precedes a message of `len` bytes.
+    #[inline]
+    pub fn deliver(&self, out: &mut Message, (node, pid): (NodeId, u32), len: u32) {
+        out.start(5, 184).followed_by(len).bytes(24, &self.0).u32(160, len).u32(168, node.0).u32(176, pid);
+    }
+
+    /// Encodes what precedes a fragment of `len` bytes.
+    pub fn deliver_fragment(&self, out: &mut Message, (node, pid): (NodeId, u32), part: Part, total: u32, len: u32) {
+        out.start(17, 200).followed_by(len).bytes(24, &self.0).u32(160, total).u32(168, len);
+        out.u32(176, node.0).u32(184, pid).u32(192, part as u32);
+    }
+}

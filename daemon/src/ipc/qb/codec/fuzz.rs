@@ -1,0 +1,31 @@
+//! The fuzz target. `make fuzz` runs it under libFuzzer, the unit tests with generated input.
+
+use evensong_proto::{Reply, Request, Status};
+
+use super::{cpg, setup, Action, Codec, Message, MESSAGE_MAX, SERVICES};
+
+/// Decodes `data` as a handshake, as a zero-copy buffer, and as a request of every service, in a group and outside.
+pub fn run(data: &[u8]) {
+    let len = data.len() as u32;
+    let in_bounds = |request: &Request, at: u32| request.payload().is_none_or(|payload| at + payload.len() <= len);
+    assert!(setup::decode(data).is_none_or(|size| size <= MESSAGE_MAX));
+    assert!(cpg::decode_buffer(data, len).ok().is_none_or(|request| in_bounds(&request, cpg::BUFFER_PAYLOAD)));
+    for (service, _) in SERVICES {
+        let (mut codec, mut out) = (Codec::new(service), Message::default());
+        let join = [0; cpg::ARGUMENTS_MAX];
+        for data in [data, &join, data] {
+            let len = data.len() as u32;
+            let decoded = codec.decode(&data[..codec.arguments_len(len)], len);
+            assert_eq!(decoded, codec.decode(data, len), "the copied arguments suffice");
+            let (Ok((action, response)), Some(id)) = (decoded, data.first_chunk()) else { continue };
+            assert_eq!(response.is_some(), codec.is_call(u32::from_ne_bytes(*id)));
+            if let Action::Node { request, payload_at } = action {
+                assert!(request.service() == service && in_bounds(&request, payload_at));
+            }
+            if let Some(response) = response {
+                codec.encode(&mut out, response, &Reply::from(Err(Status::Ok)));
+                assert_eq!(out[8..12], (out.len() as u32).to_ne_bytes());
+            }
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! The two messages of the handshake.
+
+use super::{Fields, Message, MESSAGE_MAX};
+
+pub const REQUEST_SIZE: usize = 24;
+const RESPONSE_SIZE: usize = 40 + 3 * PATH_SIZE;
+const PATH_SIZE: usize = 4096;
+const AUTHENTICATE: u32 = u32::MAX;
+const SHARED_MEMORY: u32 = 1;
+
+/// The largest message that both sides support; `None` if this is no handshake.
+pub fn decode(request: &[u8]) -> Option<u32> {
+    let fields = Fields(request);
+    let valid = fields.u32(0) == Ok(AUTHENTICATE) && fields.u32(8) == Ok(REQUEST_SIZE as u32);
+    fields.u32(16).ok().filter(|_| valid).map(|size| size.min(MESSAGE_MAX))
+}
+
+/// Names the request, response and event rings. The client adopts their size, whatever it asked for.
+pub fn accept(rings: &[String; 3]) -> Message {
+    let mut out = Message::default();
+    out.start(AUTHENTICATE, RESPONSE_SIZE).status(0).words(24, [SHARED_MEMORY, MESSAGE_MAX]);
+    for (index, ring) in rings.iter().enumerate() {
+        out.text(40 + index * PATH_SIZE, PATH_SIZE, ring.as_bytes());
+    }
+    out
+}
+
+/// Refuses the connection.
+pub fn refuse(errno: i32) -> Message {
+    let mut out = Message::default();
+    out.start(AUTHENTICATE, RESPONSE_SIZE).status(-errno as u32);
+    out
+}

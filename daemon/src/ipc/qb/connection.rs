@@ -1,0 +1,164 @@
+//! Joins the ring buffers and the socket of one client to a [`Connection`].
+
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
+
+use evensong_proto::{Reply, Service};
+
+use super::codec::Codec;
+use super::events::EventQueue;
+use super::files::Directory;
+use super::notifier::Notifier;
+use super::requests::RequestQueue;
+use super::ring::{self, Consumer, Producer, Ring};
+use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
+use crate::ipc::fault::Fault;
+use crate::ipc::listener::Peer;
+use crate::sys::mapping::page_size;
+
+/// The names of the ring buffers, in the order of the handshake.
+pub const RINGS: [&str; 3] = ["request", "response", "event"];
+
+/// The connection of a client that uses corosync's libraries.
+#[derive(Debug)]
+pub struct QbConnection {
+    /// Kept until the first request shows that the client has opened the files.
+    directory: Option<Directory>,
+    requests: RequestQueue,
+    events: EventQueue,
+    notifier: Notifier,
+}
+
+impl QbConnection {
+    /// Creates the ring buffers. `event_max`: the largest event that the client can read.
+    pub fn new(peer: &Peer, mut directory: Directory, service: Service, event_max: u32) -> io::Result<QbConnection> {
+        let [requests, responses, events] = RINGS.map(|name| Ring::create(&mut directory, name));
+        let (requests, responses) = (Consumer::new(requests?), Producer::new(responses?));
+        Ok(QbConnection {
+            directory: Some(directory),
+            requests: RequestQueue::new(requests, responses, Codec::new(service), peer.credentials.uid()),
+            events: EventQueue::new(Producer::new(events?), event_max),
+            notifier: Notifier::new(peer.stream.try_clone()?, service == Service::Cpg)?,
+        })
+    }
+
+    /// Bytes that a connection takes in `/dev/shm`.
+    pub fn memory() -> u64 {
+        RINGS.len() as u64 * u64::from(ring::data_size() + ring::HEADER_SIZE.next_multiple_of(page_size()))
+    }
+
+    /// Publishes a pending response last, so that the client finds its events and free space when the call returns.
+    #[inline]
+    fn complete_call(&mut self) {
+        if self.requests.has_response() {
+            self.notifier.signal(self.events.ring.publish());
+            self.end_batch();
+            self.requests.publish_response();
+        }
+    }
+}
+
+/// libqb resizes the header to its own layout. With another word size, its calls would never return.
+#[cold]
+fn check_layout(directory: &Directory) -> Result<(), Fault> {
+    match std::fs::symlink_metadata(directory.path("request-header")) {
+        Ok(file) if file.len().abs_diff(ring::HEADER_SIZE.into()) == 16 => {
+            Err(Fault::invalid("its libqb has a different word size than the daemon; use evensong's libraries"))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Connection for QbConnection {
+    fn fd(&self) -> BorrowedFd<'_> {
+        self.notifier.as_fd()
+    }
+
+    fn on_ready(&mut self) -> Result<Liveness, Fault> {
+        let liveness = self.notifier.on_ready();
+        self.requests.ring.refresh();
+        Ok(liveness)
+    }
+
+    fn memory_size(&self) -> u64 {
+        QbConnection::memory()
+    }
+
+    fn has_request(&mut self) -> bool {
+        if !self.requests.ring.is_ready() && self.notifier.may_poll() {
+            self.requests.ring.refresh();
+        }
+        self.requests.ring.is_ready()
+    }
+
+    fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
+        if !self.has_request() {
+            return Ok(None);
+        }
+        if let Some(directory) = &self.directory {
+            check_layout(directory)?;
+            self.directory = None;
+        }
+        let peeked = self.requests.peek();
+        self.complete_call();
+        peeked
+    }
+
+    fn begin(&mut self, _loopback: bool) -> Result<(), Fault> {
+        self.requests.begin()
+    }
+
+    fn consume(&mut self, _backlog: &mut Backlog) -> Result<(), Fault> {
+        self.requests.consume().map(|()| self.complete_call())
+    }
+
+    fn end_batch(&mut self) {
+        self.notifier.consumed(self.requests.ring.release());
+    }
+
+    fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
+        self.requests.reply(reply).map(|()| self.complete_call())
+    }
+
+    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+        self.events.push(event, self.requests.codec.quorum_model(), backlog)
+    }
+
+    fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
+        self.events.push_queued(entry)
+    }
+
+    fn fits(&mut self, len: u32) -> Result<bool, Fault> {
+        self.events.ring.fits(len)
+    }
+
+    fn level(&mut self) -> Result<QueueLevel, Fault> {
+        let (ring, in_call) = (&mut self.events.ring, self.requests.in_call()?);
+        let unread = ring.unread()?;
+        Ok(QueueLevel {
+            unread,
+            occupied: unread,
+            quota: ring.size(),
+            read: ring.written() - u64::from(unread),
+            in_call,
+        })
+    }
+
+    fn notify_on_space(&mut self) {
+        self.notifier.notify_on_space();
+    }
+
+    fn flush(&mut self, _backlog: BacklogState) -> bool {
+        self.notifier.signal(self.events.ring.publish());
+        false
+    }
+
+    fn set_flow_control(&mut self, blocked: bool) {
+        self.requests.ring.set_flow_control(blocked);
+    }
+
+    fn prepare_to_sleep(&mut self) -> bool {
+        !self.has_request()
+    }
+}

@@ -1,0 +1,90 @@
+//! The outbound direction: encodes events into the event ring or the backlog.
+
+use evensong_proto::control::ControlEvent;
+use evensong_shm::Body;
+
+use super::codec::{cfg, cmap, cpg, quorum, votequorum, Message};
+use super::ring::Producer;
+use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::connection::Event;
+use crate::ipc::fault::Fault;
+use crate::ipc::reassembly::Fragment;
+
+/// Events of one client.
+#[derive(Debug)]
+pub struct EventQueue {
+    pub ring: Producer,
+    /// Size of the buffer into which the library copies an event.
+    event_max: u32,
+    /// The group of the latest configuration change, and that of the latest one in the ring. They differ while a change
+    /// is in the backlog, whose fragments are encoded only when they leave it.
+    latest_group: cpg::Group,
+    ring_group: cpg::Group,
+    message: Message,
+}
+
+impl EventQueue {
+    pub fn new(ring: Producer, event_max: u32) -> EventQueue {
+        let group = cpg::Group::default();
+        EventQueue { ring, event_max, latest_group: group, ring_group: group, message: Message::default() }
+    }
+
+    /// `quorum_model` selects the format of quorum events.
+    #[inline]
+    pub fn push(&mut self, event: &Event<'_>, quorum_model: u32, backlog: &mut Backlog) -> Result<(), Fault> {
+        let (out, mut body) = (&mut self.message, &[][..]);
+        match *event {
+            Event::CpgDeliver { node, pid, payload, data } => {
+                self.latest_group.deliver(out, (node, pid), payload.len());
+                body = data;
+            }
+            Event::CpgConfchg(change) => {
+                cpg::confchg(out, change);
+                self.latest_group.follow(out);
+            }
+            Event::CpgTotemConfchg(change) => cpg::totem_confchg(out, change),
+            Event::Control(ControlEvent::Cfg(event)) => cfg::event(out, event),
+            Event::Control(ControlEvent::Cmap(event)) => cmap::event(out, event),
+            Event::Control(ControlEvent::Quorum(event)) => quorum::event(out, event, quorum_model),
+            Event::Control(ControlEvent::Votequorum(event)) => votequorum::event(out, event),
+            Event::EvsDeliver { .. } | Event::EvsConfchg(_) => return Ok(()),
+        }
+        self.check_size(body)?;
+        if backlog.is_empty() && self.ring.push(&self.message, body)? {
+            self.ring_group.follow(&self.message);
+            return Ok(());
+        }
+        backlog.push(&self.message, body)
+    }
+
+    /// Writes an entry of the backlog; false if it does not fit.
+    pub fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
+        match entry {
+            Queued::Record(record) => {
+                let written = self.ring.push(record, &[])?;
+                if written {
+                    self.ring_group.follow(record);
+                }
+                Ok(written)
+            }
+            Queued::Fragment(Fragment { from, part, total, .. }, data) => {
+                self.ring_group.deliver_fragment(&mut self.message, from, part, total, data.len() as u32);
+                let body = [Body::of_slice(data)];
+                self.check_size(&body)?;
+                self.ring.push(&self.message, &body)
+            }
+        }
+    }
+
+    /// The library could neither read nor skip a larger event.
+    #[inline]
+    fn check_size(&self, body: &[Body<'_>]) -> Result<(), Fault> {
+        let (len, max) = (self.message.len() as u32 + body.iter().map(|part| part.len()).sum::<u32>(), self.event_max);
+        if len > max {
+            return Err(Fault::slow(format!(
+                "an event of {len} bytes exceeds its library's buffer of {max}; use evensong's libraries"
+            )));
+        }
+        Ok(())
+    }
+}

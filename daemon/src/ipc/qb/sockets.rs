@@ -1,0 +1,80 @@
+//! The listening sockets, one per service.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::fs::{FileTypeExt, PermissionsExt};
+use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+
+use evensong_proto::{Service, Status};
+
+use super::codec::SERVICES;
+use super::files;
+use super::handshake::{self, QbHandshake};
+use crate::ipc::listener::{Dialect, Handshake, Listener};
+use crate::log::{self, Subsystem};
+
+/// If this file exists, libqb connects to socket files instead of abstract names.
+const FORCE_FILES: &str = "/etc/libqb/force-filesystem-sockets";
+/// Their directory is compiled into libqb: its default, and Debian's.
+const SOCKET_DIRECTORIES: [&str; 2] = ["/run", "/tmp"];
+
+/// Removes what a killed daemon left behind, and opens the sockets that are available.
+pub fn listen() -> Vec<Listener> {
+    files::remove_stale();
+    let directories = if Path::new(FORCE_FILES).exists() { &SOCKET_DIRECTORIES[..] } else { &[] };
+    let mut listeners = Vec::new();
+    for (service, name) in SERVICES {
+        for path in directories.iter().map(|directory| Some(Path::new(directory).join(name))).chain([None]) {
+            match path.as_deref().map_or_else(|| bind_abstract(name), bind_file) {
+                Ok(socket) => listeners.push(Listener { socket, dialect: Box::new(Qb { service, path }) }),
+                Err(error) => log::warning!(
+                    Subsystem::Main,
+                    "Cannot listen on {}: {error}. Clients with corosync's lib{name} will not reach this daemon \
+                     there. Free the name (ss -xlp) and restart, or set evensong.foreign_ipc to no",
+                    path.map_or(format!("the abstract socket {name}"), |path| path.display().to_string())
+                ),
+            }
+        }
+    }
+    listeners
+}
+
+fn bind_abstract(name: &str) -> io::Result<UnixListener> {
+    // Clients connect with the full size of `sockaddr_un`, which makes the padding part of the name.
+    UnixListener::bind_addr(&SocketAddr::from_abstract_name(format!("{name:\0<107}"))?)
+}
+
+fn bind_file(path: &Path) -> io::Result<UnixListener> {
+    if fs::symlink_metadata(path).is_ok_and(|file| file.file_type().is_socket()) {
+        fs::remove_file(path)?;
+    }
+    let socket = UnixListener::bind(path)?;
+    fs::set_permissions(path, Permissions::from_mode(0o666))?;
+    Ok(socket)
+}
+
+#[derive(Debug)]
+struct Qb {
+    service: Service,
+    /// The socket file, which is removed on drop.
+    path: Option<PathBuf>,
+}
+
+impl Dialect for Qb {
+    fn handshake(&mut self) -> Box<dyn Handshake> {
+        Box::new(QbHandshake::new(self.service))
+    }
+
+    fn refuse(&self, stream: &UnixStream, status: Status) {
+        handshake::refuse(stream, status);
+    }
+}
+
+impl Drop for Qb {
+    fn drop(&mut self) {
+        // It may be gone already.
+        let _gone = self.path.as_ref().map(fs::remove_file);
+    }
+}

@@ -1,0 +1,51 @@
+//! The files behind one client's `cpg_zcb_alloc` buffers. Where corosync hands out its own addresses, the client gets a
+//! key of this table.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use evensong_proto::Status;
+use evensong_shm::Body;
+
+use super::{intact, ClientFile};
+use crate::ipc::fault::Fault;
+use crate::sys::mapping::Mapping;
+
+/// Most buffers of one connection.
+const BUFFERS_MAX: usize = 1024;
+/// No request reaches further into a buffer.
+const MAPPED_MAX: u64 = 1 << 20;
+
+/// The zero-copy buffers of one connection.
+#[derive(Debug, Default)]
+pub struct ZeroCopyBuffers {
+    buffers: BTreeMap<u64, Rc<Mapping>>,
+    last_key: u64,
+}
+
+impl ZeroCopyBuffers {
+    /// Maps a file of `size` bytes and stores its key at offset `key_at`.
+    pub fn add(&mut self, path: &[u8], uid: u32, size: u64, key_at: u32) -> Result<Status, Fault> {
+        let size = size.max(u64::from(key_at) + 8);
+        let file = ClientFile::claim(path, "corosync_zerocopy-", uid, size)
+            .map_err(|error| Fault::invalid(format!("cannot use its zero-copy buffer {error}")))?;
+        let buffer = file.map(size.min(MAPPED_MAX) as u32).ok().filter(|_| self.buffers.len() < BUFFERS_MAX);
+        let Some(buffer) = buffer else { return Ok(Status::NoResources) };
+        self.last_key += 1;
+        buffer.write(key_at, Body::of_slice(&self.last_key.to_ne_bytes()));
+        intact(&buffer)?;
+        self.buffers.insert(self.last_key, Rc::new(buffer));
+        Ok(Status::Ok)
+    }
+
+    /// The buffer with this key.
+    pub fn get(&self, key: u64) -> Result<&Rc<Mapping>, Status> {
+        // The libraries ignore a failed allocation, which leaves the key 0.
+        self.buffers.get(&key).ok_or(if key == 0 { Status::NoResources } else { Status::InvalidParam })
+    }
+
+    /// Unmaps a buffer.
+    pub fn remove(&mut self, key: u64) -> Status {
+        self.buffers.remove(&key).map_or(Status::InvalidParam, |_| Status::Ok)
+    }
+}

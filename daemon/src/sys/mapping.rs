@@ -1,0 +1,197 @@
+//! Shared mappings of files that another process can truncate.
+//!
+//! Access beyond the end of such a file raises SIGBUS, and so does a missing page on a full file system. The handler
+//! replaces the whole mapping with private zero pages and marks it as lost; the access then completes.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::ptr::{null_mut, NonNull};
+use std::sync::atomic::{compiler_fence, AtomicBool, AtomicPtr, AtomicU32, AtomicUsize, Ordering::SeqCst};
+use std::sync::{Mutex, OnceLock, PoisonError};
+
+use evensong_shm::Body;
+
+/// Most mappings at a time. The allocator needs its part of `vm.max_map_count`, by default 65530.
+pub const MAPPINGS_MAX: usize = 30_000;
+const READ_WRITE: libc::c_int = libc::PROT_READ | libc::PROT_WRITE;
+const ANONYMOUS: libc::c_int = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
+
+/// An entry of the list that the signal handler searches. Entries are reused and never freed, so it needs no lock.
+#[derive(Debug, Default)]
+struct Entry {
+    /// Null while the entry is unused.
+    start: AtomicPtr<u8>,
+    len: AtomicUsize,
+    lost: AtomicBool,
+    next: AtomicPtr<Entry>,
+}
+
+static FIRST: AtomicPtr<Entry> = AtomicPtr::new(null_mut());
+static UNUSED: Mutex<Vec<&'static Entry>> = Mutex::new(Vec::new());
+static COUNT: AtomicUsize = AtomicUsize::new(0);
+
+/// The size of a memory page.
+pub fn page_size() -> u32 {
+    // SAFETY: takes no pointer.
+    unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u32 }
+}
+
+/// A writable shared mapping. Accessors panic on a range outside it.
+#[derive(Debug)]
+pub struct Mapping {
+    start: NonNull<u8>,
+    len: u32,
+    entry: &'static Entry,
+}
+
+// SAFETY: the mapping belongs to the process, not to a thread.
+unsafe impl Send for Mapping {}
+// SAFETY: another process changes the memory anyway; it is only copied or accessed atomically.
+unsafe impl Sync for Mapping {}
+
+impl Mapping {
+    /// Maps the first `len` bytes of a file.
+    pub fn new(file: &File, len: u32) -> io::Result<Mapping> {
+        Mapping::repeated(file, len, 1)
+    }
+
+    /// Maps `len` bytes, a multiple of the page size, twice in a row, so that a range may wrap around their end.
+    pub fn circular(file: &File, len: u32) -> io::Result<Mapping> {
+        Mapping::repeated(file, len, 2)
+    }
+
+    /// The number of mappings in this process.
+    pub fn count() -> usize {
+        COUNT.load(SeqCst)
+    }
+
+    fn repeated(file: &File, len: u32, times: u32) -> io::Result<Mapping> {
+        static HANDLER: OnceLock<nix::Result<()>> = OnceLock::new();
+        (*HANDLER.get_or_init(|| super::fatal::catch(nix::sys::signal::SIGBUS)))?;
+        let total = len.checked_mul(times).filter(|_| Mapping::count() < MAPPINGS_MAX).ok_or(nix::Error::ENOMEM)?;
+        // SAFETY: the kernel chooses an unused range.
+        let start = mapped(unsafe { libc::mmap(null_mut(), total as usize, libc::PROT_NONE, ANONYMOUS, -1, 0) })?;
+        let mapping = Mapping { start, len: total, entry: register(start, total) };
+        for copy in 0..times {
+            let (at, flags) = (mapping.pointer(copy * len, len).as_ptr().cast(), libc::MAP_SHARED | libc::MAP_FIXED);
+            // SAFETY: replaces part of the range that was just reserved.
+            mapped(unsafe { libc::mmap(at, len as usize, READ_WRITE, flags, file.as_raw_fd(), 0) })?;
+        }
+        Ok(mapping)
+    }
+
+    /// Accessible bytes.
+    pub fn size(&self) -> u32 {
+        self.len
+    }
+
+    /// Whether an access has faulted. Since then, the memory is no longer shared.
+    #[inline]
+    pub fn is_lost(&self) -> bool {
+        compiler_fence(SeqCst);
+        self.entry.lost.load(SeqCst)
+    }
+
+    #[inline]
+    fn pointer(&self, at: u32, len: u32) -> NonNull<u8> {
+        assert!(at <= self.len && len <= self.len - at, "range outside the mapping");
+        // SAFETY: the offset is within the mapping.
+        unsafe { self.start.add(at as usize) }
+    }
+
+    /// The word at an aligned offset.
+    #[inline]
+    pub fn word(&self, at: u32) -> &AtomicU32 {
+        assert!(at.is_multiple_of(4), "unaligned word");
+        // SAFETY: aligned, valid with any contents, and mapped as long as `self` lives.
+        unsafe { self.pointer(at, 4).cast().as_ref() }
+    }
+
+    /// A range as the source of a copy.
+    #[inline]
+    pub fn body(&self, at: u32, len: u32) -> Body<'_> {
+        // SAFETY: the range is readable as long as `self` lives.
+        unsafe { Body::of_raw(self.pointer(at, len), len) }
+    }
+
+    /// Copies bytes out.
+    #[inline]
+    pub fn read(&self, at: u32, into: &mut [u8]) {
+        self.body(at, into.len() as u32).copy_to(into);
+    }
+
+    /// Copies bytes in.
+    #[inline]
+    pub fn write(&self, at: u32, bytes: Body<'_>) {
+        // SAFETY: both ranges are valid for this length, and no slice refers to the destination.
+        unsafe { std::ptr::copy(bytes.as_ptr(), self.pointer(at, bytes.len()).as_ptr(), bytes.len() as usize) }
+    }
+}
+
+impl Drop for Mapping {
+    fn drop(&mut self) {
+        self.entry.start.store(null_mut(), SeqCst);
+        // SAFETY: the range is this value's own, and nothing borrows it any more.
+        unsafe { libc::munmap(self.start.as_ptr().cast(), self.len as usize) };
+        COUNT.fetch_sub(1, SeqCst);
+        UNUSED.lock().unwrap_or_else(PoisonError::into_inner).push(self.entry);
+    }
+}
+
+fn mapped(address: *mut libc::c_void) -> io::Result<NonNull<u8>> {
+    NonNull::new(address.cast()).filter(|_| address != libc::MAP_FAILED).ok_or_else(io::Error::last_os_error)
+}
+
+fn register(start: NonNull<u8>, len: u32) -> &'static Entry {
+    let mut unused = UNUSED.lock().unwrap_or_else(PoisonError::into_inner);
+    let entry = unused.pop().unwrap_or_else(|| {
+        let entry: &Entry = Box::leak(Box::new(Entry { next: FIRST.load(SeqCst).into(), ..Entry::default() }));
+        FIRST.store(std::ptr::from_ref(entry).cast_mut(), SeqCst);
+        entry
+    });
+    COUNT.fetch_add(1, SeqCst);
+    entry.lost.store(false, SeqCst);
+    entry.len.store(len as usize, SeqCst);
+    entry.start.store(start.as_ptr(), SeqCst);
+    entry
+}
+
+/// Handles a bus error of the calling thread; false if `address` is in no [`Mapping`]. Async-signal-safe.
+pub(super) fn recover(address: usize) -> bool {
+    let mut next = &FIRST;
+    // SAFETY: entries are never freed.
+    while let Some(entry) = unsafe { next.load(SeqCst).as_ref() } {
+        let (start, len) = (entry.start.load(SeqCst), entry.len.load(SeqCst));
+        // The second load skips an entry that another thread is reusing.
+        if !start.is_null() && address.wrapping_sub(start.addr()) < len && entry.start.load(SeqCst) == start {
+            entry.lost.store(true, SeqCst);
+            // SAFETY: the faulting thread borrows this mapping, whose contents may change at any time.
+            let zeros = unsafe { libc::mmap(start.cast(), len, READ_WRITE, ANONYMOUS | libc::MAP_FIXED, -1, 0) };
+            return zeros != libc::MAP_FAILED;
+        }
+        next = &entry.next;
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn truncation_loses_only_the_mapping_that_faults() -> io::Result<()> {
+        let (file, page, mut bytes) = (tempfile::tempfile()?, page_size(), [0; 2]);
+        file.set_len(u64::from(2 * page))?;
+        let (ring, head) = (Mapping::circular(&file, 2 * page)?, Mapping::new(&file, 2)?);
+        ring.write(2 * page - 2, Body::of_slice(b"wrap"));
+        file.set_len(page.into())?;
+        assert_eq!((ring.word(2 * page - 4).load(SeqCst), ring.is_lost()), (0, true));
+        ring.write(0, Body::of_slice(b"no"));
+        head.read(0, &mut bytes);
+        assert_eq!((&bytes, head.is_lost()), (b"ap", false));
+        drop(ring);
+        assert!(!Mapping::new(&file, 2)?.is_lost() && !recover(bytes.as_ptr().addr()));
+        Ok(())
+    }
+}
