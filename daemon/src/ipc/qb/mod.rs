@@ -2,12 +2,13 @@
 //!
 //! Each service has a socket (`sockets`). The `handshake` names three ring buffers (`ring`) in a directory of their own
 //! (`files`): requests, responses and events. Each request and event is also signalled by one byte on the socket
-//! (`notifier`). `codec` translates the messages; `requests` and `events` are the two directions of a `connection`.
+//! (`notifier`, `flood`). `codec` translates the messages; `requests` and `events` are the directions of a `connection`.
 
 mod codec;
 mod connection;
 mod events;
 mod files;
+mod flood;
 mod handshake;
 mod notifier;
 mod requests;

@@ -4,8 +4,7 @@
 //! one `send`, so edge-triggered polling follows its progress without a timer.
 //!
 //! A flooding client would wake the daemon for every message. Its wake-ups are coalesced: the daemon ignores the socket
-//! and polls at intervals, as long as each yields a batch. A client that awaits each delivery yields none, so the
-//! attempts back off exponentially.
+//! and polls at intervals.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
@@ -16,16 +15,13 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTime
 use nix::sys::socket::{recv, send, MsgFlags};
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
+use super::flood::FloodDetector;
 use crate::ipc::connection::Liveness;
 
 /// The socket holds about 280 single bytes, after which the client spins. It must not get there in one interval.
-const INTERVAL: Duration = Duration::from_micros(120);
+const INTERVAL: Duration = Duration::from_micros(200);
 /// Requests after which the socket is drained even if the event loop is too busy to poll it.
 const DRAIN_AFTER: u32 = 64;
-/// Requests per interval that justify coalescing.
-const BATCH_MIN: usize = 16;
-/// Most requests between two attempts to coalesce.
-const BACKOFF_MAX: usize = 8192;
 /// Most bytes per `send`, so that space is reported before the event ring runs empty.
 const SEND_MAX: usize = 512;
 const ALWAYS: EpollFlags = EpollFlags::EPOLLET.union(EpollFlags::EPOLLRDHUP);
@@ -42,9 +38,9 @@ pub struct Notifier {
     wants_space: bool,
     /// Requests consumed since the socket was drained.
     undrained: u32,
-    /// Bytes received since coalescing was last decided, and how many start the next attempt.
-    received: usize,
-    backoff: Option<usize>,
+    /// Whether messages wait for a token.
+    pub multi_node: bool,
+    detector: Option<FloodDetector>,
     /// The end of the current interval.
     due: Option<Instant>,
     timer: Option<TimerFd>,
@@ -62,8 +58,8 @@ impl Notifier {
             owed: 0,
             wants_space: false,
             undrained: 0,
-            received: 0,
-            backoff: may_flood.then_some(BATCH_MIN),
+            multi_node: false,
+            detector: may_flood.then(FloodDetector::default),
             due: None,
             timer: None,
         })
@@ -76,7 +72,7 @@ impl Notifier {
         let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
         let ready: EpollFlags = events[..count].iter().map(EpollEvent::events).collect();
         if ready.intersects(EpollFlags::EPOLLRDHUP | EpollFlags::EPOLLHUP | EpollFlags::EPOLLERR) {
-            (self.backoff, self.due) = (None, None);
+            (self.detector, self.due) = (None, None);
             return Liveness::HungUp;
         }
         if ready.contains(EpollFlags::EPOLLOUT) {
@@ -139,15 +135,7 @@ impl Notifier {
         // Polling reports a closed socket.
         let count = recv(self.socket.as_raw_fd(), &mut [0; 2048], MsgFlags::MSG_DONTWAIT).unwrap_or(0);
         self.undrained = 0;
-        let Some(backoff) = &mut self.backoff else { return };
-        self.received += count;
-        if self.due.is_none() && self.received < *backoff {
-            return;
-        }
-        let floods = std::mem::take(&mut self.received) >= BATCH_MIN;
-        if self.due.is_some() {
-            *backoff = if floods { BATCH_MIN } else { (*backoff * 2).min(BACKOFF_MAX) };
-        }
+        let floods = self.detector.as_mut().is_some_and(|detector| detector.floods(count, self.multi_node));
         // Without a timer, every request wakes the daemon.
         self.due = (floods && self.start_timer().is_ok()).then(|| Instant::now() + INTERVAL);
         self.watch(EpollFlags::EPOLLIN, self.due.is_none());

@@ -1,0 +1,56 @@
+//! Tells a flooding client, whose wake-ups are coalesced, from one that awaits each delivery.
+//!
+//! Both look alike while a real-time daemon preempts them at every message. So the daemon probes: it polls for a few
+//! intervals and continues if one of them yields a batch. Failed probes back off exponentially.
+
+/// Requests per interval that make a batch.
+const BATCH: usize = 16;
+/// The same with several nodes, where messages wait for the token anyway.
+const BATCH_MULTI_NODE: usize = 4;
+/// Intervals of a probe.
+const PROBE: u32 = 2;
+/// Intervals without a batch that end a flood. The sender may only have lost its CPU.
+const GRACE: u32 = 16;
+/// Most requests between two probes.
+const BACKOFF_MAX: usize = 4096;
+
+/// The state of one client.
+#[derive(Debug, Default)]
+pub struct FloodDetector {
+    /// Intervals that remain without another batch.
+    intervals: u32,
+    /// Requests since the last probe, and how many start the next.
+    requests: usize,
+    backoff: usize,
+}
+
+impl FloodDetector {
+    /// Takes the number of requests since the last call. True: poll again after one interval.
+    pub fn floods(&mut self, requests: usize, multi_node: bool) -> bool {
+        let batch = if multi_node { BATCH_MULTI_NODE } else { BATCH };
+        if requests >= batch {
+            *self = FloodDetector { intervals: GRACE, ..FloodDetector::default() };
+        } else if self.intervals > 0 {
+            self.intervals -= 1;
+        } else {
+            self.requests += requests;
+            if self.requests >= self.backoff.max(BATCH) {
+                *self = FloodDetector { intervals: PROBE, requests: 0, backoff: BACKOFF_MAX.min(2 * self.requests) };
+            }
+        }
+        self.intervals > 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn single_requests_are_rarely_delayed_and_polling_ends_after_a_flood() {
+        let mut detector = FloodDetector::default();
+        assert!((1..100).contains(&(0..100_000).filter(|_| detector.floods(1, false)).count()));
+        assert!([BATCH, 0, 0, BATCH].into_iter().all(|requests| detector.floods(requests, false)));
+        assert_eq!((1..).find(|_| !detector.floods(0, false)), Some(GRACE));
+    }
+}
