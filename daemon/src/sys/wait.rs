@@ -32,10 +32,8 @@ fn rounded(timeout: Option<Duration>) -> EpollTimeout {
 }
 
 fn fine(epoll: &Epoll, events: &mut [EpollEvent], timeout: Duration) -> nix::Result<usize> {
-    let time = libc::timespec {
-        tv_sec: libc::time_t::try_from(timeout.as_secs()).unwrap_or(libc::time_t::MAX),
-        tv_nsec: timeout.subsec_nanos().into(),
-    };
+    // The kernel's `__kernel_timespec` has two 64-bit fields on every architecture, unlike `libc::timespec`.
+    let time: [i64; 2] = [timeout.as_secs().try_into().unwrap_or(i64::MAX), timeout.subsec_nanos().into()];
     let len = libc::c_int::try_from(events.len()).unwrap_or(libc::c_int::MAX);
     let none: *const libc::sigset_t = std::ptr::null();
     // SAFETY: `EpollEvent` has the layout of `epoll_event`; the kernel writes at most `len` of

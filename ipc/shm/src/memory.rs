@@ -4,7 +4,9 @@
 //! from under the other (SIGBUS); the memfd has no name, so nothing is left behind by a kill.
 
 use std::ffi::CString;
+use std::fs::File;
 use std::io;
+use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::ptr::NonNull;
 
@@ -43,7 +45,9 @@ impl Memory {
     pub fn create(layout: Welcome) -> io::Result<(Memory, OwnedFd)> {
         let name = CString::new("evensong").expect("no NUL in it");
         let fd = memfd_create(&name, MemFdCreateFlag::MFD_CLOEXEC | MemFdCreateFlag::MFD_ALLOW_SEALING)?;
-        nix::unistd::ftruncate(&fd, i64::from(layout.size))?;
+        let file = File::from(fd);
+        file.set_len(layout.size.into())?;
+        let fd = OwnedFd::from(file);
         let seals = SealFlag::F_SEAL_SHRINK | SealFlag::F_SEAL_GROW | SealFlag::F_SEAL_SEAL;
         fcntl(fd.as_raw_fd(), FcntlArg::F_ADD_SEALS(seals))?;
         let memory = Memory::map(fd.as_fd(), layout)?;
@@ -68,9 +72,8 @@ impl Memory {
     /// Maps memory received from the daemon, after checking that it is sealed and large enough.
     pub fn receive(fd: BorrowedFd<'_>, layout: Welcome) -> io::Result<Memory> {
         let seals = SealFlag::from_bits_truncate(fcntl(fd.as_raw_fd(), FcntlArg::F_GET_SEALS)?);
-        let stat = nix::sys::stat::fstat(fd.as_raw_fd())?;
         let least = i64::from(layout.size);
-        if !seals.contains(SealFlag::F_SEAL_SHRINK) || stat.st_size < least || layout.size < CONTROL_SIZE {
+        if !seals.contains(SealFlag::F_SEAL_SHRINK) || file_size(fd)? < least || layout.size < CONTROL_SIZE {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "shared memory is not sealed or too small"));
         }
         Memory::map(fd, layout)
@@ -133,8 +136,8 @@ impl Memory {
     pub fn pointer(&self, area: Area, at: u32, len: u32) -> NonNull<u8> {
         let end = u64::from(at) + u64::from(len);
         assert!(end <= u64::from(area.size), "outside the area");
+        assert!(u64::from(area.offset) + end <= self.size as u64, "outside the mapping");
         let start = area.offset as usize + at as usize;
-        assert!(start + len as usize <= self.size, "outside the mapping");
         // SAFETY: inside the mapping, checked above.
         unsafe { self.base.add(start) }
     }
@@ -159,6 +162,16 @@ impl Memory {
         let mut bytes = [0; RECORD_HEADER as usize];
         self.read(area, at, &mut bytes);
         bytes
+    }
+}
+
+/// Uses `fstat64`: in a 32-bit process, `fstat` fails if the inode number exceeds 32 bits.
+fn file_size(fd: BorrowedFd<'_>) -> io::Result<i64> {
+    let mut stat = MaybeUninit::uninit();
+    // SAFETY: `stat` is writable, and initialized if the call succeeds.
+    unsafe {
+        nix::errno::Errno::result(libc::fstat64(fd.as_raw_fd(), stat.as_mut_ptr()))?;
+        Ok(stat.assume_init().st_size)
     }
 }
 

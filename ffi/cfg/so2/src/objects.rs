@@ -95,4 +95,4 @@ pub struct confdb_callbacks_t {
     pub confdb_change_notify_fn: confdb_change_notify_fn_t,
 }
 
-const _: () = assert!(size_of::<confdb_error_t>() == 4 && size_of::<confdb_callbacks_t>() == 8);
+const _: () = assert!(size_of::<confdb_error_t>() == 4 && size_of::<confdb_callbacks_t>() == size_of::<usize>());

@@ -133,6 +133,6 @@ pub struct OpenaisCfgCallbacksT {
 }
 
 const _: () = {
-    assert!(size_of::<OpenaisCfgStateNotificationT>() == 268 && size_of::<OpenaisCfgCallbacksT>() == 8);
-    assert!(size_of::<OpenaisCfgStateNotificationBufferT>() == 16);
+    assert!(size_of::<OpenaisCfgStateNotificationT>() == 268 && size_of::<OpenaisCfgCallbacksT>() == size_of::<usize>());
+    assert!(size_of::<OpenaisCfgStateNotificationBufferT>() == 2 * size_of::<usize>());
 };

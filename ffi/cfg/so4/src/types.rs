@@ -134,6 +134,6 @@ pub struct corosync_cfg_callbacks_t {
 
 const _: () = {
     assert!(size_of::<corosync_cfg_state_notification_t>() == 268);
-    assert!(size_of::<corosync_cfg_state_notification_buffer_t>() == 16);
-    assert!(size_of::<corosync_cfg_callbacks_t>() == 16);
+    assert!(size_of::<corosync_cfg_state_notification_buffer_t>() == 2 * size_of::<usize>());
+    assert!(size_of::<corosync_cfg_callbacks_t>() == 2 * size_of::<usize>());
 };

@@ -132,5 +132,5 @@ pub struct confdb_callbacks_t {
 unsafe impl CEnum for confdb_value_types_t {}
 const _: () = {
     assert!(size_of::<confdb_value_types_t>() == 4 && size_of::<confdb_change_type_t>() == 4);
-    assert!(size_of::<confdb_reload_type_t>() == 4 && size_of::<confdb_callbacks_t>() == 32);
+    assert!(size_of::<confdb_reload_type_t>() == 4 && size_of::<confdb_callbacks_t>() == 4 * size_of::<usize>());
 };
