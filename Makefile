@@ -3,6 +3,7 @@
 
 PREFIX     ?= /usr/local
 LIBDIR     ?= $(PREFIX)/lib
+LIB32DIR   ?= $(PREFIX)/lib32
 SBINDIR    ?= $(PREFIX)/sbin
 BINDIR     ?= $(PREFIX)/bin
 INCLUDEDIR ?= $(PREFIX)/include
@@ -37,7 +38,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
 .PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
-        stage install uninstall abi compare clean
+        stage lib32 test-lib32 install install-lib32 uninstall abi compare clean
 
 all: stage
 
@@ -64,6 +65,9 @@ help:
 	@echo 'make deps          install missing Debian packages (COROSYNC=1 or ORIGINAL=1: also corosync and pacemaker)'
 	@echo 'make install       install (DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR)'
 	@echo '                   (GENERATIONS=current: without the libraries of openais and corosync 1 and 2)'
+	@echo 'make lib32         build the 32-bit x86 shared libraries into $(STAGE)/usr/lib32'
+	@echo 'make test-lib32    run 32-bit clients against the 64-bit daemon'
+	@echo 'make install-lib32 install what make lib32 built (DESTDIR PREFIX LIB32DIR INCLUDEDIR)'
 	@echo 'make uninstall     remove what install put there (same variables)'
 	@echo 'make clean         remove everything that was built'
 
@@ -76,6 +80,15 @@ need:
 
 stage:
 	@$(CARGO) run -q -p evensong-stage -- stage --generations '$(GENERATIONS)'
+
+lib32:
+	@echo 'int main(void) { return 0; }' | cc -m32 -x c -o /dev/null - || { \
+	    echo 'cc cannot link 32-bit x86 programs: install gcc-multilib (make deps)' >&2; exit 1; }
+	@$(CARGO) run -q -p evensong-stage -- stage-lib32 --generations '$(GENERATIONS)'
+
+# --workspace reuses what make test compiled
+test-lib32: need stage lib32
+	$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS) --test linking -- --ignored
 
 bench: need stage
 	$(CARGO) run -q -p evensong-bench -- $(BENCH_ARGS)
@@ -154,7 +167,7 @@ watchdog: need stage
 	EVENSONG_MACHINE='$(CURDIR)/target/machine' $(CARGO) test -p c-tests --test watchdog -- --ignored
 
 abi: need stage
-	$(CARGO) test -p c-tests --test abi --test headers --test layout
+	$(CARGO) test -p c-tests --test abi --test headers --test layout --test linking
 
 compare: need stage
 	@$(CARGO) run -q -p evensong-stage -- original
@@ -165,6 +178,11 @@ install:
 	@if [ -z "$$SUDO_UID" ] && command -v $(CARGO) >/dev/null; then $(MAKE) --no-print-directory stage; fi
 	@[ -x $(TOOL) ] || { echo 'nothing is built yet: run make first' >&2; exit 1; }
 	@$(TOOL) install --generations '$(GENERATIONS)' $(DIRS)
+
+install-lib32: override LIBDIR = $(LIB32DIR)
+install-lib32:
+	@[ -d $(STAGE)/usr/lib32 ] || { echo 'the 32-bit libraries are not built yet: run make lib32 first' >&2; exit 1; }
+	@$(TOOL) install-lib32 --generations '$(GENERATIONS)' $(DIRS)
 
 uninstall:
 	@[ -x $(TOOL) ] || { echo 'nothing is built here: run make first' >&2; exit 1; }

@@ -70,7 +70,7 @@ want nftables 'nft, for partitions and packet loss in multi-node tests' have_adm
 want dbus-daemon "a bus for the test of corosync-notifyd's D-Bus signals" have dbus-daemon
 want dbus-bin 'dbus-monitor, for the same test' have dbus-monitor
 if [ "$(uname -m 2>/dev/null)" = x86_64 ]; then
-	want gcc-multilib 'statically linked 32-bit test clients' have_multilib
+	want gcc-multilib '32-bit libraries and test clients' have_multilib
 fi
 if [ "$corosync" = yes ]; then
 	need corosync 'the corosync daemon, for comparisons and mixed rings' test -x /usr/sbin/corosync

@@ -37,22 +37,30 @@ const fn generation(number: u32, headers: &'static str, soname: &'static str) ->
 /// They call everything there is; a busy machine needs its time for that.
 const PATIENCE: Duration = Duration::from_secs(120);
 const EVS1: &str = "EVENSONG_EVS1_RELEASE";
+const EVS4: &str = "EVENSONG_EVS4_RELEASE";
 const VOTEQUORUM7: &str = "EVENSONG_VOTEQUORUM7_RELEASE";
 
 /// Every generation of evs.
-pub const EVS: [Generation; 5] = [
+pub const EVS: [Generation; 9] = [
     generation(2005, "openais-2005", "libevs.so.1"),
     Generation { variable: Some((EVS1, "0.74")), ..generation(74, "openais-0.74", "libevs.so.1") },
     Generation { variable: Some((EVS1, "0.78")), ..generation(78, "openais-0.78", "libevs.so.1") },
     generation(80, "openais-0.80", "libevs.so.2"),
     generation(140, "corosync-1.4", "libevs.so.4"),
+    generation(92, "corosync-0.92", "libevs.so.2"),
+    generation(95, "corosync-0.95", "libevs.so.3"),
+    generation(904, "corosync-2009-04", "libevs.so.3"),
+    Generation { variable: Some((EVS4, "0.97")), ..generation(97, "corosync-0.97", "libevs.so.4") },
 ];
 
 /// Every generation of cpg.
-pub const CPG: [Generation; 3] = [
+pub const CPG: [Generation; 6] = [
     generation(78, "openais-0.78", "libcpg.so.1"),
     generation(80, "openais-0.80", "libcpg.so.2"),
     generation(140, "corosync-1.4", "libcpg.so.4"),
+    generation(92, "corosync-0.92", "libcpg.so.2"),
+    generation(95, "corosync-0.95", "libcpg.so.3"),
+    generation(904, "corosync-2009-04", "libcpg.so.3"),
 ];
 
 /// Older generations of cfg.
@@ -118,7 +126,7 @@ impl Generation {
 
     /// What the environment of such a program has to say.
     pub fn environment(&self, client: Program) -> Program {
-        let client = client.env_remove(EVS1).env_remove(VOTEQUORUM7).timeout(PATIENCE);
+        let client = client.env_remove(EVS1).env_remove(EVS4).env_remove(VOTEQUORUM7).timeout(PATIENCE);
         match self.variable {
             Some((name, value)) => client.env(name, value),
             None => client,

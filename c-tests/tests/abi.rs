@@ -34,17 +34,21 @@ fn libraries() -> Vec<Library> {
     libraries.collect()
 }
 
-/// Function to version node (empty: none), from the `.versions` file.
-fn listed(library: &Library) -> BTreeMap<String, String> {
+/// The versions of each function (empty: unversioned). All but the default version begin with `@`.
+type Exports = BTreeMap<String, BTreeSet<String>>;
+
+/// The exports that the `.versions` file lists.
+fn listed(library: &Library) -> Exports {
     let (stem, _) = library.soname.split_once(".so.").expect("a soname");
     let path = library.folder.join(format!("{stem}.versions"));
     let text = fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
-    let (mut node, mut functions) = (String::new(), BTreeMap::new());
+    let (mut node, mut functions) = (String::new(), Exports::new());
     for line in text.lines().map(|line| line.split('#').next().unwrap_or_default().trim()) {
         if let Some(name) = line.strip_suffix('{') {
             node = name.trim().to_owned();
         } else if let Some(name) = line.strip_suffix(';').filter(|name| !name.starts_with('}')) {
-            functions.insert(name.to_owned(), node.clone());
+            let versions = functions.entry(name.to_owned()).or_default();
+            versions.insert(if versions.is_empty() { node.clone() } else { format!("@{node}") });
         }
     }
     functions
@@ -55,8 +59,7 @@ fn listed(library: &Library) -> BTreeMap<String, String> {
 struct Shared {
     soname: String,
     needed: BTreeSet<String>,
-    /// name to version; a default version has no mark, another begins with `@`
-    exported: BTreeMap<String, String>,
+    exported: Exports,
 }
 
 fn read(path: &Path) -> Shared {
@@ -80,7 +83,7 @@ fn read(path: &Path) -> Shared {
                 version = format!("{mark}{}", text(found.name()));
             }
         }
-        shared.exported.insert(name, version);
+        shared.exported.entry(name).or_default().insert(version);
     }
     let (entries, strings) = sections.dynamic(endian, &*data).expect("readable").expect("a dynamic section");
     let strings = sections.strings(endian, &*data, strings).expect("strings");
@@ -146,7 +149,10 @@ fn each_library_has_all_that_any_release_had() {
         for (function, node) in wanted {
             let own = exported.get(*function);
             // A default version serves programs that know none, too.
-            let serves = own.is_some_and(|own| own == node || (*node == "-" && !own.starts_with('@')));
+            let serves = own
+                .into_iter()
+                .flatten()
+                .any(|own| own.trim_start_matches('@') == *node || (*node == "-" && !own.starts_with('@')));
             assert!(serves, "{}: {function} of {node} is {own:?}", library.soname);
         }
     }
@@ -171,14 +177,15 @@ fn each_library_has_all_that_the_system_s_has() {
             .find(|path| path.exists());
         let Some(original) = original else { continue };
         let (theirs, ours) = (read(&original), read(&stage::lib().join(&library.full_name)));
-        for (function, version) in &theirs.exported {
+        for (function, version) in theirs.exported.iter().flat_map(|(name, all)| all.iter().map(move |one| (name, one)))
+        {
             // Nodes are absolute symbols of their own; what libqb's macros leave is no interface.
             if function == version || function.starts_with("qb_") || function.contains("__") {
                 continue;
             }
             // A version where the original has none serves programs of both kinds.
             let own = ours.exported.get(function);
-            let serves = own.is_some_and(|own| version.is_empty() || own == version);
+            let serves = own.is_some_and(|own| version.is_empty() || own.contains(version));
             assert!(serves, "{}: {function} is {own:?}, not {version:?}", library.soname);
             uncompared.retain(|soname| *soname != library.soname);
         }
@@ -196,7 +203,7 @@ fn archives_hold_each_function_and_no_version() {
         let output = Command::new("nm").args(["-g", "--defined-only"]).arg(&path).output().expect("nm runs");
         let listing = text(&output.stdout);
         let defined: BTreeSet<&str> = listing.lines().filter_map(|line| line.split(" T ").nth(1)).collect();
-        for function in listed(&library).keys() {
+        for function in listed(&library).keys().filter(|name| !name.ends_with("_compat")) {
             assert!(defined.contains(function.as_str()), "{archive}: {function} is missing");
         }
         assert!(!defined.iter().any(|name| name.contains('@')), "{archive}: versions in it");

@@ -164,6 +164,9 @@ fn plugins(service: &str, generations: &[Generation], ways: &[&[&str]]) {
     let expected: String =
         generations.iter().map(|one| format!("OK OK OK, 1 messages, 7 bytes, by {}\n", one.soname)).collect();
     for visible in ways {
+        // A global .so.2 has the version name of .so.4 too: it receives those calls and forwards them.
+        let forwards = !visible.is_empty() && expected.contains(".so.2");
+        let expected = if forwards { expected.replace(".so.4", ".so.2") } else { expected.clone() };
         let done = daemon.client(&program).args(*visible).args(&built).run();
         assert_eq!(done.expect_success().stdout, expected.repeat(2), "{visible:?}");
     }

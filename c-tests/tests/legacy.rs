@@ -149,3 +149,28 @@ fn a_release_that_never_was_is_refused() {
     let done = daemon.client(&built).env("EVENSONG_EVS1_RELEASE", "0.99").run();
     assert_eq!((done.code(), done.stdout.as_str()), (Some(1), "initialize: NOT_SUPPORTED\n"));
 }
+
+#[test]
+fn an_invalid_release_is_refused_by_so2_and_so4() {
+    let daemon = Daemon::start();
+    for (program, generation, variable) in [
+        ("legacy/evs_stream.c", EVS[3], "EVENSONG_EVS2_RELEASE"),
+        ("legacy/evs_stream.c", EVS[4], "EVENSONG_EVS4_RELEASE"),
+        ("legacy/cpg_stream.c", CPG[1], "EVENSONG_CPG2_RELEASE"),
+    ] {
+        let done = daemon.client(&generation.compile(program, Knows::Header)).env(variable, "0.95").run();
+        assert_eq!((done.code(), done.stdout.as_str()), (Some(1), "initialize: NOT_SUPPORTED\n"), "{variable}");
+    }
+}
+
+#[test]
+fn case_d4_corosync_0_93_numbers_dispatch_flags_from_1() {
+    for (service, so2, variable) in [("evs", EVS[3], "EVENSONG_EVS2_RELEASE"), ("cpg", CPG[1], "EVENSONG_CPG2_RELEASE")]
+    {
+        let generation = Generation { number: 93, variable: Some((variable, "0.93")), ..so2 };
+        let program = generation.compile(&format!("legacy/{service}.c"), Knows::Facts);
+        let daemon = Daemon::start();
+        let done = generation.environment(daemon.client(&program)).run();
+        expected::ours(&format!("legacy_{service}_92"), Kind::Ours, &done);
+    }
+}

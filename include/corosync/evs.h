@@ -12,6 +12,11 @@
 #ifndef EVENSONG_EVS_H
 #define EVENSONG_EVS_H
 
+/* Lets the legacy library directories reject this header at link time. It adds no code or dependency. */
+#if defined(__GNUC__) && defined(__ELF__)
+__asm__(".weak evensong_current_evs_h; .hidden evensong_current_evs_h; .set evensong_current_evs_h, 1");
+#endif
+
 #include <stddef.h>
 #include <inttypes.h>
 #include <netinet/in.h>
@@ -135,6 +140,8 @@ extern "C" {
 
 /**
  * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+ *
+ * Returns `CS_ERR_NOT_SUPPORTED` if `EVENSONG_EVS4_RELEASE` is invalid.
  */
 cs_error_t evs_initialize(evs_handle_t *handle, struct evs_callbacks_t *callbacks);
 

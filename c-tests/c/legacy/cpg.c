@@ -187,7 +187,7 @@ static void sending(void)
 	pump(handle, &messages, 9);
 	SAY("a null part", edge_mcast_joined(handle, AGREED, &hole, 1));
 	SAY("null parts", edge_mcast_joined(handle, AGREED, NULL, 1));
-#if GENERATION != 140
+#if !HAS_SIZE_T
 	/* later it is unsigned, and so many parts must be there */
 	SAY("-1 parts", edge_mcast_joined(handle, AGREED, parts, -1));
 #endif
@@ -301,7 +301,9 @@ static void models(void)
 	SAY("an unknown model", edge_model_initialize(&handle, 2, 0, NULL));
 	SAY("without a place for the handle", edge_model_initialize(NULL, 1, 0, NULL));
 }
+#endif
 
+#if HAS_ZERO_COPY
 static void buffers(void)
 {
 	uint64_t handle = joined_to("z");
@@ -319,7 +321,9 @@ static void buffers(void)
 	SAY("without a place", edge_zcb_alloc(handle, 100, NULL));
 	SAY("finalize", edge_finalize(handle));
 }
+#endif
 
+#if GENERATION == 140
 static void iterations(void)
 {
 	uint64_t handle = joined_to("walk"), iteration = 0;
@@ -396,6 +400,8 @@ int main(void)
 	models();
 	buffers();
 	iterations();
+#elif HAS_ZERO_COPY
+	buffers();
 #endif
 	bad_handles("handle 0", 0);
 	bad_handles("a handle that nobody gave", 0x1234567800000000u);

@@ -11,6 +11,8 @@
 #include <string.h>
 #include <sys/uio.h>
 
+#include "generation.h"
+
 #define MEMBERS 128
 #define NAME 128
 

@@ -11,11 +11,28 @@
  */
 #include "placed.h"
 
-#if GENERATION == 140
+#if GENERATION == 92 || GENERATION == 93
+#define VERSIONED(name) __asm__(".symver " #name ", " #name "@COROSYNC_CPG_1.0")
+VERSIONED(cpg_initialize);
+VERSIONED(cpg_finalize);
+VERSIONED(cpg_fd_get);
+VERSIONED(cpg_dispatch);
+VERSIONED(cpg_join);
+VERSIONED(cpg_leave);
+VERSIONED(cpg_mcast_joined);
+VERSIONED(cpg_membership_get);
+VERSIONED(cpg_context_get);
+VERSIONED(cpg_context_set);
+#endif
+
+#if HAS_COROTYPES
 enum { ONE = 1, ALL = 2, BLOCKING = 3 };
-#define LENGTH(n) ((long)(n))
 #else
 enum { ONE = 0, ALL = 1, BLOCKING = 2 };
+#endif
+#if HAS_SIZE_T
+#define LENGTH(n) ((long)(n))
+#else
 #define LENGTH(n) ((int32_t)(n))
 #endif
 enum { UNORDERED = 0, FIFO = 1, AGREED = 2, SAFE = 3 };
@@ -42,7 +59,7 @@ static inline const char *error_name(int error)
 		[11] = "ACCESS",
 		[12] = "NOT_EXIST",
 		[14] = "EXIST",
-#if GENERATION == 140
+#if HAS_COROTYPES
 		[13] = "NAME_TOO_LONG",
 		[19] = "NOT_SUPPORTED",
 		[26] = "TOO_BIG",
@@ -156,9 +173,6 @@ static inline int edge_flow_control_state_get(uint64_t handle, int *state)
 
 #if GENERATION == 140
 extern unsigned long cpg_model_initialize(void *handle, unsigned long model, void *data, void *context);
-extern unsigned long cpg_zcb_alloc(unsigned long handle, unsigned long size, void *buffer);
-extern unsigned long cpg_zcb_free(unsigned long handle, void *buffer);
-extern unsigned long cpg_zcb_mcast_joined(unsigned long handle, unsigned long guarantee, void *msg, unsigned long len);
 extern unsigned long cpg_iteration_initialize(unsigned long handle, unsigned long type, void *group, void *iteration);
 extern unsigned long cpg_iteration_next(unsigned long iteration, void *item);
 extern unsigned long cpg_iteration_finalize(unsigned long iteration);
@@ -177,6 +191,12 @@ static inline int edge_model_initialize(uint64_t *handle, int model, unsigned in
 
 	ANSWERED(cpg_model_initialize(out, poisoned(model), in, context), handle, 8);
 }
+#endif
+
+#if HAS_ZERO_COPY
+extern unsigned long cpg_zcb_alloc(unsigned long handle, unsigned long size, void *buffer);
+extern unsigned long cpg_zcb_free(unsigned long handle, void *buffer);
+extern unsigned long cpg_zcb_mcast_joined(unsigned long handle, unsigned long guarantee, void *msg, unsigned long len);
 
 static inline int edge_zcb_alloc(uint64_t handle, size_t size, void **buffer)
 {
@@ -192,7 +212,9 @@ static inline int edge_zcb_mcast_joined(uint64_t handle, int guarantee, void *ms
 {
 	return (int)cpg_zcb_mcast_joined(handle, poisoned(guarantee), msg, len);
 }
+#endif
 
+#if GENERATION == 140
 static inline int edge_iteration_initialize(uint64_t handle, int type, struct name *group, uint64_t *iteration)
 {
 	void *in = group ? placed(group, 132) : NULL;

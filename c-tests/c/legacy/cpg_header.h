@@ -1,16 +1,26 @@
 /* The interface as a generation's own header has it. */
 #include <assert.h>
 #include <stddef.h>
-#if GENERATION == 140
+#if HAS_SIZE_T
 #include <corosync/cpg.h>
 typedef size_t count_t;
 #define CONST const
+#elif GENERATION == 92 || GENERATION == 95
+#include <corosync/cpg.h>
+typedef int count_t;
+#define CONST
 #else
 /* as programs of the time did */
 #include <openais/saAis.h>
 #include <openais/cpg.h>
 typedef int count_t;
 #define CONST
+#endif
+
+#if GENERATION == 904
+typedef const void message_t;
+#else
+typedef void message_t;
 #endif
 
 /* the program's own structures are laid over those of the header */
@@ -57,7 +67,7 @@ static inline const char *error_name(int error)
 		return "SECURITY";
 	case CPG_ERR_TOO_MANY_GROUPS:
 		return "TOO_MANY_GROUPS";
-#if GENERATION == 140
+#if HAS_COROTYPES
 	case CS_ERR_NAME_TOO_LONG:
 		return "NAME_TOO_LONG";
 	case CS_ERR_TOO_BIG:
@@ -70,7 +80,7 @@ static inline const char *error_name(int error)
 	}
 }
 
-static inline void deliver(cpg_handle_t handle, CONST struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
+static inline void deliver(cpg_handle_t handle, CONST struct cpg_name *group, uint32_t node, uint32_t pid, message_t *msg,
 		    count_t len)
 {
 	on_message(handle, (const struct name *)group, node, pid, msg, (long)len);
@@ -86,7 +96,7 @@ static inline void confchg(cpg_handle_t handle, CONST struct cpg_name *group, CO
 
 static inline int edge_initialize(uint64_t *handle, enum callbacks which)
 {
-	static cpg_callbacks_t both = {deliver, confchg}, none;
+	static cpg_callbacks_t both = {.cpg_deliver_fn = deliver, .cpg_confchg_fn = confchg}, none;
 
 	return (int)cpg_initialize(handle, which == BOTH ? &both : which == NO_FUNCTIONS ? &none : NULL);
 }
@@ -167,7 +177,9 @@ static inline int edge_model_initialize(uint64_t *handle, int model, unsigned in
 	data.flags = flags;
 	return (int)cpg_model_initialize(handle, model, (cpg_model_data_t *)&data, context);
 }
+#endif
 
+#if HAS_ZERO_COPY
 static inline int edge_zcb_alloc(uint64_t handle, size_t size, void **buffer)
 {
 	return (int)cpg_zcb_alloc(handle, size, buffer);
@@ -182,7 +194,9 @@ static inline int edge_zcb_mcast_joined(uint64_t handle, int guarantee, void *ms
 {
 	return (int)cpg_zcb_mcast_joined(handle, guarantee, msg, len);
 }
+#endif
 
+#if GENERATION == 140
 static inline int edge_iteration_initialize(uint64_t handle, int type, struct name *group, uint64_t *iteration)
 {
 	return (int)cpg_iteration_initialize(handle, type, (struct cpg_name *)group, iteration);

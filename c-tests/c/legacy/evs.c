@@ -156,7 +156,7 @@ static void sending(void)
 	pump(handle, &messages, 9);
 	SAY("a null part", edge_mcast_joined(handle, AGREED, &hole, 1));
 	SAY("null parts", edge_mcast_joined(handle, AGREED, NULL, 1));
-#if GENERATION != 140
+#if !HAS_SIZE_T
 	/* later it is unsigned, and so many parts must be there */
 	SAY("-1 parts", edge_mcast_joined(handle, AGREED, parts, -1));
 #endif
@@ -177,7 +177,7 @@ static void sending(void)
 	SAY("to a null group", edge_mcast_groups(handle, AGREED, NULL, 1, letters, 1));
 	SAY("to -1", edge_mcast_groups(handle, AGREED, groups, -1, letters, 1));
 	SAY("null parts", edge_mcast_groups(handle, AGREED, groups, 1, NULL, 1));
-#if GENERATION != 140
+#if !HAS_SIZE_T
 	SAY("-1 parts", edge_mcast_groups(handle, AGREED, groups, 1, letters, -1));
 #endif
 	SAY("too many bytes", edge_mcast_groups(handle, AGREED, groups, 1, &much, 1));

@@ -12,6 +12,8 @@
 #include <string.h>
 #include <sys/uio.h>
 
+#include "generation.h"
+
 #define NODES 8
 #define TEXT 64
 #define GROUP 32

@@ -5,19 +5,37 @@
  * |---|---|---|---|---|---|
  * | 2005 (June 2005 to 0.69, 0.70.1) | 4 bytes, network order | node, msg, int len | int | int * | 0 1 2 |
  * | 74 (0.70, 0.71 to 0.74) | 24 bytes: id 0, family 4, address 6 | pointer to it, msg, int len | int | int * | 0 1 2 |
- * | 78, 80 (0.75 to 0.80.6) | 4 bytes, id | id, msg, int len | int | unsigned * | 0 1 2 |
+ * | 78, 80, 92 (0.75 to 0.92) | 4 bytes, id | id, msg, int len | int | unsigned * | 0 1 2 |
+ * | 93, 95 (corosync 0.93 to 0.95) | 4 bytes, id | id, msg, int len | int | unsigned * | 1 2 3 |
+ * | 904, 97 (8 April 2009 to 0.99) | 4 bytes, id | id, msg, size_t len | size_t | size_t * | 1 2 3 |
  * | 140 (corosync 1.0 to 1.4.10) | 4 bytes, id | handle, id, msg, size_t len | size_t | size_t * | 1 2 3 |
  *
  * The callbacks are 16 bytes: message 0, configuration 8. A group is 32 bytes. A result is an int.
  */
 #include "placed.h"
 
-#if GENERATION == 140
+#if GENERATION == 92 || GENERATION == 93
+#define VERSIONED(name) __asm__(".symver " #name ", " #name "@COROSYNC_EVS_2.0")
+VERSIONED(evs_initialize);
+VERSIONED(evs_finalize);
+VERSIONED(evs_fd_get);
+VERSIONED(evs_dispatch);
+VERSIONED(evs_join);
+VERSIONED(evs_leave);
+VERSIONED(evs_mcast_joined);
+VERSIONED(evs_membership_get);
+VERSIONED(evs_mcast_groups);
+#endif
+
+#if HAS_COROTYPES
 enum { ONE = 1, ALL = 2, BLOCKING = 3 };
+#else
+enum { ONE = 0, ALL = 1, BLOCKING = 2 };
+#endif
+#if HAS_SIZE_T
 #define COUNT_SIZE 8
 #define COUNT(n) ((unsigned long)(n))
 #else
-enum { ONE = 0, ALL = 1, BLOCKING = 2 };
 #define COUNT_SIZE 4
 #define COUNT(n) poisoned(n)
 #endif
@@ -53,7 +71,7 @@ static inline const char *error_name(int error)
 		[11] = "ACCESS",
 		[12] = "NOT_EXIST",
 		[14] = "EXIST",
-#if GENERATION == 140
+#if HAS_COROTYPES
 		[19] = "NOT_SUPPORTED",
 		[100] = "SECURITY",
 #else
@@ -117,7 +135,7 @@ static inline void deliver(unsigned long node, void *msg, unsigned long len)
 	char text[TEXT];
 
 	text_of(text, GENERATION == 74 ? (const unsigned char *)node : (const unsigned char *)&node);
-	on_message(text, msg, (int32_t)len);
+	on_message(text, msg, HAS_SIZE_T ? (long)len : (int32_t)len);
 }
 
 static inline void confchg(void *members, unsigned long members_count, void *left, unsigned long left_count, void *joined,

@@ -3,7 +3,7 @@
 /* as programs of the time did */
 #include "ais_types.h"
 #include "evs.h"
-#elif GENERATION == 140
+#elif HAS_COROTYPES || GENERATION == 92
 #include <corosync/evs.h>
 #else
 #include <openais/saAis.h>
@@ -18,9 +18,9 @@ typedef struct evs_address node_t;
 typedef unsigned int node_t;
 #endif
 
-#if GENERATION == 140
+#if HAS_SIZE_T
 typedef size_t count_t, room_t;
-#elif GENERATION >= 78 && GENERATION <= 80
+#elif GENERATION >= 78 && GENERATION <= 95
 typedef int count_t;
 typedef unsigned int room_t;
 #else
@@ -114,6 +114,8 @@ static inline void confchg(hdb_handle_t handle, const unsigned int *members, siz
 static inline void deliver(struct evs_address *source, void *msg, int len)
 #elif GENERATION == 2005
 static inline void deliver(struct in_addr node, void *msg, int len)
+#elif HAS_SIZE_T
+static inline void deliver(unsigned int node, const void *msg, size_t len)
 #else
 static inline void deliver(unsigned int node, void *msg, int len)
 #endif
@@ -128,7 +130,8 @@ static inline void deliver(unsigned int node, void *msg, int len)
 	on_message(text, msg, len);
 }
 
-static inline void confchg(node_t *members, int members_count, node_t *left, int left_count, node_t *joined, int joined_count)
+static inline void confchg(node_t *members, count_t members_count, node_t *left, count_t left_count, node_t *joined,
+			   count_t joined_count)
 {
 	struct nodes lists[3] = {list_of(members, members_count), list_of(left, left_count),
 				 list_of(joined, joined_count)};

@@ -34,7 +34,7 @@ static void on_quorum(uint64_t handle, uint64_t context, uint32_t quorate, const
 {
 	(void)handle;
 	told++;
-	printf("  context %lx, quorate %u", (unsigned long)context, quorate);
+	printf("  context %llx, quorate %u", (unsigned long long)context, quorate);
 	show_ring(ring);
 #if GENERATION == 236
 	last_ring = *ring;
@@ -49,7 +49,7 @@ static void on_expected(uint64_t handle, uint64_t context, uint32_t votes)
 {
 	(void)handle;
 	told++;
-	printf("  context %lx, %u votes expected\n", (unsigned long)context, votes);
+	printf("  context %llx, %u votes expected\n", (unsigned long long)context, votes);
 }
 
 #if GENERATION == 241
@@ -57,7 +57,7 @@ static void on_members(uint64_t handle, uint64_t context, const struct ring *rin
 		       const uint32_t *members)
 {
 	(void)handle;
-	printf("  context %lx", (unsigned long)context);
+	printf("  context %llx", (unsigned long long)context);
 	show_ring(ring);
 	last_ring = *ring;
 	printf(", members [");

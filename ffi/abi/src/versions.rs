@@ -4,6 +4,10 @@
 //! COROSYNC_X_1.0 { x_initialize; x_finalize; };
 //! COROSYNC_X_1.1 { x_model_initialize; } COROSYNC_X_1.0;
 //! ```
+//!
+//! A function in two nodes has both versions. The first is its default; `NAME_compat` implements the second.
+
+use std::collections::BTreeSet;
 
 /// One version node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,11 +51,17 @@ impl Versions {
     /// The directives that put the versions on the symbols. `remove` takes the bare name away,
     /// or the library would export both.
     pub fn symver(&self) -> String {
+        let mut seen = BTreeSet::new();
         let mut out = String::new();
         for node in self.0.iter().filter(|node| !node.name.is_empty()) {
             for function in &node.functions {
-                let version = &node.name;
-                out += &format!("core::arch::global_asm!(\".symver {function}, {function}@@{version}, remove\");\n");
+                let name = &node.name;
+                let operands = if seen.insert(function) {
+                    format!("{function}, {function}@@{name}, remove")
+                } else {
+                    format!("{function}_compat, {function}@{name}")
+                };
+                out += &format!("core::arch::global_asm!(\".symver {operands}\");\n");
             }
         }
         out

@@ -35,7 +35,8 @@ fn each_library_has_a_template_that_lists_what_the_archive_needs() {
     let table = std::fs::read_to_string(root().join("ffi/abi/libraries.tsv")).expect("the table");
     for row in table.lines().filter(|row| !row.starts_with('#')) {
         let Some(stem) = row.split('\t').nth(5).expect("six columns").strip_suffix(".a") else { continue };
-        let path = root().join("pkgconfig").join(format!("{stem}.pc"));
+        let name = if row.ends_with("\told") { "legacy/library.pc.in".to_owned() } else { format!("{stem}.pc") };
+        let path = root().join("pkgconfig").join(name);
         let template = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{stem}.pc: {error}"));
         let private = template.lines().find_map(|line| line.strip_prefix("Libs.private:"));
         assert_eq!(private.map(str::trim), Some(needed.as_str()), "{stem}.pc");

@@ -6,11 +6,15 @@
 pub mod arguments;
 pub mod control;
 pub mod dispatch;
+mod forward;
 mod guard;
 mod handles;
+mod numbering;
 mod sys;
 mod turns;
 
+pub use forward::Successor;
 pub use guard::{guard, guard_quick};
 pub use handles::Handles;
+pub use numbering::DispatchNumbering;
 pub use turns::Turns;

@@ -17,6 +17,20 @@ use std::mem::MaybeUninit;
 
 pub use corotypes::{cs_dispatch_flags_t, cs_error_t};
 
+/// Exports an `*_initialize` function under a second name that identifies its ABI. Legacy headers redirect calls to
+/// that name, so linking them with a library of another generation fails. `$form` is an extra argument for
+/// libraries that serve several ABIs.
+#[macro_export]
+macro_rules! abi_alias {
+    ($alias:ident = $initialize:ident $(, $form:path)?) => {
+        #[no_mangle]
+        unsafe extern "C" fn $alias(handle: *mut u64, callbacks: *mut std::ffi::c_void) -> u32 {
+            // SAFETY: the header declares the alias with the function's prototype.
+            unsafe { $initialize(handle, callbacks.cast() $(, $form)?) as u32 }
+        }
+    };
+}
+
 /// An enum of C as wide as an `int`.
 ///
 /// # Safety

@@ -12,6 +12,9 @@
 #ifndef EVENSONG_OPENAIS_EVS_H
 #define EVENSONG_OPENAIS_EVS_H
 
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname evs_initialize evs_initialize_so1
+
 #include <sys/types.h>
 #include <stdint.h>
 #include <netinet/in.h>

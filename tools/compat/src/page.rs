@@ -33,10 +33,20 @@ are exported so that programs load, and do not count as implemented.
 const ABSENT: &str = "
 Not provided: the SA Forum service libraries (`libais`, `libSa*`), the daemon's internal libraries (`libcoroipcs`,
 `liblogsys`, `libtotem`, `libtotem_pg`), and `libOpenaisCfg.so.1`, the predecessor of `libcfg.so.2`.
+Keep corosync's `libtotem_pg.so.4` to run evsverify and cpgverify of 1.4, which take only SHA-1 from it.
+
+Of the development releases, only libevs and libcpg are served; some need a [variable](LEGACY.md). Not served:
+
+| soname | libraries |
+|---|---|
+| `.so.2` | confdb, quorum, votequorum, pload, coroipc, coroutil, aisutil; cfg of openais 0.83 to corosync 0.94 |
+| `.so.3` | cfg, confdb, quorum, votequorum, pload, coroipcc |
+| `.so.5` | cfg |
 
 The libraries have also been tested with upstream's test programs and commands, each built from its release's sources
 and linked against that release's libraries: openais of June 2005, 0.69, 0.70, 0.78, 0.80 and 0.80.6, and corosync
-1.0.0, 1.4.10, 2.0.0, 2.1.0, 2.3.3, 2.3.5 and 2.4.0.
+1.0.0, 1.4.10, 2.0.0, 2.1.0, 2.3.3, 2.3.5 and 2.4.0. So has evsbench of corosync 0.92, April 2009 (also 32-bit), 0.97
+and 1.2.7.
 ";
 
 /// The whole page.

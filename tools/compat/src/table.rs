@@ -34,12 +34,15 @@ pub type Families = BTreeMap<String, BTreeMap<u32, Library>>;
 /// Reads everything.
 pub fn read(root: &Path) -> Result<Families, String> {
     let mut families = Families::new();
+    let mut releases = BTreeMap::<String, Vec<String>>::new();
     for columns in rows(&root.join("ffi/abi/originals.tsv"))? {
         let [soname, function, _, first, last] = &columns[..] else {
             return Err(format!("originals.tsv: five columns expected: {}", columns.join(" ")));
         };
         let library = of(&mut families, soname)?;
-        widen(&mut library.releases, first, last);
+        let releases = releases.entry(soname.clone()).or_default();
+        releases.extend([first.clone(), last.clone()]);
+        library.releases = span(releases);
         library.functions.insert(function.clone(), State::Missing);
     }
     for columns in rows(&root.join("ffi/abi/libraries.tsv"))? {
@@ -58,7 +61,8 @@ pub fn read(root: &Path) -> Result<Families, String> {
 
 /// The functions of a `.versions` list with what is said of them.
 fn served(text: &str) -> impl Iterator<Item = (String, State)> + '_ {
-    text.lines().filter_map(|line| {
+    // Our own node comes last, and holds only aliases.
+    text.lines().take_while(|line| !line.starts_with("EVENSONG_")).filter_map(|line| {
         let (name, note) = line.split_once(';')?;
         let name = name.trim();
         let is_name = !name.is_empty() && name.bytes().all(|byte| byte == b'_' || byte.is_ascii_alphanumeric());
@@ -84,12 +88,12 @@ fn of<'a>(families: &'a mut Families, soname: &str) -> Result<&'a mut Library, S
     Ok(families.entry(family.to_owned()).or_default().entry(number).or_default())
 }
 
-/// The rows of a library come in any order; the first that names both ends of its life wins, since
-/// some function is there from the first release to the last.
-fn widen(releases: &mut String, first: &str, last: &str) {
-    let span = if first == last { first.to_owned() } else { format!("{first} to {}", last_part(first, last)) };
-    if releases.is_empty() || key(first) < key(releases) {
-        *releases = span;
+/// The range from the earliest to the latest of some releases.
+fn span(releases: &[String]) -> String {
+    let by_age = |release: &&String| key(release);
+    match (releases.iter().min_by_key(by_age), releases.iter().max_by_key(by_age)) {
+        (Some(first), Some(last)) if first != last => format!("{first} to {}", last_part(first, last)),
+        (first, _) => first.cloned().unwrap_or_default(),
     }
 }
 
@@ -123,10 +127,8 @@ mod tests {
 
     #[test]
     fn the_whole_life_of_a_library_is_told() {
-        let mut releases = String::new();
-        widen(&mut releases, "openais 0.80.2", "openais 0.80.6");
-        widen(&mut releases, "openais 0.79", "openais 0.80.6");
-        widen(&mut releases, "openais 0.80.3", "openais 0.80.6");
-        assert_eq!(releases, "openais 0.79 to 0.80.6");
+        let releases = ["openais 0.80.2", "openais 0.79", "openais 0.80.6", "corosync 0.94"].map(str::to_owned);
+        assert_eq!(span(&releases[..3]), "openais 0.79 to 0.80.6");
+        assert_eq!(span(&releases), "openais 0.79 to corosync 0.94");
     }
 }

@@ -80,6 +80,8 @@ const EVS_OPENAIS: &str = "ffi/evs/shared/src/openais/types.rs";
 /// The callbacks with node ids, and the structure that came before them.
 const EVS_NODE_ID: &str = "ffi/evs/shared/src/openais/callbacks.rs";
 const EVS_ADDRESS: &str = "ffi/evs/shared/src/openais/address.rs";
+const EVS2: &[&str] = &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs/so2/src/lib.rs"];
+const EVS_EARLY: &[&str] = &[EVS_COMMON, EVS_ADDRESS, "ffi/evs/shared/src/early.rs", "ffi/evs/so3/src/lib.rs"];
 const CPG1: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/shared/src/openais.rs", "ffi/cpg/so1/src/lib.rs"];
 const CPG2: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/shared/src/openais.rs", "ffi/cpg/so2/src/lib.rs"];
 
@@ -157,11 +159,7 @@ const HEADERS: &[Header] = &[
     header("legacy/corosync-2.3.6/corosync/cfg.h", "ffi/cfg/so6/cbindgen.toml", CFG6),
     header("legacy/corosync-2.3.6/corosync/votequorum.h", "ffi/votequorum/so7/cbindgen.toml", VOTEQUORUM7_EARLY),
     header("legacy/corosync-2.4/corosync/cfg.h", "ffi/cfg/so6/cbindgen.toml", CFG6),
-    header(
-        "legacy/openais-0.80/openais/evs.h",
-        "ffi/evs/so2/cbindgen.toml",
-        &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs/so2/src/lib.rs"],
-    ),
+    header("legacy/openais-0.80/openais/evs.h", "ffi/evs/so2/cbindgen.toml", EVS2),
     header("legacy/openais-0.80/openais/cpg.h", "ffi/cpg/so2/cbindgen.toml", CPG2),
     header("legacy/openais-0.80/openais/saAis.h", SAAIS_CONFIG, SAAIS),
     header("legacy/openais-0.78/openais/saAis.h", SAAIS_CONFIG, SAAIS),
@@ -194,6 +192,41 @@ const HEADERS: &[Header] = &[
         "ffi/evs/so1/cbindgen-2005.toml",
         &[EVS_COMMON, EVS_OPENAIS, "ffi/evs/so1/src/ipv4.rs", "ffi/evs/so1/src/lib.rs"],
     ),
+    header("legacy/corosync-0.92/corosync/saAis.h", SAAIS_CONFIG, SAAIS),
+    header("legacy/corosync-0.92/corosync/evs.h", "ffi/evs/so2/cbindgen.toml", EVS2),
+    header("legacy/corosync-0.92/corosync/cpg.h", "ffi/cpg/so2/cbindgen-0.92.toml", CPG2),
+    header(
+        "legacy/corosync-0.95/corosync/corotypes.h",
+        "ffi/types/cbindgen-corotypes-1.4.toml",
+        &["ffi/types/src/corotypes.rs"],
+    ),
+    header(
+        "legacy/corosync-2009-04/corosync/corotypes.h",
+        "ffi/types/cbindgen-corotypes-1.4.toml",
+        &["ffi/types/src/corotypes.rs"],
+    ),
+    header(
+        "legacy/corosync-0.97/corosync/corotypes.h",
+        "ffi/types/cbindgen-corotypes-1.4.toml",
+        &["ffi/types/src/corotypes.rs"],
+    ),
+    header(
+        "legacy/corosync-0.95/corosync/evs.h",
+        "ffi/evs/so3/cbindgen-0.95.toml",
+        &[EVS_COMMON, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs/so3/src/lib.rs"],
+    ),
+    header(
+        "legacy/corosync-0.95/corosync/cpg.h",
+        "ffi/cpg/so3/cbindgen-0.95.toml",
+        &["ffi/cpg/shared/src/types.rs", "ffi/cpg/shared/src/openais.rs", "ffi/cpg/so3/src/lib.rs"],
+    ),
+    header(
+        "legacy/corosync-2009-04/corosync/cpg.h",
+        "ffi/cpg/so3/cbindgen-2009-04.toml",
+        &["ffi/cpg/shared/src/types.rs", "ffi/cpg/so3/src/callbacks.rs", "ffi/cpg/so3/src/lib.rs"],
+    ),
+    header("legacy/corosync-2009-04/corosync/evs.h", "ffi/evs/so3/cbindgen-2009-04.toml", EVS_EARLY),
+    header("legacy/corosync-0.97/corosync/evs.h", "ffi/evs/so3/cbindgen-2009-04.toml", EVS_EARLY),
 ];
 
 fn main() -> ExitCode {

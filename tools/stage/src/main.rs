@@ -5,11 +5,14 @@
 //! nor a build directory of root's. What goes where is one list, made in `plan`.
 
 mod build;
+mod lib32;
+mod packages;
 mod plan;
 mod put;
 
 use clap::builder::{OsStringValueParser, PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
+use plan::Origin;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -32,6 +35,10 @@ enum Command {
     Stage,
     /// Install the staged files
     Install(Directories),
+    /// Build the 32-bit libraries, and install them into target/stage/usr/lib32
+    StageLib32,
+    /// Install the staged 32-bit libraries
+    InstallLib32(Directories),
     /// Remove the installed files
     Uninstall(Directories),
     /// Check that corosync is installed
@@ -57,6 +64,9 @@ pub struct Directories {
     mandir: Option<PathBuf>,
     #[arg(long, value_parser = absolute())]
     unitdir: Option<PathBuf>,
+    /// The 32-bit libraries have their own list of installed files.
+    #[arg(skip)]
+    lib32: bool,
 }
 
 /// A path that may be empty, which clap's own for paths refuses.
@@ -82,7 +92,12 @@ impl Directories {
             includedir: None,
             mandir: None,
             unitdir: None,
+            lib32: false,
         }
+    }
+
+    fn for_lib32(&self) -> Directories {
+        Directories { lib32: true, ..self.clone() }
     }
 }
 
@@ -99,39 +114,57 @@ fn main() -> ExitCode {
 fn run(cli: &Cli) -> Result<(), String> {
     let root = cli.root.canonicalize().map_err(|e| format!("{}: {e}", cli.root.display()))?;
     let stage = root.join("target/stage");
-    let prefix = stage.join("usr");
+    let staged = Directories::staged(stage.join("usr"));
     let generations = cli.generations;
+    let copy_tool = || {
+        let tool = std::env::current_exe().map_err(|e| e.to_string())?;
+        put::replace_file(&stage.join("evensong-stage"), &tool, 0o755).map(drop)
+    };
     match &cli.command {
         Command::Stage => {
-            let libraries = plan::libraries(&root, generations)?;
-            let programs = plan::programs(&root)?;
+            let (libraries, programs) = (plan::libraries(&root, generations)?, plan::programs(&root)?);
             let built = build::everything(&root, &libraries, &programs)?;
-            let items = plan::from_build(&root, generations, &libraries, &programs, &built)?;
-            let report = put::install(&items, &Directories::staged(prefix.clone()))?;
-            put::replace_file(
-                &stage.join("evensong-stage"),
-                &std::env::current_exe().map_err(|e| e.to_string())?,
-                0o755,
-            )?;
-            println!("staged {} files in {} ({} changed)", report.files, prefix.display(), report.changed);
+            let items = plan::everything(&root, generations, &libraries, &programs, Origin::Build(&built))?;
+            install("staged", &items, &staged)?;
+            copy_tool()
         }
         Command::Install(directories) => {
             let (libraries, programs) = (plan::libraries(&root, generations)?, plan::programs(&root)?);
-            let items = plan::from_stage(&root, generations, &libraries, &programs, &prefix)?;
-            let report = put::install(&items, directories)?;
-            println!(
-                "installed {} files under {} ({} changed)",
-                report.files,
-                put::on_disk(directories, &directories.prefix).display(),
-                report.changed
-            );
+            let items = plan::everything(&root, generations, &libraries, &programs, Origin::Stage(&staged))?;
+            install("installed", &items, directories)
         }
-        Command::Uninstall(directories) => {
-            let removed = put::uninstall(directories)?;
-            println!("removed {removed} files");
+        Command::StageLib32 => {
+            let libraries = lib32::libraries(&root, generations)?;
+            let built = lib32::build(&root, &libraries)?;
+            let items = plan::library_directory(&root, generations, &libraries, Origin::Build(&built))?;
+            install("staged", &items, &staged.for_lib32())?;
+            copy_tool()
         }
-        Command::Original => original()?,
+        Command::InstallLib32(directories) => {
+            let libraries = lib32::libraries(&root, generations)?;
+            let items = plan::library_directory(&root, generations, &libraries, Origin::Stage(&staged.for_lib32()))?;
+            install("installed", &items, &directories.for_lib32())
+        }
+        Command::Uninstall(directories) => uninstall(directories),
+        Command::Original => original(),
     }
+}
+
+fn install(verb: &str, items: &[plan::Item], directories: &Directories) -> Result<(), String> {
+    let report = put::install(items, directories)?;
+    let prefix = put::on_disk(directories, &directories.prefix);
+    println!("{verb} {} files under {} ({} changed)", report.files, prefix.display(), report.changed);
+    Ok(())
+}
+
+fn uninstall(directories: &Directories) -> Result<(), String> {
+    let lib32 = directories.for_lib32();
+    let has_lib32 = put::is_installed(&lib32);
+    let mut removed = if has_lib32 { put::uninstall(&lib32)? } else { 0 };
+    if !has_lib32 || put::is_installed(directories) {
+        removed += put::uninstall(directories)?;
+    }
+    println!("removed {removed} files");
     Ok(())
 }
 

@@ -4,6 +4,7 @@
 //! from `pkgconfig/`, manual pages from `man/` and the systemd unit from `dist/`.
 
 use crate::build::{Built, DAEMON};
+use crate::{packages, put, Directories};
 use clap::ValueEnum;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -81,7 +82,7 @@ pub struct Item {
 }
 
 impl Item {
-    fn new(place: Place, name: impl Into<PathBuf>, mode: u32, source: Source) -> Item {
+    pub fn new(place: Place, name: impl Into<PathBuf>, mode: u32, source: Source) -> Item {
         Item { place, name: name.into(), mode, source }
     }
 }
@@ -128,53 +129,60 @@ pub fn programs(root: &Path) -> Result<Vec<Program>, String> {
     rows.map(program).collect()
 }
 
-/// Everything, from where cargo built it.
-pub fn from_build(
+/// Where compiled files come from.
+#[derive(Clone, Copy)]
+pub enum Origin<'a> {
+    Build(&'a Built),
+    /// A tree that was staged before.
+    Stage(&'a Directories),
+}
+
+impl Origin<'_> {
+    /// The file that cargo calls `artifact` and that is installed as `name`.
+    fn file(self, artifact: &str, place: Place, name: &str) -> Result<PathBuf, String> {
+        match self {
+            Origin::Build(built) => {
+                built.get(artifact).cloned().ok_or_else(|| format!("cargo did not build {artifact}"))
+            }
+            Origin::Stage(directories) => Ok(put::place(directories, place).join(name)),
+        }
+    }
+}
+
+/// A complete installation.
+pub fn everything(
     root: &Path,
     generations: Generations,
     libraries: &[Library],
     programs: &[Program],
-    built: &Built,
+    origin: Origin<'_>,
 ) -> Result<Vec<Item>, String> {
-    let find = |name: &str| built.get(name).cloned().ok_or_else(|| format!("cargo did not build {name}"));
-    let mut items = Vec::new();
-    for library in libraries {
-        let shared = find(&format!("lib{}.so", library.stem))?;
-        let archive = library.archive.as_ref().map(|_| find(&format!("lib{}.a", library.stem))).transpose()?;
-        push_library(&mut items, library, shared, archive);
-    }
-    push_daemon(&mut items, find(DAEMON)?);
-    for program in programs {
-        items.push(Item::new(program.place, &program.name, 0o755, Source::File(find(&program.name)?)));
+    let mut items = library_directory(root, generations, libraries, origin)?;
+    push_daemon(&mut items, origin.file(DAEMON, Place::Sbin, DAEMON)?);
+    for Program { name, place } in programs {
+        items.push(Item::new(*place, name, 0o755, Source::File(origin.file(name, *place, name)?)));
     }
     push_tree_files(&mut items, root, generations)?;
     Ok(items)
 }
 
-/// Everything, from a tree that was staged before.
-pub fn from_stage(
+/// The libraries with their links and pkg-config files.
+pub fn library_directory(
     root: &Path,
     generations: Generations,
     libraries: &[Library],
-    programs: &[Program],
-    usr: &Path,
+    origin: Origin<'_>,
 ) -> Result<Vec<Item>, String> {
     let mut items = Vec::new();
     for library in libraries {
-        let lib = usr.join("lib");
-        push_library(
-            &mut items,
-            library,
-            lib.join(&library.full_name),
-            library.archive.as_ref().map(|name| lib.join(name)),
-        );
+        let file = |suffix, name| origin.file(&format!("lib{}.{suffix}", library.stem), Place::Lib, name);
+        let archive = library.archive.as_deref().map(|name| file("a", name)).transpose()?;
+        push_library(&mut items, library, file("so", &library.full_name)?, archive);
     }
-    push_daemon(&mut items, usr.join("sbin").join(DAEMON));
-    for Program { name, place } in programs {
-        let folder = usr.join(if *place == Place::Bin { "bin" } else { "sbin" });
-        items.push(Item::new(*place, name, 0o755, Source::File(folder.join(name))));
+    items.extend(packages::current(root)?);
+    if generations == Generations::All {
+        items.extend(packages::legacy(root, libraries)?);
     }
-    push_tree_files(&mut items, root, generations)?;
     Ok(items)
 }
 
@@ -207,15 +215,6 @@ fn push_tree_files(items: &mut Vec<Item>, root: &Path, generations: Generations)
             items.push(Item::new(Place::Include, name, 0o644, Source::File(path)));
         }
     }
-    for path in files_below(&root.join("pkgconfig"))? {
-        let Some(name) = path.file_name().and_then(|n| n.to_str()) else { continue };
-        if name.ends_with(".pc") {
-            items.push(Item::new(Place::PkgConfig, name, 0o644, Source::Template(read(&path)?)));
-        }
-    }
-    if generations == Generations::All {
-        push_old_packages(items, root)?;
-    }
     for path in files_below(&root.join("man"))? {
         let (Some(name), Some(section)) = (path.file_name(), path.extension().and_then(|e| e.to_str())) else {
             continue;
@@ -238,38 +237,12 @@ fn push_tree_files(items: &mut Vec<Item>, root: &Path, generations: Generations)
     Ok(())
 }
 
-/// Libraries and pkg-config files of older generations, for sources that are built anew: each generation has a folder
-/// below the libraries, where `-lcfg` finds its own, so that nothing stands in the way of today's.
-fn push_old_packages(items: &mut Vec<Item>, root: &Path) -> Result<(), String> {
-    let folder = root.join("pkgconfig/legacy");
-    let (package, engine) = (read(&folder.join("library.pc.in"))?, read(&folder.join("corosync.pc.in"))?);
-    let table = folder.join("packages.tsv");
-    for row in read(&table)?.lines().filter(|line| !line.starts_with('#')) {
-        let [generation, release, name, soname] = row.split('\t').collect::<Vec<_>>()[..] else {
-            return Err(format!("{}: four columns expected: {row}", table.display()));
-        };
-        let own = Path::new("evensong/legacy").join(generation);
-        let (template, file) = match soname {
-            "-" => (&engine, format!("{name}.pc")),
-            _ => (&package, format!("lib{name}.pc")),
-        };
-        let marks = [("@GENERATION@", generation), ("@RELEASE@", release), ("@NAME@", name)];
-        let text = marks.iter().fold(template.clone(), |text, (mark, value)| text.replace(mark, value));
-        items.push(Item::new(Place::Lib, own.join("pkgconfig").join(file), 0o644, Source::Template(text)));
-        if soname != "-" {
-            let link = Source::Link(format!("../../../{soname}"));
-            items.push(Item::new(Place::Lib, own.join(format!("lib{name}.so")), 0o777, link));
-        }
-    }
-    Ok(())
-}
-
-fn read(path: &Path) -> Result<String, String> {
+pub fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(|e| format!("{}: {e}", path.display()))
 }
 
 /// Regular files below `folder` in order of their names; none when the folder does not exist.
-fn files_below(folder: &Path) -> Result<Vec<PathBuf>, String> {
+pub fn files_below(folder: &Path) -> Result<Vec<PathBuf>, String> {
     if !folder.exists() {
         return Ok(Vec::new());
     }

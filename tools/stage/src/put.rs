@@ -58,6 +58,11 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<Report, Stri
     Ok(Report { files: now.len(), changed })
 }
 
+/// Whether there is anything to uninstall.
+pub fn is_installed(directories: &Directories) -> bool {
+    on_disk(directories, &list_path(directories)).exists()
+}
+
 /// Removes what the list names, then the list and, of the folders that were made, those left empty.
 pub fn uninstall(directories: &Directories) -> Result<usize, String> {
     let list = on_disk(directories, &list_path(directories));
@@ -177,15 +182,17 @@ fn missing_above(path: &Path, directories: &Directories) -> Vec<PathBuf> {
 }
 
 fn list_path(directories: &Directories) -> PathBuf {
-    directories.prefix.join("share/evensong/installed-files")
+    let name = if directories.lib32 { "installed-files-lib32" } else { "installed-files" };
+    directories.prefix.join("share/evensong").join(name)
 }
 
 /// The directory of a place, as programs will see it.
-fn place(directories: &Directories, place: Place) -> PathBuf {
+pub fn place(directories: &Directories, place: Place) -> PathBuf {
     let or = |given: &Option<PathBuf>, name: &str| given.clone().unwrap_or_else(|| directories.prefix.join(name));
+    let lib = || or(&directories.libdir, if directories.lib32 { "lib32" } else { "lib" });
     match place {
-        Place::Lib => or(&directories.libdir, "lib"),
-        Place::PkgConfig => or(&directories.libdir, "lib").join("pkgconfig"),
+        Place::Lib => lib(),
+        Place::PkgConfig => lib().join("pkgconfig"),
         Place::Sbin => or(&directories.sbindir, "sbin"),
         Place::Bin => or(&directories.bindir, "bin"),
         Place::Include => or(&directories.includedir, "include"),

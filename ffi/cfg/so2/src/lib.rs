@@ -159,5 +159,7 @@ fn known(handle: openais_cfg_handle_t, answer: Status) -> SaAisErrorT {
 
 include!("confdb.rs");
 
+evensong_types::abi_alias!(confdb_initialize_so2 = confdb_initialize);
+
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

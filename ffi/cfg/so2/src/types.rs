@@ -133,6 +133,8 @@ pub struct OpenaisCfgCallbacksT {
 }
 
 const _: () = {
-    assert!(size_of::<OpenaisCfgStateNotificationT>() == 268 && size_of::<OpenaisCfgCallbacksT>() == size_of::<usize>());
+    assert!(
+        size_of::<OpenaisCfgStateNotificationT>() == 268 && size_of::<OpenaisCfgCallbacksT>() == size_of::<usize>()
+    );
     assert!(size_of::<OpenaisCfgStateNotificationBufferT>() == 2 * size_of::<usize>());
 };

@@ -78,5 +78,7 @@ pub extern "C" fn corosync_cfg_crypto_set(handle: corosync_cfg_handle_t, r#type:
     status(|| Instance::<Cfg>::get(handle).and(Err(Status::InvalidParam)))
 }
 
+evensong_types::abi_alias!(corosync_cfg_initialize_so4 = corosync_cfg_initialize);
+
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

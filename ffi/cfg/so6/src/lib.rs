@@ -47,5 +47,7 @@ pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> c
     })
 }
 
+evensong_types::abi_alias!(corosync_cfg_initialize_so6 = corosync_cfg_initialize);
+
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

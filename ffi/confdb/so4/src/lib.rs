@@ -299,5 +299,7 @@ pub extern "C" fn confdb_context_set(handle: confdb_handle_t, context: *const c_
 
 include!("keys.rs");
 
+evensong_types::abi_alias!(confdb_initialize_so4 = confdb_initialize);
+
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

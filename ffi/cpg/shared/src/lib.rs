@@ -12,6 +12,7 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
 
+mod buffers;
 mod calls;
 mod dispatch;
 mod instance;
@@ -20,6 +21,7 @@ pub mod openais;
 mod send;
 pub mod types;
 
+pub use buffers::{zcb_alloc, zcb_free, zcb_mcast_joined, Buffers, ZeroCopy};
 pub use calls::{
     answer, context_get, context_set, fd_get, finalize, flow_control, get, group_of, initialize, join, leave,
     local_get, membership,
@@ -28,4 +30,4 @@ pub use dispatch::{dispatch, Change, List, Message, Ring, Turn};
 pub use evensong_client::Extent;
 pub use instance::{with, Generation, Instance};
 pub use names::c_name;
-pub use send::{mcast, mcast_joined};
+pub use send::mcast_joined;

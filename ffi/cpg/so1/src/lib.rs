@@ -108,5 +108,7 @@ pub unsafe extern "C" fn cpg_membership_get(
     })
 }
 
-#[cfg(not(test))]
+evensong_types::abi_alias!(cpg_initialize_so1 = cpg_initialize);
+
+#[cfg(not(any(test, feature = "unversioned")))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -1,5 +1,5 @@
-//! `libcpg.so.2` of openais 0.79 to 0.80.6: entry points only. What they do, and the rules for
-//! pointers, is in `ffi/cpg/shared`. Where releases of this soname differ, the last one counts.
+//! `libcpg.so.2` of openais 0.79 to corosync 0.94: entry points only. What they do, and the rules for
+//! pointers, is in `ffi/cpg/shared`. Where releases of this soname differ, 0.80.6 counts.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cpg/shared")]
@@ -10,20 +10,27 @@ use std::mem::MaybeUninit;
 use evensong_cpg::openais::{self, cpg_callbacks_t, cpg_dispatch_t, cpg_error_t};
 use evensong_cpg::types::*;
 use evensong_proto::Status;
+use evensong_runtime::DispatchNumbering;
 use evensong_types::number;
 use evensong_types::openais::length;
 use libc::iovec;
 
 type Callbacks = cpg_callbacks_t;
 
+static NUMBERING: DispatchNumbering = DispatchNumbering::new(c"EVENSONG_CPG2_RELEASE");
+
 /// What a handle outside of a group is told: `CPG_ERR_NOT_EXIST`.
 const OUTSIDE: Option<Status> = Some(Status::NotExist);
 
 /// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
 ///
-/// Returns `CPG_ERR_TRY_AGAIN` if the daemon is not running.
+/// Returns `CPG_ERR_TRY_AGAIN` if the daemon is not running, and `CPG_ERR_NOT_SUPPORTED` if
+/// `EVENSONG_CPG2_RELEASE` is invalid.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *mut cpg_callbacks_t) -> cpg_error_t {
+    if let Err(status) = NUMBERING.select() {
+        return cpg_error_t::from_status(status);
+    }
     // SAFETY: the program's pointers.
     unsafe { openais::initialize(handle, callbacks) }
 }
@@ -64,7 +71,7 @@ pub extern "C-unwind" fn cpg_dispatch(
     dispatch_types: MaybeUninit<cpg_dispatch_t>,
 ) -> cpg_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let extent = openais::extent(unsafe { number(dispatch_types) });
+    let extent = openais::extent(NUMBERING.zero_based(unsafe { number(dispatch_types) }));
     cpg_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, extent))
 }
 
@@ -130,5 +137,27 @@ pub unsafe extern "C" fn cpg_flow_control_state_get(
     cpg_error_t::from_status(unsafe { evensong_cpg::flow_control::<Callbacks>(handle, flow_control_enabled) })
 }
 
-#[cfg(not(test))]
+/// Not supported: always returns `CPG_ERR_NOT_SUPPORTED`.
+#[no_mangle]
+pub extern "C" fn cpg_groups_get(_handle: cpg_handle_t, _num_groups: *mut c_uint) -> cpg_error_t {
+    cpg_error_t::CPG_ERR_NOT_SUPPORTED
+}
+
+#[cfg(not(feature = "unversioned"))]
+evensong_runtime::forward! { c"libcpg.so.4":
+    cpg_context_get(handle: u64, context);
+    cpg_context_set(handle: u64, context);
+    cpg_dispatch(handle: u64, flag);
+    cpg_fd_get(handle: u64, fd);
+    cpg_finalize(handle: u64);
+    cpg_initialize(handle: *mut u64, callbacks);
+    cpg_join(handle: u64, group);
+    cpg_leave(handle: u64, group);
+    cpg_mcast_joined(handle: u64, guarantee, iov, iov_len);
+    cpg_membership_get(handle: u64, group, members, count);
+}
+
+evensong_types::abi_alias!(cpg_initialize_so2 = cpg_initialize);
+
+#[cfg(not(any(test, feature = "unversioned")))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -2,11 +2,10 @@
 
 use std::thread::LocalKey;
 
-use evensong_cpg::{Change, Generation, Instance, Message, Ring, Turn};
+use evensong_cpg::{Buffers, Change, Generation, Instance, Message, Ring, Turn, ZeroCopy};
 use evensong_runtime::{Handles, Turns};
 use parking_lot::Mutex;
 
-use crate::buffers::Buffers;
 use crate::iteration;
 use crate::types::{cpg_confchg_fn_t, cpg_deliver_fn_t, cpg_ring_id, cpg_totem_confchg_fn_t};
 
@@ -79,5 +78,11 @@ impl Generation for Callbacks {
 
     fn finalized(instance: &Instance<Self>) {
         iteration::end_all(instance);
+    }
+}
+
+impl ZeroCopy for Callbacks {
+    fn buffers(instance: &Instance<Self>) -> &Buffers {
+        &instance.extras.buffers
     }
 }

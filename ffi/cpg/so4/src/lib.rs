@@ -4,7 +4,6 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cpg/shared")]
 
-mod buffers;
 mod generation;
 mod iteration;
 pub mod types;
@@ -12,10 +11,10 @@ pub mod types;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_cpg::{answer, group_of, with, Extent};
+use evensong_cpg::{answer, group_of, Extent};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{IterationKind, Status};
-use evensong_runtime::{guard, guard_quick};
+use evensong_runtime::guard;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use libc::iovec;
 
@@ -186,30 +185,14 @@ pub unsafe extern "C" fn cpg_flow_control_state_get(
 /// Allocates a page-aligned buffer for `cpg_zcb_mcast_joined`.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_zcb_alloc(handle: cpg_handle_t, size: usize, buffer: *mut *mut c_void) -> cs_error_t {
-    status(|| {
-        with::<Callbacks>(handle, |instance| {
-            if buffer.is_null() {
-                return Status::InvalidParam;
-            }
-            // Nothing of it is the daemon's, but programs learn here that there is none.
-            if !instance.connection.look_alive() {
-                return Status::Library;
-            }
-            let start = instance.extras.buffers.alloc(size).map(|start| start.as_ptr());
-            // SAFETY: checked for NULL above.
-            unsafe { answer(buffer, start) }
-        })
-    })
+    // SAFETY: the program's pointer.
+    cs_error_t::from_status(unsafe { evensong_cpg::zcb_alloc::<Callbacks>(handle, size, buffer) })
 }
 
 /// Frees a buffer from `cpg_zcb_alloc`.
 #[no_mangle]
 pub extern "C" fn cpg_zcb_free(handle: cpg_handle_t, buffer: *mut c_void) -> cs_error_t {
-    status(|| {
-        with::<Callbacks>(handle, |instance| {
-            instance.extras.buffers.free(buffer).map_or_else(|error| error, |()| Status::Ok)
-        })
-    })
+    cs_error_t::from_status(evensong_cpg::zcb_free::<Callbacks>(handle, buffer))
 }
 
 /// Multicasts the first `msg_len` bytes of a buffer from `cpg_zcb_alloc`, like `cpg_mcast_joined`.
@@ -221,13 +204,9 @@ pub extern "C" fn cpg_zcb_mcast_joined(
     msg: *mut c_void,
     msg_len: usize,
 ) -> cs_error_t {
-    cs_error_t::from_status(guard_quick(|| {
-        with(handle, |instance| {
-            // SAFETY: arguments of a C call are initialized.
-            let guarantee = unsafe { number(guarantee) };
-            buffers::mcast(instance, guarantee, msg, msg_len)
-        })
-    }))
+    // SAFETY: arguments of a C call are initialized.
+    let guarantee = unsafe { number(guarantee) };
+    cs_error_t::from_status(evensong_cpg::zcb_mcast_joined::<Callbacks>(handle, guarantee, msg, msg_len))
 }
 
 /// Starts an iteration over groups or members. `group` is required with `CPG_ITERATION_ONE_GROUP`

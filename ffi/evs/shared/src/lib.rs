@@ -14,6 +14,7 @@
 
 mod calls;
 mod dispatch;
+pub mod early;
 mod instance;
 mod joined;
 pub mod openais;

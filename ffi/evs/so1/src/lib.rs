@@ -36,7 +36,12 @@ use release::Naming;
 #[no_mangle]
 pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> evs_error_t {
     let Some(naming) = release::naming() else { return evs_error_t::EVS_ERR_NOT_SUPPORTED };
-    // SAFETY: NULL or the program's callbacks, of the kind that its environment says.
+    // SAFETY: the program's pointers; its environment declares the type of the callbacks.
+    unsafe { initialize(handle, callbacks, naming) }
+}
+
+unsafe fn initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t, naming: Naming) -> evs_error_t {
+    // SAFETY: NULL or the program's callbacks, of the type that `naming` says.
     let callbacks = unsafe {
         match naming {
             Naming::InAddr => Callbacks::InAddr(callbacks.as_ref().copied().unwrap_or_default()),
@@ -163,5 +168,9 @@ pub unsafe extern "C" fn evs_membership_get(
     })
 }
 
-#[cfg(not(test))]
+evensong_types::abi_alias!(evs_initialize_so1 = evs_initialize);
+evensong_types::abi_alias!(evs_initialize_0_74 = initialize, Naming::Address);
+evensong_types::abi_alias!(evs_initialize_0_78 = initialize, Naming::NodeId);
+
+#[cfg(not(any(test, feature = "unversioned")))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

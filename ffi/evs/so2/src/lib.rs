@@ -1,4 +1,4 @@
-//! `libevs.so.2` of openais 0.79 to 0.80.6: entry points only. What they do, and the rules for
+//! `libevs.so.2` of openais 0.79 to corosync 0.94: entry points only. What they do, and the rules for
 //! pointers, is in `ffi/evs/shared`.
 
 #![allow(non_camel_case_types)]
@@ -9,17 +9,24 @@ use std::mem::MaybeUninit;
 
 use evensong_evs::openais::{self, evs_callbacks_t, evs_dispatch_t, evs_error_t};
 use evensong_evs::types::*;
+use evensong_runtime::DispatchNumbering;
 use evensong_types::number;
 use evensong_types::openais::length;
 use libc::iovec;
 
 type Callbacks = evs_callbacks_t;
 
+static NUMBERING: DispatchNumbering = DispatchNumbering::new(c"EVENSONG_EVS2_RELEASE");
+
 /// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
 ///
-/// Returns `EVS_ERR_TRY_AGAIN` if the daemon is not running.
+/// Returns `EVS_ERR_TRY_AGAIN` if the daemon is not running, and `EVS_ERR_NOT_SUPPORTED` if
+/// `EVENSONG_EVS2_RELEASE` is invalid.
 #[no_mangle]
 pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> evs_error_t {
+    if let Err(status) = NUMBERING.select() {
+        return evs_error_t::from_status(status);
+    }
     // SAFETY: NULL or the callbacks.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
     // SAFETY: the program's pointer.
@@ -49,7 +56,7 @@ pub extern "C-unwind" fn evs_dispatch(
     dispatch_types: MaybeUninit<evs_dispatch_t>,
 ) -> evs_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let extent = openais::extent(unsafe { number(dispatch_types) });
+    let extent = openais::extent(NUMBERING.zero_based(unsafe { number(dispatch_types) }));
     evs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, extent))
 }
 
@@ -121,5 +128,20 @@ pub unsafe extern "C" fn evs_membership_get(
     })
 }
 
-#[cfg(not(test))]
+#[cfg(not(feature = "unversioned"))]
+evensong_runtime::forward! { c"libevs.so.4":
+    evs_dispatch(handle: u64, flag);
+    evs_fd_get(handle: u64, fd);
+    evs_finalize(handle: u64);
+    evs_initialize(handle: *mut u64, callbacks);
+    evs_join(handle: u64, groups, count);
+    evs_leave(handle: u64, groups, count);
+    evs_mcast_groups(handle: u64, guarantee, groups, count, iov, iov_len);
+    evs_mcast_joined(handle: u64, guarantee, iov, iov_len);
+    evs_membership_get(handle: u64, local, members, count);
+}
+
+evensong_types::abi_alias!(evs_initialize_so2 = evs_initialize);
+
+#[cfg(not(any(test, feature = "unversioned")))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

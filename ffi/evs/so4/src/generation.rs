@@ -2,19 +2,36 @@
 
 use std::thread::LocalKey;
 
-use evensong_evs::{Configuration, Generation, Instance, Message, Turn};
+use evensong_client::secure_env;
+use evensong_evs::{early, Configuration, Generation, Instance, Message, Turn};
 use evensong_proto::Status;
 use evensong_runtime::{Handles, Turns};
 
 use crate::types::{evs_callbacks_t, evs_ring_id};
 
-static HANDLES: Handles<Instance<evs_callbacks_t>> = Handles::new();
-
-thread_local! {
-    static TURNS: Turns<Turn<evs_callbacks_t>> = const { Turns::new() };
+/// The callbacks gained a handle and a ring id in corosync 0.100, without a new soname.
+#[derive(Clone, Copy)]
+pub enum Callbacks {
+    Current(evs_callbacks_t),
+    Early(early::evs_callbacks_t),
 }
 
-impl Generation for evs_callbacks_t {
+/// Whether `EVENSONG_EVS4_RELEASE` selects the early callbacks; `None` if it names no release with this soname.
+pub fn is_early() -> Option<bool> {
+    match secure_env(c"EVENSONG_EVS4_RELEASE").unwrap_or_default().as_slice() {
+        b"0.96" | b"0.97" | b"0.98" | b"0.99" => Some(true),
+        b"" | b"0.100" | [b'1', b'.', ..] => Some(false),
+        _ => None,
+    }
+}
+
+static HANDLES: Handles<Instance<Callbacks>> = Handles::new();
+
+thread_local! {
+    static TURNS: Turns<Turn<Callbacks>> = const { Turns::new() };
+}
+
+impl Generation for Callbacks {
     const FINALIZED: Status = Status::Ok;
     const FINALIZED_WAITING: Status = Status::Library;
     type Extras = ();
@@ -28,14 +45,24 @@ impl Generation for evs_callbacks_t {
     }
 
     unsafe fn deliver(self, _: &Instance<Self>, handle: u64, message: Message) {
-        if let Some(call) = self.evs_deliver_fn {
+        let callbacks = match self {
+            Callbacks::Current(callbacks) => callbacks,
+            // SAFETY: the caller's promise.
+            Callbacks::Early(callbacks) => return unsafe { callbacks.on_message(message) },
+        };
+        if let Some(call) = callbacks.evs_deliver_fn {
             // SAFETY: the program's function and, by the caller's promise, its arguments.
             unsafe { call(handle, message.node, message.start, message.len) }
         }
     }
 
     unsafe fn configuration(self, _: &Instance<Self>, handle: u64, change: Configuration) {
-        let Some(call) = self.evs_confchg_fn else { return };
+        let callbacks = match self {
+            Callbacks::Current(callbacks) => callbacks,
+            // SAFETY: the caller's promise.
+            Callbacks::Early(callbacks) => return unsafe { callbacks.on_configuration(change) },
+        };
+        let Some(call) = callbacks.evs_confchg_fn else { return };
         let ring = evs_ring_id { nodeid: change.ring.rep.0, seq: change.ring.seq };
         let Configuration { members, left, joined, .. } = change;
         // SAFETY: the program's function and, by the caller's promise, its arguments.

@@ -10,19 +10,32 @@ pub mod types;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_evs::Extent;
+use evensong_evs::{early, Extent};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use libc::iovec;
 
+use generation::Callbacks;
 use types::*;
 
-type Callbacks = evs_callbacks_t;
-
 /// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+///
+/// Returns `CS_ERR_NOT_SUPPORTED` if `EVENSONG_EVS4_RELEASE` is invalid.
 #[no_mangle]
 pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> cs_error_t {
+    let callbacks = match generation::is_early() {
+        // SAFETY: NULL or the callbacks.
+        Some(false) => Callbacks::Current(unsafe { callbacks.as_ref() }.copied().unwrap_or_default()),
+        // SAFETY: the program's pointers; its environment declares the type of the callbacks.
+        Some(true) => return unsafe { initialize_early(handle, callbacks.cast()) },
+        None => return cs_error_t::CS_ERR_NOT_SUPPORTED,
+    };
+    // SAFETY: the program's pointer.
+    cs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
+}
+
+unsafe fn initialize_early(handle: *mut evs_handle_t, callbacks: *mut early::evs_callbacks_t) -> cs_error_t {
     // SAFETY: NULL or the callbacks.
-    let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
+    let callbacks = Callbacks::Early(unsafe { callbacks.as_ref() }.copied().unwrap_or_default());
     // SAFETY: the program's pointer.
     cs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
@@ -146,6 +159,8 @@ pub unsafe extern "C" fn evs_membership_get(
         )
     })
 }
+
+evensong_types::abi_alias!(evs_initialize_2009_04 = initialize_early);
 
 #[cfg(not(any(test, feature = "unversioned")))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

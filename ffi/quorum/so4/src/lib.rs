@@ -41,5 +41,7 @@ pub unsafe extern "C" fn quorum_initialize(
 
 include!("../../shared/src/entries.rs");
 
+evensong_types::abi_alias!(quorum_initialize_so4 = quorum_initialize);
+
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -139,5 +139,7 @@ pub extern "C" fn votequorum_leaving(handle: votequorum_handle_t) -> cs_error_t 
     status(|| Instance::<Votequorum>::get(handle).map(|_| ()))
 }
 
+evensong_types::abi_alias!(votequorum_initialize_so4 = votequorum_initialize);
+
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -56,5 +56,7 @@ pub extern "C" fn votequorum_setvotes(handle: votequorum_handle_t, nodeid: c_uin
     status(|| tell(handle, Request::SetVotes { node: NodeId(nodeid), votes }))
 }
 
+evensong_types::abi_alias!(votequorum_initialize_so5 = votequorum_initialize);
+
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

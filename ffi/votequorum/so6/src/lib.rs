@@ -49,5 +49,7 @@ pub unsafe extern "C" fn votequorum_qdevice_poll(
     status(|| tell(handle, Request::Poll { name: unsafe { device(name) }?, votes: cast_vote != 0, ring: None }))
 }
 
+evensong_types::abi_alias!(votequorum_initialize_so6 = votequorum_initialize);
+
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -38,7 +38,16 @@ pub unsafe extern "C" fn votequorum_initialize(
     callbacks: *mut votequorum_callbacks_t,
 ) -> cs_error_t {
     let Some(kind) = release::kind() else { return cs_error_t::CS_ERR_NOT_SUPPORTED };
-    // SAFETY: NULL or the program's callbacks, of the kind that its environment says.
+    // SAFETY: the program's pointers; its environment declares the type of the callbacks.
+    unsafe { initialize(handle, callbacks, kind) }
+}
+
+unsafe fn initialize(
+    handle: *mut votequorum_handle_t,
+    callbacks: *mut votequorum_callbacks_t,
+    kind: Kind,
+) -> cs_error_t {
+    // SAFETY: NULL or the program's callbacks, of the type that `kind` says.
     let callbacks = unsafe {
         match kind {
             Kind::Early => {
@@ -54,6 +63,8 @@ pub unsafe extern "C" fn votequorum_initialize(
 include!("../../shared/src/entries.rs");
 include!("../../shared/src/devices.rs");
 include!("../../shared/src/poll.rs");
+
+evensong_types::abi_alias!(votequorum_initialize_2_3 = initialize, Kind::Early);
 
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

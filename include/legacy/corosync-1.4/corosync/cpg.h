@@ -12,6 +12,11 @@
 #ifndef EVENSONG_CPG_H
 #define EVENSONG_CPG_H
 
+/* Lets the legacy library directories reject this header at link time. It adds no code or dependency. */
+#if defined(__GNUC__) && defined(__ELF__)
+__asm__(".weak evensong_current_cpg_h; .hidden evensong_current_cpg_h; .set evensong_current_cpg_h, 1");
+#endif
+
 #include <stddef.h>
 #include <netinet/in.h>
 #include <sys/uio.h>

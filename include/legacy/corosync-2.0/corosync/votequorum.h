@@ -12,6 +12,9 @@
 #ifndef EVENSONG_VOTEQUORUM_H
 #define EVENSONG_VOTEQUORUM_H
 
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname votequorum_initialize votequorum_initialize_so5
+
 #include <stddef.h>
 #include <stdint.h>
 #include <corosync/corotypes.h>

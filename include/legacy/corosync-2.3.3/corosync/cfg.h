@@ -12,6 +12,9 @@
 #ifndef EVENSONG_CFG_H
 #define EVENSONG_CFG_H
 
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname corosync_cfg_initialize corosync_cfg_initialize_so6
+
 #include <stddef.h>
 #include <stdint.h>
 #include <netinet/in.h>

@@ -1,6 +1,5 @@
 /*
- * Votes and quorum devices: libvotequorum.so.7. Run clients built against this header with
- * EVENSONG_VOTEQUORUM7_RELEASE=2.3.6 in the environment.
+ * Votes and quorum devices: libvotequorum.so.7.
  *
  * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
  * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
@@ -12,6 +11,9 @@
  */
 #ifndef EVENSONG_VOTEQUORUM_H
 #define EVENSONG_VOTEQUORUM_H
+
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname votequorum_initialize votequorum_initialize_2_3
 
 #include <stddef.h>
 #include <stdint.h>

@@ -12,6 +12,9 @@
 #ifndef EVENSONG_OPENAIS_CPG_H
 #define EVENSONG_OPENAIS_CPG_H
 
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname cpg_initialize cpg_initialize_so1
+
 #include <sys/types.h>
 #include <stdint.h>
 #include <netinet/in.h>

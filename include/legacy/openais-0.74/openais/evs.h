@@ -1,6 +1,5 @@
 /*
- * Extended virtual synchrony: libevs.so.1, with nodes identified by structures. Run clients built
- * against this header with EVENSONG_EVS1_RELEASE=0.74 in the environment.
+ * Extended virtual synchrony: libevs.so.1, with nodes identified by structures.
  *
  * Unless noted otherwise, functions return EVS_OK on success, EVS_ERR_BAD_HANDLE for an invalid
  * handle, EVS_ERR_INVALID_PARAM for an invalid argument, and EVS_ERR_LIBRARY if the daemon is
@@ -12,6 +11,9 @@
  */
 #ifndef EVENSONG_OPENAIS_EVS_H
 #define EVENSONG_OPENAIS_EVS_H
+
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname evs_initialize evs_initialize_0_74
 
 #include <sys/types.h>
 #include <stdint.h>

@@ -12,6 +12,9 @@
 #ifndef EVENSONG_CONFDB_H
 #define EVENSONG_CONFDB_H
 
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname confdb_initialize confdb_initialize_so2
+
 #include <stdint.h>
 
 /* Handle of the root object. */

@@ -12,6 +12,9 @@
 #ifndef EVENSONG_OPENAIS_CPG_H
 #define EVENSONG_OPENAIS_CPG_H
 
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname cpg_initialize cpg_initialize_so2
+
 #include <sys/types.h>
 #include <stdint.h>
 #include <netinet/in.h>
@@ -254,7 +257,8 @@ extern "C" {
 /**
  * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
  *
- * Returns `CPG_ERR_TRY_AGAIN` if the daemon is not running.
+ * Returns `CPG_ERR_TRY_AGAIN` if the daemon is not running, and `CPG_ERR_NOT_SUPPORTED` if
+ * `EVENSONG_CPG2_RELEASE` is invalid.
  */
 enum cpg_error_t cpg_initialize(cpg_handle_t *handle, struct cpg_callbacks_t *callbacks);
 

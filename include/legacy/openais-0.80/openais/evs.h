@@ -12,6 +12,9 @@
 #ifndef EVENSONG_OPENAIS_EVS_H
 #define EVENSONG_OPENAIS_EVS_H
 
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname evs_initialize evs_initialize_so2
+
 #include <sys/types.h>
 #include <stdint.h>
 #include <netinet/in.h>
@@ -189,7 +192,8 @@ extern "C" {
 /**
  * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
  *
- * Returns `EVS_ERR_TRY_AGAIN` if the daemon is not running.
+ * Returns `EVS_ERR_TRY_AGAIN` if the daemon is not running, and `EVS_ERR_NOT_SUPPORTED` if
+ * `EVENSONG_EVS2_RELEASE` is invalid.
  */
 enum evs_error_t evs_initialize(evs_handle_t *handle, struct evs_callbacks_t *callbacks);
 

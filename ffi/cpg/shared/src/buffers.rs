@@ -9,21 +9,55 @@ use std::ptr::NonNull;
 use std::sync::Arc;
 
 use evensong_client::lock_shortly;
-use evensong_cpg::Instance;
 use evensong_proto::Status;
+use evensong_runtime::{guard, guard_quick};
 use parking_lot::Mutex;
 
-use crate::generation::Callbacks;
+use crate::calls::answer;
+use crate::instance::{with, Generation, Instance};
 
 /// Largest message of `cpg_zcb_mcast_joined`, the original's.
 const ZCB_MAX: usize = 1024 * 1024;
 
-/// Sends the first bytes of a buffer.
-pub fn mcast(instance: &Instance<Callbacks>, guarantee: u32, start: *const c_void, len: usize) -> Status {
+/// A generation that has the zero-copy calls.
+pub trait ZeroCopy: Generation {
+    /// The buffers of a handle.
+    fn buffers(instance: &Instance<Self>) -> &Buffers;
+}
+
+/// Allocates a buffer and stores its address.
+pub unsafe fn zcb_alloc<G: ZeroCopy>(handle: u64, size: usize, buffer: *mut *mut c_void) -> Status {
+    guard(|| {
+        with(handle, |instance| {
+            if buffer.is_null() {
+                return Status::InvalidParam;
+            }
+            // The memory is private, but clients expect this call to detect a dead daemon.
+            if !instance.connection.look_alive() {
+                return Status::Library;
+            }
+            let start = G::buffers(instance).alloc(size).map(NonNull::as_ptr);
+            // SAFETY: checked for NULL above.
+            unsafe { answer(buffer, start) }
+        })
+    })
+}
+
+/// Frees a buffer.
+pub fn zcb_free<G: ZeroCopy>(handle: u64, buffer: *const c_void) -> Status {
+    guard(|| with(handle, |instance| G::buffers(instance).free(buffer).err().unwrap_or(Status::Ok)))
+}
+
+/// Sends the first `len` bytes of a buffer.
+pub fn zcb_mcast_joined<G: ZeroCopy>(handle: u64, guarantee: u32, start: *const c_void, len: usize) -> Status {
+    guard_quick(|| with::<G>(handle, |instance| mcast(instance, guarantee, start, len)))
+}
+
+fn mcast<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_void, len: usize) -> Status {
     if len > ZCB_MAX {
         return Status::TooBig;
     }
-    let pages = match instance.extras.buffers.get(start) {
+    let pages = match G::buffers(instance).get(start) {
         Ok(pages) => pages,
         Err(error) => return error,
     };
@@ -32,11 +66,11 @@ pub fn mcast(instance: &Instance<Callbacks>, guarantee: u32, start: *const c_voi
         return Status::NotExist;
     }
     // SAFETY: the pages live as long as `pages`.
-    unsafe { evensong_cpg::mcast(instance, guarantee, &[part]) }
+    unsafe { crate::send::mcast(instance, guarantee, &[part]) }
 }
 
 /// Pages of memory.
-pub struct Pages {
+struct Pages {
     start: NonNull<c_void>,
     len: usize,
 }
@@ -60,7 +94,7 @@ impl Pages {
     }
 
     /// The first `len` bytes, for sending; `None` when there are fewer.
-    pub fn part(&self, len: usize) -> Option<libc::iovec> {
+    fn part(&self, len: usize) -> Option<libc::iovec> {
         (len <= self.len).then_some(libc::iovec { iov_base: self.start.as_ptr(), iov_len: len })
     }
 }
@@ -78,7 +112,7 @@ pub struct Buffers(Mutex<BTreeMap<usize, Arc<Pages>>>);
 
 impl Buffers {
     /// A new buffer. Errors are `cs_error_t` values here.
-    pub fn alloc(&self, len: usize) -> Result<NonNull<c_void>, Status> {
+    fn alloc(&self, len: usize) -> Result<NonNull<c_void>, Status> {
         let pages = Pages::map(len).ok_or(Status::NoMemory)?;
         let start = pages.start;
         lock_shortly(&self.0).ok_or(Status::TryAgain)?.insert(start.as_ptr() as usize, Arc::new(pages));
@@ -87,13 +121,13 @@ impl Buffers {
 
     /// The buffer that starts at an address; a send under way keeps it while another thread
     /// frees it.
-    pub fn get(&self, start: *const c_void) -> Result<Arc<Pages>, Status> {
+    fn get(&self, start: *const c_void) -> Result<Arc<Pages>, Status> {
         let all = lock_shortly(&self.0).ok_or(Status::TryAgain)?;
         all.get(&(start as usize)).cloned().ok_or(Status::InvalidParam)
     }
 
     /// Gives a buffer back.
-    pub fn free(&self, start: *const c_void) -> Result<(), Status> {
+    fn free(&self, start: *const c_void) -> Result<(), Status> {
         let pages = lock_shortly(&self.0).ok_or(Status::TryAgain)?.remove(&(start as usize));
         pages.map(drop).ok_or(Status::InvalidParam)
     }

@@ -1,0 +1,14 @@
+/*
+ * GENERATION of the development releases: 92, 93, 95 and 97 are corosync 0.92 to 0.97, and 904 is
+ * the trunk of April 2009.
+ */
+#ifndef GENERATION_H
+#define GENERATION_H
+
+/* Lengths and counts are size_t. */
+#define HAS_SIZE_T (GENERATION == 904 || GENERATION == 97 || GENERATION == 140)
+/* Error codes and dispatch flags are those of corotypes.h. */
+#define HAS_COROTYPES (GENERATION == 93 || GENERATION == 95 || HAS_SIZE_T)
+#define HAS_ZERO_COPY HAS_SIZE_T
+
+#endif

@@ -1,0 +1,101 @@
+//! The callbacks of `libcpg.so.3`.
+//!
+//! Until 22 April 2009 the structure had a third member, which no library of this soname called. It is not read.
+
+use std::ffi::{c_int, c_void};
+use std::thread::LocalKey;
+
+use evensong_cpg::types::{cpg_address, cpg_handle_t, cpg_name};
+use evensong_cpg::{Buffers, Change, Generation, Instance, Message, Turn, ZeroCopy};
+use evensong_proto::Status;
+use evensong_runtime::{Handles, Turns};
+
+/// Called for each delivered message. `msg` is valid until the callback returns.
+pub type cpg_deliver_fn_t = Option<
+    unsafe extern "C-unwind" fn(
+        handle: cpg_handle_t,
+        group_name: *const cpg_name,
+        nodeid: u32,
+        pid: u32,
+        msg: *const c_void,
+        msg_len: usize,
+    ),
+>;
+
+/// Called when the group's membership changes, with the new membership and the processes that left
+/// and joined.
+pub type cpg_confchg_fn_t = Option<
+    unsafe extern "C-unwind" fn(
+        handle: cpg_handle_t,
+        group_name: *const cpg_name,
+        member_list: *const cpg_address,
+        member_list_entries: usize,
+        left_list: *const cpg_address,
+        left_list_entries: usize,
+        joined_list: *const cpg_address,
+        joined_list_entries: usize,
+    ),
+>;
+
+/// Callbacks of `cpg_initialize`; events without a callback are skipped.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct cpg_callbacks_t {
+    /// Message delivery callback.
+    pub cpg_deliver_fn: cpg_deliver_fn_t,
+    /// Group membership callback.
+    pub cpg_confchg_fn: cpg_confchg_fn_t,
+}
+
+static HANDLES: Handles<Instance<cpg_callbacks_t>> = Handles::new();
+
+thread_local! {
+    static TURNS: Turns<Turn<cpg_callbacks_t>> = const { Turns::new() };
+}
+
+impl Generation for cpg_callbacks_t {
+    const FINALIZED: Status = Status::Ok;
+    type Extras = Buffers;
+
+    fn handles() -> &'static Handles<Instance<Self>> {
+        &HANDLES
+    }
+
+    fn turns() -> &'static LocalKey<Turns<Turn<Self>>> {
+        &TURNS
+    }
+
+    fn delivers(self) -> bool {
+        self.cpg_deliver_fn.is_some()
+    }
+
+    unsafe fn deliver(self, handle: u64, message: Message) {
+        let Message { group, node, pid, start, len } = message;
+        // Clients of 0.95 read the length as an `int`.
+        if let Some(call) = self.cpg_deliver_fn.filter(|_| c_int::try_from(len).is_ok()) {
+            // SAFETY: the program's function and, by the caller's promise, its arguments. The name
+            // is a copy, because clients of 0.95 may write to it.
+            unsafe {
+                let mut group = group.read();
+                call(handle, &raw mut group, node, pid, start, len);
+            }
+        }
+    }
+
+    unsafe fn change(self, handle: u64, change: Change) {
+        let Some(call) = self.cpg_confchg_fn else { return };
+        let Change { group, members: all, left, joined } = change;
+        // SAFETY: as above.
+        unsafe {
+            let mut group = group.read();
+            let group = &raw mut group;
+            call(handle, group, all.start, all.len, left.start, left.len, joined.start, joined.len);
+        }
+    }
+}
+
+impl ZeroCopy for cpg_callbacks_t {
+    fn buffers(instance: &Instance<Self>) -> &Buffers {
+        &instance.extras
+    }
+}

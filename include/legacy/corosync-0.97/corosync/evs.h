@@ -1,0 +1,193 @@
+/*
+ * Extended virtual synchrony: libevs.so.3 and the early libevs.so.4.
+ *
+ * Unless noted otherwise, functions return CS_OK on success, CS_ERR_BAD_HANDLE for an invalid
+ * handle, CS_ERR_INVALID_PARAM for an invalid argument, and CS_ERR_LIBRARY if the daemon is
+ * unreachable.
+ *
+ * Generated from the library's sources; change those, then run
+ * `cargo run -p evensong-headers`.
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+#ifndef EVENSONG_EVS_H
+#define EVENSONG_EVS_H
+
+/* Only a library with this header's ABI exports this name, so any other fails to link. */
+#pragma redefine_extname evs_initialize evs_initialize_2009_04
+
+#include <sys/types.h>
+#include <stdint.h>
+#include <netinet/in.h>
+#include <sys/uio.h>
+#include <corosync/corotypes.h>
+
+/* Size of an address of any family, in bytes. */
+#ifndef TOTEMIP_ADDRLEN
+#define TOTEMIP_ADDRLEN (sizeof(struct in6_addr))
+#endif
+
+/**
+ * Delivery guarantee of a message.
+ */
+enum evs_guarantee_t {
+  /**
+   * Treated as agreed order.
+   */
+  EVS_TYPE_UNORDERED,
+  /**
+   * Treated as agreed order.
+   */
+  EVS_TYPE_FIFO,
+  /**
+   * Agreed order: all members deliver messages in the same order.
+   */
+  EVS_TYPE_AGREED,
+  /**
+   * Safe order: agreed order, and delivered only after every member has received the message.
+   */
+  EVS_TYPE_SAFE,
+};
+
+/**
+ * Connection handle from `evs_initialize`. 0 is never valid.
+ */
+typedef uint64_t evs_handle_t;
+
+/**
+ * Called for each delivered message. `msg` is valid until the callback returns.
+ */
+typedef void (*evs_deliver_fn_t)(unsigned int nodeid, const void *msg, size_t msg_len);
+
+/**
+ * Called for each configuration change, with the members and the nodes that left and joined.
+ */
+typedef void (*evs_confchg_fn_t)(unsigned int *member_list,
+                                 size_t member_list_entries,
+                                 unsigned int *left_list,
+                                 size_t left_list_entries,
+                                 unsigned int *joined_list,
+                                 size_t joined_list_entries);
+
+/**
+ * Callbacks of `evs_initialize`; events without a callback are skipped.
+ */
+struct evs_callbacks_t {
+  /**
+   * Message delivery callback.
+   */
+  evs_deliver_fn_t evs_deliver_fn;
+  /**
+   * Configuration change callback.
+   */
+  evs_confchg_fn_t evs_confchg_fn;
+};
+
+/**
+ * A group name. All 32 bytes are significant.
+ */
+struct evs_group {
+  /**
+   * The name.
+   */
+  char key[32];
+};
+
+/**
+ * A node: its id and its address.
+ */
+struct evs_address {
+  /**
+   * Node id.
+   */
+  unsigned int nodeid;
+  /**
+   * `AF_INET` or `AF_INET6`.
+   */
+  uint16_t family;
+  /**
+   * The address in network byte order, zero-padded.
+   */
+  uint8_t addr[16];
+};
+
+#ifdef __cplusplus
+extern "C" {
+#endif // __cplusplus
+
+/**
+ * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` if the daemon is not running.
+ */
+cs_error_t evs_initialize(evs_handle_t *handle, struct evs_callbacks_t *callbacks);
+
+/**
+ * Closes the connection and invalidates the handle.
+ */
+cs_error_t evs_finalize(evs_handle_t handle);
+
+/**
+ * Gets a descriptor for `poll`, which is readable while events are pending for `evs_dispatch` or
+ * the connection is lost. Do not read from it or close it.
+ */
+cs_error_t evs_fd_get(evs_handle_t handle, int *fd);
+
+/**
+ * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
+ * events are delivered and whether the call blocks. A callback may call any function of this
+ * library, including `evs_finalize`.
+ */
+cs_error_t evs_dispatch(evs_handle_t handle, cs_dispatch_flags_t dispatch_types);
+
+/**
+ * Joins groups, at most 50 per call. A handle can be a member of any number of groups.
+ */
+cs_error_t evs_join(evs_handle_t handle, const struct evs_group *groups, size_t group_cnt);
+
+/**
+ * Leaves groups, stopping at the first one that the handle has not joined.
+ */
+cs_error_t evs_leave(evs_handle_t handle, const struct evs_group *groups, size_t group_cnt);
+
+/**
+ * Multicasts a message to all joined groups.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` under backpressure; the message was not sent. Returns
+ * `CS_ERR_INVALID_PARAM` if it is too large.
+ */
+cs_error_t evs_mcast_joined(evs_handle_t handle,
+                            enum evs_guarantee_t guarantee,
+                            const struct iovec *iovec,
+                            int iov_len);
+
+/**
+ * Multicasts a message to the given groups, which need not be joined.
+ *
+ * Returns `CS_ERR_TRY_AGAIN` under backpressure; the message was not sent. Returns
+ * `CS_ERR_INVALID_PARAM` if it is too large.
+ */
+cs_error_t evs_mcast_groups(evs_handle_t handle,
+                            enum evs_guarantee_t guarantee,
+                            const struct evs_group *groups,
+                            size_t group_cnt,
+                            const struct iovec *iovec,
+                            int iov_len);
+
+/**
+ * Gets the local node and the members of the last reported configuration. `member_list_entries`
+ * holds the capacity of `member_list` on entry and the number of entries stored on return. The
+ * other two outputs may be NULL. The capacity must fit in 32 bits.
+ */
+cs_error_t evs_membership_get(evs_handle_t handle,
+                              unsigned int *local_nodeid,
+                              unsigned int *member_list,
+                              size_t *member_list_entries);
+
+#ifdef __cplusplus
+}  // extern "C"
+#endif  // __cplusplus
+
+typedef enum evs_guarantee_t evs_guarantee_t;
+typedef struct evs_callbacks_t evs_callbacks_t;
+
+#endif /* EVENSONG_EVS_H */

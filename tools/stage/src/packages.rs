@@ -1,0 +1,84 @@
+//! What a build needs to find the libraries: pkg-config files, and a library directory for each older generation.
+
+use std::path::Path;
+
+use crate::plan::{files_below, read, Item, Library, Place, Source};
+
+/// Below the library directory; holds an empty `libqb.a` (see `pkgconfig/README`).
+const FALLBACK: &str = "evensong/fallback";
+
+/// The option that links libqb if it is installed. `libdir` is relative to the pkg-config file, because pkg-config
+/// does not apply a sysroot inside `-Wl`.
+fn libqb(libdir: &str) -> String {
+    format!("-Wl,-L${{pcfiledir}}/{libdir}/{FALLBACK},--push-state,--as-needed,-lqb,--pop-state")
+}
+
+/// The files of the current libraries.
+pub fn current(root: &Path) -> Result<Vec<Item>, String> {
+    let empty_archive = Source::Template("!<arch>\n".to_owned());
+    let mut items = vec![Item::new(Place::Lib, format!("{FALLBACK}/libqb.a"), 0o644, empty_archive)];
+    for path in files_below(&root.join("pkgconfig"))? {
+        if let Some(name) = path.file_name().and_then(|name| name.to_str()).filter(|name| name.ends_with(".pc")) {
+            let text = read(&path)?.replace("@LIBQB@", &libqb(".."));
+            items.push(Item::new(Place::PkgConfig, name, 0o644, Source::Template(text)));
+        }
+    }
+    Ok(items)
+}
+
+/// The directories of older generations, in which `-lcfg` finds that generation's library.
+pub fn legacy(root: &Path, libraries: &[Library]) -> Result<Vec<Item>, String> {
+    let templates = root.join("pkgconfig/legacy");
+    let table = templates.join("packages.tsv");
+    let mut items = Vec::new();
+    for row in read(&table)?.lines().filter(|line| !line.starts_with('#')) {
+        let [generation, release, name, soname] = row.split('\t').collect::<Vec<_>>()[..] else {
+            return Err(format!("{}: four columns expected: {row}", table.display()));
+        };
+        let package = Package { generation, release, name };
+        let template = |file: &str| read(&templates.join(file)).map(|text| package.fill(&text));
+        if soname == "-" {
+            items.push(package.item(&format!("pkgconfig/{name}.pc"), Source::Template(template("corosync.pc.in")?)));
+            continue;
+        }
+        items.push(package.item(&format!("pkgconfig/lib{name}.pc"), Source::Template(template("library.pc.in")?)));
+        let library = libraries.iter().find(|library| library.soname == soname);
+        let library = library.ok_or_else(|| format!("{}: unknown library {soname}", table.display()))?;
+        for (suffix, file) in [("so", Some(soname)), ("a", library.archive.as_deref())] {
+            let Some(target) = file.map(|file| format!("../../../{file}")) else { continue };
+            let link = if library.is_old {
+                Source::Template(template("link.ld.in")?.replace("@TARGET@", &target))
+            } else {
+                Source::Link(target)
+            };
+            items.push(package.item(&format!("lib{name}.{suffix}"), link));
+        }
+    }
+    Ok(items)
+}
+
+/// A package of an older generation.
+struct Package<'a> {
+    generation: &'a str,
+    release: &'a str,
+    name: &'a str,
+}
+
+impl Package<'_> {
+    fn fill(&self, template: &str) -> String {
+        let is_openais = self.generation.starts_with("openais");
+        let libqb = if self.release.starts_with("2.") { libqb("../../../..") } else { String::new() };
+        template
+            .replace("@GENERATION@", self.generation)
+            .replace("@RELEASE@", self.release)
+            .replace("@NAME@", self.name)
+            .replace("@PROJECT@", if is_openais { "openais" } else { "corosync" })
+            // Sources of openais also include its headers by their bare names.
+            .replace("@SUBDIRECTORY@", if is_openais { " -I${includedir}/openais" } else { "" })
+            .replace("@LIBQB@", &libqb)
+    }
+
+    fn item(&self, name: &str, source: Source) -> Item {
+        Item::new(Place::Lib, format!("evensong/legacy/{}/{name}", self.generation), 0o644, source)
+    }
+}
