@@ -37,6 +37,12 @@ pub fn page_size() -> u32 {
     unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u32 }
 }
 
+/// Wakes all processes that wait on a word of a mapping. Has no effect if its file was truncated.
+pub fn futex_wake(word: &AtomicU32) {
+    // SAFETY: FUTEX_WAKE uses the address only as a key.
+    unsafe { libc::syscall(libc::SYS_futex, word.as_ptr(), libc::FUTEX_WAKE, i32::MAX) };
+}
+
 /// A writable shared mapping. Accessors panic on a range outside it.
 #[derive(Debug)]
 pub struct Mapping {

@@ -4,9 +4,7 @@
 
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
-use evensong_shm::futex_wake;
-
-use crate::sys::mapping::Mapping;
+use crate::sys::mapping::{futex_wake, Mapping};
 
 /// Marks a semaphore as shared between processes.
 const SHARED: u32 = 128;
