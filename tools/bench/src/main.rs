@@ -11,6 +11,7 @@ mod compile;
 mod interrupt;
 mod knet;
 mod latency;
+mod libqb;
 mod network;
 mod others;
 mod plan;
@@ -145,6 +146,9 @@ fn measure(cli: &Cli, session: &mut Session, report: &mut Report) -> Result<(), 
         resources::measure(session, extent, report)?;
     }
     session.run(&runnable(&sections, extent), report)?;
+    if sections.contains(&Section::Libqb) {
+        libqb::measure(session, extent, cli.vs != Versus::None, report)?;
+    }
     if sections.contains(&Section::Ring) {
         ring::measure(session, extent, cli.vs != Versus::None, report)?;
     }
@@ -164,6 +168,7 @@ fn measure(cli: &Cli, session: &mut Session, report: &mut Report) -> Result<(), 
 fn planned(cli: &Cli) -> Vec<(&'static str, String)> {
     let tests = plan::tests(&sections(cli), extent(cli));
     let rows = tests.iter().flat_map(|test| test.figures.iter().map(|figure| (test.section.key(), figure.row.clone())));
+    let rows = rows.chain(libqb::planned().filter(|_| sections(cli).contains(&Section::Libqb)));
     let network = sections(cli).contains(&Section::Network).then(|| network::planned(extent(cli)));
     let knet = sections(cli).contains(&Section::Knet).then(|| knet::planned(extent(cli)));
     let workers = sections(cli).contains(&Section::Workers).then(workers::planned);
@@ -233,6 +238,9 @@ fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) ->
         .sum();
     if sections(cli).contains(&Section::Resources) {
         total += resources::seconds(extent(cli), sides as usize);
+    }
+    if sections(cli).contains(&Section::Libqb) {
+        total += libqb::seconds(extent(cli), sides as usize);
     }
     if sections(cli).contains(&Section::Network) {
         total += network::seconds(extent(cli), sides as usize);

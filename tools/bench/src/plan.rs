@@ -25,6 +25,8 @@ pub enum Section {
     Evs,
     /// a plain send loop compiled with corosync's headers
     Plain,
+    /// corosync's own libcpg on both daemons, on one and three nodes
+    Libqb,
     /// three nodes: throughput, latency, packet loss, membership changes
     Ring,
     /// three nodes: slow links, shallow queues, a light group beside a flood
@@ -47,6 +49,7 @@ impl Section {
             Section::Lat => "lat",
             Section::Evs => "evs",
             Section::Plain => "plain",
+            Section::Libqb => "libqb",
             Section::Ring => "ring",
             Section::Network => "network",
             Section::Knet => "knet",
@@ -65,6 +68,7 @@ impl Section {
             Section::Lat => "cpglat: round trip of 100 bytes, one message outstanding",
             Section::Evs => "evsbench: compared with cpgbench on evensong",
             Section::Plain => "plainloop: compiled with corosync's headers",
+            Section::Libqb => "cpgbench with corosync's libcpg",
             Section::Ring => "Three nodes, each verifying every message",
             Section::Network => "Three nodes under a flood: shaped links and a light group",
             Section::Knet => "Three nodes over knet, one sender",
@@ -164,7 +168,12 @@ pub fn tests(sections: &[Section], extent: Extent) -> Vec<Test> {
     let mut tests = Vec::new();
     for section in sections {
         match section {
-            Section::Resources | Section::Ring | Section::Network | Section::Knet | Section::Workers => {}
+            Section::Resources
+            | Section::Libqb
+            | Section::Ring
+            | Section::Network
+            | Section::Knet
+            | Section::Workers => {}
             Section::Cpg => tests.extend(CPG.map(|(size, must, aim)| {
                 throughput(Section::Cpg, "cpgbench", size, extent, Goal::RatioAtLeast { must, aim })
             })),
@@ -331,7 +340,12 @@ mod tests {
             let tests = tests(&[*section], extent);
             let apart = matches!(
                 section,
-                Section::Resources | Section::Ring | Section::Network | Section::Knet | Section::Workers
+                Section::Resources
+                    | Section::Libqb
+                    | Section::Ring
+                    | Section::Network
+                    | Section::Knet
+                    | Section::Workers
             );
             assert_eq!(tests.is_empty(), apart, "{section:?}");
             assert!(tests.iter().all(|test| !test.figures.is_empty() && test.runs >= 1 && test.section == *section));
