@@ -1,11 +1,12 @@
-/* lab/member.c with a built-in cpg library that speaks the openais stream protocol. */
+/* lab/member.c with a built-in cpg library of openais or corosync 1. */
 #include "../lab/member.c"
-#include "stream.h"
+#include "transport.h"
 
-/* Up to 0.80.3 the sockets have swapped roles. */
-#define CALLS sockets[RELEASE < 804]
-#define EVENTS sockets[RELEASE >= 804]
-#define FLOW_CONTROL (RELEASE >= 802)
+/* Up to 0.80.3 and in corosync 0.92 the sockets have swapped roles. */
+#define SWAPPED (RELEASE < 804 || RELEASE == 920)
+#define CALLS sockets[SWAPPED]
+#define EVENTS sockets[!SWAPPED]
+#define FLOW_CONTROL (RELEASE >= 802 && !SHARED_MEMORY)
 
 typedef uint32_t field ALIGNED_SINCE(780);
 struct name { field length; char text[128] ALIGNED_SINCE(780); };
@@ -40,18 +41,22 @@ cs_error_t cpg_fd_get(cpg_handle_t handle, int *fd)
 static cs_error_t group_call(int fd, uint32_t id, const struct cpg_name *group)
 {
 	struct { struct request header; struct name name; field pid; } request;
+	struct { field value; } flags = {callbacks.flags};
+	size_t extra = id == 0 && RELEASE >= 1300 ? sizeof flags : 0;
 	struct response reply;
 
-	START(request, id, 0);
+	START(request, id, extra);
 	request.name.length = group->length;
 	memcpy(request.name.text, group->value, group->length);
 	request.pid = getpid();
-	return CALL(fd, request, reply);
+	transmit(fd, &request, sizeof request);
+	transmit(fd, &flags, extra);
+	return await(fd, &reply, sizeof reply);
 }
 
 cs_error_t cpg_join(cpg_handle_t handle, const struct cpg_name *group)
 {
-	cs_error_t error = group_call(sockets[0], 4, group);
+	cs_error_t error = SHARED_MEMORY ? CS_OK : group_call(sockets[0], 4, group);
 
 	(void)handle;
 	return error == CS_OK ? group_call(CALLS, 0, group) : error;
@@ -76,7 +81,7 @@ cs_error_t cpg_local_get(cpg_handle_t handle, unsigned int *node)
 
 		return !gethostname(host, sizeof host) && sscanf(host, "node%u", node) == 1 ? CS_OK : CS_ERR_LIBRARY;
 	}
-	START(request, 6, 0);
+	START(request, SHARED_MEMORY ? 4 : 6, 0);
 	error = CALL(CALLS, request, reply);
 	*node = reply.node;
 	return error;
@@ -110,6 +115,12 @@ static void on_event(uint32_t id, void *event)
 
 	if (id == 5) {
 		callbacks.cpg_deliver_fn(0, NULL, message->node, message->pid, message->data, message->length);
+		return;
+	}
+	if (id == 13 && RELEASE >= 1300) {
+		struct { struct response header; field node; uint64_t seq ALIGNED_SINCE(0); uint32_t count, nodes[]; } *totem = event;
+
+		callbacks.cpg_totem_confchg_fn(0, (struct cpg_ring_id){totem->node, totem->seq}, totem->count, totem->nodes);
 		return;
 	}
 	assert(id == 4);

@@ -1,10 +1,16 @@
-/* lab/evs.c with a built-in evs library that speaks the openais stream protocol. */
+/* lab/evs.c with a built-in evs library of openais or corosync 1. */
 #include "../lab/evs.c"
-#include "stream.h"
+#include "transport.h"
 
 #include <arpa/inet.h>
 
 #define LIST (RELEASE == 0 ? 16 : RELEASE <= 800 ? 32 : 384)
+
+#if COROSYNC_1
+typedef size_t amount;
+#else
+typedef uint32_t amount;
+#endif
 
 static evs_callbacks_t handlers;
 
@@ -46,7 +52,7 @@ static cs_error_t submit(const void *request, size_t len, const struct evs_group
 
 cs_error_t evs_join(evs_handle_t handle, const struct evs_group *groups, size_t count)
 {
-	struct { struct response header; uint32_t count; } request;
+	struct { struct response header; amount count; } request;
 
 	(void)handle;
 	START(request, 0, count * sizeof *groups);
@@ -57,7 +63,7 @@ cs_error_t evs_join(evs_handle_t handle, const struct evs_group *groups, size_t 
 cs_error_t evs_mcast_joined(evs_handle_t handle, evs_guarantee_t guarantee, const struct iovec *parts,
 			    unsigned int count)
 {
-	struct { struct response header; uint32_t guarantee, length; } request;
+	struct { struct response header; uint32_t guarantee; amount length; } request;
 
 	(void)handle;
 	START(request, 2, total(parts, count));
@@ -69,7 +75,7 @@ cs_error_t evs_mcast_joined(evs_handle_t handle, evs_guarantee_t guarantee, cons
 cs_error_t evs_mcast_groups(evs_handle_t handle, evs_guarantee_t guarantee, const struct evs_group *groups,
 			    size_t group_count, const struct iovec *parts, unsigned int count)
 {
-	struct { struct response header; uint32_t guarantee, length, count; } request;
+	struct { struct response header; uint32_t guarantee; amount length, count; } request;
 
 	(void)handle;
 	START(request, 3, group_count * sizeof *groups + total(parts, count));
@@ -82,7 +88,7 @@ cs_error_t evs_mcast_groups(evs_handle_t handle, evs_guarantee_t guarantee, cons
 cs_error_t evs_membership_get(evs_handle_t handle, unsigned int *local, unsigned int *members, size_t *count)
 {
 	struct { struct request header; } request;
-	struct { struct response header; uint32_t local, members[LIST], count; } reply;
+	struct { struct response header; uint32_t local, members[LIST]; amount count; } reply;
 	cs_error_t error;
 
 	(void)handle;
@@ -100,8 +106,8 @@ cs_error_t evs_membership_get(evs_handle_t handle, unsigned int *local, unsigned
 
 static void on_event(uint32_t id, void *event)
 {
-	struct { struct response header; uint32_t node, length; char data[]; } *message = event;
-	struct { struct response header; uint32_t counts[3], lists[3][LIST]; } *change = event;
+	struct { struct response header; uint32_t node; amount length; char data[]; } *message = event;
+	struct { struct response header; amount counts[3]; uint32_t lists[3][LIST]; } *change = event;
 	/* The protocol has no ring ids. */
 	static const struct evs_ring_id ring;
 

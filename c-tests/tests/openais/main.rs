@@ -1,10 +1,11 @@
-//! Statically linked openais clients on `libais.socket`. The name belongs to a network namespace, so
+//! Statically linked clients of openais and corosync 1. Their socket names belong to a network namespace, so
 //! every test runs in a lab.
 
 mod admission;
 mod bad_input;
 mod ordering;
 mod raw;
+mod shared_memory;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -13,7 +14,7 @@ use c_tests::compile::{compile_as, compiler, source};
 use c_tests::lab::{Config, Engine, Lab, Node};
 use c_tests::stage;
 
-/// `RELEASE` of `openais/stream.h` for July 2005.
+/// `RELEASE` of `openais/transport.h` for July 2005.
 const JULY_2005: u32 = 0;
 
 /// Builds a static client. Without a 32-bit C library it reports a skip and uses the host's word size.

@@ -1,7 +1,9 @@
 //! Static and native clients share one group and one order on three nodes, also through a partition.
 
+use c_tests::compile::source;
 use c_tests::lab::stream::Event;
-use c_tests::lab::{Group, Lab};
+use c_tests::lab::{Engine, Group, Lab};
+use c_tests::{compile, Against};
 
 use crate::{client, cluster, eventually, JULY_2005};
 
@@ -26,7 +28,7 @@ fn partition(lab: &Lab, group: &mut Group, members: &[usize]) {
     group.check();
 }
 
-/// A member's messages and configuration changes from the first message on. Static clients see no ring ids.
+/// A member's messages and configuration changes from the first message on. Most static clients see no ring ids.
 fn history(group: &mut Group, member: usize) -> Vec<Event> {
     let events = group.stream(member).events.iter().skip_while(|event| !matches!(event, Event::Row { .. }));
     let singly = |event: &Event| match *event {
@@ -72,6 +74,24 @@ fn cpg_without_flow_control_fields() {
     cpg("openais_cpg_flow_control: no", &[(800, 32), (801, 64), (750, 64)]);
 }
 
+#[test]
+fn cpg_clients_of_all_dialects_record_identical_streams() {
+    let Some(lab) = cluster(3, "").filter(|_| Engine::Corosync.is_here()) else { return };
+    let mut group = Group::join(&lab, "mixed", &[1, 2, 3]);
+    let clients = [(1410, 32), (805, 64), (806, 32), (1000, 64), (1210, 64), (1270, 64), (920, 32)];
+    for (node, (release, bits)) in lab.nodes().iter().cycle().zip(clients) {
+        group.add_executable(node, &client("cpg", release, bits));
+    }
+    let libqb = compile(&source("lab/member.c"), Against::System);
+    for node in &lab.nodes()[1..] {
+        group.add_program(node, node.program(&libqb).env_remove("LD_LIBRARY_PATH"));
+    }
+    let members: Vec<usize> = (0..3 + clients.len() + 2).collect();
+    partition(&lab, &mut group, &members);
+    expect_native_history(&mut group, &members[3..]);
+    eventually("corosync 1.4 reports the ring of the native client", || group.stream(3).ring() == group.stream(0).ring());
+}
+
 /// evs identifies a sender by its node, so each node has one: the first two `clients` and a native one.
 fn evs(clients: &[(u32, u32)]) {
     let Some(lab) = cluster(3, "") else { return };
@@ -92,4 +112,9 @@ fn evs_with_narrow_headers() {
 #[test]
 fn evs_with_wide_headers() {
     evs(&[(800, 32), (805, 64), (805, 32)]);
+}
+
+#[test]
+fn evs_over_shared_memory() {
+    evs(&[(806, 64), (1410, 64), (1000, 32)]);
 }

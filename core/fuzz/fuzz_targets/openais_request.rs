@@ -7,7 +7,7 @@ mod codec;
 #[path = "../../../daemon/src/ipc/openais/codec/fuzz.rs"]
 mod entry;
 
-use codec::{cpg, evs, setup, Headers, EVENT_MAX, REQUEST_MAX};
+use codec::{cpg, evs, setup, shm, Headers, Library, EVENT_MAX, REQUEST_MAX};
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     entry::run(data);

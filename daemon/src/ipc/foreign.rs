@@ -6,7 +6,6 @@ use evensong_proto::DEFAULT_RUN_DIR;
 
 use super::listener::Listener;
 use super::{openais, qb};
-use crate::log::{self, Subsystem};
 
 /// Settings of the foreign dialects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,15 +23,6 @@ impl ForeignIpc {
         if !self.enabled || run_dir != Path::new(DEFAULT_RUN_DIR) {
             return Vec::new();
         }
-        let openais = openais::listen(self.openais_cpg_flow_control).inspect_err(|error| {
-            log::warning!(
-                Subsystem::Main,
-                "Cannot listen on the abstract socket {}: {error}. Statically linked openais clients will not reach \
-                 this daemon. Stop the process that holds the name (ss -xlp) and restart, or set \
-                 evensong.foreign_ipc to no",
-                openais::SOCKET_NAME
-            );
-        });
-        openais.into_iter().chain(qb::listen()).collect()
+        openais::listen(run_dir, self.openais_cpg_flow_control).chain(qb::listen()).collect()
     }
 }

@@ -12,6 +12,8 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 
 use evensong_shm::Body;
 
+use super::sysv::Segment;
+
 /// Most mappings at a time. The allocator needs its part of `vm.max_map_count`, by default 65530.
 pub const MAPPINGS_MAX: usize = 30_000;
 const READ_WRITE: libc::c_int = libc::PROT_READ | libc::PROT_WRITE;
@@ -65,6 +67,27 @@ impl Mapping {
     /// Maps `len` bytes, a multiple of the page size, twice in a row, so that a range may wrap around their end.
     pub fn circular(file: &File, len: u32) -> io::Result<Mapping> {
         Mapping::repeated(file, len, 2)
+    }
+
+    /// Attaches a System V segment of exactly `len` bytes. Unmapping detaches it.
+    pub fn attach(segment: Segment, len: u32) -> io::Result<Mapping> {
+        if segment.status()?.shm_segsz != len as usize {
+            return Err(nix::Error::EINVAL.into());
+        }
+        // SAFETY: the kernel chooses an unused range.
+        let start = mapped(unsafe { libc::shmat(segment.0, std::ptr::null(), 0) })?;
+        // Huge pages can fault and cannot be unmapped by `len`. Only they refuse advice for a single small page.
+        // SAFETY: the advice changes no contents, and nothing refers to the segment yet.
+        unsafe {
+            if [libc::MADV_RANDOM, libc::MADV_NORMAL]
+                .iter()
+                .any(|how| libc::madvise(start.as_ptr().cast(), 1, *how) != 0)
+            {
+                libc::shmdt(start.as_ptr().cast());
+                return Err(io::Error::other("huge pages are not supported"));
+            }
+        }
+        Ok(Mapping { start, len, entry: register(start, len) })
     }
 
     /// The number of mappings in this process.

@@ -3,6 +3,7 @@
 pub mod clock;
 pub mod fatal;
 pub mod fork;
+pub mod futex;
 pub mod mapping;
 pub mod netlink;
 pub mod pages;
@@ -11,5 +12,6 @@ pub mod refuse;
 pub mod resident;
 pub mod scheduling;
 pub mod socket;
+pub mod sysv;
 pub mod wait;
 pub mod watchdog;

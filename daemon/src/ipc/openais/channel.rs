@@ -19,7 +19,8 @@ const READ_AHEAD: usize = 16 * 1024;
 /// Most bytes of replies that may wait behind a full socket. The libraries make one call at a time.
 const REPLIES_MAX: usize = 64 * 1024;
 /// Edge-triggered, so that a blocked request does not keep the descriptor ready.
-const INPUT: EpollFlags = EpollFlags::EPOLLIN.union(EpollFlags::EPOLLRDHUP).union(EpollFlags::EPOLLET);
+pub const INPUT: EpollFlags = EpollFlags::EPOLLIN.union(EpollFlags::EPOLLRDHUP).union(EpollFlags::EPOLLET);
+pub const HANG_UP: EpollFlags = EpollFlags::EPOLLRDHUP.union(EpollFlags::EPOLLHUP).union(EpollFlags::EPOLLERR);
 
 /// Writes without blocking and without `SIGPIPE`.
 pub fn send(stream: &UnixStream, bytes: &[u8]) -> io::Result<usize> {

@@ -7,23 +7,20 @@ use std::io;
 use std::net::IpAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use evensong_proto::ids::NodeId;
 use evensong_proto::{Part, Reply, Request, Status};
 use evensong_shm::Body;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
-use super::channel::Channel;
+use super::channel::{Channel, HANG_UP};
 use super::codec::{Call, EVENT_MAX, REQUEST_MAX};
 use super::outbox::Outbox;
-use super::session::Session;
+use super::session::{message, must_retry, Session};
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
-
-/// How long a blocked call may keep a client from events that have filled its socket.
-const BLOCKED_MAX: Duration = Duration::from_millis(50);
 
 /// The request that is being served.
 #[derive(Debug)]
@@ -116,13 +113,6 @@ impl Pair {
         Ok(None)
     }
 
-    /// A blocked call normally waits for its reply. The client cannot dispatch meanwhile, so when its events pile up
-    /// the call fails with `CS_ERR_TRY_AGAIN` instead; otherwise it would wait for itself or count as a slow reader.
-    fn must_retry(&self, blocked: &Current) -> bool {
-        let queued = self.events().len();
-        queued > self.capacity as usize / 2 || (queued > 0 && blocked.since.elapsed() >= BLOCKED_MAX)
-    }
-
     fn finish(&mut self, status: Status) -> Result<(), Fault> {
         self.reply(&Reply::from(Err(status)))
     }
@@ -139,7 +129,7 @@ impl Connection for Pair {
         let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
         for event in &events[..count] {
             self.channels[event.data() as usize].readable |= event.events().contains(EpollFlags::EPOLLIN);
-            if event.events().intersects(EpollFlags::EPOLLRDHUP | EpollFlags::EPOLLHUP | EpollFlags::EPOLLERR) {
+            if event.events().intersects(HANG_UP) {
                 self.liveness = Liveness::HungUp;
             }
         }
@@ -163,8 +153,8 @@ impl Connection for Pair {
     }
 
     fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
-        match &self.current {
-            Some(blocked) if self.must_retry(blocked) => self.finish(Status::TryAgain)?,
+        match self.current.as_ref().map(|current| current.since) {
+            Some(since) if must_retry(self.level()?, since) => self.finish(Status::TryAgain)?,
             Some(_) => {}
             None => self.current = self.next_request()?,
         }
@@ -204,17 +194,14 @@ impl Connection for Pair {
     fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
         self.scratch.clear();
         self.session.event(&mut self.scratch, event)?;
-        let message = match event {
-            _ if self.scratch.is_empty() => return Ok(()),
-            Event::CpgDeliver { data, .. } => data,
-            Event::EvsDeliver { data, .. } => std::slice::from_ref(data),
-            _ => &[],
-        };
+        if self.scratch.is_empty() {
+            return Ok(());
+        }
         if !backlog.is_empty() || !self.has_space() {
-            return backlog.push(&self.scratch, message);
+            return backlog.push(&self.scratch, message(event));
         }
         self.session.on_queued(&self.scratch);
-        self.channels[self.event_channel()].outbox.push(&self.scratch, message);
+        self.channels[self.event_channel()].outbox.push(&self.scratch, message(event));
         Ok(())
     }
 

@@ -5,7 +5,6 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::net::UnixStream;
 use std::rc::{Rc, Weak};
@@ -15,11 +14,12 @@ use evensong_proto::{Service, Status};
 use nix::sys::socket::UnixCredentials;
 
 use super::channel::send;
-use super::codec::setup::{self, Setup, COOKIE_MIN, SETUP_MAX};
+use super::codec::setup::{self, Setup, COOKIE_MIN};
 use super::codec::{Headers, Malformed};
 use super::connection::Pair;
+use super::greeting::{self, refusal};
 use super::session::Session;
-use super::SOCKET_NAME;
+use super::shm::{accept_segment, Registry};
 use crate::ipc::listener::{Accepted, Dialect, Gate, Handshake, Peer, Progress, Refusal};
 
 /// A first socket that waits for its second.
@@ -44,11 +44,12 @@ impl Half {
 pub struct Openais {
     cookies: Rc<RefCell<BTreeMap<u32, Weak<Half>>>>,
     cpg_flow_control: bool,
+    registry: Registry,
 }
 
 impl Openais {
-    pub fn new(cpg_flow_control: bool) -> Openais {
-        Openais { cookies: Rc::default(), cpg_flow_control }
+    pub fn new(cpg_flow_control: bool, registry: Registry) -> Openais {
+        Openais { cookies: Rc::default(), cpg_flow_control, registry }
     }
 
     fn issue(&self, half: &Rc<Half>) -> io::Result<u32> {
@@ -74,11 +75,11 @@ impl Openais {
 
 impl Dialect for Openais {
     fn handshake(&mut self) -> Box<dyn Handshake> {
-        Box::new(Pending { dialect: self.clone(), frame: [0; SETUP_MAX], filled: 0, half: None })
+        Box::new(Pending { dialect: self.clone(), frame: Vec::new(), half: None })
     }
 
     fn refuse(&self, stream: &UnixStream, status: Status) {
-        let _peer_may_be_gone = send(stream, &setup::rejected(status));
+        greeting::refuse(stream, status);
     }
 }
 
@@ -86,8 +87,7 @@ impl Dialect for Openais {
 #[derive(Debug)]
 struct Pending {
     dialect: Openais,
-    frame: [u8; SETUP_MAX],
-    filled: usize,
+    frame: Vec<u8>,
     /// Set once a first socket has its cookie.
     half: Option<Rc<Half>>,
 }
@@ -95,27 +95,17 @@ struct Pending {
 impl Pending {
     fn step(&mut self, peer: &Peer, gate: &Gate<'_>, now: Instant) -> Result<Progress, Refusal> {
         let malformed = |error: Malformed| refusal(peer, Status::Library, error);
-        loop {
-            let size = setup::size(&self.frame[..self.filled]).map_err(malformed)?;
-            if size == self.filled {
-                break;
-            }
-            match (&peer.stream).read(&mut self.frame[self.filled..size]) {
-                Ok(count @ 1..) => self.filled += count,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(Progress::Waiting),
-                _ if self.filled == 0 => return Ok(Progress::Ended(None)),
-                _ => return Err(malformed(Malformed::Handshake)),
-            }
+        if let Some(progress) = greeting::receive(peer, &mut self.frame, setup::size)? {
+            return Ok(progress);
         }
         gate.authorize(peer)?;
         let capacity = gate.server.limits().ring_size;
         let failed = |error: io::Error| refusal(peer, Status::NoResources, error);
         let stream = peer.stream.try_clone().map_err(failed)?;
-        match setup::decode(&self.frame[..self.filled]).map_err(malformed)? {
-            Setup::Open { headers, service: id } => {
-                let service = setup::service(headers, id).ok_or_else(|| {
-                    refusal(peer, Status::NotSupported, format!("service {id} is not supported, only evs and cpg are"))
-                })?;
+        match setup::decode(&self.frame).map_err(malformed)? {
+            Setup::Segment { service, keys } => accept_segment(peer, gate, &self.dialect.registry, service, keys),
+            Setup::Open { headers, service } => {
+                let service = greeting::service(peer, headers, service)?;
                 gate.admit(peer, service, Pair::memory(capacity))?;
                 let stream = RefCell::new(Some(stream));
                 let half = Rc::new(Half { stream, credentials: peer.credentials, headers, service, opened: now });
@@ -150,18 +140,11 @@ impl Handshake for Pending {
                 }
             },
         };
-        result.unwrap_or_else(|refusal| {
-            self.dialect.refuse(&peer.stream, refusal.status);
-            Progress::Ended(refusal.text)
-        })
+        greeting::conclude(peer, result)
     }
 
     /// A first socket is due as soon as it is paired, so that the acceptor lets go of it.
     fn deadline(&self) -> Option<Instant> {
         self.half.as_ref().filter(|half| half.is_paired()).map(|half| half.opened)
     }
-}
-
-fn refusal(peer: &Peer, status: Status, reason: impl Display) -> Refusal {
-    Refusal { status, text: Some(format!("Process {} refused on {SOCKET_NAME}: {reason}", peer.credentials.pid())) }
 }

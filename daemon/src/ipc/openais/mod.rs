@@ -1,37 +1,54 @@
-//! The stream protocol of openais, July 2005 to 0.80.5, for evs and cpg clients that are linked statically.
+//! The protocols of openais and of corosync up to 1.4, for evs and cpg clients that are linked statically.
 //!
-//! A client has two sockets, one for synchronous calls and one for events. `handshake` pairs them, `channel`
-//! buffers one of them, `session` translates between frames (`codec`) and the node's types, and `connection` offers
-//! the pair to the IPC server.
+//! All have the same kind of frames (`codec`), which `session` translates to and from the node's types. From openais
+//! 0.80.6 they travel through shared memory (`shm`). Before, a client has two sockets, one for synchronous calls and one
+//! for events: `handshake` pairs them, `channel` buffers one of them, and `connection` offers the pair to the IPC server.
 
 mod channel;
 mod codec;
 mod connection;
+mod greeting;
 mod handshake;
 mod outbox;
 mod session;
+mod shm;
 
-use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
+use std::path::Path;
 
 use super::fault::Fault;
-use super::listener::Listener;
+use super::listener::{Dialect, Listener};
+use crate::log::{self, Subsystem};
 
-/// Name of the socket in the abstract namespace.
-pub const SOCKET_NAME: &str = "libais.socket";
+/// Listens on the abstract sockets. `cpg_flow_control`: cpg clients are of 0.80.2 or later, not of 0.78 to 0.80.1.
+pub fn listen(run_dir: &Path, cpg_flow_control: bool) -> impl Iterator<Item = Listener> {
+    let registry = shm::Registry::recover(run_dir);
+    let streams = |flow_control| Box::new(handshake::Openais::new(flow_control, registry.clone()));
+    let listeners = [
+        bind("libais.socket", "openais", streams(cpg_flow_control)),
+        bind("libcorosync.socket", "corosync 0.92", streams(true)),
+        bind("corosync.ipc", "corosync 1", Box::new(shm::Corosync1(registry))),
+    ];
+    listeners.into_iter().flatten()
+}
 
-/// Listens on [`SOCKET_NAME`]. `cpg_flow_control`: cpg clients are of 0.80.2 or later, not of 0.78 to 0.80.1.
-pub fn listen(cpg_flow_control: bool) -> io::Result<Listener> {
+fn bind(name: &str, release: &str, dialect: Box<dyn Dialect>) -> Option<Listener> {
     // Clients connect with the full size of `sockaddr_un`, which makes the padding part of the name.
-    let address = SocketAddr::from_abstract_name(format!("{SOCKET_NAME:\0<107}"))?;
-    let dialect = Box::new(handshake::Openais::new(cpg_flow_control));
-    Ok(Listener { socket: UnixListener::bind_addr(&address)?, dialect })
+    let address = SocketAddr::from_abstract_name(format!("{name:\0<107}"));
+    let socket = address.and_then(|address| UnixListener::bind_addr(&address)).inspect_err(|error| {
+        log::warning!(
+            Subsystem::Main,
+            "Cannot listen on the abstract socket {name}: {error}. Statically linked {release} clients will not reach \
+             this daemon. Stop the process that holds the name (ss -xlp) and restart, or set evensong.foreign_ipc to no"
+        );
+    });
+    Some(Listener { socket: socket.ok()?, dialect })
 }
 
 impl From<codec::Malformed> for Fault {
     fn from(error: codec::Malformed) -> Fault {
-        Fault::invalid(format!("openais protocol error: {error}"))
+        Fault::invalid(format!("protocol error: {error}"))
     }
 }
 

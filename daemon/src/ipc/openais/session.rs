@@ -4,16 +4,36 @@
 //! leave those checks to the daemon, so the session tracks what the client has joined.
 
 use std::net::IpAddr;
+use std::time::{Duration, Instant};
 
 use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::request::evs_fits;
 use evensong_proto::{Reply, ReplyBody, Request, Service, Status};
+use evensong_shm::Body;
 
 use super::codec::cpg::Cpg;
 use super::codec::evs::Evs;
-use super::codec::{Call, Headers, Malformed, Overflow};
-use crate::ipc::connection::Event;
+use super::codec::{Call, Headers, Library, Malformed, Overflow};
+use crate::ipc::connection::{Event, QueueLevel};
 use crate::ipc::reassembly::Fragment;
+
+/// How long a blocked call may keep a client from its queued events.
+const BLOCKED_MAX: Duration = Duration::from_millis(50);
+
+/// A blocked call normally waits for its reply. The client cannot dispatch meanwhile, so when its events pile up
+/// the call fails with `CS_ERR_TRY_AGAIN` instead; otherwise it would wait for itself or count as a slow reader.
+pub fn must_retry(events: QueueLevel, blocked_since: Instant) -> bool {
+    events.unread > events.quota / 2 || (events.unread > 0 && blocked_since.elapsed() >= BLOCKED_MAX)
+}
+
+/// The bytes that follow what [`Session::event`] encodes.
+pub fn message<'a>(event: &'a Event<'a>) -> &'a [Body<'a>] {
+    match event {
+        Event::CpgDeliver { data, .. } => data,
+        Event::EvsDeliver { data, .. } => std::slice::from_ref(data),
+        _ => &[],
+    }
+}
 
 #[derive(Debug)]
 enum Format {
@@ -28,6 +48,8 @@ pub struct Session {
     format: Format,
     /// Joined groups; an upper bound after an evs leave that failed halfway.
     joined: usize,
+    /// The cpg group of the last successful join.
+    last_joined: GroupName,
     /// The cpg group of new events.
     group: GroupName,
     /// The cpg group of the events that leave the backlog, which may predate a leave and a join.
@@ -40,8 +62,20 @@ impl Session {
             Service::Cpg => Format::Cpg(Cpg::new(headers, cpg_flow_control)),
             _ => Format::Evs(Evs::new(headers)),
         };
+        Session::with_format(headers, format)
+    }
+
+    pub fn shared_memory(library: Library, service: Service) -> Session {
+        let format = match service {
+            Service::Cpg => Format::Cpg(Cpg::shared_memory(library)),
+            _ => Format::Evs(Evs::shared_memory(library)),
+        };
+        Session::with_format(Headers::Wide, format)
+    }
+
+    fn with_format(headers: Headers, format: Format) -> Session {
         let group = GroupName::new(&[]).expect("the empty name fits");
-        Session { headers, format, joined: 0, group, queued_group: group }
+        Session { headers, format, joined: 0, last_joined: group, group, queued_group: group }
     }
 
     pub fn headers(&self) -> Headers {
@@ -67,7 +101,11 @@ impl Session {
             Format::Cpg(cpg) => cpg.decode(frame)?,
         };
         call.request = call.request.and_then(|request| match &request {
-            Request::CpgMcast { .. } if self.joined == 0 => Err(Status::Access),
+            Request::CpgMcast { .. } if self.joined == 0 => Err(match &self.format {
+                Format::Cpg(cpg) if cpg.is_corosync() => Status::NotExist,
+                _ => Status::Access,
+            }),
+            Request::CpgMembership { .. } => Ok(Request::CpgMembership { group: Box::new(self.last_joined) }),
             Request::EvsMcastJoined { .. } if !evs_fits(self.joined, call.message) => Err(Status::InvalidParam),
             Request::EvsMcastGroups { groups, .. } if !evs_fits(groups.len(), call.message) => {
                 Err(Status::InvalidParam)
@@ -81,15 +119,18 @@ impl Session {
     pub fn reply(&mut self, out: &mut Vec<u8>, call: &Call, reply: &Reply) -> Result<Option<usize>, Overflow> {
         self.joined = match &call.request {
             _ if reply.error != Status::Ok.code() => self.joined,
-            Ok(Request::CpgJoin { .. }) => 1,
-            Ok(Request::CpgLeave { .. }) => 0,
+            Ok(Request::CpgJoin { group, .. }) => {
+                self.last_joined = **group;
+                1
+            }
+            Ok(Request::CpgLeave { .. } | Request::CpgFinalize) => 0,
             Ok(Request::EvsJoin { groups }) => self.joined + groups.len(),
             Ok(Request::EvsLeave { groups }) => self.joined.saturating_sub(groups.len()),
             _ => self.joined,
         };
         match (&self.format, &reply.body) {
             (Format::Evs(evs), ReplyBody::EvsMembership { local, members }) => evs.membership(out, *local, members)?,
-            (Format::Cpg(cpg), ReplyBody::NodeId(node)) => cpg.local_node(out, *node),
+            (Format::Cpg(cpg), _) => cpg.reply(out, call.reply, reply)?,
             _ => self.headers.status(out, call.reply, reply.error),
         }
         Ok(match &self.format {
@@ -110,6 +151,7 @@ impl Session {
                 self.group = change.group;
                 cpg.confchg(out, change)
             }
+            (Format::Cpg(cpg), Event::CpgTotemConfchg(change)) => cpg.totem_confchg(out, change),
             _ => Ok(()),
         }
     }

@@ -4,6 +4,7 @@
 
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
+use crate::sys::futex::Timeout;
 use crate::sys::mapping::{futex_wake, Mapping};
 
 /// Marks a semaphore as shared between processes.
@@ -24,7 +25,16 @@ pub struct Semaphore {
 impl Semaphore {
     /// Initializes it in zeroed memory.
     pub fn init(self, memory: &Mapping) {
-        memory.word(self.at + if self.wide { 8 } else { 4 }).store(SHARED, SeqCst);
+        self.scope(memory).store(SHARED, SeqCst);
+    }
+
+    /// Whether `sem_init` has left its mark here.
+    pub fn is_initialized(self, memory: &Mapping) -> bool {
+        self.scope(memory).load(SeqCst) == SHARED
+    }
+
+    fn scope(self, memory: &Mapping) -> &AtomicU32 {
+        memory.word(self.at + if self.wide { 8 } else { 4 })
     }
 
     fn futex(self, memory: &Mapping) -> &AtomicU32 {
@@ -47,6 +57,19 @@ impl Semaphore {
         if waiters != 0 {
             futex_wake(self.futex(memory));
         }
+    }
+
+    /// Blocks its only waiter while the value is 0, and leaves the value unchanged. May return early.
+    pub fn wait(self, memory: &Mapping, timeout: &Timeout) {
+        let waiters = if self.wide { memory.word(self.at + 4 - LOW) } else { self.futex(memory) };
+        waiters.fetch_or(1, SeqCst);
+        timeout.wait(self.futex(memory), u32::from(!self.wide));
+        waiters.fetch_and(!1, SeqCst);
+    }
+
+    /// Sets the value to 0.
+    pub fn clear(self, memory: &Mapping) {
+        self.futex(memory).fetch_and(u32::from(!self.wide), SeqCst);
     }
 
     /// Subtracts `count`, which the only consumer has seen in [`Semaphore::count`].

@@ -1,21 +1,31 @@
 //! Requests, replies and events of cpg.
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
-use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX};
-use evensong_proto::{CpgConfchg, Request, Status};
+use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX, NODES_MAX};
+use evensong_proto::{CpgConfchg, IterationKind, Reply, ReplyBody, Request, Status, TotemConfchg, MAX_ATOMIC};
 
-use super::{expect_capacity, expect_size, guarantee, payload, word};
-use super::{Call, Frame, Headers, Malformed, Overflow, Shape};
+use super::{expect_capacity, expect_size, guarantee, long, payload, word};
+use super::{Call, Frame, Headers, Library, Malformed, Overflow, Shape, EVENT_MAX};
 
-const JOIN: u32 = 0;
-const LEAVE: u32 = 1;
-const MCAST: u32 = 2;
-const MEMBERSHIP: u32 = 3;
-const TRACK_START: u32 = 4;
-const TRACK_STOP: u32 = 5;
-const LOCAL_GET: u32 = 6;
 const CONFCHG: u32 = 4;
 const DELIVER: u32 = 5;
+const TOTEM_CONFCHG: u32 = 13;
+
+/// What a request asks for. The ids depend on the release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Join,
+    Leave,
+    Mcast,
+    Membership,
+    Track,
+    LocalGet,
+    GroupsGet,
+    IterationStart,
+    IterationNext,
+    IterationEnd,
+    Finalize,
+}
 
 /// Layout of the fields after the header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +44,10 @@ enum Fields {
 pub struct Cpg {
     headers: Headers,
     fields: Fields,
+    /// `None` for the stream protocol.
+    library: Option<Library>,
+    /// Its join had flags, as from corosync 1.3.0. Older libraries fail on a totem configuration change.
+    has_model: bool,
 }
 
 impl Cpg {
@@ -44,59 +58,128 @@ impl Cpg {
             (Headers::Wide, false) => Fields::Aligned,
             _ => Fields::Packed,
         };
-        Cpg { headers, fields }
+        Cpg { headers, fields, library: None, has_model: false }
+    }
+
+    pub fn shared_memory(library: Library) -> Cpg {
+        Cpg { library: Some(library), ..Cpg::new(Headers::Wide, false) }
+    }
+
+    pub fn is_corosync(&self) -> bool {
+        matches!(self.library, Some(Library::Corosync { .. }))
+    }
+
+    /// The meaning of a request id, and the id of its reply.
+    fn kind(&self, id: u32) -> Result<(Kind, u32), Malformed> {
+        Ok(match (id, self.library) {
+            (0, _) => (Kind::Join, 0),
+            (1, _) => (Kind::Leave, 1),
+            (2, _) => (Kind::Mcast, 2),
+            (3, _) => (Kind::Membership, 3),
+            (4 | 5, None) => (Kind::Track, id + 2),
+            (6, None) => (Kind::LocalGet, 8),
+            (7, None) => (Kind::GroupsGet, 10),
+            (4, Some(Library::Openais)) => (Kind::LocalGet, 6),
+            (4, Some(Library::Corosync { .. })) => (Kind::LocalGet, 7),
+            (5, Some(Library::Corosync { .. })) => (Kind::IterationStart, 9),
+            (6, Some(Library::Corosync { .. })) => (Kind::IterationNext, 10),
+            (7, Some(Library::Corosync { .. })) => (Kind::IterationEnd, 11),
+            (8, Some(Library::Corosync { .. })) => (Kind::Finalize, 12),
+            _ => return Err(Malformed::UnknownId(id)),
+        })
     }
 
     /// Decodes a complete request.
     pub fn decode(&mut self, frame: &[u8]) -> Result<Call, Malformed> {
-        let (id, base) = (word(frame, self.headers.stride())?, self.headers.response());
+        let ((kind, id), base) = (self.kind(word(frame, self.headers.stride())?)?, self.headers.response());
         // 0.77 differs from 0.78 in the size of this request, which precedes every join.
         let packed = Cpg { fields: Fields::Packed, ..*self };
-        if id == TRACK_START && frame.len() == packed.group_request_size() {
+        if kind == Kind::Track && frame.len() == packed.group_request_size() {
             *self = packed;
         }
-        let (request, message, size) = match id {
-            JOIN | LEAVE | TRACK_START | TRACK_STOP => (self.group_request(id, frame)?, 0, base),
-            MCAST => {
+        if kind == Kind::Join {
+            self.has_model = self.is_corosync() && frame.len() > self.group_request_size();
+        }
+        let (header, mut message) = (self.headers.request(), 0);
+        let bare = |request| expect_size(frame, header, 0).map(|()| request);
+        let iteration = || expect_size(frame, header, 8).and_then(|()| long(frame, header));
+        let (request, body) = match kind {
+            Kind::Join | Kind::Leave | Kind::Track => (self.group_request(kind, frame)?, 0),
+            Kind::Mcast => {
                 let (guarantee, len) = (guarantee(word(frame, base)?), word(frame, base + self.stride())?);
                 expect_size(frame, base + 2 * self.stride(), len.into())?;
-                let request =
-                    payload(len, self.delivery_shape().size).map(|payload| Request::CpgMcast { guarantee, payload });
-                (request, len as usize, base + self.flow_control_size())
+                message = len as usize;
+                let payload = payload(len, self.message_max().min(MAX_ATOMIC as usize));
+                (payload.map(|payload| Request::CpgMcast { guarantee, payload }), self.flow_control_size())
             }
-            // The libraries send no group name and read only the header of the reply.
-            MEMBERSHIP => {
-                expect_size(frame, self.headers.request(), 0)?;
-                (Err(Status::Ok), 0, base)
+            // From corosync 1.2.3 the size includes a name, but the library does not copy it. The session supplies one.
+            Kind::Membership if self.is_corosync() && frame.len() == header + self.name_size() => {
+                (Ok(Request::CpgMembership { group: unnamed() }), (1 + 3 * NODES_MAX) * self.stride())
             }
-            LOCAL_GET => {
-                expect_size(frame, self.headers.request(), 0)?;
-                (Ok(Request::CpgLocalGet), 0, base + self.stride())
-            }
-            _ => return Err(Malformed::UnknownId(id)),
+            // Older libraries send no name and read only the header of the reply.
+            Kind::Membership => (bare(Err(Status::Ok))?, 0),
+            Kind::LocalGet => (bare(Ok(Request::CpgLocalGet))?, self.stride()),
+            Kind::GroupsGet => (bare(Err(Status::NotSupported))?, self.stride()),
+            Kind::IterationStart => (self.group_request(kind, frame)?, 8),
+            Kind::IterationNext => (Ok(Request::CpgIterationNext { iteration: iteration()? }), self.name_size() + 8),
+            Kind::IterationEnd => (Ok(Request::CpgIterationEnd { iteration: iteration()? }), 0),
+            Kind::Finalize => (bare(Ok(Request::CpgFinalize))?, 0),
         };
-        // Reply ids skip those of the two events.
-        Ok(Call { request, message, reply: Shape { id: if id < CONFCHG { id } else { id + 2 }, size } })
+        Ok(Call { request, message, reply: Shape { id, size: base + body } })
     }
 
-    fn group_request(&self, id: u32, frame: &[u8]) -> Result<Result<Request, Status>, Malformed> {
-        expect_size(frame, self.group_request_size(), 0)?;
-        let base = self.headers.request();
-        let (group, pid) = (self.name(frame, base).map(Box::new), word(frame, base + self.name_size())?);
-        Ok(match (id, group) {
-            (JOIN, Some(group)) => Ok(Request::CpgJoin { pid, group, flags: 0 }),
-            (LEAVE, Some(group)) => Ok(Request::CpgLeave { pid, group }),
-            (_, None) => Err(Status::NameTooLong),
+    /// A request with a group name and one field: a process id or the type of an iteration.
+    fn group_request(&self, kind: Kind, frame: &[u8]) -> Result<Result<Request, Status>, Malformed> {
+        let (base, has_flags) = (self.headers.request(), kind == Kind::Join && self.has_model);
+        expect_size(frame, self.group_request_size(), if has_flags { 8 } else { 0 })?;
+        let flags = if has_flags { word(frame, self.group_request_size())? } else { 0 };
+        let group = self.name(frame, base).map(Box::new).ok_or(Status::NameTooLong);
+        let iterate = |kind, group| Request::CpgIterationStart { kind, group };
+        Ok(match (kind, word(frame, base + self.name_size())?) {
+            (Kind::Join, pid) => group.map(|group| Request::CpgJoin { pid, group, flags }),
+            (Kind::Leave, pid) => group.map(|group| Request::CpgLeave { pid, group }),
+            // The name is uninitialized unless it is needed.
+            (Kind::IterationStart, 1) => Ok(iterate(IterationKind::NameOnly, unnamed())),
+            (Kind::IterationStart, 2) => group.map(|group| iterate(IterationKind::OneGroup, group)),
+            (Kind::IterationStart, 3) => Ok(iterate(IterationKind::All, unnamed())),
+            (Kind::IterationStart, _) => Err(Status::InvalidParam),
             // Members always receive configuration changes, so tracking needs no action.
-            _ => Err(Status::Ok),
+            _ => group.and(Err(Status::Ok)),
         })
     }
 
-    /// Appends the reply to `cpg_local_get`.
-    pub fn local_node(&self, out: &mut Vec<u8>, node: NodeId) {
-        let base = self.headers.response();
-        let shape = Shape { id: LOCAL_GET + 2, size: base + self.stride() };
-        self.headers.frame(out, shape, Status::Ok.code()).word(base, node.0);
+    /// Appends the node's reply to the call that has this `shape`.
+    pub fn reply(&self, out: &mut Vec<u8>, shape: Shape, reply: &Reply) -> Result<(), Overflow> {
+        let (base, mut frame) = (self.headers.response(), self.headers.frame(out, shape, reply.error));
+        match &reply.body {
+            ReplyBody::NodeId(node) => frame.word(base, node.0),
+            ReplyBody::Iteration(iteration) => frame.bytes(base, &iteration.to_ne_bytes()),
+            ReplyBody::IterationItem { group, node, pid } => {
+                frame.words(base + self.name_size(), 4, [node.0, *pid]);
+                self.fill_event(frame, group, []);
+            }
+            ReplyBody::CpgMembership(members) => {
+                expect_capacity(&[members.len()], CPG_MEMBERS_MAX)?;
+                let fields = members.iter().flat_map(|member| [member.node.0, member.pid, member.reason]);
+                frame.words(base, self.stride(), [members.len() as u32].into_iter().chain(fields));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Appends a totem configuration change, if the library knows that event.
+    pub fn totem_confchg(&self, out: &mut Vec<u8>, change: &TotemConfchg) -> Result<(), Overflow> {
+        if self.has_model {
+            let count = change.members.len();
+            expect_capacity(&[count], CPG_MEMBERS_MAX)?;
+            let shape = Shape { id: TOTEM_CONFCHG, size: 48 + 4 * count };
+            let mut frame = self.headers.frame(out, shape, Status::Ok.code());
+            frame.word(24, change.ring.rep.0);
+            frame.bytes(32, &change.ring.seq.to_ne_bytes());
+            frame.words(40, 4, [count as u32].into_iter().chain(change.members.iter().map(|node| node.0)));
+        }
+        Ok(())
     }
 
     /// Appends a delivery up to its message of `len` bytes.
@@ -107,7 +190,7 @@ impl Cpg {
         (node, pid): (NodeId, u32),
         len: usize,
     ) -> Result<(), Overflow> {
-        let frame = self.headers.delivery(out, self.delivery_shape(), len)?;
+        let frame = self.headers.delivery(out, self.delivery_shape(), len, self.message_max())?;
         self.fill_event(frame, group, [len as u32, node.0, pid]);
         Ok(())
     }
@@ -166,7 +249,15 @@ impl Cpg {
         self.headers.response() + self.name_size() + 3 * self.stride()
     }
 
+    fn message_max(&self) -> usize {
+        self.library.map_or(EVENT_MAX, Library::event_max) - self.delivery_shape().size
+    }
+
     fn delivery_shape(&self) -> Shape {
         Shape { id: DELIVER, size: self.event_size() + self.flow_control_size() }
     }
+}
+
+fn unnamed() -> Box<GroupName> {
+    Box::new(GroupName::new(&[]).expect("the empty name fits"))
 }

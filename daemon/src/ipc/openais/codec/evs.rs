@@ -6,7 +6,8 @@ use std::net::IpAddr;
 use evensong_proto::ids::{EvsGroup, NodeId, NODES_MAX};
 use evensong_proto::{Request, Status, TotemConfchg};
 
-use super::{expect_capacity, expect_size, guarantee, payload, word, Call, Headers, Malformed, Overflow, Shape};
+use super::{expect_capacity, expect_size, guarantee, payload, word};
+use super::{Call, Headers, Library, Malformed, Overflow, Shape, EVENT_MAX};
 
 const JOIN: u32 = 0;
 const LEAVE: u32 = 1;
@@ -25,13 +26,16 @@ const SHORT_LIST: usize = 32;
 
 /// The evs format of one client.
 ///
-/// Libraries with wide headers have lists of either 32 or 384 nodes and send identical requests. Frames
+/// Stream libraries with wide headers have lists of either 32 or 384 nodes and send identical requests. Frames
 /// for them have the long form, with the fields of the short form in the unused tail of the first list.
 #[derive(Clone, Debug)]
 pub struct Evs {
     headers: Headers,
     /// Capacity of the client's lists, if known.
     capacity: Option<usize>,
+    /// Size of counts and lengths, which are `size_t` in corosync 1.
+    stride: usize,
+    event_max: usize,
     addresses: BTreeMap<NodeId, IpAddr>,
 }
 
@@ -42,7 +46,12 @@ impl Evs {
             Headers::Padded => Some(SHORT_LIST),
             Headers::Wide => None,
         };
-        Evs { headers, capacity, addresses: BTreeMap::new() }
+        Evs { headers, capacity, stride: 4, event_max: EVENT_MAX, addresses: BTreeMap::new() }
+    }
+
+    pub fn shared_memory(library: Library) -> Evs {
+        let stride = if matches!(library, Library::Corosync { wide: true, .. }) { 8 } else { 4 };
+        Evs { capacity: Some(NODES_MAX), stride, event_max: library.event_max(), ..Evs::new(Headers::Wide) }
     }
 
     /// Sets the addresses by which clients of 2005 know the nodes.
@@ -67,7 +76,7 @@ impl Evs {
     /// Decodes a complete request.
     pub fn decode(&self, frame: &[u8]) -> Result<Call, Malformed> {
         let (id, base) = (word(frame, self.headers.stride())?, self.headers.response());
-        let field = |index: usize| word(frame, base + 4 * index);
+        let field = |index: usize| word(frame, base + self.stride * index);
         let (fields, count, len) = match id {
             JOIN | LEAVE => (1, field(0)?, 0),
             MCAST_JOINED => (2, 0, field(1)?),
@@ -79,10 +88,10 @@ impl Evs {
             }
             _ => return Err(Malformed::UnknownId(id)),
         };
-        let fixed = self.headers.pad(base + 4 * fields);
+        let fixed = self.headers.pad(base + self.stride * fields);
         expect_size(frame, fixed, u64::from(count) * GROUP_SIZE as u64 + u64::from(len))?;
         let groups = frame[fixed..].as_chunks().0.iter().take(count as usize).copied().map(EvsGroup).collect();
-        let (guarantee, payload) = (guarantee(field(0)?), payload(len, self.delivery_shape().size));
+        let (guarantee, payload) = (guarantee(field(0)?), payload(len, self.message_max()));
         let request = match id {
             JOIN => Ok(Request::EvsJoin { groups }),
             LEAVE => Ok(Request::EvsLeave { groups }),
@@ -99,15 +108,15 @@ impl Evs {
         let mut frame = self.headers.frame(out, self.membership_shape(self.capacity()), Status::Ok.code());
         frame.words(base, 4, [local].iter().chain(members).map(|node| self.name(*node)));
         for capacity in self.forms(&[members.len()]) {
-            frame.word(base + 4 + 4 * capacity, members.len() as u32);
+            frame.word(base + self.stride + 4 * capacity, members.len() as u32);
         }
         Ok(())
     }
 
     /// Appends a delivery up to its message of `len` bytes.
     pub fn deliver(&self, out: &mut Vec<u8>, sender: NodeId, len: usize) -> Result<(), Overflow> {
-        let mut frame = self.headers.delivery(out, self.delivery_shape(), len)?;
-        frame.words(self.headers.response(), 4, [self.name(sender), len as u32]);
+        let mut frame = self.headers.delivery(out, self.delivery_shape(), len, self.message_max())?;
+        frame.words(self.headers.response(), self.stride, [self.name(sender), len as u32]);
         Ok(())
     }
 
@@ -117,10 +126,10 @@ impl Evs {
         let lengths = lists.map(Vec::len);
         expect_capacity(&lengths, self.capacity())?;
         let base = self.headers.response();
-        let list_at = |index: usize, capacity: usize| base + 12 + index * 4 * capacity;
+        let list_at = |index: usize, capacity: usize| base + 3 * self.stride + index * 4 * capacity;
         let shape = Shape { id: CONFCHG, size: self.headers.pad(list_at(3, self.capacity())) };
         let mut frame = self.headers.frame(out, shape, Status::Ok.code());
-        frame.words(base, 4, lengths.map(|len| len as u32));
+        frame.words(base, self.stride, lengths.map(|len| len as u32));
         for capacity in self.forms(&lengths) {
             for (index, list) in lists.iter().enumerate() {
                 frame.words(list_at(index, capacity), 4, list.iter().map(|node| self.name(*node)));
@@ -140,11 +149,15 @@ impl Evs {
     }
 
     fn membership_shape(&self, capacity: usize) -> Shape {
-        Shape { id: MEMBERSHIP + REPLY, size: self.headers.response() + 8 + 4 * capacity }
+        Shape { id: MEMBERSHIP + REPLY, size: self.headers.response() + 2 * self.stride + 4 * capacity }
+    }
+
+    fn message_max(&self) -> usize {
+        self.event_max - self.delivery_shape().size
     }
 
     fn delivery_shape(&self) -> Shape {
-        Shape { id: DELIVER, size: self.headers.response() + 8 }
+        Shape { id: DELIVER, size: self.headers.response() + 2 * self.stride }
     }
 
     /// A node as the client knows it. Without an IPv4 address its id stands in, as in `libevs.so.1`.

@@ -3,7 +3,7 @@
 use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::Request;
 
-use super::{cpg, evs, setup, Headers, EVENT_MAX, REQUEST_MAX};
+use super::{cpg, evs, setup, shm, Headers, Library, EVENT_MAX, REQUEST_MAX};
 
 /// Decodes `data` as a handshake and as a request stream of every format. Returns the number of
 /// well-formed requests.
@@ -13,15 +13,37 @@ pub fn run(data: &[u8]) -> usize {
         let _any = setup::decode(frame);
     }
     let formats = [(Headers::Packed, false), (Headers::Padded, false), (Headers::Wide, false), (Headers::Wide, true)];
-    formats.into_iter().map(|(headers, flow_control)| stream(headers, flow_control, data)).sum()
+    let streams = formats.map(|(headers, flow_control)| {
+        stream(headers, &evs::Evs::new(headers), cpg::Cpg::new(headers, flow_control), EVENT_MAX, data)
+    });
+    let corosync = |wide, event_max| Library::Corosync { wide, event_max };
+    let shared = [Library::Openais, corosync(false, 4096), corosync(true, REQUEST_MAX - 8)].map(|library| {
+        let (evs, cpg) = (evs::Evs::shared_memory(library), cpg::Cpg::shared_memory(library));
+        stream(Headers::Wide, &evs, cpg, library.event_max(), data)
+    });
+    transport(data);
+    streams.iter().chain(&shared).sum()
 }
 
-fn stream(headers: Headers, flow_control: bool, mut data: &[u8]) -> usize {
-    let (evs, mut cpg) = (evs::Evs::new(headers), cpg::Cpg::new(headers, flow_control));
+fn transport(data: &[u8]) {
+    // Repeated, because the long handshake exceeds the fuzzer's inputs.
+    let size = shm::Files::size(data);
+    let frame = data.repeat(size.div_ceil(data.len().max(1)));
+    if let Some(Ok(setup)) = frame.get(..size).map(shm::Files::decode) {
+        let valid = |(path, size): (&[u8], u32)| !path.contains(&0) && (8192..=REQUEST_MAX as u32).contains(&size);
+        assert!(setup.files.into_iter().all(valid));
+    }
+    let _any = shm::new_owner(&data[..data.len().min(shm::NOTICE_SIZE)]);
+}
+
+fn stream(headers: Headers, evs: &evs::Evs, mut cpg: cpg::Cpg, event_max: usize, mut data: &[u8]) -> usize {
     let group = GroupName::new(b"").expect("a valid name");
     let mut decoded = 0;
     while let Some(frame) = headers.request_size(data).ok().flatten().and_then(|size| data.split_off(..size)) {
         assert!((8..=REQUEST_MAX).contains(&frame.len()));
+        if let Ok(Some(shm::ZeroCopy::Map { path, .. })) = shm::ZeroCopy::decode(frame) {
+            assert!(path.len() < 128 && !path.contains(&0));
+        }
         for call in [evs.decode(frame), cpg.decode(frame)].into_iter().flatten() {
             decoded += 1;
             assert!(call.message < frame.len());
@@ -39,7 +61,7 @@ fn stream(headers: Headers, flow_control: bool, mut data: &[u8]) -> usize {
                 _ => continue,
             };
             assert_eq!((payload.len() as usize, delivered), (call.message, Ok(())));
-            assert!(event.len() + call.message <= EVENT_MAX);
+            assert!(event.len() + call.message <= event_max);
         }
     }
     decoded

@@ -1,4 +1,4 @@
-//! The wire formats of the openais stream protocol, without I/O.
+//! The wire formats of openais and of corosync up to 1.4, without I/O.
 //!
 //! Fields have 4 bytes in host order. Every frame starts with its size, header included, and an id.
 //! Replies, events and some requests add an error code. Padding in requests is uninitialized.
@@ -11,7 +11,8 @@
 //! | 0.77 | `Wide` | node id, 32 | `Packed` |
 //! | 0.78 to 0.80 | `Wide` | node id, 32 | `Aligned` |
 //! | 0.80.1 | `Wide` | node id, 384 | `Aligned` |
-//! | 0.80.2 to 0.80.5 | `Wide` | node id, 384 | `FlowControl` |
+//! | 0.80.2 to 0.80.5, corosync 0.92 | `Wide` | node id, 384 | `FlowControl` |
+//! | 0.80.6, corosync 0.97 to 1.4 ([`Library`]) | `Wide` | node id, 384 | `Aligned` |
 //!
 //! The fuzz target compiles this directory on its own, so it imports nothing from the daemon.
 
@@ -20,6 +21,7 @@ pub mod evs;
 #[cfg(test)]
 mod fuzz;
 pub mod setup;
+pub mod shm;
 #[cfg(test)]
 mod tests;
 
@@ -27,16 +29,18 @@ use evensong_proto::{Guarantee, Payload, Request, Status};
 
 /// Largest request, as in openais 0.80.
 pub const REQUEST_MAX: usize = 1 << 20;
-/// Largest event: the libraries copy events into a stack buffer of this size without a check.
+/// Largest event for openais: its libraries copy events into a stack buffer of this size without a check.
 pub const EVENT_MAX: usize = 512_000;
 
-/// A frame that no openais library sends.
+/// A frame that no library sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     #[error("invalid handshake")]
     Handshake,
-    #[error("shared-memory handshake of openais 0.80.6, which is not supported; link the client dynamically")]
-    SharedMemory,
+    #[error("handshake with the unsupported buffer size {0}")]
+    BufferSize(u32),
+    #[error("path without a terminator")]
+    Path,
     #[error("request of {0} bytes is too short")]
     Short(usize),
     #[error("request truncated after {0} bytes")]
@@ -52,10 +56,28 @@ pub enum Malformed {
 /// An event or reply that would overflow a buffer of the client's library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Overflow {
-    #[error("a message of {len} bytes exceeds the {max} bytes that its openais library can receive")]
+    #[error("a message of {len} bytes exceeds the {max} bytes that its library can receive")]
     Message { len: usize, max: usize },
-    #[error("a list of {len} members exceeds the {max} that its openais library can receive")]
+    #[error("a list of {len} members exceeds the {max} that its library can receive")]
     List { len: usize, max: usize },
+}
+
+/// The library of a client that uses shared memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Library {
+    /// openais 0.80.6.
+    Openais,
+    /// corosync 0.97 to 1.4, which reads events in place. `wide`: a 64-bit process.
+    Corosync { wide: bool, event_max: usize },
+}
+
+impl Library {
+    pub fn event_max(self) -> usize {
+        match self {
+            Library::Openais => EVENT_MAX,
+            Library::Corosync { event_max, .. } => event_max,
+        }
+    }
 }
 
 /// Layout of the frame headers; the handshake reveals it.
@@ -114,8 +136,7 @@ impl Headers {
     }
 
     /// Appends the part of a delivery that precedes its message of `len` bytes.
-    fn delivery(self, out: &mut Vec<u8>, shape: Shape, len: usize) -> Result<Frame<'_>, Overflow> {
-        let max = EVENT_MAX - shape.size;
+    fn delivery(self, out: &mut Vec<u8>, shape: Shape, len: usize, max: usize) -> Result<Frame<'_>, Overflow> {
         if len > max {
             return Err(Overflow::Message { len, max });
         }
@@ -172,6 +193,11 @@ fn word(frame: &[u8], at: usize) -> Result<u32, Malformed> {
     bytes.map(|bytes| u32::from_ne_bytes(*bytes)).ok_or(Malformed::Short(frame.len()))
 }
 
+fn long(frame: &[u8], at: usize) -> Result<u64, Malformed> {
+    let bytes = frame.get(at..).and_then(<[u8]>::first_chunk);
+    bytes.map(|bytes| u64::from_ne_bytes(*bytes)).ok_or(Malformed::Short(frame.len()))
+}
+
 /// Checks that a frame consists of exactly a fixed and a variable part.
 fn expect_size(frame: &[u8], fixed: usize, variable: u64) -> Result<(), Malformed> {
     let (size, expected) = (frame.len(), fixed as u64 + variable);
@@ -192,7 +218,7 @@ fn guarantee(value: u32) -> Guarantee {
     }
 }
 
-/// Rejects a message that the sender's own library could not receive after `prefix` bytes of event.
-fn payload(len: u32, prefix: usize) -> Result<Payload, Status> {
-    (len as usize <= EVENT_MAX - prefix).then_some(Payload::Caller { key: 0, len }).ok_or(Status::InvalidParam)
+/// Rejects a message that the sender's own library could not receive.
+fn payload(len: u32, max: usize) -> Result<Payload, Status> {
+    (len as usize <= max).then_some(Payload::Caller { key: 0, len }).ok_or(Status::InvalidParam)
 }

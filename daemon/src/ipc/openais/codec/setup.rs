@@ -1,4 +1,5 @@
 //! The handshake. A client opens one socket, receives a cookie, and presents it on a second socket.
+//! openais 0.80.6 has one socket, and starts with a service id where the others have a size.
 
 use evensong_proto::{Service, Status};
 
@@ -16,13 +17,15 @@ pub enum Setup {
     Open { headers: Headers, service: u32 },
     /// On the second socket. The client left the last `unread` bytes of the first reply in its socket.
     Attach { service: u32, cookie: u32, unread: usize },
+    /// The keys of a System V segment and semaphore set.
+    Segment { service: u32, keys: (u32, u32) },
 }
 
 /// The number of bytes that the handshake needs, as far as its first `bytes` show.
 pub fn size(bytes: &[u8]) -> Result<usize, Malformed> {
     match word(bytes, 0) {
         Err(_) => Ok(4),
-        Ok(0..12) => Err(Malformed::SharedMemory),
+        Ok(0..12) => Ok(24),
         Ok(size @ (12 | 16 | 24 | 32)) => Ok(size as usize),
         Ok(_) => Err(Malformed::Handshake),
     }
@@ -32,6 +35,7 @@ pub fn size(bytes: &[u8]) -> Result<usize, Malformed> {
 pub fn decode(frame: &[u8]) -> Result<Setup, Malformed> {
     let at = |offset| word(frame, offset);
     Ok(match (frame.len(), at(4)?, at(8)?) {
+        (24, _, segment) if at(0)? < 12 => Setup::Segment { service: at(0)?, keys: (segment, at(16)?) },
         (12, 0, service) => Setup::Open { headers: Headers::Packed, service },
         (16, 0, service) => Setup::Open { headers: Headers::Padded, service },
         (24, _, 0) if at(16)? < COOKIE_MIN => Setup::Open { headers: Headers::Wide, service: at(16)? },
@@ -71,7 +75,12 @@ pub fn attached(headers: Headers) -> Vec<u8> {
     out
 }
 
-/// A rejection that every release reads as `status` on either socket: 0.80.6 expects the error code at
+/// The reply to a handshake that names shared memory.
+pub fn mapped() -> Vec<u8> {
+    [Status::Ok.code(), 0].map(u32::to_ne_bytes).concat()
+}
+
+/// A rejection that every release reads as `status` on either socket: 0.80.6 and later expect the error code at
 /// offset 0, the others at 8 or 16.
 pub fn rejected(status: Status) -> [u8; SETUP_MAX] {
     let mut out = [0; SETUP_MAX];

@@ -41,7 +41,7 @@ fn group() -> GroupName {
 }
 
 fn plausible_word() -> impl Strategy<Value = u32> {
-    prop_oneof![4 => 0_u32..9, 1 => Just(1 << 27), 1 => Just(u32::MAX), 1 => any::<u32>()]
+    prop_oneof![4 => 0_u32..9, 1 => Just(1 << 27), 1 => u32::MAX - 2.., 1 => any::<u32>()]
 }
 
 proptest! {
@@ -65,6 +65,45 @@ proptest! {
         prop_assert_eq!(decode(16, &[(4, 1), (8, service), (12, cookie)]), attach(8));
         prop_assert_eq!(decode(24, &[(4, 1), (8, service), (16, cookie)]), attach(0));
         prop_assert_eq!(decode(32, &[(8, 1), (16, service), (24, cookie)]), attach(0));
+        let segment = Setup::Segment { service, keys: (garbage, cookie) };
+        prop_assert_eq!(decode(24, &[(0, service), (16, cookie)]), Ok(segment));
+    }
+
+    #[test]
+    fn both_corosync_handshakes_decode_with_valid_sizes_only(
+        (len, path_max) in select(vec![(304, 64), (16432, 4096)]),
+        garbage in prop_oneof![Just(8192), plausible_word()],
+        (size, valid) in select(vec![(1 << 16, true), (1 << 20, true), (8192, false), (65537, false), (1 << 21, false)]),
+        cut in 0_usize..304,
+    ) {
+        let sizes = [8192, 1 << 20, 1 << 16, size];
+        let paths = shm::PREFIXES.map(|prefix| format!("/dev/shm/{prefix}abcdef"));
+        let mut frame = request(len, garbage, &[(0, 8)], &[]);
+        Frame(&mut frame).words(len - 32, 8, sizes);
+        for (index, path) in paths.iter().enumerate() {
+            Frame(&mut frame).bytes(16 + index * path_max, format!("{path}\0").as_bytes());
+        }
+        prop_assert_eq!([cut, 304, len].map(|end| shm::Files::size(&frame[..end])), [304, len, len]);
+        let files = std::array::from_fn(|index| (paths[index].as_bytes(), sizes[index]));
+        let expected = valid.then_some(shm::Files { service: 8, semaphores: garbage, files });
+        prop_assert_eq!(shm::Files::decode(&frame), expected.ok_or(Malformed::BufferSize(size)));
+        fuzz::run(&frame);
+        frame[16..16 + path_max].fill(b'x');
+        prop_assert_eq!(shm::Files::decode(&frame), Err(Malformed::Path));
+    }
+
+    #[test]
+    fn zero_copy_requests_decode_at_their_exact_size_only(garbage: u32, key: u64) {
+        let map = shm::ZeroCopy::Map { path: b"/x", size: garbage };
+        for (id, fixed, tail, expected) in [
+            (-1, 24, format!("{:\0<128}", "/x").as_bytes(), map),
+            (-2, 24, &key.to_ne_bytes(), shm::ZeroCopy::Unmap { key }),
+            (-3_i32, 16, &key.to_ne_bytes(), shm::ZeroCopy::Execute { key }),
+        ] {
+            let frame = request(fixed, garbage, &[(8, id as u32)], tail);
+            prop_assert_eq!(shm::ZeroCopy::decode(&frame), Ok(Some(expected)));
+            prop_assert!((0..frame.len()).all(|cut| shm::ZeroCopy::decode(&frame[..cut]).is_err()));
+        }
     }
 
     #[test]

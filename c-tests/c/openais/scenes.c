@@ -1,0 +1,244 @@
+/* A cpg client of a shared-memory transport that plays one scene in the group "g": scenes NAME [NUMBER] */
+#define main member_main
+#include "cpg.c"
+#undef main
+
+#include <sys/stat.h>
+
+#define SCENE(name) (!strcmp(argv[1], name))
+#define LARGEST (COROSYNC_1 ? 1047552 : 512000 - 184)
+
+static const struct cpg_name ours = {1, "g"};
+static unsigned char pattern[1 << 20];
+static size_t deliveries, changes, last_size, callback_us;
+
+static void check_event(uint32_t id, void *event)
+{
+	struct { struct response header; struct name name; field length, node, pid; } *message = event;
+
+	changes += id == 4;
+	if (id != 5)
+		return;
+	assert(message->pid != (uint32_t)getpid() || !memcmp(message + 1, pattern + deliveries % 251, message->length));
+	deliveries++;
+	last_size = message->length;
+	if (callback_us)
+		usleep(callback_us);
+}
+
+static void dispatch_until(const size_t *counter, size_t count)
+{
+	while (*counter < count)
+		assert(poll(&(struct pollfd){EVENTS, POLLIN, 0}, 1, -1) == 1 && dispatch_all(EVENTS, check_event) == CS_OK);
+}
+
+static cs_error_t send_pattern(size_t number, size_t len)
+{
+	return cpg_mcast_joined(0, CPG_TYPE_AGREED, &(struct iovec){pattern + number % 251, len}, 1);
+}
+
+static void echo(size_t len)
+{
+	cs_error_t error;
+
+	while ((error = send_pattern(deliveries, len)) == CS_ERR_TRY_AGAIN)
+		usleep(1000);
+	assert(error == CS_OK);
+	dispatch_until(&deliveries, deliveries + 1);
+	assert(last_size == len);
+}
+
+static void join(void)
+{
+	while (cpg_join(0, &ours) == CS_ERR_TRY_AGAIN)
+		usleep(1000);
+	dispatch_until(&changes, 1);
+}
+
+static void expect_closed(void)
+{
+	assert(poll(&(struct pollfd){EVENTS, 0, 0}, 1, -1) == 1);
+}
+
+/* Sends without reading until backpressure, then receives every message. */
+static void lag(size_t len)
+{
+	size_t accepted = 0;
+	cs_error_t error;
+
+	while ((error = send_pattern(accepted, len)) == CS_OK)
+		assert(++accepted * len < 200000000);
+	assert(error == CS_ERR_TRY_AGAIN && accepted);
+	/* The space of a large event is freed well after its byte was read. */
+	callback_us = len > BUFFER / 2 ? 20000 : 0;
+	dispatch_until(&deliveries, accepted);
+	echo(1);
+}
+
+static void queries(void)
+{
+	struct { struct request header; struct name name; } query;
+	struct { struct response header; field count; struct process list[384]; } members;
+	struct { struct request header; struct name name; field type; } start;
+	struct { struct response header; uint64_t handle; } started;
+	struct { struct request header; uint64_t handle; } next;
+	struct { struct response header; struct name name; int node, pid; } item;
+
+	START(query, 3, 0);
+	assert(CALL(CALLS, query, members) == CS_OK && members.count == 1 && (int)members.list[0].pid == getpid());
+	START(start, 5, 0);
+	start.type = CPG_ITERATION_ALL;
+	assert(CALL(CALLS, start, started) == CS_OK);
+	START(next, 6, 0);
+	next.handle = started.handle;
+	assert(CALL(CALLS, next, item) == CS_OK && item.name.text[0] == 'g' && item.node == 1 && item.pid == getpid());
+	assert(CALL(CALLS, next, item) == CS_ERR_NO_SECTIONS);
+	next.header.id = 7;
+	assert(CALL(CALLS, next, item.header) == CS_OK);
+}
+
+static void zero_copy(int truncated)
+{
+	struct { struct request header; field size; char path[128] ALIGNED_SINCE(0); } map;
+	struct { struct request header; uint64_t size, key; } unmap;
+	struct { struct request header; uint64_t key; } execute;
+	struct { struct response header; field guarantee, length; } request;
+	struct { int size; uint64_t key; char data[]; } *buffer;
+	struct response reply;
+	int fd;
+
+	START(map, -1, 0);
+	START(unmap, -2, 0);
+	START(execute, -3, 0);
+	START(request, 2, 5000);
+	request.length = 5000;
+	buffer = map_file(map.path, "corosync_zerocopy", map.size = sizeof *buffer + request.header.size, &fd);
+	assert(CALL(CALLS, map, reply) == CS_OK);
+	unmap.key = execute.key = buffer->key;
+	memcpy(buffer->data, &request, sizeof request);
+	memcpy(buffer->data + sizeof request, pattern + deliveries % 251, 5000);
+	if (truncated) {
+		assert(!ftruncate(fd, 4096) && CALL(CALLS, execute, reply) == CS_ERR_LIBRARY);
+		return;
+	}
+	assert(CALL(CALLS, execute, reply) == CS_OK);
+	dispatch_until(&deliveries, deliveries + 1);
+	assert(last_size == 5000 && CALL(CALLS, unmap, reply) == CS_OK);
+	assert(CALL(CALLS, execute, reply) == CS_ERR_INVALID_PARAM);
+}
+
+static void calls(void)
+{
+	struct { struct request header; } finalize;
+	struct response reply;
+
+	if (COROSYNC_1) {
+		queries();
+		zero_copy(0);
+	}
+	assert(send_pattern(0, LARGEST + 1) == CS_ERR_INVALID_PARAM);
+	echo(LARGEST);
+	assert(!seteuid(4000));
+	echo(0);
+	START(finalize, 8, 0);
+	assert((COROSYNC_1 ? CALL(CALLS, finalize, reply) : cpg_leave(0, &ours)) == CS_OK);
+	assert(send_pattern(0, 1) == (COROSYNC_1 ? CS_ERR_NOT_EXIST : CS_ERR_ACCESS));
+}
+
+/* Names an object that no library would; it must be refused and survive. */
+static void misname(int how)
+{
+#if COROSYNC_1
+	char *path = setup.paths[3];
+	const char *canary = "/run/canary";
+	FILE *file = fopen(canary, "w");
+	struct stat status;
+
+	assert(file && !ftruncate(fileno(file), BUFFER) && !unlink(path));
+	if (how == 0)
+		assert(!symlink(canary, path));
+	else if (how == 1)
+		strcpy(path, canary);
+	else
+		assert(!mkfifo(path, 0600));
+	assert(handshake() == CS_ERR_LIBRARY && !stat(canary, &status) && !status.st_blocks && !unlink(path));
+#else
+	if (how == 0) {
+		int other;
+
+		assert(!shmctl(shmget(setup.segment, 0, 0), IPC_RMID, NULL));
+		other = shmget(setup.segment, 4096, IPC_CREAT | 0600);
+		assert(handshake() == CS_ERR_LIBRARY && !shmctl(other, IPC_RMID, NULL));
+	} else {
+		if (how == 1)
+			assert(change(EVENT, 1));
+		else
+			assert(!semctl(set, 0, IPC_RMID) && (set = semget(setup.set, 4, IPC_CREAT | 0600)) >= 0);
+		assert(handshake() == CS_ERR_LIBRARY);
+	}
+	assert(!semctl(set, 0, IPC_RMID));
+#endif
+}
+
+/* Damages the connection; the daemon must close it. */
+static void damage(int how)
+{
+	struct { struct response header; field guarantee, length; } request = {{sizeof request, 2, 0}, 2, 0};
+	uint32_t sizes[] = {0, 48, BUFFER + 8, UINT32_MAX};
+
+	if (how < 4)
+		request.header.size = sizes[how];
+	else if (how == 4)
+		request.header.id = 99;
+	transmit(CALLS, &request, sizeof request);
+	if (how == 5)
+		control->read = UINT32_MAX;
+	else if (how == 6)
+		control->read += 8;
+	else if (how == 7)
+		assert(write(CALLS, "?", 1) == 1);
+	else if (how == 8 && SYSTEM_V)
+		assert(!semctl(set, 0, IPC_RMID));
+	else if (how >= 8)
+		assert(!usleep(50000) && !ftruncate(files[how - 8], 0));
+	/* Without the control file, the daemon's sleeping thread cannot be woken. */
+	if (how == 8 && !SYSTEM_V)
+		return;
+	post_request();
+	expect_closed();
+}
+
+int main(int argc, char **argv)
+{
+	int number = argc > 2 ? atoi(argv[2]) : 0;
+
+	setbuf(stdout, NULL);
+	for (size_t at = 0; at < sizeof pattern; at++)
+		pattern[at] = at % 251;
+	create_objects(SCENE("connect") ? number : 8);
+	if (SCENE("connect"))
+		return printf("%d\n", handshake()) < 0;
+	if (SCENE("misname"))
+		return misname(number), 0;
+	require(handshake());
+	join();
+	puts("joined");
+	if (SCENE("calls")) {
+		calls();
+	} else if (SCENE("lag")) {
+		lag(number);
+	} else if (SCENE("damage")) {
+		damage(number);
+	} else if (SCENE("truncate-buffer")) {
+		zero_copy(1);
+	} else if (SCENE("poll")) {
+		while (dispatch_all(EVENTS, check_event) == CS_OK)
+			usleep(5000);
+	} else {
+		assert(SCENE("receive"));
+		dispatch_until(&deliveries, number);
+		printf("received %zu\n", last_size);
+		expect_closed();
+	}
+	return 0;
+}

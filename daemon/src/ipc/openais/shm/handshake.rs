@@ -1,0 +1,152 @@
+//! Takes over the objects that a client names in its handshake.
+//!
+//! Most libraries leave them behind when they are refused. So for an authorized peer, every valid object is claimed,
+//! and thereby removed, before any error is reported.
+
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::time::Instant;
+
+use evensong_proto::{Service, Status};
+use nix::errno::Errno;
+use nix::fcntl::{fallocate, FallocateFlags};
+
+use super::connection::{Resources, SharedMemory};
+use super::objects::{claim_segment, Registry};
+use super::ring::{Region, Ring};
+use super::semaphores::{Posix, Semaphores};
+use crate::ipc::listener::{Accepted, Dialect, Gate, Handshake, Peer, Progress, Refusal};
+use crate::ipc::openais::channel::send;
+use crate::ipc::openais::codec::shm::{Files, PREFIXES};
+use crate::ipc::openais::codec::{setup, Headers, Library};
+use crate::ipc::openais::greeting::{self, refusal};
+use crate::ipc::shared::ClientFile;
+use crate::sys::mapping::Mapping;
+
+/// Size of each of the three buffers in the segment of openais; the ring's indexes follow them.
+const BUFFER: u32 = 1_000_000;
+
+/// Accepts an authorized client of openais 0.80.6, which has sent the keys of its segment and semaphore set.
+pub fn accept_segment(
+    peer: &Peer,
+    gate: &Gate<'_>,
+    registry: &Registry,
+    service: u32,
+    (segment, semaphores): (u32, u32),
+) -> Result<Progress, Refusal> {
+    // Only a segment names its creator, which shows that both keys refer to the daemon's IPC namespace.
+    let memory = Arc::new(claim_segment(segment, 3 * BUFFER + 8, &peer.credentials).map_err(unusable(peer))?);
+    let set = registry.claim(semaphores, &peer.credentials).map_err(unusable(peer))?;
+    let region = |index, len| Region { memory: memory.clone(), at: index * BUFFER, len };
+    let resources = Resources {
+        request: region(0, BUFFER),
+        response: region(1, BUFFER),
+        ring: Ring::new(region(2, BUFFER), region(3, 8)),
+        semaphores: Semaphores::SystemV(set.set),
+        _set: Some(set),
+    };
+    accept(peer, gate, greeting::service(peer, Headers::Wide, service)?, Library::Openais, resources)
+}
+
+/// The dialect of corosync 1.
+#[derive(Debug)]
+pub struct Corosync1(pub Registry);
+
+impl Dialect for Corosync1 {
+    fn handshake(&mut self) -> Box<dyn Handshake> {
+        Box::new(Pending { registry: self.0.clone(), frame: Vec::new() })
+    }
+
+    fn refuse(&self, stream: &UnixStream, status: Status) {
+        greeting::refuse(stream, status);
+    }
+}
+
+#[derive(Debug)]
+struct Pending {
+    registry: Registry,
+    frame: Vec<u8>,
+}
+
+impl Pending {
+    fn step(&mut self, peer: &Peer, gate: &Gate<'_>) -> Result<Progress, Refusal> {
+        if let Some(progress) = greeting::receive(peer, &mut self.frame, |bytes| Ok(Files::size(bytes)))? {
+            return Ok(progress);
+        }
+        gate.authorize(peer)?;
+        let setup = Files::decode(&self.frame).map_err(|error| refusal(peer, Status::Library, error))?;
+        let [control, request, response, events] = std::array::from_fn(|at| {
+            map(setup.files[at], PREFIXES[at], peer.credentials.uid()).map_err(unusable(peer))
+        });
+        let control = control?;
+        let (wide, semaphores, _set) = match Posix::detect(&control.memory) {
+            Some(posix) => (Ok(posix.is_wide()), Semaphores::Posix(posix), None),
+            None => {
+                let set = self.registry.claim(setup.semaphores, &peer.credentials).map_err(|error| {
+                    refusal(peer, Status::Library, format!("no semaphores of glibc 2.21 or later, and no {error}"))
+                })?;
+                (is_wide(peer.credentials.pid()), Semaphores::SystemV(set.set), Some(set))
+            }
+        };
+        let wide = wide.map_err(|error| {
+            refusal(
+                peer,
+                Status::Library,
+                format!("cannot read its word size from /proc: {error}; link it dynamically"),
+            )
+        })?;
+        let ring = Ring::new(events?, control);
+        let library = Library::Corosync { wide, event_max: ring.capacity() as usize };
+        let resources = Resources { request: request?, response: response?, ring, semaphores, _set };
+        let service = greeting::service(peer, Headers::Wide, setup.service)
+            .map_err(|refusal| Refusal { status: Status::NotExist, ..refusal })?;
+        accept(peer, gate, service, library, resources)
+    }
+}
+
+impl Handshake for Pending {
+    fn proceed(&mut self, peer: &Peer, gate: &Gate<'_>, _now: Instant) -> Progress {
+        greeting::conclude(peer, self.step(peer, gate))
+    }
+}
+
+fn accept(
+    peer: &Peer,
+    gate: &Gate<'_>,
+    service: Service,
+    library: Library,
+    resources: Resources,
+) -> Result<Progress, Refusal> {
+    gate.admit(peer, service, resources.memory())?;
+    let failed = |error: io::Error| refusal(peer, Status::NoResources, error);
+    let connection = Box::new(SharedMemory::new(peer, service, library, resources).map_err(failed)?);
+    send(&peer.stream, &setup::mapped()).map_err(failed)?;
+    let peer_pid = peer.credentials.pid();
+    Ok(Progress::Accepted(Accepted { connection, service, pid: peer_pid as u32, peer_pid }))
+}
+
+fn unusable(peer: &Peer) -> impl Fn(io::Error) -> Refusal + '_ {
+    move |error| {
+        let exhausted = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::OutOfMemory);
+        let status = if exhausted { Status::NoResources } else { Status::Library };
+        refusal(peer, status, format!("cannot use its shared memory: {error}"))
+    }
+}
+
+fn map((path, len): (&[u8], u32), prefix: &str, uid: u32) -> io::Result<Region> {
+    let ClientFile(file) = ClientFile::claim(path, prefix, uid, len.into())?;
+    // Early libraries create sparse files, which would fault later on a full file system.
+    match fallocate(file.as_raw_fd(), FallocateFlags::empty(), 0, len as libc::off_t) {
+        Ok(()) | Err(Errno::EOPNOTSUPP) => Ok(Region { memory: Arc::new(Mapping::new(&file, len)?), at: 0, len }),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Whether a process has 64 bits. Its auxiliary vector consists of pairs of words, the first a small type number.
+/// Reading the executable instead could block on its file system.
+fn is_wide(pid: i32) -> io::Result<bool> {
+    let vector = std::fs::read(format!("/proc/{pid}/auxv"))?;
+    Ok(vector.as_chunks().0.iter().step_by(2).all(|kind| u64::from_ne_bytes(*kind) < 1 << 16))
+}

@@ -1,0 +1,93 @@
+//! System V objects that a client creates and names. The daemon uses and removes them with its own privileges, so it
+//! accepts only what the client libraries create, and leaves anything else untouched.
+//!
+//! A segment is marked for removal at once. A semaphore set cannot be, so an empty file in the run directory records
+//! it, and the next daemon removes what a killed one has left.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use nix::sys::socket::UnixCredentials;
+
+use crate::sys::mapping::Mapping;
+use crate::sys::sysv::{Segment, SemaphoreSet};
+
+/// Starts the name of a record; key and id follow.
+const RECORD: &str = "sem-";
+
+/// Maps a segment of `size` bytes that the peer has created.
+pub fn claim_segment(key: u32, size: u32, peer: &UnixCredentials) -> io::Result<Mapping> {
+    let claim = || {
+        let segment = Segment::find(key)?;
+        let status = segment.status()?;
+        if (status.shm_perm.cuid, status.shm_cpid, status.shm_segsz) != (peer.uid(), peer.pid(), size as usize) {
+            return Err(io::Error::other(format!("expected {size} bytes that this process created")));
+        }
+        let mapping = Mapping::attach(segment, size);
+        segment.remove()?;
+        mapping
+    };
+    claim().map_err(|error| describe("segment", key, &error))
+}
+
+fn describe(kind: &str, key: u32, error: &io::Error) -> io::Error {
+    let hint = if error.kind() == io::ErrorKind::NotFound { "; run it in the daemon's IPC namespace" } else { "" };
+    io::Error::other(format!("System V {kind} {key:#x}: {error}{hint}"))
+}
+
+/// The records of the semaphore sets in use.
+#[derive(Clone, Debug)]
+pub struct Registry(PathBuf);
+
+impl Registry {
+    /// Removes the sets that are recorded in `run_dir`, which the daemon has locked.
+    pub fn recover(run_dir: &Path) -> Registry {
+        for entry in fs::read_dir(run_dir).into_iter().flatten().flatten() {
+            let Some((key, id)) = entry.file_name().to_str().and_then(parse) else { continue };
+            // Keys are reused at once; ids contain a sequence number.
+            if let Some(set) = SemaphoreSet::find(key).ok().filter(|set| set.0 == id) {
+                let _may_be_gone = set.remove();
+            }
+            let _retried_at_next_start = fs::remove_file(entry.path());
+        }
+        Registry(run_dir.to_owned())
+    }
+
+    /// Takes over a new set of the peer. The record also keeps a second connection from claiming it.
+    pub fn claim(&self, key: u32, peer: &UnixCredentials) -> io::Result<ClaimedSet> {
+        let claim = || {
+            let set = SemaphoreSet::find(key)?;
+            let status = set.status()?;
+            if (status.sem_perm.cuid, status.sem_nsems, status.sem_otime) != (peer.uid(), 3, 0) {
+                return Err(io::Error::other(format!("expected 3 unused semaphores of uid {}", peer.uid())));
+            }
+            // Needs the same permission as the removal, without which the waiter thread would never end.
+            set.set_owner(status.sem_perm.uid, status.sem_perm.gid)?;
+            let record = self.0.join(format!("{RECORD}{key}-{}", set.0));
+            File::options().write(true).create_new(true).mode(0o600).open(&record)?;
+            Ok(ClaimedSet { set, record })
+        };
+        claim().map_err(|error| describe("semaphore set", key, &error))
+    }
+}
+
+fn parse(name: &str) -> Option<(u32, i32)> {
+    let (key, id) = name.strip_prefix(RECORD)?.split_once('-')?;
+    key.parse().ok().zip(id.parse().ok())
+}
+
+/// A semaphore set that is removed on drop.
+#[derive(Debug)]
+pub struct ClaimedSet {
+    pub set: SemaphoreSet,
+    record: PathBuf,
+}
+
+impl Drop for ClaimedSet {
+    fn drop(&mut self) {
+        let _may_be_gone = self.set.remove();
+        let _retried_at_next_start = fs::remove_file(&self.record);
+    }
+}

@@ -1,0 +1,99 @@
+//! The thread that turns a request semaphore into a readable descriptor.
+//!
+//! It reports once each time it is armed, so a client cannot keep it running, and it stays parked while the event loop
+//! polls the semaphore itself.
+
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+
+use nix::sys::eventfd::{EfdFlags, EventFd};
+
+use super::semaphores::Semaphores;
+use crate::sys::futex::Timeout;
+use crate::sys::scheduling::share_class;
+
+const STACK_SIZE: usize = 128 * 1024;
+/// Too short for 2³¹ dispatch calls, each of which includes a system call.
+const LIMITED_SECS: i32 = 60;
+
+#[derive(Debug)]
+struct State {
+    armed: AtomicBool,
+    stopped: AtomicBool,
+    ready: EventFd,
+    unlimited: Timeout,
+    limited: Timeout,
+}
+
+impl State {
+    fn run(&self, semaphores: &Semaphores) {
+        while !self.stopped.load(SeqCst) {
+            if self.armed.load(SeqCst) {
+                semaphores.wait_for_request(&self.unlimited, &self.limited);
+                self.armed.store(false, SeqCst);
+                self.report();
+            } else {
+                thread::park();
+            }
+        }
+    }
+
+    fn report(&self) {
+        let _never_full = self.ready.write(1);
+    }
+}
+
+/// The handle of the thread. Its descriptor is never read, so it must be polled edge-triggered.
+#[derive(Debug)]
+pub struct Waiter {
+    state: Arc<State>,
+    thread: JoinHandle<()>,
+}
+
+impl Waiter {
+    /// Starts an armed thread.
+    pub fn start(semaphores: Semaphores) -> io::Result<Waiter> {
+        let state = Arc::new(State {
+            armed: true.into(),
+            stopped: false.into(),
+            ready: EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?,
+            unlimited: Timeout::from_secs(i32::MAX)?,
+            limited: Timeout::from_secs(LIMITED_SECS)?,
+        });
+        let (builder, shared) = (thread::Builder::new().name("ipc-wait".to_owned()), state.clone());
+        let thread = builder.stack_size(STACK_SIZE).spawn(move || shared.run(&semaphores))?;
+        let _only_affects_latency = share_class(&thread);
+        Ok(Waiter { state, thread })
+    }
+
+    /// Makes the descriptor ready as soon as there is a request.
+    pub fn arm(&self) {
+        if !self.state.armed.swap(true, SeqCst) {
+            self.thread.thread().unpark();
+        }
+    }
+
+    /// Makes the descriptor ready now.
+    pub fn report(&self) {
+        self.state.report();
+    }
+}
+
+impl AsFd for Waiter {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.state.ready.as_fd()
+    }
+}
+
+impl Drop for Waiter {
+    /// Does not join the thread, because the event loop must not block.
+    fn drop(&mut self) {
+        self.state.stopped.store(true, SeqCst);
+        self.state.limited.cancel(&self.thread);
+        self.state.unlimited.cancel(&self.thread);
+        self.thread.thread().unpark();
+    }
+}

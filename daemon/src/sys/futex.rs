@@ -1,0 +1,49 @@
+//! A futex wait that another thread can cancel, even if the futex is in a file that has since been truncated and so
+//! can no longer be woken.
+//!
+//! Cancelling zeroes the timeout and then signals the thread. A wait that the kernel has begun is interrupted, and
+//! any later one reads the zero, so no cancellation is lost.
+
+use std::io;
+use std::os::unix::thread::JoinHandleExt;
+use std::sync::atomic::{AtomicIsize, AtomicU32, Ordering::SeqCst};
+use std::thread::JoinHandle;
+
+use nix::sys::signal::{sigaction, SaFlags, SigAction, SigHandler, SigSet, Signal};
+
+/// Ignored by default, so the handler changes nothing for other senders.
+const INTERRUPT: Signal = Signal::SIGURG;
+
+/// A `timespec` that can be zeroed while it is in use.
+#[derive(Debug)]
+#[repr(C)]
+pub struct Timeout {
+    seconds: AtomicIsize,
+    nanoseconds: isize,
+}
+
+impl Timeout {
+    /// Also installs the signal handler, and unblocks the signal for threads that the caller starts afterwards.
+    pub fn from_secs(seconds: i32) -> io::Result<Timeout> {
+        extern "C" fn ignore(_signal: libc::c_int) {}
+        // A futex wait with a timeout is not restarted, despite the flag.
+        let action = SigAction::new(SigHandler::Handler(ignore), SaFlags::SA_RESTART, SigSet::empty());
+        // SAFETY: the handler does nothing.
+        unsafe { sigaction(INTERRUPT, &action) }?;
+        SigSet::from(INTERRUPT).thread_unblock()?;
+        Ok(Timeout { seconds: AtomicIsize::new(seconds as isize), nanoseconds: 0 })
+    }
+
+    /// Sleeps if `word` holds `expected`. May return early.
+    pub fn wait(&self, word: &AtomicU32, expected: u32) {
+        // SAFETY: the kernel only reads the word and `self`, which has the layout of its `timespec`.
+        unsafe { libc::syscall(libc::SYS_futex, word.as_ptr(), libc::FUTEX_WAIT, expected, std::ptr::from_ref(self)) };
+    }
+
+    /// Ends the current and all later waits of `thread` with this timeout.
+    pub fn cancel(&self, thread: &JoinHandle<()>) {
+        self.seconds.store(0, SeqCst);
+        // SAFETY: the borrowed handle keeps the thread id valid.
+        unsafe { libc::pthread_kill(thread.as_pthread_t(), INTERRUPT as libc::c_int) };
+    }
+}
