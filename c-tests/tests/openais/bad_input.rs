@@ -1,6 +1,7 @@
 //! A faulty client loses its own connection; a bystander keeps working.
 
 use std::io::Write;
+use std::time::Instant;
 
 use c_tests::compile::source;
 use c_tests::{compile, Against};
@@ -26,6 +27,7 @@ fn malformed_requests_close_the_pair_and_the_log_is_rate_limited() {
         (CPG, frame(24, 0, &[])),
         (CPG, frame(48, 2, &[(32, 9)])),
     ];
+    let start = Instant::now();
     for (service, request) in cases.iter().cycle().take(210) {
         let mut pair = Pair::connect(node, *service);
         pair.calls.send(request);
@@ -39,7 +41,8 @@ fn malformed_requests_close_the_pair_and_the_log_is_rate_limited() {
     node.wait_for_log("request with unknown id 99");
     node.wait_for_log("invalid handshake");
     let log = node.log();
-    assert!(log.lines().filter(|line| line.contains("request ") || line.contains("handshake")).count() < 100, "{log}");
+    let lines = log.lines().filter(|line| line.contains("request ") || line.contains("handshake")).count() as u64;
+    assert!(lines <= (10 + 5) * (start.elapsed().as_secs() + 1), "{log}");
 }
 
 #[test]
