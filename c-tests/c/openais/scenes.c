@@ -113,6 +113,8 @@ static void zero_copy(int truncated)
 	START(request, 2, 5000);
 	request.length = 5000;
 	buffer = map_file(map.path, "corosync_zerocopy", map.size = sizeof *buffer + request.header.size, &fd);
+	/* Early releases leave the headers out of the size of the file. */
+	assert(RELEASE > 1000 || !ftruncate(fd, 5000));
 	assert(CALL(CALLS, map, reply) == CS_OK);
 	unmap.key = execute.key = buffer->key;
 	memcpy(buffer->data, &request, sizeof request);
@@ -142,7 +144,7 @@ static void calls(void)
 	echo(0);
 	START(finalize, 8, 0);
 	assert((COROSYNC_1 ? CALL(CALLS, finalize, reply) : cpg_leave(0, &ours)) == CS_OK);
-	assert(send_pattern(0, 1) == (COROSYNC_1 ? CS_ERR_NOT_EXIST : CS_ERR_ACCESS));
+	assert(send_pattern(0, 1) == CS_ERR_NOT_EXIST);
 }
 
 /* Names an object that no library would; it must be refused and survive. */

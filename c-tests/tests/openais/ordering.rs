@@ -89,7 +89,9 @@ fn cpg_clients_of_all_dialects_record_identical_streams() {
     let members: Vec<usize> = (0..3 + clients.len() + 2).collect();
     partition(&lab, &mut group, &members);
     expect_native_history(&mut group, &members[3..]);
-    eventually("corosync 1.4 reports the ring of the native client", || group.stream(3).ring() == group.stream(0).ring());
+    eventually("corosync 1.4 reports the ring of the native client", || {
+        group.stream(3).ring() == group.stream(0).ring()
+    });
 }
 
 /// evs identifies a sender by its node, so each node has one: the first two `clients` and a native one.

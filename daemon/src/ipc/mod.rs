@@ -1,8 +1,8 @@
 //! The IPC server: accepts local clients, feeds their requests to the node, and delivers replies and events.
 //!
 //! A wire dialect implements the traits of `listener` and `connection`; `native` is evensong's own, `openais`
-//! that of statically linked openais clients, `qb` that of corosync's libraries. `shared` guards the memory and files
-//! that foreign clients control.
+//! that of statically linked openais and corosync 1 clients, `qb` that of later corosync libraries. `shared` guards the
+//! memory and files that foreign clients control.
 //!
 //! The rest is common to all dialects: `clients` is the connection table, `requests` the inbound path and `server`
 //! the outbound one. `backlog`, `lag` and `reassembly` hold per-client state and do not know the table.

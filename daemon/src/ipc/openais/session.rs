@@ -102,7 +102,7 @@ impl Session {
         };
         call.request = call.request.and_then(|request| match &request {
             Request::CpgMcast { .. } if self.joined == 0 => Err(match &self.format {
-                Format::Cpg(cpg) if cpg.is_corosync() => Status::NotExist,
+                Format::Cpg(cpg) if cpg.uses_shared_memory() => Status::NotExist,
                 _ => Status::Access,
             }),
             Request::CpgMembership { .. } => Ok(Request::CpgMembership { group: Box::new(self.last_joined) }),

@@ -21,13 +21,19 @@ const MAPPED_MAX: u64 = 1 << 20;
 pub struct ZeroCopyBuffers {
     buffers: BTreeMap<u64, Rc<Mapping>>,
     last_key: u64,
+    shortfall: u64,
 }
 
 impl ZeroCopyBuffers {
+    /// Accepts files that are up to `shortfall` bytes smaller than announced.
+    pub fn with_shortfall(shortfall: u64) -> ZeroCopyBuffers {
+        ZeroCopyBuffers { shortfall, ..ZeroCopyBuffers::default() }
+    }
+
     /// Maps a file of `size` bytes and stores its key at offset `key_at`.
     pub fn add(&mut self, path: &[u8], uid: u32, size: u64, key_at: u32) -> Result<Status, Fault> {
         let size = size.max(u64::from(key_at) + 8);
-        let file = ClientFile::claim(path, "corosync_zerocopy-", uid, size)
+        let file = ClientFile::claim(path, "corosync_zerocopy-", uid, size.saturating_sub(self.shortfall))
             .map_err(|error| Fault::invalid(format!("cannot use its zero-copy buffer {error}")))?;
         let buffer = file.map(size.min(MAPPED_MAX) as u32).ok().filter(|_| self.buffers.len() < BUFFERS_MAX);
         let Some(buffer) = buffer else { return Ok(Status::NoResources) };

@@ -65,7 +65,11 @@ impl Cpg {
         Cpg { library: Some(library), ..Cpg::new(Headers::Wide, false) }
     }
 
-    pub fn is_corosync(&self) -> bool {
+    pub fn uses_shared_memory(&self) -> bool {
+        self.library.is_some()
+    }
+
+    fn is_corosync(&self) -> bool {
         matches!(self.library, Some(Library::Corosync { .. }))
     }
 

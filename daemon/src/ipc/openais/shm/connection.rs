@@ -23,6 +23,9 @@ use crate::ipc::openais::session::{message, must_retry, Session};
 use crate::ipc::shared::{intact, ZeroCopyBuffers};
 use crate::sys::mapping::Mapping;
 
+/// Early libraries announce a zero-copy buffer with its headers, but size its file without them.
+const ZERO_COPY_HEADERS: u64 = 16 + 40;
+
 /// What the client has created.
 #[derive(Debug)]
 pub struct Resources {
@@ -74,7 +77,7 @@ impl SharedMemory {
             session: Session::shared_memory(library, service),
             library,
             uid: peer.credentials.uid(),
-            buffers: ZeroCopyBuffers::default(),
+            buffers: ZeroCopyBuffers::with_shortfall(ZERO_COPY_HEADERS),
             posted: false,
             current: None,
             frame: Rc::default(),
