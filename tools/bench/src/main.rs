@@ -171,7 +171,7 @@ fn planned(cli: &Cli) -> Vec<(&'static str, String)> {
     let rows = rows.chain(libqb::planned().filter(|_| sections(cli).contains(&Section::Libqb)));
     let network = sections(cli).contains(&Section::Network).then(|| network::planned(extent(cli)));
     let knet = sections(cli).contains(&Section::Knet).then(|| knet::planned(extent(cli)));
-    let workers = sections(cli).contains(&Section::Workers).then(workers::planned);
+    let workers = sections(cli).contains(&Section::Workers).then(|| workers::planned(extent(cli)));
     rows.chain(network.into_iter().flatten())
         .chain(knet.into_iter().flatten())
         .chain(workers.into_iter().flatten())

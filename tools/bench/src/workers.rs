@@ -3,6 +3,9 @@
 //! On the ring, workers compete with three daemons and their clients for the CPUs. The lone sender is the transport
 //! alone, which leaves the other CPUs free.
 
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use c_tests::lab::{Config, Engine};
@@ -21,6 +24,17 @@ const WORKER_KIB: f64 = 1953.0;
 const OVERHEAD: f64 = 0.05;
 const TESTS: [Test; 6] =
     [Test::Ring(64), Test::Ring(1400), Test::Ring(40_000), Test::Memory, Test::Lone(10), Test::Lone(500)];
+
+/// The lone sender's program. Optimizing it takes about as long as the daemon, so it is built on first use.
+static SENDBENCH: LazyLock<Result<PathBuf, String>> = LazyLock::new(|| {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.args(["build", "-q", "--release", "-p", "evensong-sendbench"]);
+    let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status();
+    if !status.map_err(|e| format!("cargo: {e}"))?.success() {
+        return Err("cargo could not build evensong-sendbench; see its errors above".to_owned());
+    }
+    Ok(std::env::current_exe().map_err(|e| e.to_string())?.with_file_name("../release/evensong-sendbench"))
+});
 
 #[derive(Clone, Copy)]
 enum Test {
@@ -56,11 +70,7 @@ impl Test {
             Test::Ring(size) => Ok(cluster.flood(session, 1, size, seconds)?.per_second),
             Test::Memory => Ok(cluster.lab.node(1).private_kib() as f64),
             Test::Lone(frames) => {
-                let own = std::env::current_exe().map_err(|e| e.to_string())?;
-                let path = own.with_file_name("../plain/evensong-sendbench");
-                if !path.exists() {
-                    return Err(format!("{} does not exist: run `make stage` first", path.display()));
-                }
+                let path = SENDBENCH.clone()?;
                 let program = cluster.lab.node(1).program(path).timeout(Duration::from_secs_f64(seconds + 30.0));
                 let done = program.args([threads.to_string(), frames.to_string(), seconds.to_string()]).run();
                 let value: Value = serde_json::from_str(&done.stdout).unwrap_or_default();
@@ -68,6 +78,11 @@ impl Test {
             }
         }
     }
+}
+
+/// A quick run does not wait for the lone sender's build.
+fn tests(extent: Extent) -> impl Iterator<Item = Test> {
+    TESTS.into_iter().filter(move |test| !(extent.quick && matches!(test, Test::Lone(_))))
 }
 
 /// Many short runs, because the machine drifts by more than the differences of interest.
@@ -79,12 +94,13 @@ fn shorter(extent: Extent) -> Extent {
 /// Estimated duration of the section.
 pub fn seconds(extent: Extent) -> f64 {
     let extent = shorter(extent);
-    (TESTS.len() * (THREADS_MAX + 1) * extent.runs) as f64 * (extent.seconds + OVERHEAD)
+    (tests(extent).count() * (THREADS_MAX + 1) * extent.runs) as f64 * (extent.seconds + OVERHEAD)
 }
 
 /// Section and name of every row of a complete report.
-pub fn planned() -> impl Iterator<Item = (&'static str, String)> {
-    TESTS.iter().flat_map(|test| (1..=THREADS_MAX).map(|threads| (Section::Workers.key(), test.row(threads).name)))
+pub fn planned(extent: Extent) -> impl Iterator<Item = (&'static str, String)> {
+    tests(extent)
+        .flat_map(|test| (1..=THREADS_MAX).map(move |threads| (Section::Workers.key(), test.row(threads).name)))
 }
 
 /// Runs all tests and adds their rows. A failed run is a note and a missing sample.
@@ -100,7 +116,7 @@ pub fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Re
         }
     };
     ring::record_daemon(report, clusters[0].name, clusters[0].engine, &clusters[0].lab);
-    for test in TESTS {
+    for test in tests(extent) {
         let mut rows: Vec<Row> = (0..=THREADS_MAX).map(|threads| test.row(threads)).collect();
         for threads in (0..extent.runs).flat_map(|_| 0..=THREADS_MAX) {
             let row = &mut rows[threads];

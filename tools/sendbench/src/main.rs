@@ -85,6 +85,7 @@ fn open(node: u32, threads: u8, time: Duration) -> Result<Box<dyn Transport>> {
         ip_version: IpVersion::V4,
         downcheck: Duration::from_secs(1),
         offload: true,
+        discovery: false,
         dscp: 0,
         knet: KnetConfig {
             links: vec![link],

@@ -29,8 +29,7 @@ pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> R
             scope.spawn(|| run(&mut cargo(root, "build", RELEASE, packages(true).chain([DAEMON])))),
             scope.spawn(|| run(&mut cargo(root, "build", TOOLS, programs.iter().map(|program| &*program.name)))),
             scope.spawn(|| {
-                // sendbench is not installed: `make bench` runs it.
-                let mut built = run(&mut cargo(root, "build", PLAIN, packages(false).chain(["evensong-sendbench"])))?;
+                let mut built = run(&mut cargo(root, "build", PLAIN, packages(false)))?;
                 for library in libraries.iter().filter(|library| library.archive.is_some()) {
                     built.extend([archive(root, library)?]);
                 }
