@@ -209,7 +209,7 @@ impl Votequorum {
         let Some(tie_breaker) = &self.settings.tie_breaker else { return false };
         let voters: Vec<NodeId> = self.nodes.members().map(|known| known.node).collect();
         let (needed, ends) = (self.needed, self.ends);
-        let (members, before, had_quorum) = (&self.members, self.before.len(), &self.had_quorum);
+        let (members, before, had_quorum) = (&self.members, &self.before, &self.had_quorum);
         let gone = self.before.iter().filter(|node| !members.contains(node)).filter_map(|node| self.nodes.get(*node));
         let gone = gone.fold(0_u32, |votes, known| votes.saturating_add(known.votes));
         Half { total, expected, needed, voters: &voters, members, before, gone, had_quorum, ends, with_corosync }

@@ -51,8 +51,8 @@ pub struct Half<'a> {
     pub voters: &'a [NodeId],
     /// Members of the ring.
     pub members: &'a [NodeId],
-    /// How many members the ring before had.
-    pub before: usize,
+    /// Members of the previous ring.
+    pub before: &'a [NodeId],
     /// Votes of those who were on it and are gone.
     pub gone: u32,
     /// Members of the last ring before this one that had quorum.
@@ -68,7 +68,7 @@ impl Half<'_> {
     pub fn wins(&self, tie_breaker: &TieBreaker) -> bool {
         // Of an odd number, half is one less than the others may have: they could have quorum. (The original
         // counts nodes only.)
-        let others = self.before.saturating_sub(self.members.len()).max(self.gone as usize);
+        let others = self.before.len().saturating_sub(self.members.len()).max(self.gone as usize);
         self.total == self.expected / 2 && others < self.needed as usize && self.has(tie_breaker)
     }
 
@@ -85,9 +85,37 @@ impl Half<'_> {
                 Some(first) if self.ends.is_none() && !self.with_corosync => {
                     first == 0 && self.expected.is_multiple_of(2)
                 }
-                Some(first) => !nodes[..first].iter().any(|node| self.had_quorum.contains(node)),
+                // Corosync consults the previous ring, quorate or not. A half that it denies must not win here.
+                Some(first) => !nodes[..first]
+                    .iter()
+                    .any(|node| self.had_quorum.contains(node) || self.with_corosync && self.before.contains(node)),
                 None => false,
             },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn beside_corosync_an_earlier_listed_node_in_either_remembered_ring_denies_the_tie() {
+        let (members, with, without) = (&[1, 2, 3].map(NodeId), &[2, 5].map(NodeId), &[2, 4].map(NodeId));
+        for (before, had_quorum, wins) in [(without, without, true), (with, without, false), (without, with, false)] {
+            let half = Half {
+                total: 3,
+                expected: 6,
+                needed: 4,
+                voters: members,
+                members,
+                before,
+                gone: 1,
+                had_quorum,
+                ends: None,
+                with_corosync: true,
+            };
+            assert_eq!(half.wins(&TieBreaker::Nodes(vec![NodeId(5), NodeId(2)])), wins, "{half:?}");
         }
     }
 }
