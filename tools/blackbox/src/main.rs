@@ -93,20 +93,14 @@ fn time(entry: &Entry) -> Option<DateTime<Local>> {
 
 fn line(entry: &Entry) -> String {
     let Entry { place, line, tags, text, .. } = entry;
-    let (place, text) = (escape(place), escape(text.trim_end_matches('\n')));
+    let place = printable(place);
+    // Tabs are kept, as by qb-blackbox.
+    let text = text.trim_end_matches('\n').split('\t').map(printable).collect::<Vec<_>>().join("\t");
     let time = time(entry).map(|time| time.format("%b %d %H:%M:%S%.3f").to_string());
     let time = time.unwrap_or_else(|| entry.seconds.to_string());
-    let (place, text) = (printable(place), printable(text));
     let mut out = String::new();
     let _infallible = writeln!(out, "{:<7} {time} {place}({line}):{tags}: {text}", priority(entry));
     out
-}
-
-/// Records quote names that clients chose, which must not forge lines or control the terminal.
-fn escape(text: &str) -> String {
-    text.chars()
-        .map(|c| if c.is_control() && c != '\t' { c.escape_default().to_string() } else { c.to_string() })
-        .collect()
 }
 
 #[cfg(test)]
@@ -115,8 +109,8 @@ mod tests {
 
     #[test]
     fn control_characters_are_escaped() {
-        let line = line(&Entry { place: "\r".into(), text: "a\n\x1b[2J\n".into(), ..Entry::default() });
-        assert!(line.ends_with(" \\r(0):0: a\\n\\u{1b}[2J\n"), "{line}");
+        let line = line(&Entry { place: "\r".into(), text: "a\t\n\x1b[2J\n".into(), ..Entry::default() });
+        assert!(line.ends_with(" \\x0D(0):0: a\t\\x0A\\x1B[2J\n"), "{line}");
     }
 
     #[test]
