@@ -182,7 +182,7 @@ impl Surroundings for Process {
 
     fn ready(&mut self) -> std::io::Result<()> {
         log::notice!(Subsystem::Main, "Ready for clients");
-        if let Err(error) = process::notify_ready() {
+        if let Err(error) = evensong_notify::notify_ready() {
             log::warning!(Subsystem::Main, "Could not report readiness to the service manager: {error}");
         }
         match self.background.take() {

@@ -1,12 +1,11 @@
 //! The daemon as a process: one instance per run directory, going into the background, limits
-//! and scheduling, what must survive a restart, telling the service manager.
+//! and scheduling, what must survive a restart.
 
 mod background;
 mod endpoint;
 mod instance;
 mod memory;
 mod migration;
-mod notify;
 mod pid_file;
 mod privileges;
 mod state;
@@ -17,7 +16,6 @@ pub use endpoint::check_endpoint;
 pub use instance::Instance;
 pub use memory::usable as usable_memory;
 pub use migration::restore;
-pub use notify::notify_ready;
 pub use pid_file::PidFile;
 pub use privileges::prepare;
 pub use state::State;

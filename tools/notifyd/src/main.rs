@@ -2,7 +2,6 @@
 //! D-Bus. Options, text and exit statuses are those of corosync 3.1.7; it sends no SNMP traps.
 
 mod event;
-mod notify;
 mod tell;
 mod watch;
 
@@ -82,7 +81,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     let mut tellers = Tellers::new(arguments.log || arguments.print, arguments.print, arguments.dbus);
     let ended = Watch::begin(!arguments.numeric).and_then(|mut watch| {
         // Nobody has to wait for it.
-        let _told = notify::notify_ready();
+        let _told = evensong_notify::notify_ready();
         watch.run(|event| tellers.tell(event))
     });
     match ended {

@@ -8,14 +8,14 @@ use serde_json::Value;
 /// Whether the crate in directory `from` may depend on the one in `to`. `None` if `from` belongs to no layer.
 fn may_depend(from: &str, to: &str) -> Option<bool> {
     Some(match from {
-        "ipc/proto" => false,
+        "ipc/proto" | "ipc/notify" => false,
         "ipc/shm" | "core" => to == "ipc/proto",
         "ipc/client" => matches!(to, "ipc/proto" | "ipc/shm"),
-        "daemon" => matches!(to, "core" | "ipc/proto" | "ipc/shm"),
+        "daemon" => matches!(to, "core" | "ipc/notify" | "ipc/proto" | "ipc/shm"),
         "c-tests" => true,
         _ if from.starts_with("ffi/") => to.starts_with("ffi/") || matches!(to, "ipc/client" | "ipc/proto"),
         _ if from.starts_with("tools/") => match to {
-            "ipc/client" | "ipc/proto" | "ffi/types" | "tools/command" => true,
+            "ipc/client" | "ipc/notify" | "ipc/proto" | "ffi/types" | "tools/command" => true,
             "core" => matches!(from, "tools/sim" | "tools/blackbox" | "tools/evensong" | "tools/sendbench"),
             "daemon" => matches!(from, "tools/evensong" | "tools/sendbench"),
             // The multi-node benchmark runs in the test lab's network namespaces.
