@@ -12,6 +12,7 @@ use evensong_proto::ids::NodeId;
 use crate::faults::Trap;
 use crate::knet::Endpoint;
 use crate::network;
+use crate::quorum_device::Device;
 use crate::shaper::{Shaper, Side};
 
 /// Bytes that wait for a daemon that does not look; what comes on top is lost.
@@ -61,6 +62,8 @@ pub struct Daemon {
     pub node: Node,
     /// Its transport, in a run over knet.
     pub knet: Option<Endpoint>,
+    /// The client of its quorum device.
+    pub device: Option<Device>,
     /// When the next tick comes.
     pub tick_at: u64,
     /// Clients, by their number on this node less one: their numbers in the run.

@@ -5,7 +5,7 @@
 //! - [`world`], [`queue`], [`network`], [`host`], `lives`, `lists`: what there is and what happens
 //! - [`faults`]: what goes wrong
 //! - [`knet`]: the knet transport, its links and their faults
-//! - [`clients`], [`payload`]: programs and their messages
+//! - [`clients`], [`payload`], [`quorum_device`]: programs and their messages
 //! - [`shaper`], [`workload`], [`measure`]: link bandwidth, programs with set rates, and what they achieve
 //! - [`check`]: what must hold, with references
 //! - [`run`]: a run from beginning to end, and what became of it
@@ -28,6 +28,7 @@ pub mod options;
 pub mod payload;
 mod prompt;
 pub mod queue;
+pub mod quorum_device;
 pub mod quorum_options;
 pub mod rng;
 pub mod run;

@@ -37,6 +37,7 @@ impl World {
             totem: TotemConfig::derive(&self.options.totem, nodes.len()),
             readers: self.options.readers,
             nodes,
+            discovery: false,
         }
     }
 

@@ -9,6 +9,7 @@ use crate::faults::Trap;
 use crate::host::{Daemon, Host, NEVER};
 use crate::knet::Endpoint;
 use crate::queue::Event;
+use crate::quorum_device::Device;
 use crate::world::World;
 
 impl World {
@@ -47,7 +48,14 @@ impl World {
             node.switch_off(rule);
         }
         let host = &mut self.hosts[at];
-        host.daemon = Some(Box::new(Daemon { node, knet, tick_at: NEVER, clients: Vec::new(), waiting: Vec::new() }));
+        host.daemon = Some(Box::new(Daemon {
+            node,
+            knet,
+            device: None,
+            tick_at: NEVER,
+            clients: Vec::new(),
+            waiting: Vec::new(),
+        }));
         self.checker.start(at, host.life, host.stored);
         self.note(&text);
         self.connect_observers(at);
@@ -59,6 +67,7 @@ impl World {
         self.feed(at, Input::Start);
         self.poll_knet(at);
         self.connect_clients(at);
+        Device::start(self, at);
     }
 
     fn open_knet(&mut self, at: usize, nonce: u64) -> Option<Endpoint> {

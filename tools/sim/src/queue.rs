@@ -44,6 +44,13 @@ pub enum Event {
         /// Number of the client in the whole run.
         client: usize,
     },
+    /// A host's quorum device acts.
+    Device {
+        /// Which host.
+        host: usize,
+        /// In which of its lives.
+        life: u32,
+    },
     /// A frame leaves a link's queue.
     Departure {
         /// Whose link.

@@ -6,6 +6,9 @@ use evensong_proto::ids::NodeId;
 
 use crate::rng::Rng;
 
+/// `quorum.device.sync_timeout`, short enough to expire within a run.
+pub const DEVICE_SYNC_TIMEOUT_MS: u32 = 1500;
+
 /// The quorum options that all nodes share.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rule {
@@ -25,6 +28,11 @@ impl Rule {
         } else {
             Rule::Drawn(rng.draw())
         }
+    }
+
+    /// Whether the quorum device, if any, sets `master_wins`.
+    pub fn master_wins(self) -> bool {
+        matches!(self, Rule::Drawn(seed) if Rng::new(seed, 8).one_in(3))
     }
 
     /// The options for these nodes, in ascending order of id.
@@ -61,8 +69,11 @@ fn draw_options(rng: &mut Rng, ids: &[NodeId]) -> QuorumOptions {
         auto_tie_breaker_node: tie_breaker,
         allow_downscale: rng.one_in(5),
         expected_votes_tracking: rng.one_in(4),
-        // No client registers it: its votes are expected but never cast.
-        device: rng.one_in(4).then(|| DeviceOptions { votes: rng.pick(&[None, Some(1)]), ..DeviceOptions::default() }),
+        device: rng.one_in(4).then(|| DeviceOptions {
+            votes: rng.pick(&[None, Some(1)]),
+            timeout_ms: Some(DEVICE_SYNC_TIMEOUT_MS / 3),
+            sync_timeout_ms: Some(DEVICE_SYNC_TIMEOUT_MS),
+        }),
         ..QuorumOptions::default()
     }
 }

@@ -1,6 +1,8 @@
 //! Reports from the field about networks that are cut (`docs/CASES.md`), on virtual time. The checkers
 //! of the simulator watch all the time: groups, lists, reasons, order.
 
+use evensong_proto::ids::NodeId;
+use evensong_sim::quorum_options::Rule;
 use evensong_sim::rng::Rng;
 use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::world::World;
@@ -153,4 +155,29 @@ fn case_b36_half_an_hour_in_which_something_fails_every_other_second() {
         scenario.wait_for_one_ring(2 * scenario.settle_ms());
     }
     scenario.end();
+}
+
+#[test]
+fn the_quorum_device_keeps_one_half_quorate_and_moves_when_that_half_dies() {
+    for master_wins in [false, true] {
+        let fits = |rule: &Rule| {
+            let options = rule.options(&[1, 2].map(NodeId), 0);
+            let has_device = options.device.is_some_and(|device| device.votes.is_none());
+            has_device && options.wait_for_all.is_none() && rule.master_wins() == master_wins
+        };
+        let mut options = Scenario::options(2);
+        options.quorum = (0..).map(Rule::Drawn).find(fits).expect("some seed draws it");
+        let mut scenario = Scenario::with(options);
+        scenario.wait_for_one_ring(1500);
+        scenario.run(1000);
+        scenario.part(&[&[0], &[1]]);
+        scenario.run(scenario.settle_ms());
+        let [first, second] = [0, 1].map(|host| scenario.world.checker.is_quorate(host));
+        assert_ne!(first, second);
+        let (winner, loser) = if first { (0, 1) } else { (1, 0) };
+        scenario.kill(winner);
+        scenario.run(1000);
+        assert!(scenario.world.checker.is_quorate(loser));
+        scenario.end();
+    }
 }

@@ -3,6 +3,7 @@
 //! A client on each node receives every verdict. Agreement is checked for all options. With a fixed majority, any
 //! two rings that were ever quorate share a member. Otherwise no two are quorate at
 //! once, unless an exception in docs/QUORUM.md may apply; the core's exhaustive search delimits those more tightly.
+//! A quorum device moves its vote, so with one, each quorate ring must have had enough votes at the time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,6 +34,10 @@ pub struct Verdicts {
     rings: BTreeMap<(RingId, Vec<NodeId>), bool>,
     last: BTreeMap<usize, Last>,
     quorate: BTreeSet<Vec<NodeId>>,
+    /// The rings that the quorum device has voted for.
+    chosen: BTreeSet<(RingId, Vec<NodeId>)>,
+    /// The members of quorate rings that had its vote. `quorate` has the others.
+    quorate_with_device: BTreeSet<Vec<NodeId>>,
     restarted: bool,
     /// The first two disjoint rings that were ever quorate.
     disjoint: Option<String>,
@@ -41,6 +46,16 @@ pub struct Verdicts {
 }
 
 impl Checker {
+    /// The quorum device votes for a ring.
+    pub fn on_device_vote(&mut self, ring: (RingId, Vec<NodeId>)) {
+        self.verdicts.chosen.insert(ring);
+    }
+
+    /// The latest verdict of a host.
+    pub fn is_quorate(&self, host: usize) -> bool {
+        self.verdicts.last.get(&host).is_some_and(|last| last.quorate)
+    }
+
     /// The program on a host that hears verdicts is told something.
     pub fn on_quorum(&mut self, host: usize, event: &ControlEvent) -> Checked {
         let ControlEvent::Quorum(Event::Quorum { quorate, ring, members }) = event else { return Ok(()) };
@@ -59,7 +74,9 @@ impl Checker {
             let text = format!("node {node} says {quorate} in ring {}:{}, others did not", ring.rep.0, ring.seq);
             return wrong(Property::Quorum, text);
         }
-        if *quorate {
+        if *quorate && verdicts.chosen.contains(&(*ring, members.clone())) {
+            verdicts.quorate_with_device.insert(members.clone());
+        } else if *quorate {
             verdicts.quorate.insert(members.clone());
             let is_intact = |ring: &[NodeId]| {
                 verdicts.last.values().filter(|last| last.quorate && last.members == ring).count() == ring.len()
@@ -93,14 +110,25 @@ impl Checker {
         }
         let listed: u32 = options.nodes.iter().map(|node| node.votes).sum();
         let expected = settings.expected.max(listed + settings.device.votes.unwrap_or(0));
+        let votes = |members: &[NodeId], cast: bool| {
+            let nodes = options.nodes.iter().filter(|node| members.contains(&node.node)).map(|node| node.votes);
+            nodes.chain(settings.device.votes.filter(|_| cast)).sum::<u32>()
+        };
+        let suffices = |members: &[NodeId], cast| 2 * votes(members, cast) > expected || cast && rule.master_wins();
+        let has_device = options.device.is_some();
+        for (rings, cast) in [(&self.verdicts.quorate, false), (&self.verdicts.quorate_with_device, true)] {
+            if let Some(members) = rings.iter().find(|members| has_device && !suffices(members, cast)) {
+                let text = format!("{members:?} was quorate on {} votes with {options:?}", votes(members, cast));
+                return wrong(Property::Quorum, text);
+            }
+        }
         let mut settled = BTreeMap::new();
         for (host, view) in self.views.iter().enumerate().filter(|(_, view)| view.alive) {
             let Some(config) = view.config.map(|config| &self.configs[config]) else { continue };
             let said = self.verdicts.last.get(&host);
             let right = said.is_some_and(|said| {
-                let present: u32 =
-                    options.nodes.iter().filter(|node| said.members.contains(&node.node)).map(|node| node.votes).sum();
-                let majority = 2 * present > expected;
+                // Only one ring is left, so it must have the device's vote.
+                let (present, majority) = (votes(&said.members, has_device), suffices(&said.members, has_device));
                 let allowed = if said.quorate {
                     majority || !fixed
                 } else {
@@ -141,6 +169,19 @@ mod tests {
         assert!(checker.check_quorum(rule).is_ok());
         assert!(say(&mut checker, 0, 8, &[1], true).is_ok());
         assert!(checker.check_quorum(rule).is_err());
+    }
+
+    #[test]
+    fn a_device_vote_that_outlives_its_ring_is_noticed() {
+        let has_device =
+            |rule: &Rule| rule.options(&[1, 2].map(NodeId), 0).device.is_some_and(|device| device.votes.is_none());
+        let rule = (0..).map(Rule::Drawn).find(has_device).expect("some seed draws it");
+        let mut checker = Checker::new(&[1, 2], 1, true, false);
+        checker.on_device_vote((RingId { rep: NodeId(1), seq: 4 }, vec![NodeId(1)]));
+        for (seq, allowed) in [(4, true), (8, false)] {
+            assert!(say(&mut checker, 0, seq, &[1], true).is_ok());
+            assert_eq!(checker.check_quorum(rule).is_ok(), allowed);
+        }
     }
 
     #[test]
