@@ -22,10 +22,15 @@ fn cluster(engines: &[Engine], options: &str) -> Option<Lab> {
 
 /// Waits until these nodes are a ring and the view of each starts with `wanted`.
 fn expect(lab: &Lab, ring: &[usize], wanted: &str) {
+    expect_on(lab, ring, ring, wanted);
+}
+
+/// The same for the views of some members.
+fn expect_on(lab: &Lab, ring: &[usize], members: &[usize], wanted: &str) {
     lab.wait_for_ring(ring);
     let program = compile(&source("lab/view.c"), Against::Staged);
     let deadline = Instant::now() + PATIENCE;
-    for number in ring {
+    for number in members {
         loop {
             let view = lab.node(*number).client(&program).arg(lab.nodes().len().to_string()).run().stdout;
             if view.starts_with(wanted) && view.matches(':').count() == ring.len() {
@@ -106,6 +111,31 @@ fn case_a05b_a_tie_breaker_list_in_a_mixed_ring_is_warned_about() {
     (1..=3).for_each(|number| _ = lab.node(number).wait_for_log("auto_tie_breaker_node lists several nodes"));
 }
 
+/// Node 3 stalls beyond the token timeout, so the previous ring of its half no longer has node 5.
+fn reform_the_losing_half(engines: [Engine; 2]) {
+    let Some(lab) = cluster(&engines.repeat(3), "auto_tie_breaker: 1\nauto_tie_breaker_node: 5 2") else { return };
+    expect(&lab, &[1, 2, 3, 4, 5, 6], "quorate 1");
+    lab.split(&[&[1, 2, 3], &[4, 5, 6]]);
+    lab.wait_for_ring(&[1, 2, 3]);
+    lab.node(3).pause();
+    expect(&lab, &[1, 2], "quorate 0");
+    lab.node(3).resume();
+    for number in 1..=3 {
+        let wanted = if lab.node(number).engine() == Some(Corosync) { "quorate 1" } else { "quorate 0" };
+        expect_on(&lab, &[1, 2, 3], &[number], wanted);
+    }
+    expect(&lab, &[4, 5, 6], "quorate 1");
+}
+
+#[test]
+fn only_corosync_nodes_become_quorate_when_the_losing_half_re_forms() {
+    std::thread::scope(|scope| {
+        for engines in [[Corosync; 2], [Evensong; 2], [Corosync, Evensong]] {
+            scope.spawn(move || reform_the_losing_half(engines));
+        }
+    });
+}
+
 #[test]
 fn case_p5_two_node_is_ignored_with_three_nodes() {
     let Some(lab) = cluster(&[Evensong; 3], "two_node: 1") else { return };
@@ -116,4 +146,21 @@ fn case_p5_two_node_is_ignored_with_three_nodes() {
     for text in [checked, lab.node(3).log()] {
         assert!(text.lines().any(|line| line.contains("two_node") && line.contains("more than two nodes")), "{text}");
     }
+}
+
+/// If node 1 admitted node 3, it could not pass it the token once node 2 is gone, and both would stay quorate.
+#[test]
+fn a_node_that_only_some_members_list_cannot_freeze_a_quorate_ring() {
+    let Some(lab) = Lab::new(3) else { return };
+    let open = || config("").transport("udp").token(1000).totem("token_coefficient: 0").totem("block_unlisted_ips: no");
+    lab.configure(open());
+    lab.configure_node(1, &open().members(&[1, 2]));
+    lab.form(&[Evensong; 2]);
+    lab.start(&[3], Evensong);
+    lab.node(1).wait_for_log("All nodes need the same nodelist");
+    lab.node(2).kill();
+    expect(&lab, &[1], "quorate 0");
+    lab.configure(open());
+    lab.node(1).tool("corosync-cfgtool -R");
+    expect(&lab, &[1, 3], "quorate 1");
 }

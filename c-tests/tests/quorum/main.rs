@@ -38,6 +38,11 @@ fn votes_change_as_on_the_original() {
 
 /// Waits until these nodes are a ring and see the cluster alike; returns how.
 fn view(lab: &Lab, numbers: &[usize]) -> String {
+    view_unless(lab, numbers, || false).expect("it never gives up")
+}
+
+/// The same, or `None` if they disagree and `give_up` holds.
+fn view_unless(lab: &Lab, numbers: &[usize], give_up: impl Fn() -> bool) -> Option<String> {
     lab.wait_for_ring(numbers);
     let program = compile(&source("lab/view.c"), Against::Staged);
     let all = lab.nodes().len().to_string();
@@ -51,7 +56,10 @@ fn view(lab: &Lab, numbers: &[usize]) -> String {
             && seen.iter().all(|line| *line == seen[0])
             && seen == numbers.iter().map(look).collect::<Vec<_>>()
         {
-            return seen[0].clone();
+            return Some(seen[0].clone());
+        }
+        if give_up() {
+            return None;
         }
         assert!(Instant::now() < deadline, "{numbers:?} do not agree:\n{}", seen.join("\n"));
     }

@@ -1,5 +1,9 @@
 //! Options of votequorum and the ways in which a cluster falls apart: our nodes, the original's, and both in
 //! one ring come to the same verdicts, and never do two parts have quorum but with `two_node`.
+//!
+//! Verdicts depend on the sequence of rings, and a daemon that is starved of CPU adds rings of its own. After those,
+//! corosync can make both halves quorate (see `agreement`). Only runs that followed the script are therefore compared.
+//! A cluster of evensong nodes must agree and have at most one quorate partition in every run.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,13 +11,15 @@ use std::time::Duration;
 use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Engine, Lab};
 
-use crate::{config, view};
+use crate::{config, view_unless};
 
 /// With this option what each member expects of the others depends on who introduced themselves first, once a
 /// node has come back: from then on it is not compared.
 const DOWNSCALE: &str = "allow_downscale";
 /// How long those who are gone count with `last_man_standing`, in milliseconds.
 const WINDOW: u64 = 1000;
+/// The token timeout of each attempt at a row, in milliseconds.
+const TOKENS: [u32; 4] = [500, 1000, 2000, 3000];
 
 /// Number of nodes, options, and what happens one after another: `12|34` are the parts in which the nodes
 /// are from then on, `-3` an orderly stop, `!3` a crash, `+3` a start.
@@ -72,17 +78,40 @@ fn without_expected(said: &str) -> String {
     said.lines().map(rest).collect()
 }
 
-/// What all parts say after each step.
+/// How many rings each node has logged.
+fn ring_counts(lab: &Lab) -> Vec<usize> {
+    lab.nodes().iter().map(|node| node.log().matches("A new membership").count()).collect()
+}
+
+/// The most rings that a member of `part` should install after the partitions `before`. A merge can take any number.
+fn planned_rings(before: &[Vec<usize>], part: &[usize]) -> Option<usize> {
+    before.iter().find(|old| part.iter().all(|node| old.contains(node))).map(|old| usize::from(old != part))
+}
+
+/// What all parts say after each step, in a run without unplanned rings.
 fn verdicts(engines: [Engine; 2], row: &Row) -> Option<String> {
+    for token in TOKENS {
+        match attempt(&Lab::new(row.0)?, engines, row, token) {
+            Ok(seen) => return Some(seen),
+            Err(step) => {
+                eprintln!("{engines:?}, {row:?}: an unplanned ring at {step} with a token timeout of {token} ms")
+            }
+        }
+    }
+    panic!("{engines:?}, {row:?}: unplanned rings in every attempt");
+}
+
+/// Runs a row once. The error is the step in which an unplanned ring formed.
+fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<String, &'static str> {
     let (count, options, steps) = *row;
-    let lab = Lab::new(count)?;
     let waits = options.contains("last_man_standing").then_some(Duration::from_millis(WINDOW * 2));
     let window = waits.map_or(String::new(), |_| format!("last_man_standing_window: {WINDOW}\n"));
-    lab.configure(config(&format!("{options}\n{window}")).token(500).totem("token_coefficient: 0"));
+    lab.configure(config(&format!("{options}\n{window}")).token(token).totem("token_coefficient: 0"));
     let engines: Vec<Engine> = engines.into_iter().cycle().take(count).collect();
     lab.form(&engines);
     let mut alive: BTreeSet<usize> = (1..=count).collect();
     let mut parts = vec![(1..=count).collect::<Vec<_>>()];
+    let (mut before, mut counts) = (Vec::new(), ring_counts(lab));
     let mut returned = false;
     let mut seen = format!("{count} nodes, {}\n", options.replace('\n', ", "));
     for step in std::iter::once("").chain(steps.split(' ')) {
@@ -107,21 +136,34 @@ fn verdicts(engines: [Engine; 2], row: &Row) -> Option<String> {
         let present: Vec<Vec<usize>> = present.filter(|part: &Vec<usize>| !part.is_empty()).collect();
         present.iter().for_each(|part| _ = lab.wait_for_ring(part));
         waits.into_iter().for_each(std::thread::sleep);
-        let look = |lab: &Lab, part: &Vec<usize>| match (options.contains(DOWNSCALE), returned) {
-            (true, true) => without_expected(&each(lab, part)),
-            (true, false) => each(lab, part),
-            (false, _) => view(lab, part),
+        let unplanned = |now: &[usize]| {
+            present.iter().any(|part| {
+                planned_rings(&before, part)
+                    .is_some_and(|most| part.iter().any(|node| now[node - 1] > counts[node - 1] + most))
+            })
         };
-        let said: Vec<String> = present.iter().map(|part| look(&lab, part)).collect();
+        let is_void = || engines.contains(&Engine::Corosync) && unplanned(&ring_counts(lab));
+        let look = |part: &Vec<usize>| match (options.contains(DOWNSCALE), returned) {
+            (true, true) => Some(without_expected(&each(lab, part))),
+            (true, false) => Some(each(lab, part)),
+            (false, _) => view_unless(lab, part, is_void),
+        };
+        let said = present.iter().map(look).collect::<Option<Vec<_>>>().filter(|_| !is_void()).ok_or(step)?;
         let quorate = said.iter().filter(|line| line.starts_with("quorate 1")).count();
         assert!(
             quorate < 2 || options.contains("two_node"),
-            "{seen}{step}: two parts have quorum on {engines:?}:\n{}",
-            said.join("\n")
+            "{seen}{step}: two parts have quorum on {engines:?}:\n{}\n{}",
+            said.join("\n"),
+            lab.log_tails()
         );
+        let now = ring_counts(lab);
+        if unplanned(&now) {
+            return Err(step);
+        }
+        (before, counts) = (present, now);
         seen += &said.iter().map(|line| format!("{step:>12}: {line}\n")).collect::<String>();
     }
-    Some(seen)
+    Ok(seen)
 }
 
 fn compare(rows: &[Row]) {
