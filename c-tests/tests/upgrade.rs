@@ -173,8 +173,9 @@ fn a_ring_is_upgraded_and_downgraded_node_by_node_under_load() {
             traffic.present.remove(0);
             let stayed = traffic.present.clone();
             traffic.exchange(&stayed);
+            expect_quorum(&lab, &Vec::from_iter((1..=3).filter(|other| *other != number)), true, 3);
             start(&lab, number, build);
-            lab.wait_for_ring(&[1, 2, 3]);
+            expect_quorum(&lab, &[1, 2, 3], true, 3);
             traffic.join(&lab, number, Release);
             traffic.exchange(&traffic.present.clone());
             let cpg = &mut traffic.groups[0];
@@ -185,6 +186,41 @@ fn a_ring_is_upgraded_and_downgraded_node_by_node_under_load() {
         }
     }
     traffic.check();
+}
+
+/// Waits until these nodes are a ring and each reports this verdict and these expected votes.
+fn expect_quorum(lab: &Lab, ring: &[usize], quorate: bool, expected: u32) {
+    lab.wait_for_ring(ring);
+    let program = Release.compile("lab/view.c", Against::Archives);
+    let (quorate, total, needed) = (u8::from(quorate), ring.len(), expected / 2 + 1);
+    let wanted = format!("quorate {quorate}, expected {expected}, total {total}, quorum {needed},");
+    for number in ring {
+        let reports = || lab.node(*number).client(&program).run().stdout.starts_with(&wanted);
+        lab.wait_until(&format!("node {number} reports {wanted}"), reports);
+    }
+}
+
+/// The release must count nodeinfo messages that carry a trailer. Each build wins and loses a tie, alone and mixed.
+#[test]
+#[ignore = "needs release 0.1.0: make test-upgrade"]
+fn a_mixed_ring_agrees_on_quorum() {
+    const ALL: &[usize] = &[1, 2, 3, 4];
+    for (a, b) in [(Release, Current), (Current, Release)] {
+        let Some(lab) = Lab::new(4) else { return };
+        let quorum = "quorum {\n  provider: corosync_votequorum\n  auto_tie_breaker: 1\n}";
+        lab.configure(Config::default().section(quorum).token(1000).totem("token_coefficient: 0"));
+        (1..).zip([a, b, a, b]).for_each(|(number, daemon)| start(&lab, number, daemon));
+        expect_quorum(&lab, ALL, true, 4);
+        for (winners, losers) in [([1, 2], [3, 4]), ([1, 3], [2, 4])] {
+            lab.split(&[&winners, &losers]);
+            expect_quorum(&lab, &winners, true, 4);
+            expect_quorum(&lab, &losers, false, 4);
+            lab.heal();
+            expect_quorum(&lab, ALL, true, 4);
+        }
+        lab.node(1).program(a.usr().join("sbin/corosync-quorumtool")).args(["-e", "7"]).run().expect_success();
+        expect_quorum(&lab, ALL, true, 7);
+    }
 }
 
 /// The node is alone, so only its state directory can tell it the ring sequence number and expected votes.
@@ -203,6 +239,13 @@ fn the_state_directory_is_carried_over_both_ways() {
         let status = quorumtool.clone().args(["-s", "--json"]).run().stdout;
         let status: serde_json::Value = serde_json::from_str(&status).expect("JSON");
         assert_eq!(status["highest_expected"], votes, "{build:?}");
+        let stored = |name| fs::read(lab.node(1).path("/var/lib/corosync").join(name)).ok();
+        if matches!(build, Current) {
+            assert_eq!(
+                (stored("ev_tracking"), stored("expected_votes")),
+                (None, Some(u32::to_ne_bytes(votes).to_vec()))
+            );
+        }
         quorumtool.args(["-v", &(votes + 1).to_string()]).run().expect_success();
         assert!(lab.node(1).stop().0.success());
         if matches!(build, Current) {
