@@ -1,6 +1,7 @@
 //! The quorum device: a votequorum client on each host, and an arbiter that votes for one ring at a time.
 
 use evensong_core::input::Input;
+use evensong_core::output::Output;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::votequorum::{self, Request};
@@ -12,7 +13,7 @@ use crate::rng::Rng;
 use crate::world::World;
 
 /// The connection of the device's client.
-pub const DEVICE: ClientId = ClientId(u32::MAX);
+const DEVICE: ClientId = ClientId(u32::MAX);
 const NAME: &[u8] = b"sim";
 const MILLI: u64 = 1_000_000;
 /// Longest interval between polls.
@@ -58,19 +59,34 @@ impl Device {
     }
 
     /// The client on a host.
-    pub fn of(world: &mut World, at: usize) -> Option<&mut Device> {
+    fn of(world: &mut World, at: usize) -> Option<&mut Device> {
         world.hosts[at].daemon.as_mut()?.device.as_mut()
     }
 
+    /// Whether a node's output is addressed to the client.
+    pub fn receives(output: &Output) -> bool {
+        matches!(output, Output::ControlEvent { to: DEVICE, .. } | Output::Reply { client: DEVICE, .. })
+    }
+
+    /// Passes such an output to the client on a host.
+    pub fn on_output(world: &mut World, at: usize, output: &Output) {
+        let device = Device::of(world, at).expect("it has connected");
+        match output {
+            Output::ControlEvent { event, .. } => device.on_event(event),
+            Output::Reply { reply, .. } => device.on_reply(Status::from_code(reply.error)),
+            _ => {}
+        }
+    }
+
     /// Follows the membership.
-    pub fn on_event(&mut self, event: &ControlEvent) {
+    fn on_event(&mut self, event: &ControlEvent) {
         if let ControlEvent::Votequorum(votequorum::Event::Nodes { ring, members, .. }) = event {
             (self.ring, self.chosen) = ((*ring, members.clone()), false);
         }
     }
 
     /// Advances to the next request; one that failed is repeated.
-    pub fn on_reply(&mut self, status: Option<Status>) {
+    fn on_reply(&mut self, status: Option<Status>) {
         self.awaits_reply = false;
         if status == Some(Status::Ok) {
             self.stage = match self.stage {

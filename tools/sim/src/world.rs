@@ -21,7 +21,7 @@ use crate::knet::{Datagram, Injector, Knet, LinkEvent};
 use crate::network::Network;
 use crate::options::Options;
 use crate::queue::{Event, Queue};
-use crate::quorum_device::{Device, DEVICE};
+use crate::quorum_device::Device;
 use crate::rng::Rng;
 use crate::shaper::{Queued, Side};
 use crate::trace::{hash, Trace};
@@ -587,14 +587,7 @@ impl World {
             }
             Output::ControlEvent { to: OBSERVER, event } => checker.on_quorum(at, &event),
             Output::Reply { client: OBSERVER, .. } => Ok(()),
-            Output::ControlEvent { to: DEVICE, event } => {
-                Device::of(self, at).expect("it has connected").on_event(&event);
-                Ok(())
-            }
-            Output::Reply { client: DEVICE, reply } => {
-                Device::of(self, at).expect("it has connected").on_reply(Status::from_code(reply.error));
-                Ok(())
-            }
+            _ if Device::receives(&output) => return Device::on_output(self, at, &output),
             Output::Reply { client, reply } => {
                 self.answer = Some((number(client), Status::from_code(reply.error).expect("a cs_error_t value")));
                 if let evensong_proto::ReplyBody::CpgMembership(members) = reply.body {
