@@ -4,6 +4,8 @@
 # A test reports a skip by writing "NAME: SKIPPED: REASON" to standard error, past the harness's capture.
 # Exits with the command's status. With EVENSONG_REQUIRE_ALL=1 a skip is a failure too; #[ignore] is not.
 set -u
+# Most tests wait for protocol timeouts, so a small machine runs more of them than it has CPUs.
+[ "$(nproc)" -ge 4 ] || export RUST_TEST_THREADS=${RUST_TEST_THREADS:-4}
 log=$(mktemp) || exit 2
 trap 'rm -f "$log"' EXIT
 
