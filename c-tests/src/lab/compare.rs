@@ -22,11 +22,11 @@ pub fn check(streams: &[&Stream]) -> Result<(), String> {
     let mut stays: BTreeMap<(RingId, RingId), Vec<Stay>> = BTreeMap::new();
     for stream in streams {
         for (rings, got) in stream.stays() {
-            let (sides, stay) = (stays.entry(rings).or_default(), (*stream, got));
-            match sides.iter().find(|(other, _)| !were_partitioned(rings, stream, other)) {
-                Some(side) => same_stay(rings, stay, side.clone(), &originals)?,
-                None => sides.push(stay),
+            let (earlier, stay) = (stays.entry(rings).or_default(), (*stream, got));
+            for other in earlier.iter().filter(|(other, _)| !were_partitioned(rings, stream, other)) {
+                same_stay(rings, stay.clone(), other.clone(), &originals)?;
             }
+            earlier.push(stay);
         }
     }
     Ok(())
@@ -35,15 +35,24 @@ pub fn check(streams: &[&Stream]) -> Result<(), String> {
 /// A member and its events between two rings.
 type Stay<'a> = (&'a Stream, Vec<Event>);
 
-/// Whether each saw the other leave. Clients are not told of a ring that ends before its synchronization does, so
-/// a short partition shows only in the group's views.
+/// The reason of a departure with the member's node.
+const NODE_DOWN: u32 = 3;
+/// The difference between the numbers of successive rings.
+const RING_STEP: u64 = 4;
+
+/// Whether two cpg members were on different rings in between. cpg does not report a ring that ends before its
+/// synchronization does. Such a ring uses up a number and carries no messages, and each member sees the other's node
+/// go down just before the next ring. evs members (pid 0) are told of every ring.
 fn were_partitioned((from, to): (RingId, RingId), one: &Stream, other: &Stream) -> bool {
-    let is_not = |ring| move |event: &&Event| !matches!(event, Event::Ring(id, _) if *id == ring);
     let lost = |stream: &Stream, peer: &Stream| {
-        let mut between = stream.events.iter().skip_while(is_not(from)).take_while(is_not(to));
-        between.any(|event| matches!(event, Event::View { left, .. } if left.iter().any(|(gone, _)| *gone == peer.own)))
+        let end = stream.events.iter().position(|event| matches!(event, Event::Ring(id, _) if *id == to));
+        let mut departures = stream.events[..end.unwrap_or(0)].iter().rev().map_while(|event| match event {
+            Event::View { left, .. } => Some(left),
+            _ => None,
+        });
+        stream.own.1 != 0 && departures.any(|left| left.contains(&(peer.own, NODE_DOWN)))
     };
-    lost(one, other) && lost(other, one)
+    to.seq > from.seq + RING_STEP && lost(one, other) && lost(other, one)
 }
 
 /// Where a message stands in a stream, for all its messages.
@@ -197,6 +206,12 @@ mod tests {
         let other = [VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 5", "v 2:1 -1:1:3", "v 1:1 2:1 +1:1:4", "r 1 12 1 2"];
         assert_eq!(verdict(&one, &other), Ok(()));
         assert!(verdict(&one, &[VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 5", "r 1 12 1 2"]).is_err());
+        // A process that left, no room for a ring in between, and a message on the unreported ring.
+        for (old, new) in [(":1:3", ":1:2"), ("r 1 12", "r 1 8"), (":1:4", ":1:4\nm 2 1 0 1")] {
+            let texts = [one, other].map(|lines| lines.join("\n").replace(old, new));
+            let [one, other] = texts.each_ref().map(|text| text.lines().collect::<Vec<_>>());
+            assert!(verdict(&one, &other).is_err_and(|why| why.contains("together")), "{new}");
+        }
     }
 
     #[test]
