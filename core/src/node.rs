@@ -246,6 +246,7 @@ impl Node {
     fn receive(&mut self, run: &Run) {
         let waiting = self.ring.waiting().0;
         run.frames().for_each(|frame| self.meter.received(frame, waiting, self.now));
+        self.ring.set_backpressure(self.flow.is_blocked());
         self.ring.packets(run, self.now, &mut self.outputs);
     }
 

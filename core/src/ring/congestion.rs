@@ -4,10 +4,14 @@
 //! load and duration of the last rotation. All nodes observe the same rotations, so they arrive at about the same
 //! window. Only the receiver observes loss; its limit travels in the token. Every frame is charged at full size,
 //! since switch queues and socket buffers charge a short packet almost as much as a long one.
+//!
+//! On a knet ring with corosync the window stays at its bounds, and a [`Budget`] limits the bytes instead.
 
+mod budget;
 mod load;
 mod overflow;
 
+pub(super) use self::budget::{Budget, Sample, FRAME_MIN};
 pub(super) use self::load::Load;
 pub(super) use self::overflow::Loss;
 use self::overflow::Overflow;
@@ -74,6 +78,7 @@ pub(super) struct Congestion {
     overflow: Overflow,
     /// The lowest overflow limit of any member, in bytes per rotation.
     limit: u64,
+    budget: Option<Budget>,
 }
 
 impl Bounds {
@@ -98,7 +103,7 @@ impl Bounds {
         u64::from(WINDOW_SIZE) * self.frame
     }
 
-    /// The window that a burst starts with. In knet's 64 KiB frames, a default visit could outlast the token timeout.
+    /// The window that a burst starts with. With a very large `netmtu`, a default visit could outlast the token timeout.
     fn unmeasured(&self) -> u64 {
         self.initial().min(UNMEASURED_MAX)
     }
@@ -126,6 +131,7 @@ impl Congestion {
             shared_until: Instant(0),
             overflow: Overflow::default(),
             limit: u64::MAX,
+            budget: None,
         };
         congestion.set_bounds(bounds);
         congestion
@@ -145,14 +151,51 @@ impl Congestion {
         self.bounds = Bounds { visit, window: bounds.window.max(1), ..bounds };
     }
 
+    /// Selects whether a [`Budget`] replaces the adaptive window.
+    pub fn use_budget(&mut self, used: bool) {
+        if used != self.budget.is_some() {
+            self.budget = used.then(Budget::default);
+            (self.window, self.overflow, self.limit) = (self.bounds.initial(), Overflow::default(), u64::MAX);
+        }
+    }
+
+    pub fn budget(&self) -> Option<&Budget> {
+        self.budget.as_ref()
+    }
+
+    pub fn budget_mut(&mut self) -> Option<&mut Budget> {
+        self.budget.as_mut()
+    }
+
+    /// Bytes that a visit may send if there is a budget, else `u64::MAX`.
+    pub fn byte_limit(&self) -> u64 {
+        self.budget().map_or(u64::MAX, Budget::bytes)
+    }
+
+    /// The size of new frames, for visits of `share` frames.
+    pub fn frame(&self, share: u32) -> u64 {
+        self.budget().map_or(u64::MAX, |budget| budget.frame(share)).min(self.bounds.frame)
+    }
+
+    /// Adjusts the budget, after [`Congestion::on_rotation`].
+    pub fn on_sample(&mut self, sample: Sample, now: Instant) {
+        if let Some(budget) = &mut self.budget {
+            budget.on_rotation(sample, self.base.unwrap_or_default(), &self.bounds, now);
+        }
+    }
+
+    fn effective_window(&self) -> u64 {
+        self.budget().map_or(self.window, |_| u64::MAX)
+    }
+
     /// Frames that all nodes together may send in a rotation.
     pub fn window(&self) -> u32 {
-        (self.window / self.bounds.frame).clamp(1, self.bounds.window.into()) as u32
+        (self.effective_window() / self.bounds.frame).clamp(1, self.bounds.window.into()) as u32
     }
 
     /// Frames that one of `senders` heavy senders may send in a visit: equal shares, and never none.
     pub fn share(&self, senders: u32) -> u32 {
-        self.bounds.visit_of(self.window).min(self.window() / senders.max(1)).max(1)
+        self.bounds.visit_of(self.effective_window()).min(self.window() / senders.max(1)).max(1)
     }
 
     /// Frames to which that visit may be extended if this empties the queue. Only the delay target yields.
@@ -182,6 +225,9 @@ impl Congestion {
 
     /// Returns to the initial window if the current one has been unused for too long.
     pub fn expire(&mut self, now: Instant) {
+        if let Some(budget) = &mut self.budget {
+            return budget.expire(self.base.unwrap_or_default(), now);
+        }
         let rotations = Span(self.base.unwrap_or_default().0.saturating_mul(8));
         if now.since(self.validated) > VALID_FOR.max(rotations) {
             self.window = self.window.min(self.bounds.unmeasured());
@@ -190,6 +236,10 @@ impl Congestion {
 
     /// Adjusts the window when the token arrives. [`Congestion::set_limit`] must follow.
     pub fn on_rotation(&mut self, rotation: Rotation, now: Instant) {
+        if self.budget.is_some() {
+            self.track_base(&rotation);
+            return;
+        }
         let Rotation { took, load, loss, .. } = rotation;
         let Bounds { frame, timeout, .. } = self.bounds;
         // The smallest window that allows this load.

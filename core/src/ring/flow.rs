@@ -67,6 +67,8 @@ pub(super) struct Flow {
     pub resends: u32,
     /// Frames that were sent again in the last visit.
     pub resent: Vec<Seq>,
+    /// Bytes sent in this visit so far.
+    pub bytes: u64,
     /// Frames that are missing, and for how many visits.
     missing: Vec<(Seq, u32)>,
     /// The token, while it stays here: the representative keeps that of an idle ring, and a node
@@ -108,6 +110,7 @@ impl Flow {
             shared_queue_until: Instant(0),
             resends: 0,
             resent: Vec::new(),
+            bytes: 0,
             missing: Vec::new(),
             held: None,
             rests: None,
@@ -217,6 +220,9 @@ impl<M> Ring<M> {
         let before = std::mem::take(&mut self.flow.resent);
         let others = self.ring_members().len() > 2;
         let mut resent = Vec::new();
+        // Retransmissions leave half of a budget to new frames.
+        let most = self.congestion.byte_limit() / if self.regular.is_empty() { 1 } else { 2 };
+        let mut bytes = 0;
         let window = live!(self);
         let (all_have, last) = (window.stable(), token.seq);
         token.rtr.retain(|(of, seq)| {
@@ -228,9 +234,10 @@ impl<M> Ring<M> {
             // may be no way from here to the node that asks.
             let in_vain = others && before.contains(seq);
             let found = window.get(*seq).and_then(|entry| entry.frame(*seq));
-            let room = (resent.len() as u32) < allowed;
+            let room = (resent.len() as u32) < allowed && bytes < most;
             match found.filter(|_| room && answers && !in_vain) {
                 Some(frame) => {
+                    bytes += frame.len() as u64;
                     Self::send(outputs, NodeId(0), frame);
                     resent.push(*seq);
                     false
@@ -239,7 +246,7 @@ impl<M> Ring<M> {
             }
         });
         let sent = resent.len() as u32;
-        self.flow.resent = resent;
+        (self.flow.resent, self.flow.bytes) = (resent, bytes);
         self.counters.resent += u64::from(sent);
         sent
     }

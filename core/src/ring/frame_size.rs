@@ -2,9 +2,12 @@
 //!
 //! knet carries frames of up to 64 KiB, but one lost datagram loses the whole frame. A ring of evensong nodes
 //! therefore sends many frames of one datagram each. With corosync in the ring the window is a few frames of any
-//! size, so all members use `netmtu`, and congestion control charges every frame at that size.
+//! size, so congestion control chooses a size up to `netmtu`.
 
 use crate::wire::frame::MCAST_HEADER;
+
+/// Frames up to this size (jumbo frames) are small enough for congestion control to count frames.
+const COUNTABLE_MAX: u32 = 9216;
 
 /// Sizes in the sense of `netmtu`: those of a full frame's recovery copy.
 #[derive(Clone, Copy, Debug)]
@@ -15,10 +18,15 @@ pub(super) struct FrameSize {
 }
 
 impl FrameSize {
-    /// The size on a ring with or without corosync nodes. Recovery copies are rare, and may be fragmented.
+    /// The largest size on a ring with or without corosync nodes. Recovery copies are rare, and may be fragmented.
     pub fn on_ring(self, only_evensong: bool) -> u32 {
         let compact = self.datagram.filter(|_| only_evensong).map(|size| size.saturating_add(MCAST_HEADER as u32));
         compact.unwrap_or(u32::MAX).min(self.configured).max(1)
+    }
+
+    /// Whether the frames of such a ring may consist of many datagrams.
+    pub fn is_large(self, only_evensong: bool) -> bool {
+        !only_evensong && self.datagram.is_some() && self.configured > COUNTABLE_MAX
     }
 
     /// Converts a configured number of frames so that it allows the same bytes in small frames, up to `default`.

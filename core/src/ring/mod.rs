@@ -180,6 +180,8 @@ pub struct Ring<M> {
     /// All members of this ring are ours.
     all_ours: bool,
     frame_size: FrameSize,
+    /// A reader on some node is blocking its senders.
+    backpressure: bool,
     /// If all members of this ring have congestion control: the frames per rotation that all can receive.
     adaptive: Option<u32>,
     /// Bytes of the receive and send buffers of this node's sockets.
@@ -236,6 +238,7 @@ impl<M> Ring<M> {
             sent: 0,
             all_ours: false,
             frame_size: FrameSize { configured: config.frame_size, datagram: None },
+            backpressure: false,
             adaptive: None,
             socket_buffers: (u32::MAX, u32::MAX),
             congestion: Congestion::new(Bounds::configured(config)),
@@ -326,7 +329,7 @@ impl<M> Ring<M> {
 
     /// Size of a full data frame.
     fn full_frame(&self) -> usize {
-        self.regular.limit() + MCAST_HEADER
+        self.change.limit() + MCAST_HEADER
     }
 
     /// Time has passed.

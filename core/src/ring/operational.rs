@@ -55,6 +55,17 @@ impl<M> Entry<Content<M>> {
     }
 }
 
+impl<M> Content<M> {
+    /// Its bytes on the network.
+    pub fn size(&self) -> u64 {
+        match self {
+            Content::Frames(run) => run.bytes().len() as u64,
+            Content::Copy(frame) => frame.len() as u64,
+            Content::Local(_) => 0,
+        }
+    }
+}
+
 impl<M> Share for Content<M> {
     fn share(&self) -> Option<Content<M>> {
         match self {
@@ -78,6 +89,10 @@ impl<M> Ring<M> {
         check_mcast(&frame).ok()?;
         self.beat(now);
         if mcast.from == self.me || mcast.from == NodeId(0) {
+            // Another member has answered a retransmit request before it got here.
+            if let Some(budget) = self.congestion.budget_mut().filter(|_| mcast.ring == self.ring) {
+                budget.on_lost(mcast.seq);
+            }
             return Some(());
         }
         let copy = header.encapsulated == RECOVERY;

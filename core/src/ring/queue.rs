@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use evensong_proto::cursor::Order;
 
 use crate::config::MAX_MESSAGES;
-use crate::pack::{chain_payload, next_step, Batch, Packed, Packer, PACK_HEADER, PIECE_COST};
+use crate::pack::{chain_payload, next_step, Batch, Packed, Packer, PACK_HEADER, PAYLOAD_MAX, PAYLOAD_MIN, PIECE_COST};
 use crate::run::Run;
 use crate::wire::frame::MCAST_HEADER;
 
@@ -71,6 +71,42 @@ impl Queue {
     pub fn set_limit(&mut self, limit: usize) {
         self.flush();
         self.packer.set_limit(limit);
+    }
+
+    /// Changes the payload size, also of what is queued.
+    pub fn resize(&mut self, limit: usize) {
+        if limit.clamp(PAYLOAD_MIN, PAYLOAD_MAX) != self.limit() {
+            self.set_limit(limit);
+            self.repack();
+        }
+    }
+
+    /// How many payloads a visit of `frames` frames and `bytes` bytes takes.
+    ///
+    /// A membership change between two visits would lose a partly sent message for the nodes that join. So the visit
+    /// does not end within a message of up to `whole` bytes, and its first message may exceed both limits.
+    pub fn visit(&self, frames: u32, bytes: u64, whole: usize) -> u32 {
+        // Payloads within the limits, and those before the current message.
+        let (mut fitting, mut before) = (0, 0);
+        // A message that is partly sent already is a large one.
+        let (mut total, mut message) = (0, if self.begun.is_empty() { 0 } else { whole });
+        for (count, payload) in (1..).zip(self.waiting.iter().flat_map(|waiting| waiting.batch.each())) {
+            total += payload.len() as u64;
+            message += payload.len() - MCAST_HEADER - PACK_HEADER - PIECE_COST;
+            let fits = count == 1 || count <= frames && total <= bytes;
+            if fits {
+                fitting = count;
+            } else if message > whole {
+                break;
+            }
+            if Self::chain_step(payload).is_none_or(|(fragmented, _)| fragmented == 0) {
+                if !fits {
+                    return if before == 0 { count } else { before };
+                }
+                (before, message) = (count, 0);
+            }
+        }
+        fitting
     }
 
     /// Whether frames are filled across messages.
@@ -351,6 +387,31 @@ mod tests {
             assert_eq!(seen, [30, 600, 20, 5], "after {before} frames");
             assert!(queue.begun.is_empty());
         }
+    }
+
+    #[test]
+    fn a_visit_ends_only_within_a_large_message() {
+        let mut queue = Queue::new(100);
+        // 3, 3 and 10 payloads.
+        [270, 270, 900].into_iter().for_each(|length| queue.push(&[&vec![7; length]], false));
+        queue.flush();
+        let (limits, taken) = ([1, 3, 5, 6, 8, 99], [3, 3, 3, 6, 8, 16]);
+        assert_eq!(limits.map(|frames| queue.visit(frames, u64::MAX, 300)), taken);
+        assert_eq!(limits.map(|frames| queue.visit(99, u64::from(frames) * (100 + MCAST_HEADER as u64), 300)), taken);
+    }
+
+    #[test]
+    fn messages_survive_a_resize_after_every_frame() {
+        let (mut queue, mut assembler, mut seen) = (Queue::new(100), Assembler::default(), Vec::new());
+        let lengths = [30, 90_000, 20, 5, 300, 700];
+        lengths.into_iter().for_each(|length| queue.push(&[&vec![7; length]], length == 300));
+        for limit in [400, 100, 200].into_iter().cycle() {
+            queue.resize(limit);
+            let Some(frame) = send(&mut queue) else { break };
+            assert!(frame.len() <= MCAST_HEADER + limit);
+            seen.extend(take(&mut assembler, &frame));
+        }
+        assert_eq!(seen, lengths);
     }
 
     /// What goes out does not depend on how much of it one visit takes.

@@ -1,6 +1,6 @@
 //! What a ring is told from outside: its configuration, and what its members can do.
 
-use super::congestion::{Bounds, Congestion};
+use super::congestion::{Bounds, Congestion, FRAME_MIN};
 use super::timers::Timer;
 use super::{window, Ring};
 use crate::config::{NodeConfig, ADAPTIVE_MAX};
@@ -72,13 +72,24 @@ impl<M> Ring<M> {
             Some(window) => (window, self.frame_size.convert(self.config.adaptive_max.1, ADAPTIVE_MAX.1)),
             None => (self.config.window_size, self.config.max_messages),
         };
+        self.congestion.use_budget(self.frame_size.is_large(self.all_ours) && !self.rules.has_fixed_window());
+        let mut smallest = path;
+        if let Some(budget) = self.congestion.budget_mut() {
+            budget.set_socket_buffers(self.socket_buffers);
+            smallest.frame = FRAME_MIN;
+        }
         self.congestion.set_bounds(Bounds {
-            window: window.min(self.receive_window()).min(path.frames_in(self.socket_buffers.0)),
-            visit: visit.min(path.frames_in(self.socket_buffers.1)),
+            window: window.min(self.receive_window()).min(smallest.frames_in(self.socket_buffers.0)),
+            visit: visit.min(smallest.frames_in(self.socket_buffers.1)),
             timeout: self.config.heartbeat.unwrap_or(self.config.token),
             ..path
         });
-        self.regular.set_target(self.share());
+        self.regular.set_target(self.queued_share());
+    }
+
+    /// Whether a reader on any node is blocking its senders.
+    pub fn set_backpressure(&mut self, active: bool) {
+        self.backpressure = active;
     }
 
     /// Whether all members of this very ring are ours. Then frames are filled across messages, and

@@ -28,8 +28,11 @@ impl<M> Ring<M> {
     pub(super) fn correct(&self, token: &mut Token) {
         let new = token.seq.distance_from(self.flow.last_seq);
         let sent = new.saturating_add(self.flow.sent);
+        // corosync believes the count, which backpressure relies on.
+        let believes =
+            self.rules.has_fixed_window() && self.frame_size.is_large(false) && token.fcc < self.config.window_size;
         // Besides, others may have sent again what the token asked for.
-        if token.rtr.is_empty() || token.fcc > sent.saturating_add(RTR_MAX as u32) {
+        if !believes && (token.rtr.is_empty() || token.fcc > sent.saturating_add(RTR_MAX as u32)) {
             token.fcc = sent;
         }
         if new == 0 && self.flow.unchanged > 0 {

@@ -6,7 +6,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::commit::next_of;
-use super::congestion::{Load, Rotation};
+use super::congestion::{Load, Rotation, Sample};
 use super::mutation::Mutation;
 use super::operational::{guarantee, Content};
 use super::stall::Evidence;
@@ -31,6 +31,8 @@ const REST_MAX: Span = Span::from_millis(1);
 const LIGHT_RESERVE: u32 = 3;
 /// Full rotations that a retransmission may take after its request before new frames yield to it.
 const REPAIR_ROTATIONS: u32 = 8;
+/// corosync's default `netmtu` on udpu.
+const UDPU_FRAME: u32 = 1500;
 
 impl<M> Ring<M> {
     pub(super) fn on_token(&mut self, token: Token, now: Instant, outputs: &mut Outputs) {
@@ -194,6 +196,15 @@ impl<M> Ring<M> {
             self.flow.carried(load, took, since.is_up_to(token.aru), now);
             self.congestion.on_rotation(Rotation { took, idle: self.flow.idle, load, loss }, now);
         }
+        let Some(budget) = self.congestion.budget_mut() else { return };
+        token.rtr.iter().filter(|(ring, _)| *ring == self.ring).for_each(|(_, seq)| budget.on_lost(*seq));
+        budget.on_stable(window.stable());
+        if let Some(took) = took {
+            let runs = window.entries().rev().take_while(|entry| since.is_before(entry.first));
+            let runs = runs.map(|entry| (entry.origin, entry.content.size()));
+            self.congestion.on_sample(Sample::of(self.me, runs, took, since.is_up_to(token.aru)), now);
+        }
+        self.regular.resize(self.congestion.frame(self.share()) as usize - 2 * MCAST_HEADER);
     }
 
     /// Applies the other members' feedback in the token, and replaces this node's.
@@ -216,7 +227,7 @@ impl<M> Ring<M> {
         let share = self.share();
         self.flow.light_waits = false;
         self.flow.debt = (self.flow.debt + sent).saturating_sub(share).min(share.saturating_sub(1));
-        let mut target = share - self.flow.debt;
+        let mut target = (share - self.flow.debt).min(self.queued_share());
         if now < self.flow.shared_queue_until {
             let extended = self.congestion.extended_share(self.flow.load.competitors + 1);
             target = target.min(extended - LIGHT_RESERVE.min(extended / 4));
@@ -233,9 +244,15 @@ impl<M> Ring<M> {
         }
     }
 
+    /// The part of the share that the byte limit can use if frames are half full.
+    pub(super) fn queued_share(&self) -> u32 {
+        let frames = self.congestion.byte_limit().div_ceil(self.regular.limit() as u64 / 2);
+        frames.min(self.share().into()) as u32
+    }
+
     /// Bytes that one visit of the token may send.
     pub fn visit_bytes(&self) -> usize {
-        self.share() as usize * self.regular.limit()
+        self.queued_share() as usize * self.regular.limit()
     }
 
     /// The window in use. A node that is alone uses none, and reports its configuration.
@@ -244,7 +261,7 @@ impl<M> Ring<M> {
             0 | 1 => (self.config.window_size, self.config.max_messages),
             _ => (self.congestion.window(), self.congestion.share(1)),
         };
-        WindowStats { bytes: u64::from(frames) * self.congestion.bounds().frame, frames, visit_frames }
+        WindowStats { bytes: u64::from(frames) * self.congestion.frame(visit_frames), frames, visit_frames }
     }
 
     /// A light local sender has queued a message. `shared_queue`: a heavy local sender is active too.
@@ -299,6 +316,12 @@ impl<M> Ring<M> {
         // corosync takes a count above its window for an unlimited window.
         token.fcc = if self.adaptive.is_some() { count } else { count.min(self.config.window_size.max(token.fcc)) };
         self.flow.sent = sent;
+        if self.backpressure && self.congestion.budget().is_some() && self.is_operational() && !self.syncing {
+            // corosync ignores holds, but sends only what the count leaves of the window. It gets the bytes of a visit
+            // on udpu, which holding the token can slow to a reader's pace. The next evensong node corrects the count.
+            let frames = self.config.max_messages.saturating_mul(UDPU_FRAME).div_ceil(self.frame_size.configured);
+            token.fcc = self.config.window_size.saturating_sub(frames);
+        }
     }
 
     /// Limits new frames by those that some member still lacks.
@@ -315,16 +338,29 @@ impl<M> Ring<M> {
         }
     }
 
+    /// Applies the budget, if any: the new frames that may be sent, and the bytes at which the visit ends before that.
+    fn within_budget(&self, allowed: u32) -> (u32, u64) {
+        let (limit, changes) = (self.congestion.byte_limit(), self.change.len() as u32);
+        if self.congestion.budget().is_none() || changes >= allowed || self.syncing || !self.is_operational() {
+            return (allowed, limit);
+        }
+        let left = limit.saturating_sub(self.flow.bytes);
+        (changes + self.regular.visit(allowed - changes, left, self.full_frame()), u64::MAX)
+    }
+
     /// Gives the next numbers to what waits, and sends it; the last frames may go behind the
     /// token. Returns how many frames.
     fn send_new(&mut self, token: &mut Token, allowed: u32, late: &mut Vec<Run>, outputs: &mut Outputs) -> u32 {
         let (mut runs, mut count) = (Vec::new(), 0);
-        while count < allowed {
+        let (start, before) = (token.seq.next(), self.flow.bytes);
+        let (allowed, byte_limit) = self.within_budget(allowed);
+        while count < allowed && (count == 0 || self.flow.bytes < byte_limit) {
             let first = token.seq.next();
             let Some((content, safe, run)) = self.next_frames(first, allowed - count) else { break };
             let frames = run.len() as u32;
             token.seq = token.seq.plus(frames);
             self.sent = self.sent.wrapping_add(frames);
+            self.flow.bytes += content.size();
             let entry = Entry { first, frames, origin: self.me, safe, content };
             match &mut self.state {
                 State::Recovery(recovery) => recovery.window.insert(entry),
@@ -336,6 +372,9 @@ impl<M> Ring<M> {
         if count > 0 {
             self.flow.last_seq = token.seq;
             self.flow.unchanged = 0;
+        }
+        if let Some(budget) = self.congestion.budget_mut() {
+            budget.on_sent(start, count, before, self.flow.bytes - before);
         }
         let recovering = matches!(self.state, State::Recovery(_));
         let mut before = if recovering { count } else { count.saturating_sub(self.config.accelerated) } as usize;

@@ -1,0 +1,246 @@
+//! Bytes per visit on a knet ring with corosync.
+//!
+//! There the window counts frames of up to 64 KiB, so it says little about the load, and the token carries no
+//! feedback. Each sender therefore limits its own bytes, from the duration of rotations and from the retransmissions
+//! of its frames. It spreads them over the frames that the window allows: one lost datagram loses a whole frame.
+
+use std::collections::VecDeque;
+
+use evensong_proto::ids::NodeId;
+
+use super::{scale, Bounds, FALLBACK_RATE, VALID_FOR};
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+
+/// Time that the load may add to a rotation. corosync needs several milliseconds to process a large visit.
+const DELAY_TARGET: Span = Span::from_millis(25);
+/// The smallest frame: three datagrams on Ethernet. A default visit of these holds one frame of corosync.
+pub const FRAME_MIN: u64 = 4096;
+/// A frame is at most this fraction of the budget, before rounding, so that it passes a queue that the visit overflows.
+const PARTS_MIN: u32 = 4;
+const BYTES_MIN: u64 = PARTS_MIN as u64 * FRAME_MIN;
+/// The first visit of a burst.
+const BYTES_INITIAL: u64 = 17 * FRAME_MIN;
+/// Visits whose losses are tracked.
+const HISTORY: usize = 32;
+
+/// One token rotation.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sample {
+    pub took: Span,
+    /// New bytes of this node's visit, and of the largest other one.
+    pub own: u64,
+    pub other: u64,
+    /// All members have the frames of earlier rotations.
+    pub lossless: bool,
+}
+
+impl Sample {
+    /// `received` lists the origin and bytes of the rotation's new frames, in ring order or its reverse.
+    pub fn of(me: NodeId, received: impl Iterator<Item = (NodeId, u64)>, took: Span, lossless: bool) -> Sample {
+        let (mut sample, mut visit) = (Sample { took, lossless, ..Sample::default() }, (me, 0));
+        for (origin, bytes) in received {
+            visit = (origin, bytes + if origin == visit.0 { visit.1 } else { 0 });
+            let largest = if origin == me { &mut sample.own } else { &mut sample.other };
+            *largest = visit.1.max(*largest);
+        }
+        sample
+    }
+}
+
+/// What this node sent in one visit.
+#[derive(Debug)]
+struct Visit {
+    first: Seq,
+    frames: u32,
+    /// Bytes of the retransmissions, and of the new frames behind them.
+    retransmitted: u64,
+    bytes: u64,
+    /// One bit for each of the first 128 frames.
+    lost: u128,
+}
+
+impl Visit {
+    /// The lost frames, and all frames from the first of these on.
+    fn losses(&self) -> (u32, u32) {
+        (self.lost.count_ones(), self.frames.min(u128::BITS).saturating_sub(self.lost.trailing_zeros()))
+    }
+
+    /// The bytes that passed, if a queue overflowed. A full queue damages nearly every frame that follows.
+    fn before_overflow(&self) -> Option<u64> {
+        let (lost, tail) = self.losses();
+        let passed = self.retransmitted + scale(self.bytes, self.lost.trailing_zeros().into(), self.frames.into());
+        (lost >= 3 && 4 * lost >= 3 * tail).then(|| passed.max(self.bytes / 2))
+    }
+
+    fn has_random_loss(&self) -> bool {
+        let (lost, tail) = self.losses();
+        2 * lost < tail
+    }
+}
+
+#[derive(Debug)]
+pub struct Budget {
+    /// What the delay allows.
+    bytes: u64,
+    /// What keeps this node's share beside a sender that does not yield.
+    matching: u64,
+    /// What the queues on the path hold.
+    limit: u64,
+    /// What the socket buffers hold.
+    buffered: u64,
+    /// The visits that would have met the delay target in the last loaded rotations.
+    fitting: [u64; 3],
+    /// When the load last came close to the budget.
+    validated: Instant,
+    visits: VecDeque<Visit>,
+}
+
+impl Default for Budget {
+    fn default() -> Budget {
+        Budget {
+            bytes: BYTES_INITIAL,
+            matching: 0,
+            limit: u64::MAX,
+            buffered: u64::MAX,
+            fitting: [u64::MAX; 3],
+            validated: Instant(0),
+            visits: VecDeque::new(),
+        }
+    }
+}
+
+impl Budget {
+    /// The kernel charges a datagram about twice its size, and the receive buffer takes more than one visit.
+    pub fn set_socket_buffers(&mut self, (receive, send): (u32, u32)) {
+        self.buffered = (receive / 4).min(send / 2).into();
+    }
+
+    /// Bytes per visit, retransmissions included.
+    pub fn bytes(&self) -> u64 {
+        self.bytes.max(self.matching).min(self.limit).min(self.buffered).max(BYTES_MIN)
+    }
+
+    /// The size at which `frames` frames hold a visit. It moves in powers of two, since a change repacks the queue.
+    pub fn frame(&self, frames: u32) -> u64 {
+        (self.bytes() / u64::from(frames.max(PARTS_MIN))).next_power_of_two().max(FRAME_MIN)
+    }
+
+    /// A visit sent `frames` new frames from `first` on.
+    pub fn on_sent(&mut self, first: Seq, frames: u32, retransmitted: u64, bytes: u64) {
+        if bytes > BYTES_MIN {
+            self.visits.truncate(HISTORY - 1);
+            self.visits.push_front(Visit { first, frames, retransmitted, bytes, lost: 0 });
+        }
+    }
+
+    /// Some member has lost this frame.
+    pub fn on_lost(&mut self, seq: Seq) {
+        if let Some(visit) = self.visits.iter_mut().find(|visit| seq.distance_from(visit.first) < visit.frames) {
+            visit.lost |= 1u128.checked_shl(seq.distance_from(visit.first)).unwrap_or(0);
+        }
+    }
+
+    /// Judges the losses of earlier visits. All members have the frames up to `stable`.
+    pub fn on_stable(&mut self, stable: Seq) {
+        self.visits.retain(|visit| {
+            if let Some(passed) = visit.before_overflow() {
+                self.limit = self.limit.min(passed / 4 * 3).max(2 * BYTES_MIN);
+                return false;
+            }
+            let complete = visit.first.plus(visit.frames - 1).is_up_to(stable);
+            if complete && visit.bytes >= self.limit / 4 {
+                // Random loss sometimes looks like an overflow.
+                self.limit += self.limit / if visit.has_random_loss() { 8 } else { 256 };
+            }
+            !complete
+        });
+    }
+
+    /// Forgets a rate that has not been confirmed for too long. `base` is the duration of a rotation without load.
+    pub(super) fn expire(&mut self, base: Span, now: Instant) {
+        if now.since(self.validated) > VALID_FOR.max(Span(base.0.saturating_mul(8))) {
+            (self.bytes, self.matching) = (self.bytes.min(BYTES_INITIAL), 0);
+        }
+    }
+
+    pub(super) fn on_rotation(&mut self, sample: Sample, base: Span, bounds: &Bounds, now: Instant) {
+        let Sample { took, own, other, lossless } = sample;
+        let (largest, timeout) = (own.max(other), bounds.timeout.0);
+        let delay = took.0.saturating_sub(base.0).max(1);
+        // Less than the other visit, so that two evensong nodes do not keep each other's budget up.
+        self.matching = (other / 4 * 3).min(scale(largest, (timeout / 3).saturating_sub(delay), delay));
+        if largest == 0 {
+            self.bytes = self.bytes.max(BYTES_INITIAL);
+        }
+        if largest < self.bytes.min(self.bytes()) / 8 {
+            return self.expire(base, now);
+        }
+        self.validated = now;
+
+        // A visit cannot be recalled, so it must drain soon at the fallback rate, unless a long path needs more.
+        let drains = scale(FALLBACK_RATE, (timeout / 2).min(500_000_000), 1_000_000_000) / bounds.receivers.max(1);
+        let fits = |target: u64| scale(largest, target.min(timeout / 8), delay);
+        let long_path = if base > Span(DELAY_TARGET.0 / 4) { fits(base.0.saturating_mul(4)) } else { 0 };
+        let fitting = fits(DELAY_TARGET.0).min(drains.max(BYTES_INITIAL)).max(long_path);
+        self.fitting.rotate_right(1);
+        self.fitting[0] = fitting;
+        let bytes = if fitting >= self.bytes {
+            // Retransmit requests come several rotations after a loss, which may be an overflow.
+            fitting.min(self.bytes + self.bytes / if lossless { 2 } else { 16 })
+        } else if delay > (timeout / 4).min(8 * DELAY_TARGET.0.max(base.0)) {
+            fitting
+        } else {
+            // A slow link delays every rotation; a busy CPU only some.
+            self.bytes.min(self.fitting.into_iter().fold(0, u64::max))
+        };
+        self.bytes = bytes.min(u64::from(bounds.visit.max(PARTS_MIN)) * bounds.frame).max(BYTES_MIN);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BOUNDS: Bounds =
+        Bounds { frame: 65_536, window: 50, visit: 17, timeout: Span::from_millis(3650), receivers: 2 };
+
+    /// After a flood beside a node that sends `other` bytes per visit.
+    fn flooded(mbit: u64, base: Span, other: u64) -> Budget {
+        let mut budget = Budget::default();
+        for _ in 0..30 {
+            let own = budget.bytes();
+            let took = Span(base.0 + (own + other) * BOUNDS.receivers * 8000 / mbit);
+            budget.on_rotation(Sample { took, own, other, lossless: true }, base, &BOUNDS, Instant(0));
+        }
+        budget
+    }
+
+    #[test]
+    fn visits_and_frames_follow_the_path_until_the_load_ends() {
+        for (mbit, ms, bytes, frame) in
+            [(10, 1, 16_384, 4096), (100, 1, 156_250, 16_384), (1000, 1, 312_500, 32_768), (1000, 30, 17 << 16, 65_536)]
+        {
+            let mut budget = flooded(mbit, Span::from_millis(ms), 0);
+            assert_eq!((budget.bytes(), budget.frame(17)), (bytes, frame), "{mbit} Mbit/s, {ms} ms");
+            budget.on_rotation(Sample::default(), Span(0), &BOUNDS, Instant(1_000_000_000));
+            assert_eq!(budget.bytes(), BYTES_INITIAL);
+        }
+    }
+
+    #[test]
+    fn a_corosync_flood_is_matched_unless_the_token_timeout_is_at_risk() {
+        assert_eq!([100, 10].map(|mbit| flooded(mbit, Span(0), 1_000_000).bytes()), [750_000, BYTES_MIN]);
+    }
+
+    #[test]
+    fn only_a_lost_tail_is_an_overflow() {
+        for (lost, bytes) in [(&[6, 7, 8, 9][..], 135_000), (&[1, 2, 3, 8], 312_500), (&[9, 10, 11], 312_500)] {
+            let (mut budget, first) = (flooded(1000, Span(0), 0), Seq(u32::MAX - 3));
+            budget.on_sent(first, 10, 0, 300_000);
+            lost.iter().for_each(|offset| budget.on_lost(first.plus(*offset)));
+            budget.on_stable(first.plus(9));
+            assert_eq!((budget.bytes(), budget.visits.len()), (bytes, 0), "{lost:?}");
+        }
+    }
+}
