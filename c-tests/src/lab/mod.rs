@@ -63,7 +63,7 @@ pub use group::Group;
 pub use link::{Link, LinkStats, DEEP_QUEUE, SHALLOW_QUEUE};
 pub use node::{Engine, Node};
 pub use place::Place;
-pub use rerun::rerun_over_knet;
+pub use rerun::{is_rerun, rerun_over_knet};
 
 use crate::compile::{compile, source, Against};
 use crate::process::Running;

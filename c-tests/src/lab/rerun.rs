@@ -8,7 +8,8 @@ use crate::process::Program;
 /// Set to 1, it overrides the transport of every lab.
 const OVER_KNET: &str = "EVENSONG_LAB_KNET";
 
-fn is_rerun() -> bool {
+/// Whether every lab of this process uses knet.
+pub fn is_rerun() -> bool {
     std::env::var_os(OVER_KNET).is_some_and(|value| value == "1")
 }
 

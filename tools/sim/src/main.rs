@@ -7,9 +7,9 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use evensong_sim::knet::{over_knet, KnetOptions};
+use evensong_sim::knet::{over_knet, overloaded_by_corosync, KnetOptions};
 use evensong_sim::measure::Measurement;
-use evensong_sim::options::{Options, Profile};
+use evensong_sim::options::{Corosync, Options, Profile};
 use evensong_sim::run::{self, Outcome, Report};
 
 /// Exit code when a seed gave two different runs.
@@ -39,6 +39,9 @@ struct Args {
     /// Run the profile over knet, with two encrypted links in passive mode (`links` draws its own).
     #[arg(long)]
     knet: bool,
+    /// Nodes that emulate corosync (default: derived from the seed).
+    #[arg(long, value_enum)]
+    corosync: Option<Corosync>,
     /// Stop injecting faults after this many events (default: set by the profile).
     #[arg(long)]
     events: Option<u64>,
@@ -180,11 +183,8 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     let mut options = Options::draw(seed, args.profile, args.nodes);
     if args.knet && options.knet.is_none() {
         options = over_knet(options, KnetOptions::new(2));
-        // A ring with corosync uses frames of `netmtu`. At 64 KiB, senders on slow links wait for more than a second.
-        if options.plain_hosts > 0 && !options.programs.is_empty() {
-            options.frame_size = 1400;
-        }
     }
+    options.plain_hosts = args.corosync.map_or(options.plain_hosts, Corosync::hosts);
     options.events_max = args.events.unwrap_or(options.events_max);
     options.wrap = args.wrap.unwrap_or(options.wrap);
     #[cfg(feature = "mutation")]
@@ -197,6 +197,10 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     let lines = args.trace.unwrap_or(0);
     let report = run::run(options.clone(), lines);
     sums.add(&report);
+    if overloaded_by_corosync(&options, &report.outcome) {
+        tell(args, seed, "LIMIT", "corosync's senders overload the network, with or without evensong", &report);
+        return 0;
+    }
     if args.twice && report.outcome == Outcome::Ok {
         let again = run::run(options, lines);
         if (again.hash, again.events, again.time) != (report.hash, report.events, report.time) {
@@ -232,6 +236,9 @@ fn tell(args: &Args, seed: u64, word: &str, what: &str, report: &Report) {
     }
     if args.knet {
         command += " --knet";
+    }
+    if let Some(corosync) = args.corosync.as_ref().and_then(clap::ValueEnum::to_possible_value) {
+        command += &format!(" --corosync {}", corosync.get_name());
     }
     if let Some(events) = args.events {
         command += &format!(" --events {events}");

@@ -3,7 +3,7 @@
 use clap::value_parser;
 
 use crate::knet::{over_knet, KnetOptions};
-use crate::options::{Options, Reshape};
+use crate::options::{Corosync, Options, Reshape};
 use crate::payload::{LONGEST, NUMBERED};
 use crate::shaper::{Shape, Side};
 use crate::workload::{Spec, FLOOD};
@@ -17,7 +17,10 @@ pub struct Measurement {
     /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u8).range(1..))]
     nodes: u8,
-    /// Nodes that flood, from node 1 on.
+    /// The first node that floods.
+    #[arg(long, default_value_t = 1)]
+    first: usize,
+    /// Number of nodes that flood.
     #[arg(long, default_value_t = 1)]
     senders: usize,
     /// Bytes per message of the flood.
@@ -68,9 +71,9 @@ pub struct Measurement {
     /// totem.max_messages.
     #[arg(long)]
     max_messages: Option<u32>,
-    /// One node emulates corosync.
-    #[arg(long)]
-    mixed: bool,
+    /// Nodes that emulate corosync.
+    #[arg(long, value_enum, num_args = 0..=1, default_missing_value = "one")]
+    mixed: Option<Corosync>,
     /// Nodes on which a second group sends 50 messages of 100 bytes per second (default: the last; 0: none).
     #[arg(long, value_delimiter = ',')]
     light: Option<Vec<usize>>,
@@ -95,9 +98,10 @@ impl Measurement {
     /// The first programs, one per node, form the flooded group.
     fn options(&self) -> Options {
         let nodes = usize::from(self.nodes);
+        let floods = |node: usize| node.checked_sub(self.first).is_some_and(|nth| nth < self.senders);
         let bulk = (0..nodes).map(|host| Spec {
             count: self.count.unwrap_or(u64::MAX),
-            ..Spec::sender(host, 1, if host < self.senders { FLOOD } else { 0 }, self.size)
+            ..Spec::sender(host, 1, if floods(host + 1) { FLOOD } else { 0 }, self.size)
         });
         let light = self.light.clone().unwrap_or(vec![nodes]);
         let light = (0..nodes).map(|host| Spec::sender(host, 2, if light.contains(&(host + 1)) { 50 } else { 0 }, 100));
@@ -120,7 +124,7 @@ impl Measurement {
         (options.totem.window_size, options.totem.max_messages) = (self.window_size, self.max_messages);
         // Token losses are counted, not fatal.
         options.steady = false;
-        options.plain_hosts = self.mixed.into();
+        options.plain_hosts = self.mixed.map_or(0, Corosync::hosts);
         match self.knet {
             true => over_knet(options, KnetOptions::new(1)),
             false => options,

@@ -165,6 +165,25 @@ pub struct Options {
     pub rule_off: Option<Mutation>,
 }
 
+/// How many nodes emulate corosync.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Corosync {
+    /// One node.
+    One,
+    /// All nodes, as a baseline.
+    All,
+}
+
+impl Corosync {
+    /// The value of [`Options::plain_hosts`].
+    pub fn hosts(self) -> usize {
+        match self {
+            Corosync::One => 1,
+            Corosync::All => usize::MAX,
+        }
+    }
+}
+
 impl Options {
     /// Draws the options of a run.
     pub fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options {
@@ -229,6 +248,9 @@ impl Options {
 
     /// The hosts that emulate corosync; one may be drawn twice.
     pub fn corosync_hosts(&self) -> Vec<usize> {
+        if self.plain_hosts == Corosync::All.hosts() {
+            return (0..self.ids.len()).collect();
+        }
         let rng = &mut Rng::new(self.seed, 8);
         (0..self.plain_hosts).map(|_| rng.index(self.ids.len())).collect()
     }

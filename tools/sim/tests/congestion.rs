@@ -2,7 +2,7 @@
 
 use evensong_sim::knet::{over_knet, KnetOptions};
 use evensong_sim::measure::Totals;
-use evensong_sim::options::{Options, Reshape};
+use evensong_sim::options::{Corosync, Options, Reshape};
 use evensong_sim::scenario::Scenario;
 use evensong_sim::shaper::{Shape, Side};
 use evensong_sim::workload::{Spec, FLOOD};
@@ -30,7 +30,7 @@ fn a_burst_on_slow_links_keeps_the_ring() {
     }
 }
 
-/// With corosync in the ring frames have 64 KiB, and a visit of 17 would take 1.8 s.
+/// With corosync in the ring frames may have 64 KiB, and a visit of 17 would take 1.8 s.
 #[test]
 fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
     let programs = vec![Spec { count: 30, ..Spec::sender(1, 1, FLOOD, 100_000) }, Spec::reader(0, 1)];
@@ -39,6 +39,47 @@ fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
     let scenario = Scenario::loaded(over_knet(options, KnetOptions::new(1)), 7000);
     assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 3_000_000));
     scenario.end();
+}
+
+/// An evensong node floods a knet ring with corosync, and another sends lightly.
+fn beside_corosync(size: u32, links: Reshape) -> Options {
+    let programs = vec![Spec::sender(1, 1, FLOOD, size), Spec::reader(0, 1), Spec::sender(2, 2, 20, 100)];
+    over_knet(Options { plain_hosts: 1, ..shaped(3, programs, links) }, KnetOptions::new(1))
+}
+
+#[test]
+fn knet_frames_beside_corosync_shrink_on_slow_and_lossy_paths() {
+    for (size, mbit, queue_kb, loss) in [(1000, 10, 256, 0), (500_000, 10, 64, 0), (60_000, 100, DEEP_KB, 10_000)] {
+        let mut options = beside_corosync(size, all_links(Side::Port, mbit, queue_kb));
+        options.link.loss = loss;
+        let scenario = Scenario::loaded(options, 40_000 / mbit);
+        let (bytes, latency) = (scenario.program(1).stats.received, scenario.program(2).stats.latency_ms(99));
+        assert!(bytes > 2_500_000 && latency < 250.0, "size {size}: {bytes} of 5 MB, {latency} ms");
+        scenario.end();
+    }
+}
+
+/// The buffers hold only one frame of 64 KiB, and the queue none.
+#[test]
+fn small_socket_buffers_beside_corosync_do_not_enlarge_frames() {
+    let mut links = all_links(Side::Port, 100, 64);
+    links.shape.burst = 0;
+    let scenario = Scenario::loaded(Options { socket_buffer: 128 << 10, ..beside_corosync(1000, links) }, 200);
+    let (totals, bytes) = (Totals::of(&scenario.world), scenario.program(1).stats.received);
+    assert!(totals.dropped * 100 < totals.frames && bytes > 1_250_000, "{bytes} bytes, {totals:?}");
+}
+
+#[test]
+fn a_mixed_knet_ring_keeps_corosyncs_rate_without_its_drops() {
+    for queue_kb in [128, DEEP_KB] {
+        let options = beside_corosync(60_000, all_links(Side::Port, 100, queue_kb));
+        let [mixed, corosync] = [Corosync::One, Corosync::All]
+            .map(|nodes| Scenario::loaded(Options { plain_hosts: nodes.hosts(), ..options.clone() }, 1000));
+        let totals = Totals::of(&mixed.world);
+        assert!(totals.dropped * 10 < totals.frames, "{totals:?}");
+        let [bytes, baseline] = [&mixed, &corosync].map(|scenario| scenario.program(1).stats.received);
+        assert!(bytes * 100 > baseline * 95, "{queue_kb} KiB: {bytes} bytes, {baseline} with only corosync");
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use evensong_core::config::ReaderLimits;
 use evensong_core::time::Span;
+use evensong_sim::knet::{over_knet, KnetOptions};
 use evensong_sim::options::Options;
 use evensong_sim::scenario::Scenario;
 use evensong_sim::workload::{End, Spec, FLOOD};
@@ -116,6 +117,17 @@ fn a_sender_that_cannot_be_told_neither_evicts_a_slow_reader_nor_starves_its_gro
         assert!(light.sent > 140, "{} of 160 messages", light.sent);
         scenario.end();
     }
+}
+
+/// A full visit of 64 KiB frames is more than the reader takes while the token may be held.
+#[test]
+fn a_corosync_sender_over_knet_does_not_evict_a_slow_reader() {
+    let programs = [Spec { read_time: 20 * MILLI, ..slow() }, Spec::sender(0, 1, FLOOD, 10_000)];
+    let options = Options { plain_hosts: 1, ..with_small_limits(&programs) };
+    assert_eq!(options.corosync_hosts(), [0]);
+    let scenario = Scenario::loaded(over_knet(options, KnetOptions::new(1)), 8000);
+    let (evicted, peak) = (scenario.program(0).evicted, scenario.program(0).stats.peak_backlog);
+    assert!(!evicted && peak > SMALL.hard / 2, "{peak} bytes");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! A datagram passes the [`Fabric`], where single links fail, and then the [network](crate::network), whose faults and
 //! bandwidth apply to all links of a host. Encryption is modelled by its size only.
 
+mod blame;
 mod datagram;
 mod draw;
 mod endpoint;
@@ -10,6 +11,7 @@ mod fabric;
 mod faults;
 mod options;
 
+pub use blame::overloaded_by_corosync;
 pub(crate) use datagram::Datagram;
 pub(crate) use draw::draw;
 pub use draw::over_knet;
