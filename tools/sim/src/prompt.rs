@@ -40,6 +40,13 @@ impl World {
         if loaded || self.options.slow_hosts > 0 || runs < 2 || !self.network.is_good() {
             return;
         }
+        // The ring counts as settled once cpg has synchronized, but votequorum may still wait for its device.
+        for _ in 0..self.totem.token.0 / MILLI {
+            if self.hosts.iter().filter_map(|host| host.daemon.as_ref()).all(|daemon| daemon.node.has_room()) {
+                break;
+            }
+            self.run_until(self.now + MILLI);
+        }
         let rng = &mut Rng::new(self.options.seed ^ self.now, 12);
         let mut lost = false;
         for _ in 0..PROBES {
