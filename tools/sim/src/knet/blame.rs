@@ -5,14 +5,19 @@ use crate::options::{Corosync, Options};
 use crate::run::{run, Outcome};
 
 fn is_overload(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Wrong(wrong) if matches!(wrong.property, Property::Starvation | Property::StableMembership))
+    match outcome {
+        Outcome::Wrong(wrong) => matches!(wrong.property, Property::Starvation | Property::StableMembership),
+        // A frame that is larger than a queue never arrives.
+        Outcome::Stuck(_) => true,
+        Outcome::Ok | Outcome::Crash(_) => false,
+    }
 }
 
 /// Whether a mixed ring was overloaded, a ring of only corosync is too, and the run passes if corosync sends nothing.
 pub fn overloaded_by_corosync(options: &Options, outcome: &Outcome) -> bool {
     let corosync = options.corosync_hosts();
     let mixed = !corosync.is_empty() && options.plain_hosts != Corosync::All.hosts();
-    if options.knet.is_none() || !mixed || !is_overload(outcome) {
+    if options.knet.is_none() || options.shapes.is_empty() || !mixed || !is_overload(outcome) {
         return false;
     }
     let mut silent = options.clone();
