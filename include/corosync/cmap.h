@@ -169,48 +169,101 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon's configuration map and stores the new handle.
+ * Connects to the configuration map.
+ *
+ * Stores a new connection handle in `handle`; close it with `cmap_finalize`. The map holds the
+ * local daemon's configuration and runtime state as typed keys. It is neither replicated nor
+ * saved. For statistics, use `cmap_initialize_map`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */
 cs_error_t cmap_initialize(cmap_handle_t *handle);
 
 /**
- * Connects to the given map of the daemon and stores the new handle.
+ * Connects to the configuration map or the statistics map.
+ *
+ * Works like `cmap_initialize` for the given `map`. The statistics map is read-only, except that
+ * setting a key under `stats.clear` resets counters.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: `map` is unknown.
+ * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */
 cs_error_t cmap_initialize_map(cmap_handle_t *handle, cmap_map_t map);
 
 /**
- * Closes the connection and invalidates the handle, its iterators and its trackers.
+ * Closes a connection to a map.
+ *
+ * Invalidates the handle, its descriptor, its iterators and its trackers. Keys that it has set
+ * remain in the map.
  */
 cs_error_t cmap_finalize(cmap_handle_t handle);
 
 /**
- * Gets a descriptor for `poll`, which is readable while events are pending for `cmap_dispatch` or
- * the connection is lost. Do not read from it or close it.
+ * Gets a file descriptor to poll for events.
+ *
+ * Stores in `fd` a descriptor for poll(2), which is readable while events are pending for
+ * `cmap_dispatch` or the connection is lost. It belongs to the handle: do not read from it or
+ * close it.
  */
 cs_error_t cmap_fd_get(cmap_handle_t handle, int *fd);
 
 /**
- * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
- * events are delivered and whether the call blocks. A callback may call any function of this
- * library, including `cmap_finalize`.
+ * Delivers pending events to their callbacks.
+ *
+ * Runs the callbacks given to `cmap_track_add` in the calling thread. `dispatch_types` selects how
+ * many events are delivered and whether the call blocks. In an event loop, poll the descriptor
+ * from `cmap_fd_get` and use `CS_DISPATCH_ALL`.
+ *
+ * A callback may call any function of this library, including `cmap_finalize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_TRY_AGAIN`: The call was to deliver one event without blocking, and none is pending.
+ * - `CS_ERR_LIBRARY`: The connection is lost. Finalize the handle and connect again.
  */
 cs_error_t cmap_dispatch(cmap_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Gets the handle's context pointer.
+ * Gets the context pointer of a handle.
+ *
+ * Stores in `context` the pointer last set for the handle, or NULL if there is none; see
+ * `cmap_context_set`.
  */
 cs_error_t cmap_context_get(cmap_handle_t handle, const void **context);
 
 /**
- * Sets the handle's context pointer. The library never dereferences it.
+ * Sets the context pointer of a handle.
+ *
+ * Associates `context` with the handle, so that callbacks can find the application's state with
+ * `cmap_context_get`. The library never dereferences or frees it.
  */
 cs_error_t cmap_context_set(cmap_handle_t handle, const void *context);
 
 /**
- * Creates or updates a key. The length must match the type. A string's length may exclude the
- * terminating NUL; a shorter length truncates the string.
+ * Stores a value of any type in a key.
  *
- * Returns `CS_ERR_ACCESS` if the key is read-only.
+ * Creates `key_name` on the local node, or replaces its value and type, with the `value_len` bytes
+ * at `value`. Trackers added with `cmap_track_add` are notified unless the value is unchanged.
+ *
+ * For a number, `value_len` must be the size of `type`. For a string, it may exclude the
+ * terminating NUL, and a shorter length truncates the string.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: `type` is unknown, the length does not match it or exceeds 16384
+ *   bytes, or a string contains a NUL.
+ * - `CS_ERR_TOO_BIG`: The length is about 1 MiB or more.
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set(cmap_handle_t handle,
                     const char *key_name,
@@ -219,72 +272,187 @@ cs_error_t cmap_set(cmap_handle_t handle,
                     enum cmap_value_types_t type);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores a signed 8-bit integer in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_INT8`: `key_name` is created, or its
+ * value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_int8(cmap_handle_t handle, const char *key_name, int8_t value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores an unsigned 8-bit integer in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_UINT8`: `key_name` is created, or its
+ * value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_uint8(cmap_handle_t handle, const char *key_name, uint8_t value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores a signed 16-bit integer in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_INT16`: `key_name` is created, or its
+ * value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_int16(cmap_handle_t handle, const char *key_name, int16_t value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores an unsigned 16-bit integer in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_UINT16`: `key_name` is created, or
+ * its value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_uint16(cmap_handle_t handle, const char *key_name, uint16_t value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores a signed 32-bit integer in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_INT32`: `key_name` is created, or its
+ * value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_int32(cmap_handle_t handle, const char *key_name, int32_t value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores an unsigned 32-bit integer in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_UINT32`: `key_name` is created, or
+ * its value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_uint32(cmap_handle_t handle, const char *key_name, uint32_t value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores a signed 64-bit integer in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_INT64`: `key_name` is created, or its
+ * value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_int64(cmap_handle_t handle, const char *key_name, int64_t value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores an unsigned 64-bit integer in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_UINT64`: `key_name` is created, or
+ * its value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_uint64(cmap_handle_t handle, const char *key_name, uint64_t value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores a float in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_FLOAT`: `key_name` is created, or its
+ * value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_float(cmap_handle_t handle, const char *key_name, float value);
 
 /**
- * Creates or updates a key with a value of this type; see `cmap_set`.
+ * Stores a double in a key.
+ *
+ * Calls `cmap_set` with `value` and the type `CMAP_VALUETYPE_DOUBLE`: `key_name` is created, or
+ * its value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_double(cmap_handle_t handle, const char *key_name, double value);
 
 /**
- * Creates or updates a key with a string value; see `cmap_set`.
+ * Stores a string in a key.
+ *
+ * Calls `cmap_set` with the NUL-terminated `value` and the type `CMAP_VALUETYPE_STRING`:
+ * `key_name` is created, or its value and type are replaced.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: The string is longer than 16384 bytes.
+ * - `CS_ERR_ACCESS`: The key is read-only.
+ * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
+ * - `CS_ERR_NO_MEMORY`: The map is full.
  */
 cs_error_t cmap_set_string(cmap_handle_t handle, const char *key_name, const char *value);
 
 /**
  * Deletes a key.
  *
- * Returns `CS_ERR_NOT_EXIST` if there is no such key, and `CS_ERR_ACCESS` if it is read-only.
+ * Removes `key_name` from the local node's map and notifies its trackers. Other keys that begin
+ * with this name remain; find them with `cmap_iter_init`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_ACCESS`: The key is read-only.
  */
 cs_error_t cmap_delete(cmap_handle_t handle, const char *key_name);
 
 /**
- * Gets the value, length and type of a key. Outputs that are not needed may be NULL. If `value` is
- * given, `value_len` holds the buffer size on entry and the value's length on return.
+ * Gets the value, length and type of a key.
  *
- * Returns `CS_ERR_NOT_EXIST` if there is no such key.
+ * Copies the value of `key_name` to `value` and stores its type in `type`. `value_len` holds the
+ * size of the buffer on entry, and the length of the value on return, including a string's
+ * terminating NUL.
+ *
+ * Outputs that are not needed may be NULL. To size a buffer, call the function with a NULL `value`
+ * first.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The buffer is too small, or `value` is given without `value_len`.
  */
 cs_error_t cmap_get(cmap_handle_t handle,
                     const char *key_name,
@@ -293,86 +461,204 @@ cs_error_t cmap_get(cmap_handle_t handle,
                     enum cmap_value_types_t *type);
 
 /**
- * Gets the value of a key of this type.
+ * Gets a signed 8-bit integer from a key.
  *
- * Returns `CS_ERR_NOT_EXIST` if there is no such key, and `CS_ERR_INVALID_PARAM` if it has another
- * type.
+ * Stores the value of `key_name` in `i8`. `cmap_set_int8` writes such keys, and `cmap_get` reads
+ * keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_INT8`.
  */
 cs_error_t cmap_get_int8(cmap_handle_t handle, const char *key_name, int8_t *i8);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets an unsigned 8-bit integer from a key.
+ *
+ * Stores the value of `key_name` in `u8`. `cmap_set_uint8` writes such keys, and `cmap_get` reads
+ * keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_UINT8`.
  */
 cs_error_t cmap_get_uint8(cmap_handle_t handle, const char *key_name, uint8_t *u8);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets a signed 16-bit integer from a key.
+ *
+ * Stores the value of `key_name` in `i16`. `cmap_set_int16` writes such keys, and `cmap_get` reads
+ * keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_INT16`.
  */
 cs_error_t cmap_get_int16(cmap_handle_t handle, const char *key_name, int16_t *i16);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets an unsigned 16-bit integer from a key.
+ *
+ * Stores the value of `key_name` in `u16`. `cmap_set_uint16` writes such keys, and `cmap_get`
+ * reads keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_UINT16`.
  */
 cs_error_t cmap_get_uint16(cmap_handle_t handle, const char *key_name, uint16_t *u16);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets a signed 32-bit integer from a key.
+ *
+ * Stores the value of `key_name` in `i32`. `cmap_set_int32` writes such keys, and `cmap_get` reads
+ * keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_INT32`.
  */
 cs_error_t cmap_get_int32(cmap_handle_t handle, const char *key_name, int32_t *i32);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets an unsigned 32-bit integer from a key.
+ *
+ * Stores the value of `key_name` in `u32`. `cmap_set_uint32` writes such keys, and `cmap_get`
+ * reads keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_UINT32`.
  */
 cs_error_t cmap_get_uint32(cmap_handle_t handle, const char *key_name, uint32_t *u32);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets a signed 64-bit integer from a key.
+ *
+ * Stores the value of `key_name` in `i64`. `cmap_set_int64` writes such keys, and `cmap_get` reads
+ * keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_INT64`.
  */
 cs_error_t cmap_get_int64(cmap_handle_t handle, const char *key_name, int64_t *i64);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets an unsigned 64-bit integer from a key.
+ *
+ * Stores the value of `key_name` in `u64`. `cmap_set_uint64` writes such keys, and `cmap_get`
+ * reads keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_UINT64`.
  */
 cs_error_t cmap_get_uint64(cmap_handle_t handle, const char *key_name, uint64_t *u64);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets a float from a key.
+ *
+ * Stores the value of `key_name` in `flt`. `cmap_set_float` writes such keys, and `cmap_get` reads
+ * keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_FLOAT`.
  */
 cs_error_t cmap_get_float(cmap_handle_t handle, const char *key_name, float *flt);
 
 /**
- * Gets the value of a key of this type; see `cmap_get_int8`.
+ * Gets a double from a key.
+ *
+ * Stores the value of `key_name` in `dbl`. `cmap_set_double` writes such keys, and `cmap_get`
+ * reads keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_DOUBLE`.
  */
 cs_error_t cmap_get_double(cmap_handle_t handle, const char *key_name, double *dbl);
 
 /**
- * Gets a copy of a string value, which the caller must `free`; see `cmap_get_int8`.
+ * Gets a string from a key.
+ *
+ * Stores a NUL-terminated copy of the value of `key_name` in `str`. The caller must `free` it.
+ * `cmap_set_string` writes such keys, and `cmap_get` reads keys of any type.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_STRING`.
+ * - `CS_ERR_NO_MEMORY`: The copy could not be allocated.
  */
 cs_error_t cmap_get_string(cmap_handle_t handle, const char *key_name, char **str);
 
 /**
- * Increments an integer key, wrapping on overflow.
+ * Increments an integer key.
+ *
+ * Atomically adds 1 to `key_name`, which keeps its type and wraps on overflow. `cmap_dec` is the
+ * inverse.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The value is not an integer.
+ * - `CS_ERR_ACCESS`: The key is read-only.
  */
 cs_error_t cmap_inc(cmap_handle_t handle, const char *key_name);
 
 /**
- * Decrements an integer key, wrapping on underflow.
+ * Decrements an integer key.
+ *
+ * Atomically subtracts 1 from `key_name`, which keeps its type and wraps on underflow. `cmap_inc`
+ * is the inverse.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: There is no such key.
+ * - `CS_ERR_INVALID_PARAM`: The value is not an integer.
+ * - `CS_ERR_ACCESS`: The key is read-only.
  */
 cs_error_t cmap_dec(cmap_handle_t handle, const char *key_name);
 
 /**
- * Starts an ordered iteration over the keys that begin with `prefix`, or over all keys if it is
- * NULL.
+ * Starts an iteration over keys.
+ *
+ * Stores in `cmap_iter_handle` an iterator over the keys that begin with `prefix`, or over all
+ * keys if that is NULL. Read it with `cmap_iter_next` and release it with `cmap_iter_finalize`.
+ *
+ * Keys are returned in name order. The iterator is not a snapshot: keys may be added and deleted
+ * while it is open.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NO_RESOURCES`: The connection already has 4096 iterators.
  */
 cs_error_t cmap_iter_init(cmap_handle_t handle,
                           const char *prefix,
                           cmap_iter_handle_t *cmap_iter_handle);
 
 /**
- * Gets the next key and, optionally, the length and type of its value. `key_name` must hold
- * `CMAP_KEYNAME_MAXLEN` + 1 bytes.
+ * Gets the next key of an iteration.
  *
- * Returns `CS_ERR_NO_SECTIONS` after the last key.
+ * Advances `iter_handle` and copies the key's name to `key_name`, which must hold
+ * `CMAP_KEYNAME_MAXLEN` + 1 bytes. Unless they are NULL, `value_len` and `type` receive the length
+ * and type of the value. Read the value with `cmap_get`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NO_SECTIONS`: There are no more keys.
  */
 cs_error_t cmap_iter_next(cmap_handle_t handle,
                           cmap_iter_handle_t iter_handle,
@@ -381,13 +667,27 @@ cs_error_t cmap_iter_next(cmap_handle_t handle,
                           enum cmap_value_types_t *type);
 
 /**
- * Ends an iteration and invalidates its handle.
+ * Ends an iteration over keys.
+ *
+ * Releases `iter_handle`, an iterator from `cmap_iter_init`. It need not have reached its end.
  */
 cs_error_t cmap_iter_finalize(cmap_handle_t handle, cmap_iter_handle_t iter_handle);
 
 /**
- * Tracks a key: `cmap_dispatch` calls `notify_fn` for each change that matches `track_type`, a
- * bitwise OR of `CMAP_TRACK_*`. A NULL `key_name` is treated as an empty string.
+ * Subscribes to changes of a key or prefix.
+ *
+ * `cmap_dispatch` calls `notify_fn` with `user_data` for each change of `key_name` that matches
+ * `track_type`, a bitwise OR of `CMAP_TRACK_*`. The key need not exist, and NULL is treated as an
+ * empty string. `cmap_track_handle` receives the handle for `cmap_track_delete`.
+ *
+ * Counters in the statistics map are checked for changes every 1.5 seconds.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: `notify_fn` is NULL, or `track_type` has unknown bits.
+ * - `CS_ERR_NOT_SUPPORTED`: A prefix of the statistics map is tracked without both
+ *   `CMAP_TRACK_ADD` and `CMAP_TRACK_DELETE`.
+ * - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers.
  */
 cs_error_t cmap_track_add(cmap_handle_t handle,
                           const char *key_name,
@@ -397,7 +697,9 @@ cs_error_t cmap_track_add(cmap_handle_t handle,
                           cmap_track_handle_t *cmap_track_handle);
 
 /**
- * Removes a tracker and discards its pending notifications.
+ * Unsubscribes from changes of a key or prefix.
+ *
+ * Removes `track_handle`, a tracker from `cmap_track_add`, and discards its pending notifications.
  */
 cs_error_t cmap_track_delete(cmap_handle_t handle, cmap_track_handle_t track_handle);
 

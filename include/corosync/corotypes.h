@@ -46,12 +46,12 @@
 #define CS_TRACK_CURRENT 1
 
 /**
- * Tracking flag: report every change, with all members.
+ * Tracking flag: report the current state, then every change.
  */
 #define CS_TRACK_CHANGES 2
 
 /**
- * Tracking flag: report every change, with the changed members only.
+ * Tracking flag: report every change, but not the current state.
  */
 #define CS_TRACK_CHANGES_ONLY 4
 
@@ -245,17 +245,40 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Returns the error code for a libqb result (0 or more for success, otherwise a negative errno).
+ * Converts a libqb result to an error code.
+ *
+ * `result` is 0 or more for success, and otherwise a negative errno. `cs_strerror` names the code.
+ *
+ * # Returns
+ *
+ * `CS_OK` for success, the matching code for a known errno (such as `CS_ERR_TRY_AGAIN` for
+ * `-EAGAIN`), and `CS_ERR_LIBRARY` for any other.
  */
 enum cs_error_t qb_to_cs_error(int result);
 
 /**
- * Returns a static string that names an error code; never NULL.
+ * Gets the name of an error code.
+ *
+ * Converts `err` to text for messages. The function is thread-safe and needs no daemon.
+ *
+ * # Returns
+ *
+ * A static string, never NULL: the name of the constant, "success" for `CS_OK`, or "unknown
+ * error".
  */
 const char *cs_strerror(enum cs_error_t err);
 
 /**
- * Returns the error code for a result of `corosync/hdb.h` (0 or a negative errno).
+ * Converts a handle database result to an error code.
+ *
+ * `res` is the result of a function in `corosync/hdb.h`: 0 or a negative errno. `cs_strerror`
+ * names the code.
+ *
+ * # Returns
+ *
+ * `CS_OK` for 0, `CS_ERR_BAD_HANDLE` for `-EBADF`, `CS_ERR_NO_MEMORY` for `-ENOMEM`,
+ * `CS_ERR_NO_RESOURCES` for `-EMFILE`, `CS_ERR_ACCESS` for `-EACCES`, and `CS_ERR_LIBRARY` for any
+ * other value.
  */
 enum cs_error_t hdb_error_to_cs(int res);
 
@@ -269,7 +292,14 @@ typedef enum cs_dispatch_flags_t cs_dispatch_flags_t;
 typedef enum cs_error_t cs_error_t;
 
 /**
- * Returns the time in nanoseconds, from the monotonic clock if the system has one.
+ * Gets a timestamp.
+ *
+ * This inline function reads the monotonic clock if the system has one, and otherwise the time of
+ * day. Use it to measure intervals on one host.
+ *
+ * # Returns
+ *
+ * The time in nanoseconds.
  */
 static inline uint64_t cs_timestamp_get(void)
 {

@@ -152,16 +152,38 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon and stores the new handle. `quorum_type` receives `QUORUM_SET` or
- * `QUORUM_FREE`. `callbacks` and `quorum_type` may be NULL.
+ * Connects to the quorum service.
+ *
+ * Stores a new connection handle in `handle`, and `QUORUM_SET` or `QUORUM_FREE` in `quorum_type`.
+ * `callbacks` and `quorum_type` may be NULL.
+ *
+ * Query the state with `quorum_getquorate` or subscribe with `quorum_trackstart`, and close the
+ * connection with `quorum_finalize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */
 cs_error_t quorum_initialize(quorum_handle_t *handle,
                              struct quorum_callbacks_t *callbacks,
                              uint32_t *quorum_type);
 
 /**
- * Connects to the daemon, stores the new handle and sets its context pointer. `model_data` is NULL
- * or points to the structure that `model` selects.
+ * Connects to the quorum service with extended callbacks.
+ *
+ * Works like `quorum_initialize`, and also sets the pointer that `quorum_context_get` returns to
+ * `context`. `model_data` is NULL or points to the structure that `model` selects:
+ * `quorum_model_v0_data_t`, or `quorum_model_v1_data_t`, which also reports the nodes that joined
+ * and left.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: `model` is unknown.
+ * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */
 cs_error_t quorum_model_initialize(quorum_handle_t *handle,
                                    enum quorum_model_t model,
@@ -170,46 +192,79 @@ cs_error_t quorum_model_initialize(quorum_handle_t *handle,
                                    void *context);
 
 /**
- * Closes the connection and invalidates the handle.
+ * Closes a connection to the quorum service.
+ *
+ * Invalidates the handle and its descriptor, and discards pending notifications.
  */
 cs_error_t quorum_finalize(quorum_handle_t handle);
 
 /**
- * Gets a descriptor for `poll`, which is readable while events are pending for `quorum_dispatch`
- * or the connection is lost. Do not read from it or close it.
+ * Gets a file descriptor to poll for events.
+ *
+ * Stores in `fd` a descriptor for poll(2), which is readable while events are pending for
+ * `quorum_dispatch` or the connection is lost. It belongs to the handle: do not read from it or
+ * close it.
  */
 cs_error_t quorum_fd_get(quorum_handle_t handle, int *fd);
 
 /**
- * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
- * events are delivered and whether the call blocks. A callback may call any function of this
- * library, including `quorum_finalize`.
+ * Delivers pending events to their callbacks.
+ *
+ * Runs the callbacks given to `quorum_initialize` in the calling thread. `dispatch_types` selects
+ * how many events are delivered and whether the call blocks. In an event loop, poll the descriptor
+ * from `quorum_fd_get` and use `CS_DISPATCH_ALL`.
+ *
+ * A callback may call any function of this library, including `quorum_finalize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_TRY_AGAIN`: The call was to deliver one event without blocking, and none is pending.
+ * - `CS_ERR_LIBRARY`: The connection is lost. Finalize the handle and connect again.
  */
 cs_error_t quorum_dispatch(quorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Sets `quorate` to 1 if the local partition has quorum, otherwise to 0.
+ * Gets the quorum state of the local partition.
+ *
+ * Sets `quorate` to 1 if the partition has quorum or no quorum provider is configured, and
+ * otherwise to 0. After a network failure, the state changes only once a new ring has formed. Use
+ * `quorum_trackstart` to be notified.
  */
 cs_error_t quorum_getquorate(quorum_handle_t handle, int *quorate);
 
 /**
- * Requests notifications, which `quorum_dispatch` delivers. `CS_TRACK_CURRENT` reports the current
- * state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
+ * Subscribes to quorum notifications.
+ *
+ * `quorum_dispatch` delivers them to the handle's callbacks. `flags` is `CS_TRACK_CURRENT` to
+ * report the current state once, `CS_TRACK_CHANGES_ONLY` to report every change, or
+ * `CS_TRACK_CHANGES` for both.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_EXIST`: The handle is already tracking changes.
  */
 cs_error_t quorum_trackstart(quorum_handle_t handle, unsigned int flags);
 
 /**
- * Stops change notifications.
+ * Unsubscribes from quorum notifications.
+ *
+ * Reverses `quorum_trackstart`. The call succeeds even if the handle is not tracking.
  */
 cs_error_t quorum_trackstop(quorum_handle_t handle);
 
 /**
- * Sets the handle's context pointer. The library never dereferences it.
+ * Sets the context pointer of a handle.
+ *
+ * Associates `context` with the handle, so that callbacks can find the application's state with
+ * `quorum_context_get`. The library never dereferences or frees it.
  */
 cs_error_t quorum_context_set(quorum_handle_t handle, const void *context);
 
 /**
- * Gets the handle's context pointer.
+ * Gets the context pointer of a handle.
+ *
+ * Stores in `context` the pointer last set for the handle, or NULL if there is none; see
+ * `quorum_context_set`.
  */
 cs_error_t quorum_context_get(quorum_handle_t handle, const void **context);
 

@@ -49,68 +49,163 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Sets the recovery policy and the health check interval: the process must send a heartbeat every
- * `time_interval` milliseconds (0: no heartbeats). May be called once per process.
+ * Configures supervision of the calling process.
+ *
+ * Call it once, then `sam_register` and `sam_start`. The process must then call `sam_hc_send` at
+ * least every `time_interval` milliseconds; 0 disables that check. If it misses the interval, or
+ * exits before `sam_stop` or `sam_finalize`, `recovery_policy` applies.
+ *
+ * Only the quorum and cmap policy flags need a running daemon.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: The function has already been called.
+ * - `CS_ERR_INVALID_PARAM`: The policy has unknown flags, or not exactly one of quit and restart.
  */
 cs_error_t sam_initialize(int time_interval, sam_recovery_policy_t recovery_policy);
 
 /**
- * Ends supervision. The process keeps running and cannot be supervised again.
+ * Ends supervision.
+ *
+ * Stops health checking like `sam_stop` and frees the stored data. The process keeps running and
+ * cannot be supervised again.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: The library is not initialized, or already finalized.
  */
 cs_error_t sam_finalize(void);
 
 /**
- * Forks a supervised child. The call returns in that child, and again in each restarted child; the
- * parent exits with the last child. `instance_id`, if not NULL, receives the instance number,
- * starting at 1.
+ * Forks a supervised process.
+ *
+ * The call returns in the child, and again in each restarted child. The parent supervises them and
+ * exits with the last one. Call it before creating threads, which do not survive the fork. Health
+ * checking begins with `sam_start`.
+ *
+ * Unless it is NULL, `instance_id` receives the number of the child, starting at 1.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: `sam_initialize` has not been called, or the process has already
+ *   registered or finalized.
+ * - `CS_ERR_LIBRARY`: The fork failed.
  */
 cs_error_t sam_register(unsigned int *instance_id);
 
 /**
- * Starts health checking. With a quorum policy, waits for quorum first.
+ * Starts health checking.
+ *
+ * From now on, the process must send heartbeats with `sam_hc_send`, unless it has called
+ * `sam_hc_callback_register`. With a quorum policy, the call blocks until the partition is
+ * quorate.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: `sam_register` has not been called, health checking is running, or the
+ *   library is finalized.
  */
 cs_error_t sam_start(void);
 
 /**
  * Stops health checking.
+ *
+ * Until the next `sam_start`, no heartbeats are required, and the process is not restarted if it
+ * exits.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: Health checking is not running.
  */
 cs_error_t sam_stop(void);
 
 /**
- * Sends a heartbeat. May be called from a signal handler.
+ * Sends a heartbeat to the supervisor.
+ *
+ * Restarts the interval given to `sam_initialize`. The function may be called from a signal
+ * handler.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: Health checking is not running; see `sam_start`.
  */
 cs_error_t sam_hc_send(void);
 
 /**
- * Makes a library thread send the heartbeats for as long as `cb` returns 0.
+ * Registers a health check callback.
+ *
+ * While health checking runs, a library thread calls `sam_hc_send` four times per interval and
+ * `cb` once. If `cb` returns nonzero or blocks, the heartbeats stop and the recovery policy
+ * applies. NULL removes the callback.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: `sam_register` has not been called, health checking is running, or the
+ *   library is finalized.
+ * - `CS_ERR_INVALID_PARAM`: The interval is 0, or `cb` is NULL and no callback was ever
+ *   registered.
  */
 cs_error_t sam_hc_callback_register(sam_hc_callback_t cb);
 
 /**
- * Sets the warning signal that a failed process receives before it is killed. The default is
+ * Sets the signal for a process that misses its heartbeat.
+ *
+ * The supervisor sends `warn_signal` first, and SIGKILL after another interval. The default is
  * SIGTERM.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: The library is not initialized, or already finalized.
  */
 cs_error_t sam_warn_signal_set(int warn_signal);
 
 /**
- * Gets the size of the stored data, in bytes.
+ * Gets the size of the stored data.
+ *
+ * Stores in `size` the number of bytes that `sam_data_restore` would copy: 0 if nothing is stored.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BAD_HANDLE`: The library is not initialized, or already finalized.
  */
 cs_error_t sam_data_getsize(size_t *size);
 
 /**
- * Copies the data last stored by this or an earlier instance into `data`, a buffer of `size`
- * bytes.
+ * Retrieves the stored data.
+ *
+ * Copies the data that this or an earlier instance last gave to `sam_data_store` into `data`, a
+ * buffer of `size` bytes.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: The buffer is smaller than `sam_data_getsize` reports.
+ * - `CS_ERR_BAD_HANDLE`: The library is not initialized, or already finalized.
  */
 cs_error_t sam_data_restore(void *data, size_t size);
 
 /**
- * Stores data for the next instance. NULL clears the stored data.
+ * Stores data that survives a restart.
+ *
+ * Replaces the stored data with `size` bytes from `data`; NULL clears it. The supervisor keeps it
+ * in memory, and later instances read it with `sam_data_restore`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NO_MEMORY`: The data could not be copied.
+ * - `CS_ERR_BAD_HANDLE`: The library is not initialized, or already finalized.
  */
 cs_error_t sam_data_store(const void *data, size_t size);
 
 /**
- * Marks the process as failed and terminates it without a restart. Requires the cmap (corosync 1:
- * confdb) policy flag.
+ * Marks the process as failed.
+ *
+ * The supervisor kills the process without restarting it, and sets its state under
+ * `resources.process` to `failed`, which the daemon's watchdog service acts on.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: The recovery policy lacks the cmap (corosync 1: confdb) flag.
+ * - `CS_ERR_BAD_HANDLE`: The process has not called `sam_register`, or has called `sam_finalize`.
  */
 cs_error_t sam_mark_failed(void);
 

@@ -234,101 +234,211 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+ * Connects to the votequorum service.
  *
- * Returns `CS_ERR_LIBRARY` if votequorum is not the quorum provider.
+ * Stores a new connection handle in `handle`; close it with `votequorum_finalize`. `callbacks` is
+ * copied and may be NULL. The callbacks run only after `votequorum_trackstart`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_LIBRARY`: The daemon is not running, or votequorum is not its quorum provider.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */
 cs_error_t votequorum_initialize(votequorum_handle_t *handle,
                                  struct votequorum_callbacks_t *callbacks);
 
 /**
- * Closes the connection and invalidates the handle. A quorum device stays registered until it
- * times out.
+ * Closes a connection to the votequorum service.
+ *
+ * Invalidates the handle and its descriptor. A quorum device stays registered, and its vote counts
+ * until it times out.
  */
 cs_error_t votequorum_finalize(votequorum_handle_t handle);
 
 /**
- * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
- * events are delivered and whether the call blocks. A callback may call any function of this
- * library, including `votequorum_finalize`.
+ * Delivers pending events to their callbacks.
+ *
+ * Runs the callbacks given to `votequorum_initialize` in the calling thread. `dispatch_types`
+ * selects how many events are delivered and whether the call blocks. In an event loop, poll the
+ * descriptor from `votequorum_fd_get` and use `CS_DISPATCH_ALL`.
+ *
+ * A callback may call any function of this library, including `votequorum_finalize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_TRY_AGAIN`: The call was to deliver one event without blocking, and none is pending.
+ * - `CS_ERR_LIBRARY`: The connection is lost. Finalize the handle and connect again.
  */
 cs_error_t votequorum_dispatch(votequorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Gets a descriptor for `poll`, which is readable while events are pending for
- * `votequorum_dispatch` or the connection is lost. Do not read from it or close it.
+ * Gets a file descriptor to poll for events.
+ *
+ * Stores in `fd` a descriptor for poll(2), which is readable while events are pending for
+ * `votequorum_dispatch` or the connection is lost. It belongs to the handle: do not read from it
+ * or close it.
  */
 cs_error_t votequorum_fd_get(votequorum_handle_t handle, int *fd);
 
 /**
  * Sets the cluster's expected votes.
  *
- * Returns `CS_ERR_INVALID_PARAM` if the value is below the votes present, or so high that quorum
- * would be lost.
+ * All members recalculate quorum from `expected_votes`. The configuration file is not changed.
+ *
+ * A lower value can restore quorum after nodes have failed. Make sure that those nodes are off, or
+ * two partitions can be quorate.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: The value is below the votes present, or so high that quorum would be
+ *   lost.
  */
 cs_error_t votequorum_setexpected(votequorum_handle_t handle, unsigned int expected_votes);
 
 /**
- * Requests notifications, which `votequorum_dispatch` delivers with `context`. `CS_TRACK_CURRENT`
- * reports the current state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
+ * Subscribes to votequorum notifications.
+ *
+ * `votequorum_dispatch` delivers them to the handle's callbacks, with `context` as an argument.
+ * `flags` is `CS_TRACK_CURRENT` to report the current state once, `CS_TRACK_CHANGES_ONLY` to
+ * report every change, or `CS_TRACK_CHANGES` for both.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_EXIST`: The handle is already tracking changes.
  */
 cs_error_t votequorum_trackstart(votequorum_handle_t handle, uint64_t context, unsigned int flags);
 
 /**
- * Stops change notifications.
+ * Unsubscribes from votequorum notifications.
+ *
+ * Reverses `votequorum_trackstart`. The connection stays open.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: The handle is not tracking.
  */
 cs_error_t votequorum_trackstop(votequorum_handle_t handle);
 
 /**
- * Gets the handle's context pointer.
+ * Gets the context pointer of a handle.
+ *
+ * Stores in `context` the pointer last set for the handle, or NULL if there is none; see
+ * `votequorum_context_set`.
  */
 cs_error_t votequorum_context_get(votequorum_handle_t handle, void **context);
 
 /**
- * Sets the handle's context pointer. The library never dereferences it.
+ * Sets the context pointer of a handle.
+ *
+ * Associates `context` with the handle, so that callbacks can find the application's state with
+ * `votequorum_context_get`. The library never dereferences or frees it.
  */
 cs_error_t votequorum_context_set(votequorum_handle_t handle, void *context);
 
 /**
- * Gets vote and quorum information for a node (0: the local node).
+ * Gets vote and quorum information for a node.
+ *
+ * Fills `info` with the votes and state of `nodeid` (0: the local node), the totals of the local
+ * partition, and the quorum options in effect.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: The node is unknown.
  */
 cs_error_t votequorum_getinfo(votequorum_handle_t handle,
                               unsigned int nodeid,
                               struct votequorum_info *info);
 
 /**
- * Registers the caller as the node's quorum device. All nodes must use the same name.
+ * Registers a quorum device on the local node.
+ *
+ * All nodes must use the same `name`, which must not be empty and must fit in
+ * `VOTEQUORUM_QDEVICE_MAX_NAME_LEN` bytes. Registering it again has no effect. The device's votes
+ * count once `votequorum_qdevice_poll` casts them.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_EXIST`: A device with another name is registered in the cluster.
+ * - `CS_ERR_TRY_AGAIN`: Another registration is in progress.
+ * - `CS_ERR_ACCESS`: The quorum options do not allow a device.
  */
 cs_error_t votequorum_qdevice_register(votequorum_handle_t handle, const char *name);
 
 /**
- * Unregisters the node's quorum device.
+ * Unregisters the local node's quorum device.
+ *
+ * Reverses `votequorum_qdevice_register` for `name` and withdraws the device's vote, so the
+ * partition may lose quorum.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: No device is registered on this node.
+ * - `CS_ERR_INVALID_PARAM`: The registered device has another name.
  */
 cs_error_t votequorum_qdevice_unregister(votequorum_handle_t handle, const char *name);
 
 /**
  * Renames the quorum device.
+ *
+ * Changes the name given to `votequorum_qdevice_register` from `oldname` to `newname` on all
+ * members.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: No device is registered on this node.
+ * - `CS_ERR_INVALID_PARAM`: The device is not named `oldname`, or `newname` is empty or too long.
  */
 cs_error_t votequorum_qdevice_update(votequorum_handle_t handle,
                                      const char *oldname,
                                      const char *newname);
 
 /**
- * Sets whether the device's vote alone gives a partition quorum.
+ * Sets whether the quorum device's vote alone gives quorum.
+ *
+ * If `allow` is nonzero, a partition is quorate whenever the device `name` votes for it through
+ * `votequorum_qdevice_poll`, even without a majority. A partition that has a majority without the
+ * device can then be quorate at the same time.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: No device is registered on this node.
+ * - `CS_ERR_INVALID_PARAM`: The registered device has another name.
+ * - `CS_ERR_ACCESS`: The quorum options do not allow a device.
  */
 cs_error_t votequorum_qdevice_master_wins(votequorum_handle_t handle,
                                           const char *name,
                                           unsigned int allow);
 
 /**
- * Sets the votes of a node; 0 is the quorum device.
+ * Sets the votes of a node or the quorum device.
+ *
+ * Gives `votes` to `nodeid`, or to the quorum device if that is 0, until the configuration is
+ * reloaded. All members recalculate quorum; `votequorum_getinfo` shows the result.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NAME_NOT_FOUND`: The node is unknown.
+ * - `CS_ERR_INVALID_PARAM`: The partition would not have quorum with these votes.
  */
 cs_error_t votequorum_setvotes(votequorum_handle_t handle, unsigned int nodeid, unsigned int votes);
 
 /**
- * Sends a quorum device heartbeat, stating whether the device votes for the local partition.
+ * Sends a quorum device heartbeat and vote.
  *
- * Returns `CS_ERR_MESSAGE_ERROR` if the ring id is not the current one.
+ * Reports that the device `name` is alive and, if `cast_vote` is nonzero, that it votes for the
+ * local partition. `ring_id` must be that of the latest notification from `votequorum_trackstart`.
+ *
+ * The vote expires after `quorum.device.timeout` without a heartbeat. After a membership change,
+ * message delivery waits for a heartbeat for up to `quorum.device.sync_timeout`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_MESSAGE_ERROR`: `ring_id` is not the current ring. Dispatch pending events and decide
+ *   again.
+ * - `CS_ERR_NOT_EXIST`: No device is registered on this node.
+ * - `CS_ERR_INVALID_PARAM`: The registered device has another name.
+ * - `CS_ERR_ACCESS`: The quorum options do not allow a device.
  */
 cs_error_t votequorum_qdevice_poll(votequorum_handle_t handle,
                                    const char *name,

@@ -49,9 +49,9 @@ pub enum cs_dispatch_flags_t {
 
 /// Tracking flag: report the current state.
 pub const CS_TRACK_CURRENT: u32 = 1;
-/// Tracking flag: report every change, with all members.
+/// Tracking flag: report the current state, then every change.
 pub const CS_TRACK_CHANGES: u32 = 2;
-/// Tracking flag: report every change, with the changed members only.
+/// Tracking flag: report every change, but not the current state.
 pub const CS_TRACK_CHANGES_ONLY: u32 = 4;
 
 /// Result of a call.

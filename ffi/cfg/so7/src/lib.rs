@@ -32,8 +32,16 @@ const WAYS: Ways = Ways {
 
 include!("../../shared/src/entries.rs");
 
-/// Gets the status of a node and its links. `node_status` points to the structure that `version`
-/// selects.
+/// Gets the status of a node and its links.
+///
+/// Reports `nodeid` as seen from the local node. `version` must be `CFG_NODE_STATUS_V1`, and
+/// `node_status` must point to a `corosync_cfg_node_status_v1`.
+///
+/// # Errors
+///
+/// - `CS_ERR_INVALID_PARAM`: `version` is unknown.
+/// - `CS_ERR_FAILED_OPERATION`: The transport is knet and the node is unknown. With udp and udpu,
+///   such a node is reported as unreachable.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_node_status_get(
     cfg_handle: corosync_cfg_handle_t,
@@ -53,7 +61,11 @@ pub unsafe extern "C" fn corosync_cfg_node_status_get(
     })
 }
 
-/// Subscribes to shutdown requests for the local node. `track_flags` is ignored.
+/// Subscribes to shutdown requests.
+///
+/// When a local client calls `corosync_cfg_try_shutdown`, `corosync_cfg_dispatch` runs the handle's
+/// `corosync_cfg_shutdown_callback_t`. Answer with `corosync_cfg_replyto_shutdown`; a missing reply
+/// counts as a veto. `track_flags` is ignored.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_trackstart(cfg_handle: corosync_cfg_handle_t, track_flags: u8) -> cs_error_t {
     let _ = track_flags;
@@ -61,21 +73,36 @@ pub extern "C" fn corosync_cfg_trackstart(cfg_handle: corosync_cfg_handle_t, tra
 }
 
 /// Unsubscribes from shutdown requests.
+///
+/// Reverses `corosync_cfg_trackstart`: the client is no longer consulted and cannot veto a
+/// shutdown.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_trackstop(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| tell(cfg_handle, Request::TrackStop))
 }
 
-/// Reloads the configuration on all nodes and waits until the local node has done so.
+/// Reloads the configuration file on all nodes.
 ///
-/// Returns `CS_ERR_INVALID_PARAM` if the local file is invalid; the daemon logs the errors and
-/// keeps its configuration.
+/// Every member reads its own file, so distribute the file first. The call waits for the local node
+/// and reports only its result. corosync.conf(5) lists the settings that a reload can change.
+///
+/// # Errors
+///
+/// - `CS_ERR_INVALID_PARAM`: The local file is invalid. The daemon logs the errors and keeps its
+///   configuration.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| tell(handle, Request::Reload))
 }
 
 /// Makes the local daemon reopen its log files.
+///
+/// Call it after rotating the logs. Unlike SIGHUP and `corosync_cfg_reload_config`, it does not
+/// reload the configuration.
+///
+/// # Errors
+///
+/// - `CS_ERR_LIBRARY`: A log file could not be opened.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reopen_log_files(handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| tell(handle, Request::ReopenLogs))

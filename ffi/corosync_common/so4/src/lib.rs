@@ -10,13 +10,27 @@ use std::mem::MaybeUninit;
 use evensong_types::text::text;
 use evensong_types::{cs_error_t, number};
 
-/// Returns the error code for a libqb result (0 or more for success, otherwise a negative errno).
+/// Converts a libqb result to an error code.
+///
+/// `result` is 0 or more for success, and otherwise a negative errno. `cs_strerror` names the code.
+///
+/// # Returns
+///
+/// `CS_OK` for success, the matching code for a known errno (such as `CS_ERR_TRY_AGAIN` for
+/// `-EAGAIN`), and `CS_ERR_LIBRARY` for any other.
 #[no_mangle]
 pub extern "C" fn qb_to_cs_error(result: c_int) -> cs_error_t {
     errno::from_qb(result)
 }
 
-/// Returns a static string that names an error code; never NULL.
+/// Gets the name of an error code.
+///
+/// Converts `err` to text for messages. The function is thread-safe and needs no daemon.
+///
+/// # Returns
+///
+/// A static string, never NULL: the name of the constant, "success" for `CS_OK`, or "unknown
+/// error".
 #[no_mangle]
 pub extern "C" fn cs_strerror(err: MaybeUninit<cs_error_t>) -> *const c_char {
     // SAFETY: arguments of a C call are initialized.
@@ -24,7 +38,16 @@ pub extern "C" fn cs_strerror(err: MaybeUninit<cs_error_t>) -> *const c_char {
     text(number).as_ptr()
 }
 
-/// Returns the error code for a result of `corosync/hdb.h` (0 or a negative errno).
+/// Converts a handle database result to an error code.
+///
+/// `res` is the result of a function in `corosync/hdb.h`: 0 or a negative errno. `cs_strerror`
+/// names the code.
+///
+/// # Returns
+///
+/// `CS_OK` for 0, `CS_ERR_BAD_HANDLE` for `-EBADF`, `CS_ERR_NO_MEMORY` for `-ENOMEM`,
+/// `CS_ERR_NO_RESOURCES` for `-EMFILE`, `CS_ERR_ACCESS` for `-EACCES`, and `CS_ERR_LIBRARY` for any
+/// other value.
 #[no_mangle]
 pub extern "C" fn hdb_error_to_cs(res: c_int) -> cs_error_t {
     errno::from_hdb(res)

@@ -1,23 +1,37 @@
 // Entry points that every libquorum has. A library includes this file in its `lib.rs`, with `FLAGS` (the last
 // dispatch flag that it knows) and `FINALIZED` in scope. What pointers may be is said in `ffi/quorum/shared/src/lib.rs`.
 
-/// Closes the connection and invalidates the handle.
+/// Closes a connection to the quorum service.
+///
+/// Invalidates the handle and its descriptor, and discards pending notifications.
 #[no_mangle]
 pub extern "C" fn quorum_finalize(handle: quorum_handle_t) -> cs_error_t {
     status(|| done(Instance::<Quorum>::finalize(handle)))
 }
 
-/// Gets a descriptor for `poll`, which is readable while events are pending for `quorum_dispatch`
-/// or the connection is lost. Do not read from it or close it.
+/// Gets a file descriptor to poll for events.
+///
+/// Stores in `fd` a descriptor for poll(2), which is readable while events are pending for
+/// `quorum_dispatch` or the connection is lost. It belongs to the handle: do not read from it or
+/// close it.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_fd_get(handle: quorum_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(fd, || Ok(Instance::<Quorum>::get(handle)?.connection.fd())) })
 }
 
-/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
-/// events are delivered and whether the call blocks. A callback may call any function of this
-/// library, including `quorum_finalize`.
+/// Delivers pending events to their callbacks.
+///
+/// Runs the callbacks given to `quorum_initialize` in the calling thread. `dispatch_types` selects
+/// how many events are delivered and whether the call blocks. In an event loop, poll the descriptor
+/// from `quorum_fd_get` and use `CS_DISPATCH_ALL`.
+///
+/// A callback may call any function of this library, including `quorum_finalize`.
+///
+/// # Errors
+///
+/// - `CS_ERR_TRY_AGAIN`: The call was to deliver one event without blocking, and none is pending.
+/// - `CS_ERR_LIBRARY`: The connection is lost. Finalize the handle and connect again.
 #[no_mangle]
 pub extern "C-unwind" fn quorum_dispatch(
     handle: quorum_handle_t,
@@ -32,7 +46,11 @@ pub extern "C-unwind" fn quorum_dispatch(
     cs_error_t::from_status(dispatch::<Quorum>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
-/// Sets `quorate` to 1 if the local partition has quorum, otherwise to 0.
+/// Gets the quorum state of the local partition.
+///
+/// Sets `quorate` to 1 if the partition has quorum or no quorum provider is configured, and
+/// otherwise to 0. After a network failure, the state changes only once a new ring has formed. Use
+/// `quorum_trackstart` to be notified.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_getquorate(handle: quorum_handle_t, quorate: *mut c_int) -> cs_error_t {
     let ask = || match ask(handle, Request::Quorate)? {
@@ -43,20 +61,32 @@ pub unsafe extern "C" fn quorum_getquorate(handle: quorum_handle_t, quorate: *mu
     status(|| unsafe { answer(quorate, ask) })
 }
 
-/// Requests notifications, which `quorum_dispatch` delivers. `CS_TRACK_CURRENT` reports the current
-/// state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
+/// Subscribes to quorum notifications.
+///
+/// `quorum_dispatch` delivers them to the handle's callbacks. `flags` is `CS_TRACK_CURRENT` to
+/// report the current state once, `CS_TRACK_CHANGES_ONLY` to report every change, or
+/// `CS_TRACK_CHANGES` for both.
+///
+/// # Errors
+///
+/// - `CS_ERR_EXIST`: The handle is already tracking changes.
 #[no_mangle]
 pub extern "C" fn quorum_trackstart(handle: quorum_handle_t, flags: c_uint) -> cs_error_t {
     status(|| done(Instance::<Quorum>::get(handle)?.tell(Request::TrackStart { flags })))
 }
 
-/// Stops change notifications.
+/// Unsubscribes from quorum notifications.
+///
+/// Reverses `quorum_trackstart`. The call succeeds even if the handle is not tracking.
 #[no_mangle]
 pub extern "C" fn quorum_trackstop(handle: quorum_handle_t) -> cs_error_t {
     status(|| done(Instance::<Quorum>::get(handle)?.tell(Request::TrackStop)))
 }
 
-/// Sets the handle's context pointer. The library never dereferences it.
+/// Sets the context pointer of a handle.
+///
+/// Associates `context` with the handle, so that callbacks can find the application's state with
+/// `quorum_context_get`. The library never dereferences or frees it.
 #[no_mangle]
 pub extern "C" fn quorum_context_set(handle: quorum_handle_t, context: *const c_void) -> cs_error_t {
     status(|| {
@@ -65,7 +95,10 @@ pub extern "C" fn quorum_context_set(handle: quorum_handle_t, context: *const c_
     })
 }
 
-/// Gets the handle's context pointer.
+/// Gets the context pointer of a handle.
+///
+/// Stores in `context` the pointer last set for the handle, or NULL if there is none; see
+/// `quorum_context_set`.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_context_get(handle: quorum_handle_t, context: *mut *const c_void) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.

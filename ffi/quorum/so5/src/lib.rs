@@ -19,8 +19,19 @@ use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
-/// Connects to the daemon and stores the new handle. `quorum_type` receives `QUORUM_SET` or
-/// `QUORUM_FREE`. `callbacks` and `quorum_type` may be NULL.
+/// Connects to the quorum service.
+///
+/// Stores a new connection handle in `handle`, and `QUORUM_SET` or `QUORUM_FREE` in `quorum_type`.
+/// `callbacks` and `quorum_type` may be NULL.
+///
+/// Query the state with `quorum_getquorate` or subscribe with `quorum_trackstart`, and close the
+/// connection with `quorum_finalize`.
+///
+/// # Errors
+///
+/// - `CS_ERR_LIBRARY`: The daemon is not running.
+/// - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+/// - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_initialize(
     handle: *mut quorum_handle_t,
@@ -33,8 +44,19 @@ pub unsafe extern "C" fn quorum_initialize(
     unsafe { initialize(handle, Callbacks::V0(call), quorum_type, std::ptr::null_mut()) }
 }
 
-/// Connects to the daemon, stores the new handle and sets its context pointer. `model_data` is NULL
-/// or points to the structure that `model` selects.
+/// Connects to the quorum service with extended callbacks.
+///
+/// Works like `quorum_initialize`, and also sets the pointer that `quorum_context_get` returns to
+/// `context`. `model_data` is NULL or points to the structure that `model` selects:
+/// `quorum_model_v0_data_t`, or `quorum_model_v1_data_t`, which also reports the nodes that joined
+/// and left.
+///
+/// # Errors
+///
+/// - `CS_ERR_INVALID_PARAM`: `model` is unknown.
+/// - `CS_ERR_LIBRARY`: The daemon is not running.
+/// - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+/// - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_model_initialize(
     handle: *mut quorum_handle_t,

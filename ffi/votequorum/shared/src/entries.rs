@@ -1,16 +1,27 @@
 // Entry points that every libvotequorum has. A library includes this file in its `lib.rs`, with `FLAGS` (the
 // last dispatch flag that it knows) and `FINALIZED` in scope. What pointers may be is said in `ffi/votequorum/shared/src/lib.rs`.
 
-/// Closes the connection and invalidates the handle. A quorum device stays registered until it
-/// times out.
+/// Closes a connection to the votequorum service.
+///
+/// Invalidates the handle and its descriptor. A quorum device stays registered, and its vote counts
+/// until it times out.
 #[no_mangle]
 pub extern "C" fn votequorum_finalize(handle: votequorum_handle_t) -> cs_error_t {
     status(|| done(Instance::<Votequorum>::finalize(handle)))
 }
 
-/// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
-/// events are delivered and whether the call blocks. A callback may call any function of this
-/// library, including `votequorum_finalize`.
+/// Delivers pending events to their callbacks.
+///
+/// Runs the callbacks given to `votequorum_initialize` in the calling thread. `dispatch_types`
+/// selects how many events are delivered and whether the call blocks. In an event loop, poll the
+/// descriptor from `votequorum_fd_get` and use `CS_DISPATCH_ALL`.
+///
+/// A callback may call any function of this library, including `votequorum_finalize`.
+///
+/// # Errors
+///
+/// - `CS_ERR_TRY_AGAIN`: The call was to deliver one event without blocking, and none is pending.
+/// - `CS_ERR_LIBRARY`: The connection is lost. Finalize the handle and connect again.
 #[no_mangle]
 pub extern "C-unwind" fn votequorum_dispatch(
     handle: votequorum_handle_t,
@@ -25,8 +36,11 @@ pub extern "C-unwind" fn votequorum_dispatch(
     cs_error_t::from_status(dispatch::<Votequorum>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
-/// Gets a descriptor for `poll`, which is readable while events are pending for
-/// `votequorum_dispatch` or the connection is lost. Do not read from it or close it.
+/// Gets a file descriptor to poll for events.
+///
+/// Stores in `fd` a descriptor for poll(2), which is readable while events are pending for
+/// `votequorum_dispatch` or the connection is lost. It belongs to the handle: do not read from it
+/// or close it.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_fd_get(handle: votequorum_handle_t, fd: *mut c_int) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
@@ -35,15 +49,29 @@ pub unsafe extern "C" fn votequorum_fd_get(handle: votequorum_handle_t, fd: *mut
 
 /// Sets the cluster's expected votes.
 ///
-/// Returns `CS_ERR_INVALID_PARAM` if the value is below the votes present, or so high that quorum
-/// would be lost.
+/// All members recalculate quorum from `expected_votes`. The configuration file is not changed.
+///
+/// A lower value can restore quorum after nodes have failed. Make sure that those nodes are off, or
+/// two partitions can be quorate.
+///
+/// # Errors
+///
+/// - `CS_ERR_INVALID_PARAM`: The value is below the votes present, or so high that quorum would be
+///   lost.
 #[no_mangle]
 pub extern "C" fn votequorum_setexpected(handle: votequorum_handle_t, expected_votes: c_uint) -> cs_error_t {
     status(|| tell(handle, Request::SetExpected { votes: expected_votes }))
 }
 
-/// Requests notifications, which `votequorum_dispatch` delivers with `context`. `CS_TRACK_CURRENT`
-/// reports the current state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
+/// Subscribes to votequorum notifications.
+///
+/// `votequorum_dispatch` delivers them to the handle's callbacks, with `context` as an argument.
+/// `flags` is `CS_TRACK_CURRENT` to report the current state once, `CS_TRACK_CHANGES_ONLY` to
+/// report every change, or `CS_TRACK_CHANGES` for both.
+///
+/// # Errors
+///
+/// - `CS_ERR_EXIST`: The handle is already tracking changes.
 #[no_mangle]
 pub extern "C" fn votequorum_trackstart(handle: votequorum_handle_t, context: u64, flags: c_uint) -> cs_error_t {
     status(|| {
@@ -52,20 +80,32 @@ pub extern "C" fn votequorum_trackstart(handle: votequorum_handle_t, context: u6
     })
 }
 
-/// Stops change notifications.
+/// Unsubscribes from votequorum notifications.
+///
+/// Reverses `votequorum_trackstart`. The connection stays open.
+///
+/// # Errors
+///
+/// - `CS_ERR_NOT_EXIST`: The handle is not tracking.
 #[no_mangle]
 pub extern "C" fn votequorum_trackstop(handle: votequorum_handle_t) -> cs_error_t {
     status(|| tell(handle, Request::TrackStop))
 }
 
-/// Gets the handle's context pointer.
+/// Gets the context pointer of a handle.
+///
+/// Stores in `context` the pointer last set for the handle, or NULL if there is none; see
+/// `votequorum_context_set`.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_context_get(handle: votequorum_handle_t, context: *mut *mut c_void) -> cs_error_t {
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(context, || Ok(Instance::<Votequorum>::get(handle)?.context.load(Ordering::Relaxed))) })
 }
 
-/// Sets the handle's context pointer. The library never dereferences it.
+/// Sets the context pointer of a handle.
+///
+/// Associates `context` with the handle, so that callbacks can find the application's state with
+/// `votequorum_context_get`. The library never dereferences or frees it.
 #[no_mangle]
 pub extern "C" fn votequorum_context_set(handle: votequorum_handle_t, context: *mut c_void) -> cs_error_t {
     status(|| {

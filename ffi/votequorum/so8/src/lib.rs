@@ -22,9 +22,16 @@ use evensong_votequorum::{device, info_of, tell, Votequorum};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
-/// Connects to the daemon and stores the new handle. `callbacks` may be NULL.
+/// Connects to the votequorum service.
 ///
-/// Returns `CS_ERR_LIBRARY` if votequorum is not the quorum provider.
+/// Stores a new connection handle in `handle`; close it with `votequorum_finalize`. `callbacks` is
+/// copied and may be NULL. The callbacks run only after `votequorum_trackstart`.
+///
+/// # Errors
+///
+/// - `CS_ERR_LIBRARY`: The daemon is not running, or votequorum is not its quorum provider.
+/// - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+/// - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,

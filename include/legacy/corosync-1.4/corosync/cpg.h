@@ -291,13 +291,36 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
+ * Connects to the closed process group service.
+ *
+ * Stores a new connection handle in `handle`. Join a group with `cpg_join`, receive its events
+ * with `cpg_dispatch`, and close the connection with `cpg_finalize`. Any number of threads may use
+ * one handle.
+ *
+ * `callbacks` is copied; it and its members may be NULL. To receive ring membership changes too,
+ * use `cpg_model_initialize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */
 cs_error_t cpg_initialize(cpg_handle_t *handle, struct cpg_callbacks_t *callbacks);
 
 /**
- * Connects to the daemon, stores the new handle and sets its context pointer. `model_data` is NULL
- * or points to the structure that `model` selects.
+ * Connects to the closed process group service with extended callbacks.
+ *
+ * Works like `cpg_initialize`, and also sets the pointer that `cpg_context_get` returns to
+ * `context`. `model` must be `CPG_MODEL_V1`. `model_data` is NULL or points to a
+ * `cpg_model_v1_data_t`, which is copied.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: The model or one of its flags is unknown.
+ * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */
 cs_error_t cpg_model_initialize(cpg_handle_t *handle,
                                 enum cpg_model_t model,
@@ -305,52 +328,115 @@ cs_error_t cpg_model_initialize(cpg_handle_t *handle,
                                 void *context);
 
 /**
- * Closes the connection and invalidates the handle and its iterators.
+ * Closes a connection to the closed process group service.
+ *
+ * The process leaves the handle's group. The handle, its descriptor, its iterators and its buffers
+ * from `cpg_zcb_alloc` become invalid, even if the daemon is unreachable. A `cpg_dispatch` in
+ * progress returns `CS_ERR_BAD_HANDLE`.
  */
 cs_error_t cpg_finalize(cpg_handle_t handle);
 
 /**
- * Gets a descriptor for `poll`, which is readable while events are pending for `cpg_dispatch` or
- * the connection is lost. Do not read from it or close it.
+ * Gets a file descriptor to poll for events.
+ *
+ * Stores in `fd` a descriptor for poll(2), which is readable while events are pending for
+ * `cpg_dispatch` or the connection is lost. It belongs to the handle: do not read from it or close
+ * it.
  */
 cs_error_t cpg_fd_get(cpg_handle_t handle, int *fd);
 
 /**
- * Gets the size of the largest message that the library sends without fragmenting it, in bytes.
+ * Gets the size of the largest unfragmented message.
+ *
+ * Stores the limit, in bytes, in `size`. `cpg_mcast_joined` sends larger messages in fragments,
+ * and a process that joins between two fragments does not receive the message. Stay within the
+ * limit where all members need identical state.
  */
 cs_error_t cpg_max_atomic_msgsize_get(cpg_handle_t handle, uint32_t *size);
 
 /**
- * Gets the handle's context pointer.
+ * Gets the context pointer of a handle.
+ *
+ * Stores in `context` the pointer last set for the handle, or NULL if there is none; see
+ * `cpg_context_set`.
  */
 cs_error_t cpg_context_get(cpg_handle_t handle, void **context);
 
 /**
- * Sets the handle's context pointer. The library never dereferences it.
+ * Sets the context pointer of a handle.
+ *
+ * Associates `context` with the handle, so that callbacks can find the application's state with
+ * `cpg_context_get`. The library never dereferences or frees it.
  */
 cs_error_t cpg_context_set(cpg_handle_t handle, void *context);
 
 /**
- * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
- * events are delivered and whether the call blocks. A callback may call any function of this
- * library, including `cpg_finalize`.
+ * Delivers pending events to their callbacks.
+ *
+ * Runs the callbacks given to `cpg_initialize` in the calling thread. `dispatch_types` selects how
+ * many events are delivered and whether the call blocks. In an event loop, poll the descriptor
+ * from `cpg_fd_get` and use `CS_DISPATCH_ALL`.
+ *
+ * A callback may call any function of this library, including `cpg_finalize`. Dispatch promptly: a
+ * large backlog blocks the senders, and a client that then stops reading is disconnected.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_TRY_AGAIN`: The call was to deliver one event without blocking, and none is pending.
+ * - `CS_ERR_LIBRARY`: The connection is lost. Finalize the handle and connect again.
  */
 cs_error_t cpg_dispatch(cpg_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Joins a group. A handle can be a member of one group at a time.
+ * Joins a process group.
+ *
+ * Adds the calling process to `group`, which is created if necessary. Every member, including the
+ * new one, receives a configuration change through `cpg_dispatch`, at the same point in the order
+ * of messages.
+ *
+ * A handle is a member of at most one group, until `cpg_leave` or `cpg_finalize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_EXIST`: The handle is already in a group, or the process is in this group through
+ *   another handle.
+ * - `CS_ERR_TRY_AGAIN`: The daemon is not ready, or an earlier leave of this process has not been
+ *   delivered yet.
+ * - `CS_ERR_NAME_TOO_LONG`: The group name is longer than `CPG_MAX_NAME_LENGTH`.
  */
 cs_error_t cpg_join(cpg_handle_t handle, const struct cpg_name *group);
 
 /**
- * Leaves a group.
+ * Leaves a process group.
+ *
+ * Removes the calling process from `group`. The handle receives the configuration change that
+ * reports the leave, and no later event of the group. It can then call `cpg_join` again.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: The handle is not a member of this group.
+ * - `CS_ERR_NAME_TOO_LONG`: The group name is longer than `CPG_MAX_NAME_LENGTH`.
  */
 cs_error_t cpg_leave(cpg_handle_t handle, const struct cpg_name *group);
 
 /**
- * Multicasts a message to all members of the joined group, including the sender.
+ * Multicasts a message to the joined group.
  *
- * Returns `CS_ERR_TRY_AGAIN` under backpressure; the message was not sent.
+ * Concatenates the `iov_len` buffers of `iovec` into one message, which may be empty, and queues
+ * it for all members of the group, including the sender. They receive it through `cpg_dispatch`,
+ * in the order that `guarantee` selects. The buffers may be reused when the call returns.
+ *
+ * A message above the limit of `cpg_max_atomic_msgsize_get` is fragmented and reassembled by the
+ * library. Without a preceding `cpg_join`, an unfragmented message is dropped and the call
+ * succeeds, as in corosync.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_TRY_AGAIN`: The sender is under backpressure and the message was not sent. Dispatch
+ *   pending events and retry.
+ * - `CS_ERR_INTERRUPT`: The ring membership changed between two fragments. Send the message again.
+ * - `CS_ERR_TOO_BIG`: The message is 4 GiB or larger, or exceeds the daemon's reassembly limit.
+ * - `CS_ERR_NOT_EXIST`: The message needs fragmentation and the handle is not in a group.
  */
 cs_error_t cpg_mcast_joined(cpg_handle_t handle,
                             enum cpg_guarantee_t guarantee,
@@ -358,7 +444,17 @@ cs_error_t cpg_mcast_joined(cpg_handle_t handle,
                             unsigned int iov_len);
 
 /**
- * Gets the members of a group and their number. `member_list` must hold `CPG_MEMBERS_MAX` entries.
+ * Gets the members of a process group.
+ *
+ * Stores the members of `groupName` in `member_list` and their number in `member_list_entries`.
+ * The caller need not be a member, and an unknown group has no members.
+ *
+ * `member_list` must hold `CPG_MEMBERS_MAX` entries, whatever the initial value of
+ * `member_list_entries`. To list a larger group completely, use `cpg_iteration_initialize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NAME_TOO_LONG`: The group name is longer than `CPG_MAX_NAME_LENGTH`.
  */
 cs_error_t cpg_membership_get(cpg_handle_t handle,
                               struct cpg_name *groupName,
@@ -367,28 +463,61 @@ cs_error_t cpg_membership_get(cpg_handle_t handle,
 
 /**
  * Gets the id of the local node.
+ *
+ * Stores the id in `local_nodeid`. Together with the process id, it identifies the caller's own
+ * messages and membership entries in the callbacks of `cpg_dispatch`.
  */
 cs_error_t cpg_local_get(cpg_handle_t handle, unsigned int *local_nodeid);
 
 /**
- * Gets the flow control state, which is enabled while a slow member blocks the group's senders.
+ * Gets the flow control state of a connection.
+ *
+ * Stores `CPG_FLOW_CONTROL_ENABLED` in `flow_control_enabled` while the handle is under
+ * backpressure, for example because a member of its group reads slowly. The state is only a hint:
+ * always handle `CS_ERR_TRY_AGAIN` from `cpg_mcast_joined`.
  */
 cs_error_t cpg_flow_control_state_get(cpg_handle_t handle,
                                       enum cpg_flow_control_state_t *flow_control_enabled);
 
 /**
- * Allocates a page-aligned buffer for `cpg_zcb_mcast_joined`.
+ * Allocates a zero-copy buffer.
+ *
+ * Stores the address of `size` bytes of page-aligned memory in `buffer`. Send its contents with
+ * `cpg_zcb_mcast_joined` on the same handle, any number of times, and release it with
+ * `cpg_zcb_free`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NO_MEMORY`: The memory could not be allocated.
  */
 cs_error_t cpg_zcb_alloc(cpg_handle_t handle, size_t size, void **buffer);
 
 /**
- * Frees a buffer from `cpg_zcb_alloc`.
+ * Frees a zero-copy buffer.
+ *
+ * Releases `buffer`. Messages already sent from it with `cpg_zcb_mcast_joined` are not affected.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: `buffer` was not returned by `cpg_zcb_alloc` for this handle, or was
+ *   already freed.
  */
 cs_error_t cpg_zcb_free(cpg_handle_t handle, void *buffer);
 
 /**
- * Multicasts the first `msg_len` bytes of a buffer from `cpg_zcb_alloc`, like `cpg_mcast_joined`.
- * The buffer may be reused when the call returns.
+ * Multicasts a message from a zero-copy buffer.
+ *
+ * Sends the first `msg_len` bytes of `msg` like `cpg_mcast_joined`. The buffer may be reused when
+ * the call returns.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_TRY_AGAIN`: The sender is under backpressure and the message was not sent. Dispatch
+ *   pending events and retry.
+ * - `CS_ERR_INVALID_PARAM`: `msg` was not returned by `cpg_zcb_alloc` for this handle, or is
+ *   shorter than `msg_len`.
+ * - `CS_ERR_TOO_BIG`: `msg_len` exceeds 1 MiB.
+ * - `CS_ERR_NOT_EXIST`: The handle is not in a group.
  */
 cs_error_t cpg_zcb_mcast_joined(cpg_handle_t handle,
                                 enum cpg_guarantee_t guarantee,
@@ -396,8 +525,20 @@ cs_error_t cpg_zcb_mcast_joined(cpg_handle_t handle,
                                 size_t msg_len);
 
 /**
- * Starts an iteration over groups or members. `group` is required with `CPG_ITERATION_ONE_GROUP`
- * and must be NULL otherwise.
+ * Starts an iteration over process groups or their members.
+ *
+ * Takes a snapshot of the entries that `iteration_type` selects, from all nodes, and stores an
+ * iterator in `cpg_iteration_handle`. Read it with `cpg_iteration_next` and release it with
+ * `cpg_iteration_finalize`.
+ *
+ * `group` is required with `CPG_ITERATION_ONE_GROUP` and must be NULL otherwise. An unknown group
+ * gives an empty iteration.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: `iteration_type` is unknown or does not match `group`.
+ * - `CS_ERR_NO_RESOURCES`: The connection already has 32 iterators.
+ * - `CS_ERR_NAME_TOO_LONG`: The group name is longer than `CPG_MAX_NAME_LENGTH`.
  */
 cs_error_t cpg_iteration_initialize(cpg_handle_t handle,
                                     enum cpg_iteration_type_t iteration_type,
@@ -405,15 +546,23 @@ cs_error_t cpg_iteration_initialize(cpg_handle_t handle,
                                     cpg_iteration_handle_t *cpg_iteration_handle);
 
 /**
- * Gets the next entry of an iteration.
+ * Gets the next group or member of an iteration.
  *
- * Returns `CS_ERR_NO_SECTIONS` after the last entry.
+ * Stores the entry in `description` and advances `handle`, an iterator from
+ * `cpg_iteration_initialize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NO_SECTIONS`: There are no more entries.
  */
 cs_error_t cpg_iteration_next(cpg_iteration_handle_t handle,
                               struct cpg_iteration_description_t *description);
 
 /**
- * Ends an iteration and invalidates its handle.
+ * Ends an iteration over process groups.
+ *
+ * Releases `handle`, an iterator from `cpg_iteration_initialize`. It need not have reached its
+ * end.
  */
 cs_error_t cpg_iteration_finalize(cpg_iteration_handle_t handle);
 

@@ -192,50 +192,90 @@ cs_error_t votequorum_getinfo(votequorum_handle_t handle,
 cs_error_t votequorum_setvotes(votequorum_handle_t handle, unsigned int nodeid, unsigned int votes);
 
 /**
- * Closes the connection and invalidates the handle. A quorum device stays registered until it
- * times out.
+ * Closes a connection to the votequorum service.
+ *
+ * Invalidates the handle and its descriptor. A quorum device stays registered, and its vote counts
+ * until it times out.
  */
 cs_error_t votequorum_finalize(votequorum_handle_t handle);
 
 /**
- * Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
- * events are delivered and whether the call blocks. A callback may call any function of this
- * library, including `votequorum_finalize`.
+ * Delivers pending events to their callbacks.
+ *
+ * Runs the callbacks given to `votequorum_initialize` in the calling thread. `dispatch_types`
+ * selects how many events are delivered and whether the call blocks. In an event loop, poll the
+ * descriptor from `votequorum_fd_get` and use `CS_DISPATCH_ALL`.
+ *
+ * A callback may call any function of this library, including `votequorum_finalize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_TRY_AGAIN`: The call was to deliver one event without blocking, and none is pending.
+ * - `CS_ERR_LIBRARY`: The connection is lost. Finalize the handle and connect again.
  */
 cs_error_t votequorum_dispatch(votequorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Gets a descriptor for `poll`, which is readable while events are pending for
- * `votequorum_dispatch` or the connection is lost. Do not read from it or close it.
+ * Gets a file descriptor to poll for events.
+ *
+ * Stores in `fd` a descriptor for poll(2), which is readable while events are pending for
+ * `votequorum_dispatch` or the connection is lost. It belongs to the handle: do not read from it
+ * or close it.
  */
 cs_error_t votequorum_fd_get(votequorum_handle_t handle, int *fd);
 
 /**
  * Sets the cluster's expected votes.
  *
- * Returns `CS_ERR_INVALID_PARAM` if the value is below the votes present, or so high that quorum
- * would be lost.
+ * All members recalculate quorum from `expected_votes`. The configuration file is not changed.
+ *
+ * A lower value can restore quorum after nodes have failed. Make sure that those nodes are off, or
+ * two partitions can be quorate.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: The value is below the votes present, or so high that quorum would be
+ *   lost.
  */
 cs_error_t votequorum_setexpected(votequorum_handle_t handle, unsigned int expected_votes);
 
 /**
- * Requests notifications, which `votequorum_dispatch` delivers with `context`. `CS_TRACK_CURRENT`
- * reports the current state, `CS_TRACK_CHANGES_ONLY` every change, and `CS_TRACK_CHANGES` both.
+ * Subscribes to votequorum notifications.
+ *
+ * `votequorum_dispatch` delivers them to the handle's callbacks, with `context` as an argument.
+ * `flags` is `CS_TRACK_CURRENT` to report the current state once, `CS_TRACK_CHANGES_ONLY` to
+ * report every change, or `CS_TRACK_CHANGES` for both.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_EXIST`: The handle is already tracking changes.
  */
 cs_error_t votequorum_trackstart(votequorum_handle_t handle, uint64_t context, unsigned int flags);
 
 /**
- * Stops change notifications.
+ * Unsubscribes from votequorum notifications.
+ *
+ * Reverses `votequorum_trackstart`. The connection stays open.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: The handle is not tracking.
  */
 cs_error_t votequorum_trackstop(votequorum_handle_t handle);
 
 /**
- * Gets the handle's context pointer.
+ * Gets the context pointer of a handle.
+ *
+ * Stores in `context` the pointer last set for the handle, or NULL if there is none; see
+ * `votequorum_context_set`.
  */
 cs_error_t votequorum_context_get(votequorum_handle_t handle, void **context);
 
 /**
- * Sets the handle's context pointer. The library never dereferences it.
+ * Sets the context pointer of a handle.
+ *
+ * Associates `context` with the handle, so that callbacks can find the application's state with
+ * `votequorum_context_get`. The library never dereferences or frees it.
  */
 cs_error_t votequorum_context_set(votequorum_handle_t handle, void *context);
 

@@ -93,38 +93,72 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to the daemon and stores the new handle. `cfg_callbacks` and its members may be NULL.
+ * Connects to the cluster control service.
+ *
+ * Stores a new connection handle in `cfg_handle`; close it with `corosync_cfg_finalize`.
+ * `cfg_callbacks` is copied; it and its members may be NULL. The shutdown callback runs only after
+ * `corosync_cfg_trackstart`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */
 cs_error_t corosync_cfg_initialize(corosync_cfg_handle_t *cfg_handle,
                                    const struct corosync_cfg_callbacks_t *cfg_callbacks);
 
 /**
- * Closes the connection and invalidates the handle.
+ * Closes a connection to the cluster control service.
+ *
+ * Invalidates the handle and its descriptor. The client is no longer consulted by
+ * `corosync_cfg_try_shutdown`.
  */
 cs_error_t corosync_cfg_finalize(corosync_cfg_handle_t cfg_handle);
 
 /**
- * Gets a descriptor for `poll`, which is readable while events are pending for
- * `corosync_cfg_dispatch` or the connection is lost. Do not read from it or close it.
+ * Gets a file descriptor to poll for events.
+ *
+ * Stores in `selection_fd` a descriptor for poll(2), which is readable while events are pending
+ * for `corosync_cfg_dispatch` or the connection is lost. It belongs to the handle: do not read
+ * from it or close it.
  */
 cs_error_t corosync_cfg_fd_get(corosync_cfg_handle_t cfg_handle, int32_t *selection_fd);
 
 /**
- * Runs the callbacks for pending events in the calling thread. `dispatch_flags` selects how many
- * events are delivered and whether the call blocks. A callback may call any function of this
- * library, including `corosync_cfg_finalize`.
+ * Delivers pending events to their callbacks.
+ *
+ * Runs the callbacks given to `corosync_cfg_initialize` in the calling thread. `dispatch_flags`
+ * selects how many events are delivered and whether the call blocks. In an event loop, poll the
+ * descriptor from `corosync_cfg_fd_get` and use `CS_DISPATCH_ALL`.
+ *
+ * A callback may call any function of this library, including `corosync_cfg_finalize`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_TRY_AGAIN`: The call was to deliver one event without blocking, and none is pending.
+ * - `CS_ERR_LIBRARY`: The connection is lost. Finalize the handle and connect again.
  */
 cs_error_t corosync_cfg_dispatch(corosync_cfg_handle_t cfg_handle,
                                  cs_dispatch_flags_t dispatch_flags);
 
 /**
  * Gets the id of the local node.
+ *
+ * Stores the id in `local_nodeid`. `corosync_cfg_get_node_addrs` returns the node's addresses.
  */
 cs_error_t corosync_cfg_local_get(corosync_cfg_handle_t handle, unsigned int *local_nodeid);
 
 /**
- * Gets the local node's links: for each, a name containing its address, and a status string. The
- * caller must `free` both arrays and every string in them.
+ * Gets the status of the local node's links as text.
+ *
+ * Stores the number of links in `interface_count` and allocates two arrays with one string per
+ * link: `interface_names` with its address, and `status` with its state. The caller must `free`
+ * both arrays and every string in them.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NO_MEMORY`: The arrays could not be allocated.
  */
 cs_error_t corosync_cfg_ring_status_get(corosync_cfg_handle_t cfg_handle,
                                         char ***interface_names,
@@ -132,8 +166,14 @@ cs_error_t corosync_cfg_ring_status_get(corosync_cfg_handle_t cfg_handle,
                                         unsigned int *interface_count);
 
 /**
- * Gets as many addresses of a node (0: the local node) as fit in the array. `num_addrs` receives
- * the number of addresses that the node has.
+ * Gets the network addresses of a node.
+ *
+ * Stores up to `max_addrs` addresses of `nodeid` (0: the local node) in `addrs`, one per link.
+ * `num_addrs` receives the number of addresses that the node has, which may exceed `max_addrs`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: The node is unknown. (libcfg.so.4 succeeds with no addresses.)
  */
 cs_error_t corosync_cfg_get_node_addrs(corosync_cfg_handle_t cfg_handle,
                                        unsigned int nodeid,
@@ -142,25 +182,42 @@ cs_error_t corosync_cfg_get_node_addrs(corosync_cfg_handle_t cfg_handle,
                                        struct corosync_cfg_node_address_t *addrs);
 
 /**
- * Terminates the daemon on a member node, which logs `reason`.
+ * Terminates the daemon on a member node.
  *
- * libcfg.so.7 returns `CS_ERR_NOT_EXIST` if the node is not a member.
+ * The daemon on `nodeid` logs `reason` and exits with status 255. Unlike
+ * `corosync_cfg_try_shutdown`, this consults no client and leaves a watchdog armed. The request
+ * travels over the ring, so it is no substitute for fencing.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: The node is not a member. (Libraries before libcfg.so.7 succeed.)
+ * - `CS_ERR_NAME_TOO_LONG`: `reason` is longer than 255 bytes.
  */
 cs_error_t corosync_cfg_kill_node(corosync_cfg_handle_t cfg_handle,
                                   unsigned int nodeid,
                                   const char *reason);
 
 /**
- * Requests a shutdown of the local node and waits for the decision.
+ * Requests a shutdown of the local daemon.
  *
- * Returns `CS_ERR_BUSY` if a client vetoes or does not reply, and `CS_ERR_EXIST` if another
- * shutdown request is in progress.
+ * Consults the tracking clients as `flags` specifies, and waits for their
+ * `corosync_cfg_replyto_shutdown` for 5 seconds, or the milliseconds in the cmap key
+ * `cfg.shutdown_timeout`. On success, the daemon leaves the ring and exits.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_BUSY`: A client vetoed the shutdown or did not reply.
+ * - `CS_ERR_EXIST`: Another shutdown request is in progress.
  */
 cs_error_t corosync_cfg_try_shutdown(corosync_cfg_handle_t cfg_handle,
                                      enum corosync_cfg_shutdown_flags_t flags);
 
 /**
- * Replies to a shutdown request. Succeeds even if the request is no longer pending.
+ * Allows or vetoes a shutdown.
+ *
+ * Sends `flags` as the reply to the shutdown callback that `corosync_cfg_try_shutdown` triggered.
+ * Each tracking client has one vote, and its last reply counts. The call succeeds even if the
+ * request is no longer pending.
  */
 cs_error_t corosync_cfg_replyto_shutdown(corosync_cfg_handle_t cfg_handle,
                                          enum corosync_cfg_shutdown_reply_flags_t flags);

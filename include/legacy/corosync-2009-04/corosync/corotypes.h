@@ -102,12 +102,12 @@
 #define CS_TRACK_CURRENT 1
 
 /**
- * Tracking flag: report every change, with all members.
+ * Tracking flag: report the current state, then every change.
  */
 #define CS_TRACK_CHANGES 2
 
 /**
- * Tracking flag: report every change, with the changed members only.
+ * Tracking flag: report every change, but not the current state.
  */
 #define CS_TRACK_CHANGES_ONLY 4
 
