@@ -1,12 +1,16 @@
 //! Writes the C headers of `include` from the sources of the libraries: today's in `corosync`, those of
-//! older generations in `legacy`, one folder each.
+//! older generations in `legacy`, one folder each. `manual` then derives the section 3 pages from them.
 //!
 //! Without arguments it writes them; with `--check` it writes nothing and fails when a committed
 //! header differs from what it would have written. A test does the same. Not among them are those that
 //! are inline C from end to end, as `hdb.h`, or declare what no library of ours has: they are written by hand.
 
+mod manual;
+
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+
+const REMEDY: &str = "run cargo run -p evensong-headers";
 
 /// One header: its file below `include`, the configuration, and the sources it shows.
 struct Header {
@@ -239,6 +243,10 @@ fn main() -> ExitCode {
             failed = true;
         }
     }
+    if let Err(problem) = manual::bring_up_to_date(&root, check) {
+        eprintln!("{problem}");
+        failed = true;
+    }
     ExitCode::from(u8::from(failed))
 }
 
@@ -248,19 +256,21 @@ fn root() -> PathBuf {
 }
 
 fn bring_up_to_date(root: &Path, header: &Header, check: bool) -> Result<(), String> {
-    let text = generate(root, header)?;
-    let path = root.join("include").join(header.file);
-    let committed = std::fs::read_to_string(&path).unwrap_or_default();
+    update_file(&root.join("include").join(header.file), &generate(root, header)?, check)
+}
+
+fn update_file(path: &Path, text: &str, check: bool) -> Result<(), String> {
+    let committed = std::fs::read_to_string(path).unwrap_or_default();
     if committed == text {
         return Ok(());
     }
     if check {
-        return Err("differs from the sources; run cargo run -p evensong-headers".to_owned());
+        return Err(format!("differs from the sources; {REMEDY}"));
     }
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder).map_err(|error| error.to_string())?;
     }
-    std::fs::write(&path, text).map_err(|error| error.to_string())
+    std::fs::write(path, text).map_err(|error| error.to_string())
 }
 
 fn generate(root: &Path, header: &Header) -> Result<String, String> {

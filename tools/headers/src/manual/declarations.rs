@@ -1,0 +1,120 @@
+//! Reads the documented declarations of a header. It relies on cbindgen's layout and is no C parser.
+
+/// What a declaration declares.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Function,
+    Type,
+    Constant,
+}
+
+/// A declaration with its comment.
+#[derive(Debug)]
+pub struct Declaration {
+    pub kind: Kind,
+    pub name: String,
+    /// Markdown.
+    pub comment: String,
+    /// C, without comments or a function's body.
+    pub code: String,
+    /// The name and comment of each documented field or enumerator.
+    pub members: Vec<(String, String)>,
+}
+
+impl Declaration {
+    /// A function's parameter list; all of any other declaration.
+    pub fn parameters(&self) -> &str {
+        self.code.split_once('(').filter(|_| self.kind == Kind::Function).map_or(&self.code, |(_, list)| list)
+    }
+
+    /// Whether this function or callback has such a parameter.
+    pub fn has_parameter(&self, name: &str) -> bool {
+        self.code.ends_with(");") && self.parameters().split(',').any(|parameter| declared_name(parameter) == name)
+    }
+
+    /// Whether a comment of this declaration has `name` in backticks, or a matching `PREFIX_*`.
+    pub fn mentions(&self, name: &str) -> bool {
+        let comments = self.members.iter().map(|(_, comment)| comment).chain([&self.comment]);
+        comments.flat_map(|comment| comment.split('`').skip(1).step_by(2)).any(|span| match span.strip_suffix('*') {
+            Some(prefix) => prefix.ends_with('_') && name.starts_with(prefix),
+            None => span.trim_start_matches("struct ") == name,
+        })
+    }
+
+    /// Whether a reader of this declaration needs `other`.
+    pub fn uses(&self, other: &Declaration) -> bool {
+        self.mentions(&other.name) || identifiers(self.parameters()).any(|word| word == other.name)
+    }
+}
+
+/// The declarations that follow a `/**` comment.
+pub fn parse(header: &str) -> Vec<Declaration> {
+    let mut lines = header.lines();
+    let mut declarations = Vec::new();
+    while lines.any(|line| line == "/**") {
+        declarations.push(declaration(&mut lines));
+    }
+    declarations
+}
+
+fn comment(lines: &mut std::str::Lines<'_>) -> String {
+    let body = lines.map(str::trim).take_while(|line| *line != "*/");
+    body.map(|line| line.strip_prefix("* ").unwrap_or_default()).collect::<Vec<_>>().join("\n")
+}
+
+fn declaration(lines: &mut std::str::Lines<'_>) -> Declaration {
+    let text = comment(lines);
+    let (mut code, mut members, mut member_comment) = (String::new(), Vec::new(), None);
+    while let Some(line) = lines.next() {
+        if line.trim() == "/**" {
+            member_comment = Some(comment(lines));
+            continue;
+        }
+        members.extend(member_comment.take().map(|comment| (declared_name(line).to_owned(), comment)));
+        // The body of an inline function is left out.
+        code = if line == "{" && code.ends_with(')') { code + ";" } else { format!("{code}\n{line}") };
+        if line.starts_with("#define") || code.ends_with(';') && code.matches('{').count() == code.matches('}').count()
+        {
+            break;
+        }
+    }
+    let code = code.trim();
+    let second_word = identifiers(code).nth(1).unwrap_or_default();
+    let (kind, name) = match code.split_once('(') {
+        _ if code.starts_with("#define") => (Kind::Constant, second_word),
+        _ if code.starts_with("typedef") => (Kind::Type, declared_name(code.rsplit('}').next().unwrap_or(code))),
+        Some((head, _)) if !head.contains('{') => (Kind::Function, declared_name(head)),
+        _ => (Kind::Type, second_word),
+    };
+    Declaration { kind, name: name.to_owned(), comment: text, code: code.to_owned(), members }
+}
+
+fn identifiers(code: &str) -> impl Iterator<Item = &str> {
+    code.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|word| !word.is_empty())
+}
+
+/// The name in `int name[2];`, `name = 1,` or `void (*name)(int)`.
+fn declared_name(code: &str) -> &str {
+    code.split(['[', '=', ')']).next().and_then(|head| identifiers(head).last()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_form_of_declaration_is_named() {
+        for (code, kind) in [
+            ("#define x (1 << 2)", Kind::Constant),
+            ("typedef char x[N];", Kind::Type),
+            ("typedef void (*x)(int a,\n    int b);", Kind::Type),
+            ("typedef struct {\n  int a[2];\n} x;", Kind::Type),
+            ("struct x {\n  void (*a)(void);\n};", Kind::Type),
+            ("enum e x(void (*a)(void));", Kind::Function),
+        ] {
+            let parsed = parse(&format!("/**\n * Text.\n */\n{code}\nint y;\n"));
+            let [found] = &parsed[..] else { panic!("{parsed:?}") };
+            assert_eq!((found.kind, &*found.name, &*found.code, &*found.comment), (kind, "x", code, "Text."));
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The libraries that have manual pages.
+
+/// The facts about a library that its header does not state.
+pub struct Library {
+    /// Its name for pkg-config.
+    pub name: &'static str,
+    /// Its header, below `include`.
+    pub header: &'static str,
+    /// The page that lists its functions.
+    pub overview: &'static str,
+    /// RETURN VALUE of the functions whose comment has no `# Returns`.
+    pub returns: &'static str,
+    /// Pages for SEE ALSO.
+    pub related: &'static [&'static str],
+}
+
+const fn library(
+    name: &'static str,
+    header: &'static str,
+    overview: &'static str,
+    returns: &'static str,
+    related: &'static [&'static str],
+) -> Library {
+    Library { name, header, overview, returns, related }
+}
+
+const CLIENT: &str = "`CS_OK` on success, otherwise an error code that cs_strerror(3) names. Throughout this library, \
+    an invalid handle gives `CS_ERR_BAD_HANDLE`, a required pointer that is NULL `CS_ERR_INVALID_PARAM`, and a lost \
+    connection to the daemon `CS_ERR_LIBRARY`. After `CS_ERR_TRY_AGAIN`, repeat the call.";
+const SAM: &str = "`CS_OK` on success, otherwise an error code that cs_strerror(3) names. Throughout this library, \
+    a required pointer that is NULL gives `CS_ERR_INVALID_PARAM`, and an unreachable supervisor or daemon \
+    `CS_ERR_LIBRARY`.";
+
+/// One row per library.
+pub const LIBRARIES: &[Library] = &[
+    library("libcpg", "corosync/cpg.h", "cpg_overview", CLIENT, &["corosync-cpgtool(8)"]),
+    library("libevs", "corosync/evs.h", "evs_overview", CLIENT, &["evensongd(8)"]),
+    library("libcmap", "corosync/cmap.h", "cmap_overview", CLIENT, &["cmap_keys(7)", "corosync-cmapctl(8)"]),
+    library("libcfg", "corosync/cfg.h", "corosync_cfg_overview", CLIENT, &["corosync-cfgtool(8)"]),
+    library("libquorum", "corosync/quorum.h", "quorum_overview", CLIENT, &["votequorum(5)"]),
+    library("libvotequorum", "corosync/votequorum.h", "votequorum_overview", CLIENT, &["votequorum(5)"]),
+    library("libsam", "corosync/sam.h", "sam_overview", SAM, &["cmap_keys(7)"]),
+    library("libcorosync_common", "corosync/corotypes.h", "corosync_common_overview", "", &["corosync(8)"]),
+];
