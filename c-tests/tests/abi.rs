@@ -112,6 +112,35 @@ fn each_library_exports_exactly_what_is_listed() {
 }
 
 #[test]
+fn each_function_of_a_library_with_a_development_link_has_a_manual_page() {
+    for library in libraries().iter().filter(|library| library.link.is_some()) {
+        for function in read(&stage::lib().join(&library.full_name)).exported.keys() {
+            let page = fs::read_to_string(stage::usr().join(format!("share/man/man3/{function}.3")));
+            assert!(page.is_ok_and(|page| page.contains(&format!("{function}("))), "{function}: see tools/headers");
+        }
+    }
+}
+
+#[test]
+fn manual_pages_are_indexed_and_format_without_warnings() {
+    if !Path::new("/usr/bin/lexgrog").exists() {
+        return c_tests::skipped("man-db is not installed");
+    }
+    let list = |directory| fs::read_dir(directory).expect("a directory").map(|entry| entry.expect("an entry").path());
+    let pages: Vec<PathBuf> = list(stage::usr().join("share/man")).flat_map(list).collect();
+    let run = |program: Program| program.args(&pages).timeout(std::time::Duration::from_secs(300)).run();
+    let index = run(Program::new("lexgrog"));
+    index.expect_success();
+    for page in &pages {
+        let entry = format!("{}: \"{} - ", page.display(), page.file_stem().expect("a name").display());
+        assert!(index.stdout.contains(&entry), "{entry}");
+    }
+    // The formatter behind `man --warnings`, started once for all pages.
+    let formatted = run(Program::new("groff").args(["-man", "-t", "-Tutf8", "-ww", "-z"]));
+    assert_eq!(formatted.expect_success().stderr, "");
+}
+
+#[test]
 fn each_library_is_found_by_its_soname_and_its_link() {
     for library in libraries() {
         let shared = read(&stage::lib().join(&library.full_name));
