@@ -18,7 +18,7 @@ pub fn tidy(shown: &str) -> String {
         let parts = line.split('.').enumerate();
         let connection = line.starts_with("stats.ipcs.service");
         // corosync has no congestion window and no health checks.
-        if line.starts_with("stats.window.") || line.starts_with("stats.health.") {
+        if line.starts_with("stats.token.") || line.starts_with("stats.window.") || line.starts_with("stats.health.") {
             continue;
         }
         let kept: Vec<&str> =

@@ -12,12 +12,14 @@ pub const PREFIX: &str = "stats.";
 pub const CLEAR: &str = "stats.clear.";
 /// Prefix of the recorded scheduling pauses.
 pub const SCHEDMISS: &str = "stats.schedmiss.";
+/// The mean token rotation time. `stats.srp.mtt_rx_token` has whole milliseconds, so it is 0 on a busy LAN.
+pub const TOKEN_ROTATION: &str = "stats.token.rotation_ns";
 /// More consecutive gathers without consensus than this suggest a firewall, as in corosync.
 const FAILED_GATHERS_MAX: u32 = 3;
 
 /// Whether a key or prefix covers only statistics of the ring.
 pub fn is_ring_key(key: &str) -> bool {
-    key.starts_with("stats.srp.") || key.starts_with("stats.pg.") || key.starts_with("stats.window.")
+    ["stats.srp.", "stats.pg.", "stats.token.", "stats.window."].iter().any(|prefix| key.starts_with(prefix))
 }
 
 /// The statistics that setting `key` clears, if any.
@@ -88,6 +90,7 @@ impl RingKeys {
             ("stats.pg.msg_queue_avail".to_owned(), Value::U32(stats.queue_free)),
             // Nothing is reserved: what is taken has its place.
             ("stats.pg.msg_reserved".to_owned(), Value::U32(0)),
+            (TOKEN_ROTATION.to_owned(), Value::U64(stats.token_rotation.0)),
             ("stats.window.bytes".to_owned(), Value::U64(stats.window.bytes)),
             ("stats.window.frames".to_owned(), Value::U32(stats.window.frames)),
             ("stats.window.visit_frames".to_owned(), Value::U32(stats.window.visit_frames)),

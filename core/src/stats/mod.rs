@@ -6,7 +6,7 @@ mod keys;
 pub mod knet;
 mod links;
 
-pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS};
+pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS, TOKEN_ROTATION};
 pub use self::links::{refresh as refresh_knet, show as show_links};
 use crate::time::Span;
 

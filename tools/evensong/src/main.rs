@@ -8,6 +8,7 @@
 
 mod config;
 mod judge;
+mod metrics;
 mod report;
 mod source;
 mod support;
@@ -56,6 +57,8 @@ enum What {
         #[arg(long)]
         json: bool,
     },
+    /// Print Prometheus metrics, or serve them over HTTP
+    Metrics(metrics::Options),
     /// Work with configuration files
     #[command(subcommand)]
     Config(config::Command),
@@ -82,6 +85,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     match arguments.what {
         What::Status { json } => status(json),
         What::Report { config, json } => support::run(config.as_deref(), json),
+        What::Metrics(options) => metrics::run(&options).map(|()| 0),
         What::Config(command) => config::run(command),
         What::Schema => print_json(&output::schema()).map(|()| 0),
         What::Top { interval } => top::run(interval).map(|()| 0),

@@ -47,7 +47,7 @@ const TOKEN_WAIT: Duration = Duration::from_secs(3);
 const TOKEN_POLL: Duration = Duration::from_millis(50);
 
 /// Keys of a map, by name.
-type Keys = BTreeMap<String, Value>;
+pub type Keys = BTreeMap<String, Value>;
 
 /// Connections to the daemon.
 pub struct Source {
@@ -125,6 +125,11 @@ impl Source {
 
     /// How things are now.
     pub fn look(&mut self) -> Result<Picture, Failure> {
+        self.snapshot().map(|(picture, _)| picture)
+    }
+
+    /// The current status, and the statistics that it was derived from.
+    pub fn snapshot(&mut self) -> Result<(Picture, Keys), Failure> {
         let read = |maps: &Maps, prefix| maps.all(prefix).map(|keys| keys.into_iter().collect::<Keys>()).map_err(lost);
         let partition = self.partition()?;
         let listed = read(&self.config, "nodelist.node.")?;
@@ -180,7 +185,7 @@ impl Source {
         }
         picture.problems = judge::problems(&picture);
         self.before = Some(picture.clone());
-        Ok(picture)
+        Ok((picture, figures))
     }
 
     /// This node's ring, and whether it may act.

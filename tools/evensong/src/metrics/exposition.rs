@@ -1,0 +1,180 @@
+//! Defines the metrics and encodes a snapshot of them. Unknown values are omitted, never reported as 0.
+
+use std::collections::HashMap;
+
+use evensong_command::output::status::{Client, Node, Picture, Quorum};
+use evensong_command::printable;
+use evensong_core::stats::{self, health};
+use evensong_proto::Value;
+use prometheus::{Counter, Gauge, Opts, Registry, TextEncoder};
+
+use crate::source::Keys;
+
+/// The metrics of a daemon that cannot be queried.
+pub fn down() -> String {
+    encode(false, |_| {})
+}
+
+/// The metrics of a running daemon.
+pub fn up(status: &Picture, stats: &Keys) -> String {
+    encode(true, |out| {
+        cluster(out, status, stats);
+        quorum(out, &status.quorum);
+        // A single node has no token.
+        if status.ring.transport != "none" {
+            ring(out, status, stats);
+        }
+        for node in &status.nodes {
+            let out = out.label("node_id", node.node).label("name", node.title());
+            out.flag("node_member", "Whether the node is a member of the local ring.", node.member);
+            if status.ring.transport == "knet" {
+                links(&out, node, stats);
+            }
+        }
+        status.clients.iter().for_each(|process| client(out, process));
+    })
+}
+
+fn encode(up: bool, fill: impl FnOnce(&Samples)) -> String {
+    // A new registry for each scrape, so that departed clients and nodes leave no series behind.
+    let out = Samples::default();
+    out.flag("up", "Whether the daemon responded.", up);
+    fill(&out);
+    TextEncoder::new().encode_to_string(&out.registry.gather()).expect("gathered families have a name and samples")
+}
+
+fn cluster(out: &Samples, status: &Picture, stats: &Keys) {
+    let info = out.label("cluster_name", &status.cluster).label("node_id", status.node);
+    info.label("transport", &status.ring.transport).flag("info", "Identity of the local node.", true);
+    out.gauge("members", "Members of the local ring.", status.members() as f64);
+    out.gauge("nodes", "Nodes of the cluster, including absent ones.", status.nodes.len() as f64);
+    out.counter("cpg_messages_sent_total", "CPG messages sent.", status.counters.messages_sent);
+    out.counter("cpg_messages_delivered_total", "CPG messages delivered.", status.counters.messages_delivered);
+    let Some(delivery) = &status.ring.delivery else { return };
+    for state in ["running", "interrupted", "stalled"] {
+        out.label("state", state).flag("delivery_state", "1 for the state of message delivery.", delivery == state);
+    }
+    for subject in health::SUBJECTS {
+        let [diagnosis, _advice] = health::diagnosis_keys(subject);
+        let faulty = stats.get(&diagnosis).and_then(Value::as_text).is_some_and(|text| !text.is_empty());
+        out.label("subject", subject).flag("fault", "Whether the daemon has diagnosed a fault.", faulty);
+    }
+}
+
+fn quorum(out: &Samples, quorum: &Quorum) {
+    out.flag("quorate", "Whether the local partition has quorum.", quorum.quorate);
+    if quorum.provider.is_some() {
+        out.gauge("quorum_votes", "Votes of the local partition.", f64::from(quorum.total_votes));
+        out.gauge("quorum_expected_votes", "Votes of the whole cluster.", f64::from(quorum.expected_votes));
+        out.gauge("quorum_needed_votes", "Votes required for quorum.", f64::from(quorum.needed_votes));
+    }
+    if let Some(device) = &quorum.device {
+        let voting = device.alive && device.casts_vote;
+        out.flag("quorum_device_voting", "Whether the quorum device is alive and votes for this node.", voting);
+    }
+}
+
+fn ring(out: &Samples, status: &Picture, stats: &Keys) {
+    let number = |key: &str| stats.get(key).and_then(Value::as_u64);
+    let scaled = |key, divisor: f64| number(key).map(|value| value as f64 / divisor);
+    // A daemon of release 0.1.0 reports only whole milliseconds.
+    let rotation = scaled(stats::TOKEN_ROTATION, 1e9).or(scaled("stats.srp.mtt_rx_token", 1e3));
+    out.gauge("token_rotation_seconds", "Moving average of the token rotation time.", rotation);
+    out.gauge("token_timeout_seconds", "Effective token timeout.", status.ring.token_timeout_ms as f64 / 1e3);
+    out.gauge("window_bytes", "Congestion window per token rotation.", scaled("stats.window.bytes", 1.0));
+    let counters = &status.counters;
+    out.counter("tokens_received_total", "Tokens received.", counters.tokens);
+    out.counter("frames_sent_total", "Data frames sent.", counters.packets_sent);
+    out.counter("frames_received_total", "Data frames received.", counters.packets_received);
+    out.counter("retransmits_total", "Data frames retransmitted on request.", counters.packets_resent);
+    out.counter("token_losses_total", "Token timeouts on a formed ring.", number("stats.srp.operational_token_lost"));
+    out.counter("membership_changes_total", "Rings formed.", number("stats.srp.operational_entered"));
+    for (key, value) in stats {
+        if let Some(reason) = key.strip_prefix("stats.network.dropped.") {
+            out.label("reason", reason).counter("packets_dropped_total", "Packets that knet dropped.", value.as_u64());
+        }
+    }
+}
+
+fn links(out: &Samples, node: &Node, stats: &Keys) {
+    for link in &node.links {
+        let out = out.label("link", link.link);
+        let number = |name| stats.get(&format!("stats.knet.node{}.link{}.{name}", node.node, link.link))?.as_u64();
+        out.flag("link_up", "Whether the link to the node is up.", link.connected);
+        out.gauge("link_latency_seconds", "Mean round-trip time of pings.", link.latency_us.map(|us| us as f64 / 1e6));
+        out.gauge("link_mtu_bytes", "Payload per packet.", link.mtu.map(|bytes| bytes as f64));
+        out.counter("link_downs_total", "Times that the link was down, including at startup.", number("down_count"));
+        out.counter("link_sent_bytes_total", "Bytes sent on the link.", number("tx_total_bytes"));
+        out.counter("link_received_bytes_total", "Bytes received on the link.", number("rx_total_bytes"));
+    }
+}
+
+fn client(out: &Samples, client: &Client) {
+    let out = out.label("pid", client.pid).label("name", &client.program);
+    out.gauge("client_backlog_events", "Events queued beyond the client's ring buffers.", client.waiting as f64);
+    out.flag("client_blocked", "Whether flow control prevents the client from sending.", client.held_back);
+}
+
+/// Adds samples with common labels to a registry.
+#[derive(Clone, Default)]
+struct Samples {
+    registry: Registry,
+    labels: HashMap<String, String>,
+}
+
+impl Samples {
+    /// The encoder escapes only quotes, backslashes and newlines; `printable` covers terminal controls.
+    fn label(&self, name: &str, value: impl ToString) -> Samples {
+        let mut samples = self.clone();
+        samples.labels.insert(name.to_owned(), printable(value.to_string()));
+        samples
+    }
+
+    fn options(&self, name: &str, help: &str) -> Opts {
+        Opts::new(name, help).namespace("evensong").const_labels(self.labels.clone())
+    }
+
+    fn add(&self, sample: impl prometheus::core::Collector + 'static) {
+        // Fails only if the hashes of two label sets collide. A client's name must not fail the whole scrape.
+        let _duplicate = self.registry.register(Box::new(sample));
+    }
+
+    fn flag(&self, name: &str, help: &str, value: bool) {
+        self.gauge(name, help, f64::from(value));
+    }
+
+    fn gauge(&self, name: &str, help: &str, value: impl Into<Option<f64>>) {
+        let Some(value) = value.into() else { return };
+        let gauge = Gauge::with_opts(self.options(name, help)).expect("names are valid constants");
+        gauge.set(value);
+        self.add(gauge);
+    }
+
+    fn counter(&self, name: &str, help: &str, value: impl Into<Option<u64>>) {
+        let Some(value) = value.into() else { return };
+        let counter = Counter::with_opts(self.options(name, help)).expect("names are valid constants");
+        counter.inc_by(value as f64);
+        self.add(counter);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::judge::tests::link_down;
+
+    #[test]
+    fn times_are_in_seconds() {
+        let mut stats = Keys::from([("stats.srp.mtt_rx_token".to_owned(), Value::U32(3))]);
+        assert!(up(&link_down(), &stats).contains("\nevensong_token_rotation_seconds 0.003\n"));
+        stats.insert(stats::TOKEN_ROTATION.to_owned(), Value::U64(42_000));
+        let text = up(&link_down(), &stats);
+        for line in [
+            "evensong_token_rotation_seconds 0.000042",
+            "evensong_token_timeout_seconds 1.65",
+            r#"evensong_link_latency_seconds{link="0",name="node2",node_id="2"} 0.00025"#,
+        ] {
+            assert!(text.lines().any(|other| other == line), "{line}\n{text}");
+        }
+    }
+}
