@@ -90,6 +90,8 @@ if [ "$corosync" = yes ]; then
 	need dlm-controld 'control daemon of the kernel lock manager' test -x /usr/sbin/dlm_controld
 	need sbd 'storage-based fencing' test -x /usr/sbin/sbd
 	need booth 'ticket manager for multi-site clusters' test -x /usr/sbin/boothd
+	want prometheus 'promtool, which checks the metrics and alert rules' test -x /usr/bin/promtool
+	want man-db 'lexgrog and groff, which check the manual pages' test -x /usr/bin/lexgrog
 fi
 
 if ! have cargo; then
@@ -119,7 +121,7 @@ install_packages || { apt-get update -q </dev/null && install_packages; } || {
 	exit 1
 }
 # these packages start and enable their services; nobody asked for a running cluster
-for service in booth corosync-notifyd corosync-qdevice corosync-qnetd sbd pacemaker corosync; do
+for service in prometheus booth corosync-notifyd corosync-qdevice corosync-qnetd sbd pacemaker corosync; do
 	case "$missing " in *" $service "*) ;; *) continue ;; esac
 	if [ -d /run/systemd/system ]; then systemctl disable --now "$service"
 	elif [ -x "/etc/init.d/$service" ]; then "/etc/init.d/$service" stop; fi >/dev/null 2>&1

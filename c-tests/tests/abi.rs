@@ -115,6 +115,8 @@ fn each_library_exports_exactly_what_is_listed() {
 fn each_function_of_a_library_with_a_development_link_has_a_manual_page() {
     for library in libraries().iter().filter(|library| library.link.is_some()) {
         for function in read(&stage::lib().join(&library.full_name)).exported.keys() {
+            // Legacy headers map the documented name to this symbol.
+            let function = function.replace("evs_initialize_2009_04", "evs_initialize");
             let page = fs::read_to_string(stage::usr().join(format!("share/man/man3/{function}.3")));
             assert!(page.is_ok_and(|page| page.contains(&format!("{function}("))), "{function}: see tools/headers");
         }
@@ -124,7 +126,7 @@ fn each_function_of_a_library_with_a_development_link_has_a_manual_page() {
 #[test]
 fn manual_pages_are_indexed_and_format_without_warnings() {
     if !Path::new("/usr/bin/lexgrog").exists() {
-        return c_tests::skipped("man-db is not installed");
+        return c_tests::skipped("man-db is not installed (make deps COROSYNC=1)");
     }
     let list = |directory| fs::read_dir(directory).expect("a directory").map(|entry| entry.expect("an entry").path());
     let pages: Vec<PathBuf> = list(stage::usr().join("share/man")).flat_map(list).collect();

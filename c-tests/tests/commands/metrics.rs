@@ -215,6 +215,7 @@ fn metrics_follow_the_faults_of_a_knet_cluster() {
     let link = |name: &str, link: u8| format!(r#"link_{name}{{link="{link}",name="node2",node_id="2"}}"#);
     await_sample(&lab, &link("latency_seconds", 1), |seconds| seconds > 0.0 && seconds < 1.0);
     await_sample(&lab, "token_rotation_seconds ", |seconds| seconds > 0.0 && seconds < 1.0);
+    assert!(lab.node(1).stat("stats.token.rotation_ns") > 1000);
     let text = await_sample(&lab, "quorate ", |quorate| quorate == 1.0);
     for (name, expected) in [("members ", 2.0), ("quorum_votes ", 2.0), ("token_timeout_seconds ", 10.0)] {
         assert_eq!(value(&text, name), Some(expected), "{name}\n{text}");
