@@ -5,10 +5,11 @@
 //! switch are refused instead of passed over, and `--help` is not an error.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::error::ErrorKind;
-use clap::Parser;
+use clap::{CommandFactory, Parser};
+use clap_complete::Shell;
 
 use crate::error::exit;
 
@@ -45,6 +46,9 @@ pub struct Args {
     /// Show the version and exit
     #[arg(short = 'v', long = "version")]
     pub version: bool,
+    /// Print a shell completion script and exit
+    #[arg(long, value_name = "SHELL")]
+    pub completions: Option<Shell>,
 }
 
 /// What the command line asks for.
@@ -64,12 +68,21 @@ where
     I: IntoIterator,
     I::Item: Into<OsString> + Clone,
 {
-    match Args::try_parse_from(line) {
+    let line: Vec<OsString> = line.into_iter().map(Into::into).collect();
+    match Args::try_parse_from(&line) {
         Ok(args) if args.version => Command::Show(version_text()),
+        Ok(Args { completions: Some(shell), .. }) => Command::Show(completions(shell, Path::new(&line[0]))),
         Ok(args) => Command::Run(args),
         Err(error) if error.kind() == ErrorKind::DisplayHelp => Command::Show(error.to_string()),
         Err(error) => Command::Refuse(error.to_string(), exit::USAGE),
     }
+}
+
+/// The completion script for the name under which the daemon was started.
+fn completions(shell: Shell, program: &Path) -> String {
+    let (name, mut script) = (program.file_name().unwrap_or_default().to_string_lossy(), Vec::new());
+    clap_complete::generate(shell, &mut Args::command(), name, &mut script);
+    String::from_utf8_lossy(&script).into_owned()
 }
 
 /// What `-v` prints. The first line has the form that tools look for (a version after the word

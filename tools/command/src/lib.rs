@@ -3,6 +3,7 @@
 //! A command is a function that returns a status or a [`Failure`]; its `main` is one call of [`main`].
 //! What it has to say goes to standard output in one piece, errors go to standard error.
 
+mod completions;
 mod failure;
 pub mod groups;
 mod maps;
@@ -27,6 +28,10 @@ pub use maps::Maps;
 /// Runs a command: reads its arguments, and turns what it returns into an exit status. Wrong arguments
 /// end with 1, as those of the original's commands do.
 pub fn main<A: Parser>(run: impl FnOnce(A) -> Result<u8, Failure>) -> ExitCode {
+    if std::env::args_os().nth(1).is_some_and(|first| first == "--completions") {
+        return read(std::env::args_os())
+            .map_or_else(|status| status, |request| completions::run(request, A::command()));
+    }
     let arguments = match read(std::env::args_os()) {
         Ok(arguments) => arguments,
         Err(status) => return status,
