@@ -1,13 +1,13 @@
 //! `make install` into a directory of its own: with libraries of all generations, with today's alone, and
-//! where a packager wants it; `make deps`.
+//! where a packager wants it; its units and data files; what it leaves of other software; `make deps`.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{symlink, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 
-use c_tests::{compile, stage, Finished, Program};
+use c_tests::{compile, skip, stage, Finished, Program, Setup};
 
 const PREFIX: &str = "/opt/evensong";
 
@@ -16,12 +16,16 @@ fn make(target: &str, destdir: &Path, generations: &str) {
 }
 
 fn make_with(target: &str, destdir: &Path, variables: &[&str]) {
+    let done = try_make(target, destdir, variables);
+    assert!(done.status.success(), "{}{}", text(&done.stdout), text(&done.stderr));
+}
+
+fn try_make(target: &str, destdir: &Path, variables: &[&str]) -> Output {
     let mut command = Command::new("make");
     command.current_dir(stage::root()).args(["--no-print-directory", target]).args(variables);
     command.arg(format!("DESTDIR={}", destdir.display()));
     // As under sudo: what is staged is installed, nothing is built.
-    let done = command.env("SUDO_UID", "0").env_remove("MAKEFLAGS").output().expect("make runs");
-    assert!(done.status.success(), "{}{}", text(&done.stdout), text(&done.stderr));
+    command.env("SUDO_UID", "0").env_remove("MAKEFLAGS").output().expect("make runs")
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -110,6 +114,7 @@ fn an_installation_is_where_it_was_told_to_be_and_can_be_taken_away() {
         ("lib/here/libcpg.so", "libcpg.so.4.1.0"),
         ("lib/here/libcpg.so.4", "libcpg.so.4.1.0"),
         ("sbin/corosync", "evensongd"),
+        ("lib/systemd/system/evensongd.service", "corosync.service"),
         ("sbin/aisexec", "evensongd"),
     ] {
         let found = fs::read_link(usr.join(link)).unwrap_or_else(|error| panic!("{link}: {error}"));
@@ -119,10 +124,20 @@ fn an_installation_is_where_it_was_told_to_be_and_can_be_taken_away() {
     let text = fs::read_to_string(usr.join("lib/here/pkgconfig/libcpg.pc")).expect("it is there");
     assert!(text.contains("\nlibdir=/usr/lib/here\n"), "{text}");
     assert!(usr.join("include/corosync/cpg.h").exists());
-    // Who was killed by `corosync-cfgtool -k` ends with this status, and is not to come back by itself.
-    let unit = fs::read_to_string(usr.join("lib/systemd/system/evensongd.service")).expect("it is there");
-    assert!(unit.contains("\nExecStart=/usr/sbin/evensongd -f $COROSYNC_OPTIONS\n"), "{unit}");
-    assert!(unit.contains("\nRestartPreventExitStatus=255\n"), "{unit}");
+    let unit = read(&usr.join("lib/systemd/system/corosync.service"));
+    for line in [
+        "ConditionKernelCommandLine=!nocluster",
+        "Environment=COROSYNC_MAIN_CONFIG_FILE=/etc/corosync/corosync.conf",
+        "ExecStart=/usr/sbin/corosync -f $COROSYNC_OPTIONS",
+        "ExecStop=/usr/sbin/corosync-cfgtool -H --force",
+        "RestartPreventExitStatus=255",
+    ] {
+        assert!(unit.lines().any(|found| found == line), "{line}: {unit}");
+    }
+    // Clients share System V IPC and the run directory with the daemon.
+    for key in ["Restart", "Alias", "PrivateIPC", "RuntimeDirectory"] {
+        assert!(!unit.contains(&format!("\n{key}=")), "{key}: {unit}");
+    }
     let foreign = usr.join("lib/here/foreign");
     fs::write(&foreign, "stays").expect("the directory is ours");
     make_with("uninstall", dir.path(), &variables);
@@ -135,7 +150,11 @@ fn without_destdir_it_is_installed_where_the_prefix_says() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let variables = [&format!("PREFIX={}", dir.path().display())[..]];
     make_with("install", Path::new(""), &variables);
+    let mut daemon = Setup::default().executable(dir.path().join("sbin/corosync")).start();
+    let refused = try_make("uninstall", Path::new(""), &variables);
+    assert!(!refused.status.success() && text(&refused.stderr).contains("is running"), "{refused:?}");
     assert!(dir.path().join("sbin/evensongd").exists());
+    daemon.stop();
     make_with("uninstall", Path::new(""), &variables);
     assert_eq!(files(dir.path()), Vec::<PathBuf>::new());
 }
@@ -164,6 +183,132 @@ fn a_prefix_that_depends_on_the_folder_is_refused() {
     let done = done.expect("make runs");
     assert!(!done.status.success() && text(&done.stderr).contains("must be absolute"), "{done:?}");
     assert_eq!(files(dir.path()), Vec::<PathBuf>::new());
+}
+
+fn read(path: &Path) -> String {
+    fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// A path below `root` whose directory exists.
+fn prepared(root: &Path, name: &str) -> PathBuf {
+    let path = root.join(name);
+    fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
+    path
+}
+
+fn write(root: &Path, name: &str, text: &str) -> PathBuf {
+    let path = prepared(root, name);
+    fs::write(&path, text).expect("a file");
+    path
+}
+
+#[test]
+fn settings_and_replaced_files_survive_install_and_uninstall() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let root = dir.path();
+    let names = ["etc/corosync/corosync.conf", "etc/default/corosync", "usr/local/sbin/corosync"];
+    let mut kept = BTreeSet::from(names.map(|name| write(root, name, "theirs")));
+    make_with("install", root, &[]);
+    assert!(root.join("usr/local/sbin/corosync").is_symlink());
+    assert!(read(&root.join("etc/logrotate.d/corosync")).contains("/usr/local/sbin/corosync-cfgtool -L"));
+    kept.insert(write(root, "etc/logrotate.d/corosync", "theirs"));
+    make_with("install", root, &[]);
+    make_with("uninstall", root, &[]);
+    assert_eq!(BTreeSet::from_iter(files(root)), kept);
+    assert!(kept.iter().all(|path| read(path) == "theirs"));
+}
+
+#[test]
+fn a_unit_enabled_by_0_1_0_stays_enabled_and_is_handed_back() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (root, links) = (dir.path(), dir.path().join("etc/systemd/system"));
+    write(root, "lib/systemd/system/corosync.service", "theirs");
+    for name in ["corosync.service", "multi-user.target.wants/evensongd.service"] {
+        symlink("/usr/local/lib/systemd/system/evensongd.service", prepared(&links, name)).expect("a link");
+    }
+    let enabled = [links.join("multi-user.target.wants/corosync.service")];
+    for (target, prefix) in [("install", "/usr/local"), ("uninstall", "/")] {
+        make_with(target, root, &[]);
+        assert_eq!(files(&links), enabled, "{target}");
+        assert_eq!(
+            enabled[0].read_link().expect("a link"),
+            Path::new(prefix).join("lib/systemd/system/corosync.service")
+        );
+    }
+}
+
+#[test]
+fn files_of_a_package_are_neither_removed_nor_replaced() {
+    if !Path::new("/usr/bin/dpkg-query").exists() {
+        skip!("needs dpkg");
+    }
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let root = dir.path();
+    make_with("install", root, &["PREFIX=/usr"]);
+    let unit = [write(root, "usr/lib/systemd/system/corosync.service", "theirs")];
+    write(
+        root,
+        "var/lib/dpkg/status",
+        "Package: corosync\nStatus: install ok installed\nVersion: 3\nArchitecture: all\n",
+    );
+    write(root, "var/lib/dpkg/info/corosync.list", "/lib/systemd/system/corosync.service\n");
+    make_with("uninstall", root, &["PREFIX=/usr"]);
+    let refused = try_make("install", root, &["PREFIX=/usr"]);
+    assert!(!refused.status.success() && text(&refused.stderr).contains("the package corosync"), "{refused:?}");
+    assert_eq!(files(&root.join("usr")), unit);
+    assert_eq!(read(&unit[0]), "theirs");
+}
+
+fn example() -> PathBuf {
+    stage::usr().join("share/doc/evensong/examples/corosync.conf")
+}
+
+#[test]
+fn the_example_configuration_has_no_warnings() {
+    Program::new(stage::daemon()).args(["-t", "--strict", "-c"]).arg(example()).run().expect_success();
+}
+
+#[test]
+fn bash_completes_options_and_subcommands() {
+    let script = r#". "$0/$1"; COMP_WORDS=("$@") COMP_CWORD=1
+        $(complete -p "$1" | sed 's/.*-F \([^ ]*\).*/\1/') "$1" "$2" "$1"; echo "${COMPREPLY[@]}""#;
+    let scripts = stage::usr().join("share/bash-completion/completions");
+    for (command, typed, completed) in
+        [("corosync", "--str", "--strict"), ("evensong", "sta", "status"), ("corosync-cfgtool", "--reo", "--reopen")]
+    {
+        let done = Program::new("bash").args(["-c", script]).arg(&scripts).args([command, typed]).run();
+        assert_eq!(done.stdout.trim_end(), completed, "{done:?}");
+    }
+}
+
+#[test]
+fn xml_is_converted_and_invalid_xml_leaves_the_output_alone() {
+    if !Path::new("/usr/bin/xsltproc").exists() {
+        skip!("needs xsltproc");
+    }
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let output = dir.path().join("corosync.conf");
+    let valid = r#"<corosync><nodelist><node name="a&amp;b"/></nodelist></corosync>"#;
+    for xml in [valid, "<corosync>", "<other/>"] {
+        let input = write(dir.path(), "corosync.xml", xml);
+        let done = Program::new(stage::usr().join("bin/corosync-xmlproc")).args([&input, &output]).run();
+        assert_eq!(done.code() == Some(0), xml == valid, "{done:?}");
+        assert!(read(&output).ends_with("\nnodelist {\n    node {\n        name: a&b\n    }\n}\n"), "{xml}");
+    }
+}
+
+#[test]
+fn augeas_changes_one_setting_and_nothing_else() {
+    if !Path::new("/usr/bin/augtool").exists() {
+        skip!("needs augeas-tools");
+    }
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = write(dir.path(), "etc/corosync/corosync.conf", &read(&example()));
+    let augtool =
+        Program::new("augtool").arg("-r").arg(dir.path()).arg("-I").arg(stage::usr().join("share/augeas/lenses"));
+    let augtool = augtool.args(["-A", "-s", "-t", "Corosync incl /etc/corosync/corosync.conf"]);
+    augtool.args(["set", "/files/etc/corosync/corosync.conf/nodelist/node/name", "carol"]).run().expect_success();
+    assert_eq!(read(&file), read(&example()).replace("alice", "carol"));
 }
 
 /// Runs the script behind `make deps` on a machine that has nothing but cargo and apt-get, which here

@@ -72,7 +72,7 @@ impl Source {
             if error == Status::Library {
                 failure.text += &match instance() {
                     None if corosync_is_running() => "\nTo query corosync, use its own corosync-quorumtool".to_owned(),
-                    None => "\nTo start it: systemctl start evensongd. Its log: journalctl -u evensongd".to_owned(),
+                    None => "\nTo start it: systemctl start corosync. Its log: journalctl -u corosync".to_owned(),
                     Some(folder) => format!(
                         "\nEVENSONG_RUN_DIR selects this instance. To start it: EVENSONG_RUN_DIR={} evensongd -f",
                         folder.display()

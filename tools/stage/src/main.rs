@@ -5,15 +5,20 @@
 //! nor a build directory of root's. What goes where is one list, made in `plan`.
 
 mod build;
+mod defaults;
+mod dist;
+mod foreign;
 mod lib32;
 mod packages;
 mod plan;
 mod put;
+mod system;
+mod units;
 
 use clap::builder::{OsStringValueParser, PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 use plan::Origin;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 #[derive(Parser)]
@@ -96,6 +101,11 @@ impl Directories {
         }
     }
 
+    /// Whether systemd and the dynamic linker search this prefix.
+    fn is_system_wide(&self) -> bool {
+        ["/usr", "/usr/local"].iter().any(|prefix| self.prefix == Path::new(prefix))
+    }
+
     fn for_lib32(&self) -> Directories {
         Directories { lib32: true, ..self.clone() }
     }
@@ -125,33 +135,35 @@ fn run(cli: &Cli) -> Result<(), String> {
             let (libraries, programs) = (plan::libraries(&root, generations)?, plan::programs(&root)?);
             let built = build::everything(&root, &libraries, &programs)?;
             let items = plan::everything(&root, generations, &libraries, &programs, Origin::Build(&built))?;
-            install("staged", &items, &staged)?;
+            install("staged", put::install, &items, &staged)?;
             copy_tool()
         }
         Command::Install(directories) => {
             let (libraries, programs) = (plan::libraries(&root, generations)?, plan::programs(&root)?);
             let items = plan::everything(&root, generations, &libraries, &programs, Origin::Stage(&staged))?;
-            install("installed", &items, directories)
+            install("installed", system::install, &items, directories)
         }
         Command::StageLib32 => {
             let libraries = lib32::libraries(&root, generations)?;
             let built = lib32::build(&root, &libraries)?;
             let items = plan::library_directory(&root, generations, &libraries, Origin::Build(&built))?;
-            install("staged", &items, &staged.for_lib32())?;
+            install("staged", put::install, &items, &staged.for_lib32())?;
             copy_tool()
         }
         Command::InstallLib32(directories) => {
             let libraries = lib32::libraries(&root, generations)?;
             let items = plan::library_directory(&root, generations, &libraries, Origin::Stage(&staged.for_lib32()))?;
-            install("installed", &items, &directories.for_lib32())
+            install("installed", system::install, &items, &directories.for_lib32())
         }
         Command::Uninstall(directories) => uninstall(directories),
         Command::Original => original(),
     }
 }
 
-fn install(verb: &str, items: &[plan::Item], directories: &Directories) -> Result<(), String> {
-    let report = put::install(items, directories)?;
+type Installer = fn(&[plan::Item], &Directories) -> Result<put::Report, String>;
+
+fn install(verb: &str, installer: Installer, items: &[plan::Item], directories: &Directories) -> Result<(), String> {
+    let report = installer(items, directories)?;
     let prefix = put::on_disk(directories, &directories.prefix);
     println!("{verb} {} files under {} ({} changed)", report.files, prefix.display(), report.changed);
     Ok(())
@@ -160,9 +172,9 @@ fn install(verb: &str, items: &[plan::Item], directories: &Directories) -> Resul
 fn uninstall(directories: &Directories) -> Result<(), String> {
     let lib32 = directories.for_lib32();
     let has_lib32 = put::is_installed(&lib32);
-    let mut removed = if has_lib32 { put::uninstall(&lib32)? } else { 0 };
+    let mut removed = if has_lib32 { system::uninstall(&lib32)? } else { 0 };
     if !has_lib32 || put::is_installed(directories) {
-        removed += put::uninstall(directories)?;
+        removed += system::uninstall(directories)?;
     }
     println!("removed {removed} files");
     Ok(())
@@ -170,7 +182,7 @@ fn uninstall(directories: &Directories) -> Result<(), String> {
 
 fn original() -> Result<(), String> {
     for file in ["/usr/sbin/corosync", "/usr/include/corosync/cpg.h"] {
-        if !std::path::Path::new(file).exists() {
+        if !Path::new(file).exists() {
             return Err(format!("{file} not found: run `make deps COROSYNC=1` to install corosync"));
         }
     }

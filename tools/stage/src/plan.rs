@@ -1,10 +1,10 @@
 //! The list of everything that is installed: from where, to which directory, under which name.
 //!
 //! Libraries come from the table `ffi/abi/libraries.tsv`, commands from `tools/commands.tsv`, headers from `include/`, pkg-config files
-//! from `pkgconfig/`, manual pages from `man/` and the systemd unit from `dist/`.
+//! from `pkgconfig/`, manual pages from `man/` and units and data files from `dist/`.
 
 use crate::build::{Built, DAEMON};
-use crate::{packages, put, Directories};
+use crate::{dist, packages, put, Directories};
 use clap::ValueEnum;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -58,6 +58,7 @@ pub enum Place {
     Sbin,
     Bin,
     Include,
+    Data,
     Man,
     Unit,
 }
@@ -68,6 +69,8 @@ pub enum Source {
     File(PathBuf),
     /// text whose `@PREFIX@` and the like are replaced by the directories of this installation
     Template(String),
+    /// generated contents
+    Bytes(Vec<u8>),
     /// a symbolic link to a name, as it is seen from the link's directory
     Link(String),
 }
@@ -158,10 +161,17 @@ pub fn everything(
     origin: Origin<'_>,
 ) -> Result<Vec<Item>, String> {
     let mut items = library_directory(root, generations, libraries, origin)?;
-    push_daemon(&mut items, origin.file(DAEMON, Place::Sbin, DAEMON)?);
-    for Program { name, place } in programs {
-        items.push(Item::new(*place, name, 0o755, Source::File(origin.file(name, *place, name)?)));
+    let daemon = origin.file(DAEMON, Place::Sbin, DAEMON)?;
+    for name in ALIASES.into_iter().chain([DAEMON]) {
+        items.extend(dist::completions(&daemon, name)?);
     }
+    push_daemon(&mut items, daemon);
+    for Program { name, place } in programs {
+        let program = origin.file(name, *place, name)?;
+        items.extend(dist::completions(&program, name)?);
+        items.push(Item::new(*place, name, 0o755, Source::File(program)));
+    }
+    items.extend(dist::files(root)?);
     push_tree_files(&mut items, root, generations)?;
     Ok(items)
 }
@@ -226,12 +236,6 @@ fn push_tree_files(items: &mut Vec<Item>, root: &Path, generations: Generations)
                 0o644,
                 Source::File(path),
             ));
-        }
-    }
-    for path in files_below(&root.join("dist"))? {
-        let Some(name) = path.file_name().and_then(|n| n.to_str()) else { continue };
-        if let Some(name) = name.strip_suffix(".in").filter(|n| n.ends_with(".service")) {
-            items.push(Item::new(Place::Unit, name.to_owned(), 0o644, Source::Template(read(&path)?)));
         }
     }
     Ok(())

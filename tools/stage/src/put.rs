@@ -25,37 +25,44 @@ pub struct Report {
 pub fn install(items: &[Item], directories: &Directories) -> Result<Report, String> {
     let list = on_disk(directories, &list_path(directories));
     let before = read_list(&list, directories);
+    let path_of = |item: &Item| place(directories, item.place).join(&item.name);
+    let now: BTreeSet<PathBuf> = items.iter().map(path_of).collect();
     let mut folders = before.folders;
-    let mut now = BTreeSet::new();
+    folders.extend(now.iter().chain([&list_path(directories)]).flat_map(|path| missing_above(path, directories)));
+    // Written first, so that an interrupted installation can be repeated or removed.
+    write_list(&list, &(&before.files | &now), &folders, directories)?;
     let mut changed = 0;
     for item in items {
-        let path = place(directories, item.place).join(&item.name);
-        let target = on_disk(directories, &path);
-        let there = target.symlink_metadata().is_ok();
-        folders.extend(missing_above(&path, directories));
-        if put(item, &target, directories)? {
-            changed += 1;
-            if there && !before.files.contains(&path) {
-                println!("replaced {}, which was not installed by evensong", target.display());
-            }
-        }
-        now.insert(path);
+        changed += usize::from(put(item, &on_disk(directories, &path_of(item)), directories)?);
     }
     for path in before.files.difference(&now) {
         remove(&on_disk(directories, path))?;
     }
-    folders.extend(missing_above(&list_path(directories), directories));
+    write_list(&list, &now, &folders, directories)?;
+    Ok(Report { files: now.len(), changed })
+}
+
+fn write_list(
+    list: &Path,
+    files: &BTreeSet<PathBuf>,
+    folders: &BTreeSet<PathBuf>,
+    directories: &Directories,
+) -> Result<(), String> {
     // Below the prefix without it: the list is right also in a tree that was copied elsewhere.
     let named = |path: &PathBuf| path.strip_prefix(&directories.prefix).unwrap_or(path).display().to_string();
-    let files = now.iter().map(|path| named(path) + "\n");
+    let files = files.iter().map(|path| named(path) + "\n");
     // The prefix itself is `./`.
     let folders = folders.iter().map(|path| match named(path) {
         name if name.is_empty() => "./\n".to_owned(),
         name => name + "/\n",
     });
     let text: String = files.chain(folders).collect();
-    write_over(&list, text.as_bytes(), 0o644)?;
-    Ok(Report { files: now.len(), changed })
+    write_over(list, text.as_bytes(), 0o644).map(drop)
+}
+
+/// The files of the existing installation, without DESTDIR.
+pub fn installed_files(directories: &Directories) -> BTreeSet<PathBuf> {
+    read_list(&on_disk(directories, &list_path(directories)), directories).files
 }
 
 /// Whether there is anything to uninstall.
@@ -64,14 +71,14 @@ pub fn is_installed(directories: &Directories) -> bool {
 }
 
 /// Removes what the list names, then the list and, of the folders that were made, those left empty.
-pub fn uninstall(directories: &Directories) -> Result<usize, String> {
+pub fn uninstall(directories: &Directories, keep: impl Fn(&Path) -> bool) -> Result<usize, String> {
     let list = on_disk(directories, &list_path(directories));
     let installed = read_list(&list, directories);
     if installed.files.is_empty() {
         return Err(format!("{} not found: evensong is not installed under this prefix", list.display()));
     }
     let mut removed = 0;
-    for path in &installed.files {
+    for path in installed.files.iter().filter(|path| !keep(path)) {
         removed += usize::from(remove(&on_disk(directories, path))?);
     }
     remove(&list)?;
@@ -93,6 +100,7 @@ fn put(item: &Item, target: &Path, directories: &Directories) -> Result<bool, St
     match &item.source {
         Source::File(source) => replace_file(target, source, item.mode),
         Source::Template(text) => write_over(target, filled(text, directories)?.as_bytes(), item.mode),
+        Source::Bytes(bytes) => write_over(target, bytes, item.mode),
         Source::Link(to) => link_over(target, to),
     }
 }
@@ -111,7 +119,7 @@ fn write_over(target: &Path, bytes: &[u8], mode: u32) -> Result<bool, String> {
     Ok(true)
 }
 
-fn link_over(target: &Path, to: &str) -> Result<bool, String> {
+pub fn link_over(target: &Path, to: &str) -> Result<bool, String> {
     if fs::read_link(target).is_ok_and(|old| old == Path::new(to)) {
         return Ok(false);
     }
@@ -134,7 +142,7 @@ fn beside(target: &Path) -> Result<PathBuf, String> {
 }
 
 /// Folders that are new are for everybody, like the files in them, whatever the umask is.
-fn make_folder(folder: &Path) -> Result<(), String> {
+pub fn make_folder(folder: &Path) -> Result<(), String> {
     let missing = folder.ancestors().take_while(|one| !one.as_os_str().is_empty() && !one.exists());
     let missing: Vec<&Path> = missing.collect();
     fs::create_dir_all(folder).map_err(|e| format!("{}: {e}", folder.display()))?;
@@ -149,7 +157,7 @@ fn make_folder(folder: &Path) -> Result<(), String> {
 }
 
 /// True when there was something to remove.
-fn remove(path: &Path) -> Result<bool, String> {
+pub fn remove(path: &Path) -> Result<bool, String> {
     match fs::remove_file(path) {
         Ok(()) => Ok(true),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(false),
@@ -196,6 +204,7 @@ pub fn place(directories: &Directories, place: Place) -> PathBuf {
         Place::Sbin => or(&directories.sbindir, "sbin"),
         Place::Bin => or(&directories.bindir, "bin"),
         Place::Include => or(&directories.includedir, "include"),
+        Place::Data => directories.prefix.join("share"),
         Place::Man => or(&directories.mandir, "share/man"),
         Place::Unit => or(&directories.unitdir, "lib/systemd/system"),
     }
@@ -216,6 +225,7 @@ fn filled(text: &str, directories: &Directories) -> Result<String, String> {
         ("@PREFIX@", directories.prefix.clone()),
         ("@LIBDIR@", place(directories, Place::Lib)),
         ("@SBINDIR@", place(directories, Place::Sbin)),
+        ("@BINDIR@", place(directories, Place::Bin)),
         ("@INCLUDEDIR@", place(directories, Place::Include)),
     ] {
         let lower = mark.to_lowercase();
@@ -286,10 +296,10 @@ mod tests {
         assert_eq!((report.files, report.changed), (2, 0));
         assert!(!lib.join("libb.so.1").exists());
 
-        assert_eq!(uninstall(&directories).expect("removed"), 2);
+        assert_eq!(uninstall(&directories, |_| false).expect("removed"), 2);
         let left: Vec<_> = fs::read_dir(&lib).expect("listed").map(|e| e.expect("an entry").file_name()).collect();
         assert_eq!(left, ["foreign"]);
-        assert!(uninstall(&directories).is_err());
+        assert!(uninstall(&directories, |_| false).is_err());
         fs::remove_dir_all(&folder).expect("removed");
     }
 
@@ -312,7 +322,7 @@ mod tests {
         let items = [deep, there];
         install(&items, &directories).expect("installed");
         install(&items, &directories).expect("installed again");
-        assert_eq!(uninstall(&directories).expect("removed"), 2);
+        assert_eq!(uninstall(&directories, |_| false).expect("removed"), 2);
         let left = fs::read_dir(folder.join("root/opt/e")).expect("listed");
         let left: Vec<_> = left.map(|entry| entry.expect("an entry").path()).collect();
         assert_eq!(left, [theirs]);

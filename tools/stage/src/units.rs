@@ -1,0 +1,79 @@
+//! Keeps the links made by `systemctl enable` valid when units are installed or removed.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::dist::{UNIT, UNIT_ALIAS};
+use crate::plan::Place;
+use crate::{put, Directories};
+
+const LINKS: &str = "/etc/systemd/system";
+/// Where systemd finds a unit without a link.
+const SEARCH_PATH: [&str; 4] =
+    [LINKS, "/usr/local/lib/systemd/system", "/lib/systemd/system", "/usr/lib/systemd/system"];
+
+/// A link to a unit in the installation's unit directory.
+struct Link {
+    path: PathBuf,
+    target: PathBuf,
+    /// In a directory such as `multi-user.target.wants`; otherwise it gives the unit a name.
+    is_dependency: bool,
+}
+
+fn links(directories: &Directories) -> Vec<Link> {
+    let entries = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+    let top = put::on_disk(directories, Path::new(LINKS));
+    // /lib may be a link to /usr/lib.
+    let resolved = |path: &Path| put::on_disk(directories, path).canonicalize().ok();
+    let units = put::place(directories, Place::Unit);
+    let link = |path: PathBuf| {
+        let name = fs::read_link(&path).ok().filter(|target| target.is_absolute())?;
+        let target = units.join(name.file_name()?);
+        let is_dependency = path.parent() != Some(&top);
+        (name == target || resolved(name.parent()?)? == resolved(&units)?).then_some(Link {
+            path,
+            target,
+            is_dependency,
+        })
+    };
+    entries(&top).flat_map(|path| entries(&path).chain([path])).filter_map(link).collect()
+}
+
+/// Whether the alias runs as a unit of its own. When a reload merges two units, either one's state may prevail.
+pub fn is_alias_running_alone() -> bool {
+    let query = |unit| Command::new("systemctl").args(["is-active", unit]).output();
+    let is_active = |unit| query(unit).is_ok_and(|output| output.status.success());
+    is_active(UNIT_ALIAS) && !is_active(UNIT)
+}
+
+/// Converts the links of release 0.1.0, in which unit and alias had each other's names and would now form a loop.
+pub fn migrate(directories: &Directories) -> Result<(), String> {
+    let units = put::place(directories, Place::Unit);
+    let unit = units.join(UNIT);
+    for link in links(directories).iter().filter(|link| link.target.ends_with(UNIT_ALIAS)) {
+        put::remove(&link.path)?;
+        let needs_link = !SEARCH_PATH.iter().any(|path| units == Path::new(path));
+        if link.is_dependency || needs_link {
+            put::link_over(&link.path.with_file_name(UNIT), &unit.to_string_lossy())?;
+        }
+        if !link.is_dependency && !link.path.ends_with(UNIT) {
+            put::link_over(&link.path, UNIT)?;
+        }
+    }
+    Ok(())
+}
+
+/// Points the links to removed units at the distribution's units, or removes them if there are none.
+pub fn hand_back(directories: &Directories, was_installed: impl Fn(&Path) -> bool) -> Result<(), String> {
+    let exists = |path: &PathBuf| put::on_disk(directories, path).symlink_metadata().is_ok_and(|data| data.is_file());
+    for link in links(directories).iter().filter(|link| was_installed(&link.target) && !exists(&link.target)) {
+        let name = link.target.file_name().filter(|name| *name != UNIT_ALIAS).unwrap_or(UNIT.as_ref());
+        put::remove(&link.path)?;
+        let successor = SEARCH_PATH.iter().map(|path| Path::new(path).join(name)).find(exists);
+        if let Some(successor) = successor.filter(|_| link.is_dependency) {
+            put::link_over(&link.path.with_file_name(name), &successor.to_string_lossy())?;
+        }
+    }
+    Ok(())
+}
