@@ -16,6 +16,7 @@ CARGO      ?= cargo
 BENCH_ARGS ?=
 TEST_ARGS  ?=
 SIM_ARGS   ?=
+SCENARIOS  ?=
 FUZZ_SECONDS ?= 120
 SOAK_SECONDS ?= 14400
 # nodes:depth:depth without interrupted synchronization
@@ -38,7 +39,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
 .PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
-        stage lib32 test-lib32 install install-lib32 uninstall abi compare clean
+        stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean
 
 all: stage
 
@@ -63,6 +64,8 @@ help:
 	@echo 'make abi           only the tests of symbols, headers and layouts'
 	@echo 'make compare       only the tests that run the same C programs on evensong and on corosync'
 	@echo 'make deps          install missing Debian packages (COROSYNC=1 or ORIGINAL=1: also corosync and pacemaker)'
+	@echo 'make deb           build the Debian packages into target/deb'
+	@echo 'make test-packages switch a pcs cluster to the packages and back, in containers; needs root'
 	@echo 'make install       install (DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR)'
 	@echo '                   (GENERATIONS=current: without the libraries of openais and corosync 1 and 2)'
 	@echo 'make lib32         build the 32-bit x86 shared libraries into $(STAGE)/usr/lib32'
@@ -187,6 +190,16 @@ install-lib32:
 uninstall:
 	@[ -x $(TOOL) ] || { echo 'nothing is built here: run make first' >&2; exit 1; }
 	@$(TOOL) uninstall $(DIRS)
+
+deb:
+	@sh tools/deps.sh --deb
+	@$(MAKE) --no-print-directory stage GENERATIONS=all
+	@sh tools/deb.sh
+
+test-packages: deb
+	@sh tools/deps.sh --containers
+	lintian --fail-on error target/deb/*.changes
+	bash c-tests/packages/run.sh $(SCENARIOS)
 
 clean:
 	$(CARGO) clean

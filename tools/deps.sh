@@ -1,19 +1,22 @@
 #!/bin/sh
-# deps.sh [--check] [--corosync] - install the Debian packages that building and testing need.
+# deps.sh [--check] [--corosync | --deb | --containers] - install the Debian packages that building and testing need.
 #
 # Only missing packages are installed. Without root or apt-get, it prints what to install,
 # and exits with 1 unless only single tests depend on those packages.
 #   --check      change nothing; exit with 1 when a package is missing
 #   --corosync   also Debian's corosync, for comparisons, and the programs that use it; only on
 #                request, because these packages start daemons (--original is a synonym)
+#   --deb        only what make deb needs
+#   --containers only what make test-packages needs
 set -u
 
-check=no corosync=no
+check=no corosync=no purpose=tests
 for arg in "$@"; do
 	case $arg in
 	--check) check=yes ;;
 	--corosync | --original) corosync=yes ;;
-	*) sed -n '2,9s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+	--deb | --containers) purpose=${arg#--} ;;
+	*) sed -n '2,10s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 	esac
 done
 
@@ -59,19 +62,37 @@ need() { want "$@" || required=yes; }
 
 need gcc 'C compiler and linker' have cc
 need libc6-dev 'C headers' have_libc_headers
-need g++ 'the headers must also compile as C++' have c++
 need binutils 'readelf and nm, for the ABI tests' have readelf
 need lld 'linker that writes symbol versions for Rust libraries' have_lld
-need libclang-dev 'bindgen reads the generated headers back in a layout test' have_libclang
-need pkg-config 'the tests link programs the way users do' have pkg-config
-need procps 'ps and pkill, for the tests on processes' have ps
-want iproute2 'ip and tc, for multi-node tests' have_admin ip
-want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
-want dbus-daemon "a bus for the test of corosync-notifyd's D-Bus signals" have dbus-daemon
-want dbus-bin 'dbus-monitor, for the same test' have dbus-monitor
-if [ "$(uname -m 2>/dev/null)" = x86_64 ]; then
-	want gcc-multilib '32-bit libraries and test clients' have_multilib
-fi
+case $purpose in
+deb)
+	need build-essential 'required by dpkg-buildpackage' test -e /usr/share/build-essential/list
+	need debhelper 'builds the packages' have dh
+	;;
+containers)
+	need lintian 'checks the packages' have lintian
+	need debootstrap 'builds the container image' have_admin debootstrap
+	need eatmydata 'speeds up debootstrap' have eatmydata
+	need systemd-container 'systemd-nspawn' have systemd-nspawn
+	need iproute2 'the network between the containers' have_admin ip
+	need procps 'pgrep' have pgrep
+	;;
+tests)
+	need g++ 'the headers must also compile as C++' have c++
+	need libclang-dev 'bindgen reads the generated headers back in a layout test' have_libclang
+	need pkg-config 'the tests link programs the way users do' have pkg-config
+	need procps 'ps and pkill, for the tests on processes' have ps
+	want iproute2 'ip and tc, for multi-node tests' have_admin ip
+	want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
+	want xsltproc 'for corosync-xmlproc' have xsltproc
+	want augeas-tools 'augtool, for the test of the Augeas lens' have augtool
+	want dbus-daemon "a bus for the test of corosync-notifyd's D-Bus signals" have dbus-daemon
+	want dbus-bin 'dbus-monitor, for the same test' have dbus-monitor
+	if [ "$(uname -m 2>/dev/null)" = x86_64 ]; then
+		want gcc-multilib '32-bit libraries and test clients' have_multilib
+	fi
+	;;
+esac
 if [ "$corosync" = yes ]; then
 	need corosync 'the corosync daemon, for comparisons and mixed rings' test -x /usr/sbin/corosync
 	need libcpg-dev "corosync's headers and libcpg" test -e /usr/include/corosync/cpg.h
@@ -98,7 +119,7 @@ if ! have cargo; then
 	echo 'deps: cargo is not in PATH: install Rust 1.90 or newer' >&2
 	exit 1
 fi
-if [ ! -x /usr/sbin/corosync ] && [ "$corosync" = no ] && [ "$check" = no ]; then
+if [ "$purpose" = tests ] && [ ! -x /usr/sbin/corosync ] && [ "$corosync" = no ] && [ "$check" = no ]; then
 	echo "deps: optional: corosync and libcpg-dev, for comparisons ('make deps COROSYNC=1' installs them)"
 fi
 [ -n "$missing" ] || exit 0

@@ -1,0 +1,82 @@
+# Containers with systemd as process 1, for run.sh. They are overlays on the trees in $images, keep their changes
+# in $scratch, and share a bridge that has no route out.
+
+declare -A supervisor leader
+cgroup=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/evensong-packages-$$
+
+# Needs private mount and network namespaces.
+prepare_host() {
+	mount -t tmpfs tmpfs /run
+	[ -e /sys/fs/cgroup/cgroup.controllers ] || mount -t cgroup2 cgroup2 /sys/fs/cgroup
+	mkdir -p "$cgroup" "$scratch/share"
+	ip link add cluster up type bridge
+}
+
+# create NAME base|cluster
+create() {
+	local dir=$scratch/$1 lower=$images/base
+	[ "$2" = base ] || lower=$images/$2:$lower
+	mkdir -p "$dir"/{upper,scratch,tree}
+	mount -t overlay overlay -o "lowerdir=$lower,upperdir=$dir/upper,workdir=$dir/scratch" "$dir/tree"
+	rm -f "$dir/tree"/{usr/sbin/policy-rc.d,var/lib/dbus/machine-id}
+	tr -d - </proc/sys/kernel/random/uuid >"$dir/tree/etc/machine-id"
+	echo "$1" >"$dir/tree/etc/hostname"
+	: >"$dir/tree/etc/resolv.conf"
+	printf '%s\n' '127.0.0.1 localhost' '192.0.2.1 node1' '192.0.2.2 node2' '192.0.2.3 node3' >"$dir/tree/etc/hosts"
+	# dlm needs a kernel module, and there is no quorum device.
+	systemctl --quiet --root "$dir/tree" mask dlm.service corosync-qdevice.service timers.target
+}
+
+# boot nodeN [KERNEL OPTION]
+boot() {
+	mkdir -p "$cgroup/$1"
+	(
+		echo 0 >"$cgroup/$1/cgroup.procs"
+		exec systemd-nspawn --quiet --register=no --keep-unit --machine="$1" --directory="$scratch/$1/tree" \
+			--network-bridge=cluster --capability=CAP_IPC_LOCK --resolv-conf=off --link-journal=no \
+			--bind-ro="$scratch/share:/mnt" --console=read-only --boot "${@:2}"
+	) </dev/null >"$logs/$scenario-$1.console" 2>&1 &
+	supervisor[$1]=$!
+	eventually pgrep -P $! -x systemd
+	leader[$1]=$(pgrep -P $! -x systemd)
+	on "$1" "ip address add 192.0.2.${1#node}/24 dev host0; ip link set host0 up"
+	eventually on "$1" 'systemctl is-active multi-user.target'
+}
+
+# power_off NAME: keeps its files
+power_off() {
+	if [ -n "${leader[$1]:-}" ]; then
+		on "$1" journalctl >"$logs/$scenario-$1.journal" || true
+		ip link delete "vb-$1" || true
+	fi
+	kill -KILL "${leader[$1]:-${supervisor[$1]}}" || true
+	wait "${supervisor[$1]}" || true
+	unset "supervisor[$1]" "leader[$1]"
+}
+
+destroy_all() {
+	local name
+	for name in "${!supervisor[@]}"; do power_off "$name"; done
+	for name in "$scratch"/node*; do
+		if [ -d "$name" ]; then umount "$name/tree" && rm -rf "$name"; fi
+	done
+}
+
+# on NAME SCRIPT: stops at the first command that fails. Unlike `!`, `fails COMMAND` counts as such a command.
+on() {
+	timeout --foreground 300 nsenter --target "${leader[$1]}" --all env -i LC_ALL=C.UTF-8 HOME=/root \
+		DEBIAN_FRONTEND=noninteractive PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin \
+		bash -ec "PS4=+$1\\ ; set -x; fails() { ! \"\$@\"; }; $2" </dev/null
+}
+
+# eventually COMMAND...
+eventually() {
+	local deadline=$((SECONDS + 120))
+	until "$@" >/dev/null 2>&1; do
+		if [ $SECONDS -ge $deadline ]; then
+			"$@"
+			return
+		fi
+		sleep 1
+	done
+}

@@ -1,0 +1,52 @@
+#!/bin/bash
+# run.sh [SCENARIO...] - test the packages in target/deb, and make install, in Debian 12 containers. Needs root.
+# The scenarios are the files in scenarios/; the default is all of them. IMAGES names the cache of image.sh.
+set -euo pipefail
+[ "$(id -u)" = 0 ] || { echo 'the container tests need root' >&2; exit 1; }
+here=$(cd "$(dirname "$0")" && pwd)
+cd "$here/../.."
+images=$(realpath -m "${IMAGES:-target/containers/images}") logs=$PWD/target/containers/logs scratch=/run/containers
+umask 022
+
+mapfile -t known < <(basename -s .sh "$here"/scenarios/*.sh)
+[ $# -gt 0 ] || set -- "${known[@]}"
+for scenario; do
+	[ -f "$here/scenarios/$scenario.sh" ] || { echo "unknown scenario $scenario: choose from ${known[*]}" >&2; exit 2; }
+done
+if [ -z "${IN_NAMESPACE:-}" ]; then
+	bash "$here/image.sh" "$images"
+	IN_NAMESPACE=1 exec unshare --mount --net bash "$here/run.sh" "$@"
+fi
+
+. "$here/containers.sh"
+. "$here/steps.sh"
+mkdir -p "$logs"
+exec 3>&1
+
+finish() {
+	local status=$?
+	if [ $status != 0 ]; then
+		tail -n 30 "$logs/$scenario.log" >&3 || true
+		echo "FAILED; the logs are in $logs" >&3
+	fi
+	destroy_all
+	find "$cgroup" -depth -type d -delete
+	exit $status
+}
+
+prepare_host
+trap finish EXIT
+trap 'exit 130' INT TERM
+cp target/deb/*.deb "$scratch/share"
+# The containers have no Rust, so the clone comes with the host's build.
+git clone --quiet --no-hardlinks . "$scratch/share/clone"
+mkdir "$scratch/share/clone/target"
+cp -rH target/stage "$scratch/share/clone/target"
+
+for scenario; do
+	{
+		. "$here/scenarios/$scenario.sh"
+		destroy_all
+	} >"$logs/$scenario.log" 2>&1
+done
+echo "passed in $SECONDS s: $*"

@@ -1,0 +1,47 @@
+# make install from a git clone: on a host without corosync, beside Debian's, and over the unit of release 0.1.0.
+
+step 'without corosync; chat.c'
+create node1 base
+boot node1
+on node1 'make -C /mnt/clone install
+	cp /usr/local/share/doc/evensong/examples/corosync.conf /etc/corosync
+	systemctl enable --now corosync'
+runs node1 /usr/local/sbin/evensongd
+chat node1
+on node1 'systemctl stop corosync; make -C /mnt/clone uninstall
+	test -z "$(find /usr/local -type f; find /etc/systemd -name corosync.service)"; ls /etc/corosync/corosync.conf'
+destroy_all
+
+step "beside Debian's corosync"
+create node1 cluster
+systemctl --quiet --root "$scratch/node1/tree" mask pcsd.service pcsd-ruby.service
+boot node1
+on node1 'cd /mnt/clone
+	make install 2>&1 | grep "corosync is running"
+	systemctl stop corosync
+	make install PREFIX=/usr 2>&1 | grep "belongs to the package"
+	make install; systemctl start pacemaker'
+runs node1 /usr/local/sbin/evensongd
+eventually on node1 'pcs status | grep "Online:.*node1"'
+on node1 'pcs quorum status; pcs cluster enable; pcs cluster disable; pcs cluster enable
+	pcs cluster stop --force; fails pgrep -x corosync'
+
+step 'over the running unit of 0.1.0'
+on node1 'cd /mnt/clone; units=/usr/local/lib/systemd/system
+	systemctl disable corosync; rm $units/{corosync,evensongd}.service
+	git show 51d5887:dist/evensongd.service.in | sed s,@SBINDIR@,/usr/local/sbin, >$units/evensongd.service
+	systemctl daemon-reload; systemctl start evensongd
+	make install 2>&1 | grep "running but not enabled"
+	systemctl stop evensongd; systemctl enable --now evensongd
+	pid=$(pidof evensongd)
+	make install
+	test "$(systemctl show -P MainPID corosync) $(systemctl is-enabled corosync)" = "$pid enabled"
+	systemctl is-active corosync; systemctl restart evensongd'
+runs node1 /usr/local/sbin/evensongd
+
+step 'uninstalling leaves a corosync that is enabled and starts'
+on node1 'systemctl stop corosync; make -C /mnt/clone uninstall
+	test -z "$(dpkg --verify corosync; find /etc/systemd -xtype l)"
+	systemctl is-enabled corosync; systemctl start pacemaker'
+runs node1 /usr/sbin/corosync
+eventually on node1 'pcs status | grep "Online:.*node1"'

@@ -1,0 +1,23 @@
+#!/bin/sh
+# deb.sh - package target/stage into target/deb. DEB_VERSION overrides the version.
+#
+# dpkg-buildpackage writes into its source directory and the parent, so it runs on a copy of debian/.
+set -eu
+cd "$(dirname "$0")/.."
+export EVENSONG_TREE="$PWD"
+umask 022
+
+# The commit time makes apt treat a later commit as an upgrade.
+release=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
+snapshot=$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=+git%cd.%h 2>/dev/null) || snapshot=
+date=$(git log -1 --format=%cD 2>/dev/null) || date=$(date -R)
+
+rm -rf target/deb
+mkdir -p target/deb/source
+cp -r debian target/deb/source
+cd target/deb/source
+sed -i "1s/(.*)/(${DEB_VERSION:-$release$snapshot})/; s/>  .*/>  $date/" debian/changelog
+env -u MAKEFLAGS dpkg-buildpackage --build=binary --no-sign --no-pre-clean --check-builddeps
+cd "$EVENSONG_TREE"
+rm -rf target/deb/source
+ls target/deb/*.deb
