@@ -35,6 +35,10 @@ on node1 'busctl call org.freedesktop.DBus / org.freedesktop.DBus RequestName su
 	systemctl start corosync-notifyd; logrotate --force /etc/logrotate.d/corosync'
 eventually on node1 'corosync-cpgtool; grep ConnectionStateChange /run/signals; ls /var/log/corosync/corosync.log{,.1}'
 
+step 'evensong-metrics.service reaches the daemon from its sandbox'
+on node1 'systemctl start evensong-metrics'
+eventually on node1 'exec 5<>/dev/tcp/127.0.0.1/9405; printf "GET /metrics HTTP/1.0\r\n\r\n" >&5; grep -m1 "^evensong_up 1" <&5'
+
 step 'a clean stop; no restart after a crash'
 on node1 'systemctl stop evensongd; fails systemctl is-failed corosync; test ! -e /run/corosync.pid
 	systemctl start corosync; kill -KILL $(cat /run/corosync.pid)'
