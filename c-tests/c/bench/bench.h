@@ -6,7 +6,7 @@
  *   -t SECONDS       per write size, fractions allowed
  *   -s SIZE[,SIZE]   write sizes in bytes
  *   -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
- *                    thousands (1000 to 50000), evs (1, 1001, ... 199001)
+ *                    thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
  *   -j               one JSON line per size instead of the classic line
  *   -J               one after it
  * An error is one line on stderr and exit status 1; wrong usage is status 2.
@@ -217,6 +217,9 @@ static inline int bench_add_series(struct bench_options *options, const char *na
 	} else if (strcmp(name, "evs") == 0) {
 		for (size = 1; size <= 199001; size += 1000)
 			bench_add_size(options, size);
+	} else if (strcmp(name, "openais") == 0) {
+		for (size = 1; size <= 49001; size += 1000)
+			bench_add_size(options, size);
 	} else {
 		return 0;
 	}
@@ -283,7 +286,7 @@ static inline void bench_options(struct bench_options *options, int argc, char *
 			options->classic = option == 'J';
 		} else if (option == '?' || own == NULL || !own(options, option, optarg)) {
 			fprintf(stderr,
-				"usage: %s [-t SECONDS] [-s SIZE[,SIZE]...] [-S classic|x5|thousands|evs] [-j|-J]%s%s\n",
+				"usage: %s [-t SECONDS] [-s SIZE[,SIZE]...] [-S classic|x5|thousands|evs|openais] [-j|-J]%s%s\n",
 				options->program, *more ? "  further options: " : "", more);
 			exit(2);
 		}

@@ -2,6 +2,7 @@
  * cpgbenchzc [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - as cpgbench, with a zero-copy
  * buffer (cpg_zcb_alloc, cpg_zcb_mcast_joined) and one thread that sends and dispatches in turn.
  *
+ * -m copy runs the same loop with private memory and cpg_mcast_joined; -m zcb is the default.
  * Without options: 1000 to 50000 bytes in steps of 1000, ten seconds each.
  */
 #include "bench.h"
@@ -10,7 +11,7 @@
 
 static uint32_t own_node, own_pid;
 static uint64_t delivered;
-static int joined;
+static int joined, zero_copy = 1;
 
 static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
 		    size_t len)
@@ -45,6 +46,7 @@ static void wait_and_dispatch(const struct bench_options *options, cpg_handle_t 
 static void run(const struct bench_options *options, cpg_handle_t handle, size_t size, void *data,
 		struct bench_result *result)
 {
+	struct iovec iov = {data, size};
 	cpg_flow_control_state_t held;
 	cs_error_t code;
 	double start;
@@ -57,18 +59,25 @@ static void run(const struct bench_options *options, cpg_handle_t handle, size_t
 	do {
 		bench_check(options, "cpg_flow_control_state_get", cpg_flow_control_state_get(handle, &held));
 		if (held == CPG_FLOW_CONTROL_DISABLED) {
-			code = cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, data, size);
+			code = zero_copy ? cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, data, size)
+					 : cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1);
 			if (code == CS_ERR_TRY_AGAIN)
 				result->refused++;
 			else if (code == CS_OK)
 				result->writes++;
 			else
-				bench_check(options, "cpg_zcb_mcast_joined", code);
+				bench_check(options, zero_copy ? "cpg_zcb_mcast_joined" : "cpg_mcast_joined", code);
 		}
 		/* when told to try again as well: room may need this program to read */
 		bench_check(options, "cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ALL));
 	} while (!bench_time_over);
 	bench_drain(options, result, start, &delivered, wait_and_dispatch, handle);
+}
+
+static int own_option(const struct bench_options *options, int option, const char *value)
+{
+	(void)options;
+	return option == 'm' && ((zero_copy = strcmp(value, "zcb") == 0) || strcmp(value, "copy") == 0);
 }
 
 int main(int argc, char **argv)
@@ -83,12 +92,17 @@ int main(int argc, char **argv)
 	void *data;
 	int i;
 
-	bench_options(&options, argc, argv, "thousands", "", NULL);
+	bench_options(&options, argc, argv, "thousands", "m:", own_option);
 	bench_check(&options, "cpg_initialize", cpg_initialize(&handle, &callbacks));
 	bench_check(&options, "cpg_local_get", cpg_local_get(handle, &node));
 	own_node = node;
 	own_pid = (uint32_t)getpid();
-	bench_check(&options, "cpg_zcb_alloc", cpg_zcb_alloc(handle, bench_largest(&options), &data));
+	if (zero_copy)
+		bench_check(&options, "cpg_zcb_alloc", cpg_zcb_alloc(handle, bench_largest(&options), &data));
+	else if ((data = malloc(bench_largest(&options))) == NULL)
+		bench_fail(&options, "no memory");
+	/* untouched private pages would all be the zero page, which is always in the cache */
+	memset(data, 1, bench_largest(&options));
 	bench_check(&options, "cpg_join", cpg_join(handle, &group));
 	for (deadline = bench_now() + BENCH_DRAIN_SECONDS; !joined;) {
 		wait_and_dispatch(&options, handle);
@@ -100,7 +114,8 @@ int main(int argc, char **argv)
 		bench_check_lost(&options, &result);
 		bench_print(&options, &result, "messages received", result.in_time);
 	}
-	bench_check(&options, "cpg_zcb_free", cpg_zcb_free(handle, data));
+	if (zero_copy)
+		bench_check(&options, "cpg_zcb_free", cpg_zcb_free(handle, data));
 	bench_check(&options, "cpg_finalize", cpg_finalize(handle));
 	return 0;
 }

@@ -1,14 +1,15 @@
 /*
- * evsbench [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - writes a second of one evs member in
+ * evsbench [-w WINDOW] [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - writes a second of one evs member in
  * three groups that sends to all of them and dispatches after each write.
  *
  * It begins with what the classic program says of its start and of the first configuration. The
- * classic line counts writes. A second one says how many came back: a message goes to three groups
+ * classic line counts writes. A message goes to three groups
  * but is delivered once, and each accepted one must be delivered before the next size. Without
  * options: 1, 1001, 2001, ... bytes, ten seconds each.
  *
  * GENERATION chooses the interface: 2005 (openais, nodes are addresses), 80 (openais 0.80) or, if it
- * is not set, corosync 1.
+ * is not set, corosync 1. The programs of openais keep at most 10 messages outstanding, spin on
+ * evs_dispatch meanwhile, and stop at 49001 bytes. -w sets that window; 0, as in corosync 1, is none.
  */
 #include "bench.h"
 #include <arpa/inet.h>
@@ -30,6 +31,9 @@ typedef const unsigned int node_t;
 typedef size_t count_t;
 #endif
 
+#define TEXT_MAX 32
+
+static uint64_t window = GENERATION == 140 ? 0 : 10;
 static uint64_t delivered;
 /* no head beside JSON lines */
 static int silent;
@@ -120,16 +124,28 @@ static void run(const struct bench_options *options, evs_handle_t handle, size_t
 	bench_start_alarm(options->seconds);
 	begun = bench_now();
 	do {
-		code = (cs_error_t)evs_mcast_joined(handle, EVS_TYPE_AGREED, &iov, 1);
-		if (code == CS_OK)
-			result->writes++;
-		else if (code == CS_ERR_TRY_AGAIN)
-			result->refused++;
-		else
-			bench_check(options, "evs_mcast_joined", code);
+		/* part of the classic loop's cost, which shows on one node */
+		if (window != 0)
+			snprintf(data, TEXT_MAX, "message number %d\n", (int)result->writes);
+		if (window == 0 || result->writes - delivered < window) {
+			code = (cs_error_t)evs_mcast_joined(handle, EVS_TYPE_AGREED, &iov, 1);
+			if (code == CS_OK)
+				result->writes++;
+			else if (code == CS_ERR_TRY_AGAIN)
+				result->refused++;
+			else
+				bench_check(options, "evs_mcast_joined", code);
+		}
 		bench_check(options, "evs_dispatch", (cs_error_t)evs_dispatch(handle, EVS_DISPATCH_ALL));
 	} while (!bench_time_over);
 	bench_drain(options, result, begun, &delivered, wait_and_dispatch, handle);
+}
+
+static int own_option(const struct bench_options *options, int option, const char *value)
+{
+	if (option == 'w')
+		window = (uint64_t)bench_number(options, option, value, 0, 1e9);
+	return option == 'w';
 }
 
 int main(int argc, char **argv)
@@ -142,8 +158,8 @@ int main(int argc, char **argv)
 	char *data;
 	int i;
 
-	bench_options(&options, argc, argv, "evs", "", NULL);
-	data = calloc(1, bench_largest(&options));
+	bench_options(&options, argc, argv, GENERATION == 140 ? "evs" : "openais", "w:", own_option);
+	data = calloc(1, bench_largest(&options) + TEXT_MAX);
 	if (data == NULL)
 		bench_fail(&options, "no memory");
 	callbacks.evs_deliver_fn = deliver;
@@ -162,9 +178,6 @@ int main(int argc, char **argv)
 		run(&options, handle, options.sizes[i], data, &result);
 		bench_check_lost(&options, &result);
 		bench_print(&options, &result, "Writes", result.writes);
-		if (options.classic)
-			printf("      all delivered, %llu of them within the time: %.3f deliveries a second\n",
-			       (unsigned long long)result.in_time, bench_rate(&result, result.in_time));
 	}
 	bench_check(&options, "evs_finalize", (cs_error_t)evs_finalize(handle));
 	free(data);

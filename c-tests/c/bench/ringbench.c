@@ -3,7 +3,9 @@
  * they can, all of them check every byte of what they get. A message counts when every node has it:
  * the time runs from the word to start until the last node has said how many it got.
  *
- * ringbench -i INDEX [-n NODES] [-k SENDERS] [-g GROUP] [-t SECONDS] [-s SIZE,...] [-j]
+ * ringbench -i INDEX [-n NODES] [-k SENDERS] [-g GROUP] [-t SECONDS] [-s SIZE,...] [-H] [-m copy|zcb] [-j|-J]
+ *
+ * -H, given to all members, checks only the order and length of messages. -m zcb sends from a zero-copy buffer.
  *
  * Index 0 leads, prints the results, and ends the others with it. Runs that follow each other need groups
  * of different names: what is left of one, the next would take for members of its own who go.
@@ -33,6 +35,8 @@ struct head {
 };
 
 static uint32_t own_index, nodes = 3, senders = 1;
+static int headers_only, zero_copy;
+static void *zero_copy_buffer;
 static cpg_handle_t handle;
 static unsigned char pattern[PATTERN];
 static struct cpg_name group = {.length = 9, .value = "ringbench"};
@@ -56,7 +60,9 @@ static int is_sound(const struct head *head, const unsigned char *bytes, size_t 
 {
 	uint64_t stamp;
 
-	for (size_t at = sizeof(*head); at < len; at += BLOCK) {
+	if (len != seen.size)
+		return 0;
+	for (size_t at = sizeof(*head); !headers_only && at < len; at += BLOCK) {
 		size_t end = at + BLOCK < len ? at + BLOCK : len;
 		const unsigned char *expected = pattern + (at - sizeof(*head)) % PATTERN;
 
@@ -75,7 +81,7 @@ static void stamp(unsigned char *bytes, size_t len, uint64_t number)
 	struct head head = {DATA, own_index, number, 0};
 
 	memcpy(bytes, &head, sizeof(head));
-	for (size_t at = sizeof(head); at + sizeof(number) <= len; at += BLOCK) {
+	for (size_t at = sizeof(head); !headers_only && at + sizeof(number) <= len; at += BLOCK) {
 		uint64_t value = (number + at) * GOLDEN + own_index;
 
 		memcpy(bytes + at, &value, sizeof(value));
@@ -188,7 +194,8 @@ static uint64_t put(const struct bench_options *options, void *bytes, size_t len
 	uint64_t refused = 0;
 	cs_error_t code;
 
-	while ((code = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1)) == CS_ERR_TRY_AGAIN) {
+	while ((code = bytes == zero_copy_buffer ? cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, bytes, len)
+						 : cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1)) == CS_ERR_TRY_AGAIN) {
 		refused++;
 		bench_nap(50);
 	}
@@ -224,9 +231,9 @@ static void report(const struct bench_options *options, double seconds)
 		       "\"mb_per_second\": %.3f, \"delivered\": %llu, \"refused\": %llu}\n",
 		       options->program, seen.size, senders, seconds, rate, rate * (double)seen.size / 1e6,
 		       (unsigned long long)seen.sent, (unsigned long long)seen.refused);
-	else
-		printf("%5llu messages on %u nodes %5zu bytes per write %7.3f Seconds runtime %9.3f TP/s %7.3f MB/s.\n",
-		       (unsigned long long)seen.sent, nodes, seen.size, seconds, rate, rate * (double)seen.size / 1e6);
+	if (options->classic)
+		printf("%5llu messages received %5zu bytes per write %7.3f Seconds runtime %9.3f TP/s %7.3f MB/s.\n",
+		       (unsigned long long)seen.sent, seen.size, seconds, rate, rate * (double)seen.size / 1e6);
 	fflush(stdout);
 	if (seen.short_of || seen.wrong)
 		bench_fail(options, "%zu bytes: %llu messages missing, %llu wrong", seen.size,
@@ -237,6 +244,10 @@ static int own_option(const struct bench_options *options, int option, const cha
 {
 	uint32_t number;
 
+	if (option == 'H')
+		return headers_only = 1;
+	if (option == 'm')
+		return (zero_copy = strcmp(value, "zcb") == 0) || strcmp(value, "copy") == 0;
 	if (option == 'g') {
 		group.length = strnlen(value, sizeof(group.value) - 1);
 		memcpy(group.value, value, group.length);
@@ -277,7 +288,7 @@ int main(int argc, char **argv)
 	uint64_t random = GOLDEN;
 	double start = 0;
 
-	bench_options(&options, argc, argv, "x5", "i:n:k:g:", own_option);
+	bench_options(&options, argc, argv, "x5", "i:n:k:g:m:H", own_option);
 	data = malloc(BENCH_SIZE_MAX);
 	if (data == NULL)
 		bench_fail(&options, "no memory");
@@ -288,6 +299,14 @@ int main(int argc, char **argv)
 	for (size_t at = sizeof(struct head); at < bench_largest(&options); at++)
 		data[at] = pattern[(at - sizeof(struct head)) % PATTERN];
 	join(&options);
+	if (zero_copy) {
+		size_t capacity = bench_largest(&options);
+
+		if (own_index != 0 || capacity < sizeof(struct head))
+			bench_fail(&options, "-m zcb needs -i 0 and at least %zu bytes", sizeof(struct head));
+		bench_check(&options, "cpg_zcb_alloc", cpg_zcb_alloc(handle, capacity, &zero_copy_buffer));
+		data = memcpy(zero_copy_buffer, data, capacity);
+	}
 	for (unsigned int round = 1;; round++) {
 		if (own_index == 0) {
 			if ((int)round > options.size_count) {

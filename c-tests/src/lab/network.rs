@@ -188,6 +188,15 @@ impl Lab {
         Link { tc: Program::new("tc").at(&self.wires.place), device: port(number, 0) }
     }
 
+    /// Adds permanent ARP entries on link 0. By default all namespaces share 1024 dynamic ones, too few beyond 32 nodes.
+    pub fn pin_neighbours(&self) {
+        let entry = |peer| format!("neigh replace {} lladdr {} dev eth0\n", config::address(peer), mac(peer, 0));
+        for node in &self.nodes {
+            let text: String = (1..=self.nodes.len()).filter(|peer| *peer != node.number()).map(entry).collect();
+            feed(node.program("ip").args(["-batch", "-"]), &text).unwrap_or_else(|why| panic!("{why}"));
+        }
+    }
+
     /// Each datagram travels alone from now on.
     pub fn single(&self) {
         for node in &self.nodes {

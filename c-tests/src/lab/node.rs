@@ -78,6 +78,8 @@ pub struct Node {
 struct State {
     engine: Option<Engine>,
     running: Option<Running>,
+    /// The client libraries, if they are not the staged ones.
+    libraries: Option<PathBuf>,
     /// The log of the last daemon that is gone.
     past: String,
 }
@@ -128,7 +130,7 @@ impl Node {
     pub fn client(&self, path: impl AsRef<std::ffi::OsStr>) -> Program {
         match self.engine() {
             Some(Engine::Corosync) => self.program(path).env_remove("LD_LIBRARY_PATH"),
-            _ => self.program(path).env("LD_LIBRARY_PATH", stage::lib()),
+            _ => self.program(path).env("LD_LIBRARY_PATH", self.state().libraries.clone().unwrap_or_else(stage::lib)),
         }
     }
 
@@ -177,12 +179,18 @@ impl Node {
         self.launch_program(engine, self.program(executable));
     }
 
+    /// As `launch`, with the evensong below this prefix. Clients get its libraries.
+    pub fn launch_installation(&self, usr: &Path) {
+        self.launch_executable(Engine::Evensong, &usr.join("sbin/evensongd"));
+        self.state().libraries = Some(usr.join("lib"));
+    }
+
     /// As `launch`, with a daemon that the caller has prepared with `program`.
     pub fn launch_program(&self, engine: Engine, program: Program) {
         self.kill();
         let running = program.arg("-f").env_remove("LD_LIBRARY_PATH").timeout(ALWAYS).spawn();
         let mut state = self.state();
-        (state.engine, state.running) = (Some(engine), Some(running));
+        (state.engine, state.running, state.libraries) = (Some(engine), Some(running), None);
     }
 
     /// Waits until clients can connect. Panics, with the log, when the daemon ends instead.

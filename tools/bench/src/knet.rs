@@ -1,15 +1,24 @@
 //! The `knet` section: three nodes with and without encryption, beside corosync with the same file and key.
 
-use c_tests::lab::{Config, Engine};
+use c_tests::lab::{Config, Engine, Lab};
 
 use crate::cluster::{Cluster, Daemon, NODES};
-use crate::plan::{Extent, Goal, Section};
+use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
+use crate::section::{Need, Pace, Spec};
 use crate::session::Session;
 use crate::{ring, table};
 
-/// Estimated seconds to start and drain one run.
-const OVERHEAD: f64 = 0.25;
+pub const SPEC: Spec = Spec {
+    key: "knet",
+    title: "Three nodes over knet, one sender",
+    programs: &["ringbench", "cpglat"],
+    needs: &[Need::Namespaces],
+    paces: [Pace(1, 0.08, 6.0), Pace(3, 0.25, 35.0), Pace(5, 1.5, 210.0)],
+    all_cases_by_default: false,
+    axis: None,
+    measure,
+};
 
 /// A crypto setting and its goals.
 pub struct Suite {
@@ -30,7 +39,8 @@ pub const ENCRYPTED: Suite = Suite {
     data_mtu: 1397,
     rates: [(64, 25.0, 60.0), (1400, 8.0, 14.0), (40_000, 6.0, 11.0)],
 };
-const PLAIN: Suite = Suite {
+/// No encryption and no authentication.
+pub const PLAIN: Suite = Suite {
     name: "plain",
     cipher: "none",
     hash: "none",
@@ -42,19 +52,30 @@ const SUITES: [Suite; 2] = [ENCRYPTED, PLAIN];
 impl Suite {
     /// Forms rings over knet and waits for path MTU discovery, before which packets are a third of the size.
     pub fn form(&self, plans: impl Iterator<Item = (Daemon, Config)>) -> Result<Vec<Cluster>, String> {
-        let over_knet = |base: Config| base.token(3000).knet().crypto(self.cipher, self.hash);
-        let clusters = Cluster::form(plans.map(|(daemon, base)| (daemon, over_knet(base))))?;
-        for Cluster { lab, .. } in &clusters {
-            let mtu = |peer| lab.node(1).stat(&format!("stats.knet.node{peer}.link0.mtu"));
-            lab.wait_until("the path MTU is known", || (2..=NODES).all(|peer| mtu(peer) == self.data_mtu));
-        }
+        let clusters = Cluster::form(plans.map(|(daemon, base)| (daemon, self.config(base))))?;
+        clusters.iter().for_each(|cluster| self.wait_for_mtu(&cluster.lab));
         Ok(clusters)
+    }
+
+    pub fn config(&self, base: Config) -> Config {
+        base.token(3000).knet().crypto(self.cipher, self.hash)
+    }
+
+    /// Whether node 1 has discovered the path MTU to every peer.
+    pub fn knows_mtu(&self, lab: &Lab) -> bool {
+        let stats = lab.node(1).tool("corosync-cmapctl -m stats");
+        (2..=lab.nodes().len())
+            .all(|peer| stats.contains(&format!(".node{peer}.link0.mtu (u32) = {}\n", self.data_mtu)))
+    }
+
+    pub fn wait_for_mtu(&self, lab: &Lab) {
+        lab.wait_until("the path MTU is known", || self.knows_mtu(lab));
     }
 
     /// Its empty rows. RSS must follow the floods, and loss comes last because it disables segmentation offload.
     fn rows(&self, extent: Extent) -> Vec<(Test, Row, Goal)> {
         let row = |test, name: &str, unit, goal| {
-            (test, Row::new(Section::Knet.key(), &format!("{}, {name}", self.name), unit, "corosync"), goal)
+            (test, Row::new(SPEC.key, &format!("{}, {name}", self.name), unit, "corosync"), goal)
         };
         let rate =
             |(size, must, aim)| row(Test::Rate(size), &format!("{size} B"), "msg/s", Goal::RatioAtLeast { must, aim });
@@ -78,14 +99,6 @@ enum Test {
 }
 
 impl Test {
-    fn seconds(self, extent: Extent) -> f64 {
-        match self {
-            Test::PeakRss => 0.0,
-            Test::Rate(_) | Test::RoundTrip => extent.seconds + OVERHEAD,
-            Test::Loss => 2.0 * (extent.seconds + OVERHEAD),
-        }
-    }
-
     fn run(self, cluster: &Cluster, session: &Session, seconds: f64) -> Result<f64, String> {
         let rate = |size| cluster.flood(session, 1, size, seconds).map(|flood| flood.per_second);
         let lab = &cluster.lab;
@@ -106,34 +119,11 @@ impl Test {
     }
 }
 
-/// Runs are half as long as on one node.
-fn shorter(extent: Extent) -> Extent {
-    Extent { seconds: extent.seconds / 2.0, ..extent }
-}
-
-/// Estimated duration of the section.
-pub fn seconds(extent: Extent, sides: usize) -> f64 {
-    let tests = SUITES.iter().flat_map(|suite| suite.rows(extent));
-    tests.map(|(test, ..)| test.seconds(shorter(extent)) * (extent.runs * sides) as f64).sum()
-}
-
-/// Section and name of every row of a complete report.
-pub fn planned(extent: Extent) -> impl Iterator<Item = (&'static str, String)> {
-    SUITES.iter().flat_map(move |suite| suite.rows(extent)).map(|(_, row, _)| (Section::Knet.key(), row.name))
-}
-
 /// Measures both suites and adds their rows. A failed run is a note and a missing sample.
-pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mut Report) -> Result<(), String> {
-    session.screen.line(&format!("\n{}", Section::Knet.title()));
-    let extent = shorter(extent);
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     for suite in SUITES {
-        let clusters = match suite.form(ring::engines(compare).into_iter().map(|daemon| (daemon, Config::default()))) {
-            Ok(clusters) => clusters,
-            Err(why) => {
-                report.notes.push(format!("knet section skipped: {why}"));
-                return Ok(());
-            }
-        };
+        let clusters =
+            suite.form(ring::engines(session.compare).into_iter().map(|daemon| (daemon, Config::default())))?;
         clusters.iter().for_each(|cluster| ring::record_daemon(report, cluster.name, cluster.engine, &cluster.lab));
         for (test, mut row, goal) in suite.rows(extent) {
             for cluster in (0..extent.runs).flat_map(|_| &clusters) {
@@ -144,7 +134,6 @@ pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mu
                     Ok(value) => row.reference.push(value),
                     Err(why) => report.notes.push(format!("knet {} on {}: {why}", row.name, cluster.name)),
                 }
-                session.screen.advance(test.seconds(extent));
             }
             row.judge(goal);
             session.screen.line(&format!("         {}", table::summary(&row)));

@@ -5,44 +5,37 @@ use std::time::Duration;
 use c_tests::lab::{Config, Engine, Lab};
 use serde_json::Value;
 
-use crate::plan::{Extent, Goal, Section};
+use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
+use crate::section::{Need, Pace, Spec};
 use crate::session::Session;
 use crate::{ring, table};
 
+pub const SPEC: Spec = Spec {
+    key: "libqb",
+    title: "cpgbench with corosync's libcpg",
+    programs: &[],
+    needs: &[Need::Namespaces, Need::File(crate::side::ORIGINAL)],
+    paces: [Pace(1, 0.08, 3.0), Pace(3, 0.4, 14.0), Pace(5, 3.0, 130.0)],
+    all_cases_by_default: false,
+    axis: None,
+    measure,
+};
+
 const RINGS: [(usize, &str); 2] = [(1, "one node"), (3, "three nodes")];
 const SIZES: [usize; 2] = [64, 1400];
-/// Estimated seconds to start and drain one run.
-const OVERHEAD: f64 = 0.25;
 
 fn row_name(ring: &str, size: usize) -> String {
     format!("{ring}, {size} B")
 }
 
-/// Section and name of every row of a complete report.
-pub fn planned() -> impl Iterator<Item = (&'static str, String)> {
-    RINGS.into_iter().flat_map(|(_, ring)| SIZES.map(|size| (Section::Libqb.key(), row_name(ring, size))))
-}
-
-/// Estimated duration of the section.
-pub fn seconds(extent: Extent, sides: usize) -> f64 {
-    (planned().count() * extent.runs * sides) as f64 * (extent.seconds + OVERHEAD)
-}
-
 /// Measures and adds the rows. A failed run is a note and a missing sample.
-pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mut Report) -> Result<(), String> {
-    session.screen.line(&format!("\n{}", Section::Libqb.title()));
-    let engines = ring::engines(compare);
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+    let engines = ring::engines(session.compare);
     for (nodes, ring) in RINGS {
-        let labs: Vec<Lab> = match engines.iter().map(|(_, engine)| form(nodes, *engine)).collect() {
-            Ok(labs) => labs,
-            Err(why) => {
-                report.notes.push(format!("libqb section skipped: {why}"));
-                return Ok(());
-            }
-        };
+        let labs: Vec<Lab> = engines.iter().map(|(_, engine)| form(nodes, *engine)).collect::<Result<_, _>>()?;
         for size in SIZES {
-            let mut row = Row::new(Section::Libqb.key(), &row_name(ring, size), "msg/s", "corosync");
+            let mut row = Row::new(SPEC.key, &row_name(ring, size), "msg/s", "corosync");
             for (&(name, engine), lab) in (0..extent.runs).flat_map(|_| engines.iter().zip(&labs)) {
                 session.interrupt.check()?;
                 session.screen.now(&format!("{name} {}", row.name));
@@ -52,7 +45,6 @@ pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mu
                     Ok(rate) => row.reference.push(rate),
                     Err(why) => report.notes.push(format!("libqb {} on {name}: {why}", row.name)),
                 }
-                session.screen.advance(extent.seconds + OVERHEAD);
             }
             row.judge(Goal::RatioAtLeast { must: 1.5, aim: 5.0 });
             session.screen.line(&format!("         {}", table::summary(&row)));
@@ -63,9 +55,6 @@ pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mu
 }
 
 fn form(nodes: usize, engine: Engine) -> Result<Lab, String> {
-    if !Engine::Corosync.is_installed() {
-        return Err("corosync is not installed".to_owned());
-    }
     let lab = Lab::build(nodes, 1500)?;
     lab.configure(Config::default().transport("udpu").realtime());
     lab.form(&vec![engine; nodes]);

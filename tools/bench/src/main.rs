@@ -5,38 +5,48 @@
 //! tool compiles them, starts daemons, calls them in turn on both sides and reports: the classic
 //! lines as they come, then medians and ratios, a JSON file and a plot.
 
+mod chat;
 mod client;
 mod cluster;
 mod compile;
+mod evs;
 mod interrupt;
 mod knet;
 mod latency;
 mod libqb;
 mod network;
 mod others;
+mod output;
 mod plan;
 mod plot;
 mod process;
 mod report;
 mod resources;
 mod ring;
+mod scale;
 mod screen;
+mod section;
 mod session;
+mod setups;
 mod side;
 mod table;
+mod target;
 mod workers;
+mod zc;
 
 use clap::{Parser, ValueEnum};
 use compile::Headers;
 use interrupt::Interrupt;
-use plan::{Extent, Section};
-use report::Report;
+use plan::Extent;
+use report::{Record, Report};
+use section::{Level, Need, Section};
 use session::Session;
 use side::Side;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use target::Build;
 
 /// Where a `--require-vs` run found something missing, the exit code says so.
 const INCOMPLETE: u8 = 3;
@@ -53,17 +63,32 @@ struct Cli {
     /// Run only these sections
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Section>,
-    /// One short run of each test: about two minutes, indicative results (the default)
-    #[arg(long = "quick", overrides_with = "full")]
-    _quick: bool,
-    /// Up to five longer runs of each test, with all write sizes: about 35 minutes
+    /// In setups, evs, zc, chat and scale, run only the cases whose name contains this; can be repeated
+    #[arg(long, value_name = "TEXT", conflicts_with_all = ["publish", "update"])]
+    case: Vec<String>,
+    /// Also measure this build in setups, evs and zc: the target/stage of another checkout
+    #[arg(long, value_name = "DIR")]
+    baseline: Option<PathBuf>,
+    /// A smoke test with few cases and very short runs: about 90 seconds
+    #[arg(long, overrides_with = "full")]
+    quick: bool,
+    /// Up to five long runs of each test, with all cases: about an hour
     #[arg(long)]
     full: bool,
+    /// Measure all cases in about 13 minutes, and update docs/performance and the pages generated from it
+    #[arg(long, conflicts_with_all = ["quick", "output"])]
+    publish: bool,
+    /// Keep the other sections of the report in the output directory
+    #[arg(long)]
+    update: bool,
+    /// Regenerate the documentation from docs/performance/bench.json and exit
+    #[arg(long)]
+    docs: bool,
     /// Alternating runs of each test
     #[arg(long)]
     runs: Option<usize>,
     /// Seconds per write size
-    #[arg(long)]
+    #[arg(long, value_parser = parse_seconds)]
     seconds: Option<f64>,
     /// Before each run, wait up to this long for the host to become idle
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
@@ -110,106 +135,127 @@ fn main() -> ExitCode {
     }
 }
 
+fn parse_seconds(text: &str) -> Result<f64, &'static str> {
+    text.parse().ok().filter(|seconds| (0.001..=86_400.0).contains(seconds)).ok_or("not a number from 0.001 to 86400")
+}
+
 fn run(cli: &Cli) -> Result<ExitCode, String> {
     if let Some(path) = &cli.table {
-        let text = fs::read_to_string(path).map_err(|e| format!("{}: {e}", path.display()))?;
-        let report: Report = serde_json::from_str(&text).map_err(|e| format!("{}: {e}", path.display()))?;
-        print!("{}", table::markdown(&report));
+        print!("{}", table::markdown(&output::load(path)?));
         return Ok(ExitCode::SUCCESS);
+    }
+    let root = cli.root.canonicalize().map_err(|e| format!("{}: {e}", cli.root.display()))?;
+    if cli.docs {
+        return output::update_docs(&root).map(|()| ExitCode::SUCCESS);
     }
     let interrupt = Interrupt::watch().map_err(|e| format!("signals: {e}"))?;
     let work = WorkFolder::new()?;
-    let mut report = new_report(cli);
-    let mut session = prepare(cli, &work.0, interrupt, &mut report)?;
-    let outcome = measure(cli, &mut session, &mut report);
-    drop(session);
-    println!("\n{}", table::markdown(&report));
-    // a broken session does not replace the files of a whole one
-    outcome?;
-    write_report(cli, &report)?;
-    let mut missing = report.missing(&planned(cli));
-    if sections(cli).contains(&Section::Ring) {
-        missing.extend(ring::missing(&report));
+    let directory = root.join(if cli.publish { Path::new(output::PUBLISHED) } else { &cli.output });
+    let mut report = open_report(cli, &directory.join(output::JSON))?;
+    let mut session = prepare(cli, &root, &work.0, interrupt, &mut report)?;
+    let (mut failed, mut missing) = (Vec::new(), Vec::new());
+    for section in sections(cli) {
+        let (record, part) = measure(section, extent(cli, section), &root, &mut session);
+        session.interrupt.check()?;
+        if part.failed {
+            failed.push(format!("{}: {}", section.key(), part.notes.join("; ")));
+        }
+        missing.extend(part.missing().iter().map(|what| format!("[{}] {what}", section.key())));
+        report.merge(section.key(), record, part);
+        if cli.publish {
+            output::publish(&report, &root)?;
+        } else {
+            output::save(&report, &directory)?;
+        }
+    }
+    session.screen.line(&format!(
+        "\n{}\nwrote the report and plots to {}",
+        table::markdown(&report),
+        directory.display()
+    ));
+    if !failed.is_empty() {
+        eprintln!("evensong-bench: failed sections:\n  {}", failed.join("\n  "));
     }
     if cli.require_vs && !missing.is_empty() {
         eprintln!("evensong-bench: absent from the report:\n  {}", missing.join("\n  "));
         return Ok(ExitCode::from(INCOMPLETE));
     }
-    // without a comparison our own figures must still be there
-    let ours = report.rows.iter().all(|row| row.ours.median.is_some());
-    Ok(if ours { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn measure(cli: &Cli, session: &mut Session, report: &mut Report) -> Result<(), String> {
-    let (sections, extent) = (sections(cli), extent(cli));
-    if sections.contains(&Section::Resources) {
-        resources::measure(session, extent, report)?;
+/// Measures one section into a report of its own.
+fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session) -> (Record, Report) {
+    let (spec, start) = (section.spec(), Instant::now());
+    session.screen.begin(spec.title, spec.estimate(extent));
+    let mut part = Report { compared: session.original.is_some(), ..Report::default() };
+    let unmet = spec.needs.iter().find_map(|need| match need {
+        Need::Namespaces => session.namespaces.clone().err(),
+        Need::File(path) => (!Path::new(path).exists()).then(|| format!("{path} is not installed")),
+    });
+    if compile_programs(root, session, Build::Baseline, spec.programs).is_err() {
+        session.screen.line("the programs of this section do not compile against the baseline");
     }
-    session.run(&runnable(&sections, extent), report)?;
-    if sections.contains(&Section::Libqb) {
-        libqb::measure(session, extent, cli.vs != Versus::None, report)?;
+    let outcome = match unmet {
+        Some(why) => {
+            part.skip(&format!("{} section", spec.key), &why);
+            Ok(())
+        }
+        None => compile_programs(root, session, Build::Evensong, spec.programs)
+            .and_then(|()| session::catch_panic(|| (spec.measure)(session, extent, &mut part)).flatten()),
+    };
+    let empty = (part.rows.is_empty() && !part.skipped).then(|| "no case matches --case".to_owned());
+    if let Some(why) = outcome.err().or(empty) {
+        session.screen.line(&why);
+        part.notes.push(why);
+        part.failed = true;
     }
-    if sections.contains(&Section::Ring) {
-        ring::measure(session, extent, cli.vs != Versus::None, report)?;
-    }
-    if sections.contains(&Section::Network) {
-        network::measure(session, extent, cli.vs != Versus::None, report)?;
-    }
-    if sections.contains(&Section::Knet) {
-        knet::measure(session, extent, cli.vs != Versus::None, report)?;
-    }
-    if sections.contains(&Section::Workers) {
-        workers::measure(session, extent, report)?;
-    }
-    Ok(())
+    part.failed |= part.rows.iter().any(|row| row.ours.is_empty());
+    part.daemons.extend(session.daemons.borrow().clone());
+    let record = Record {
+        commit: commit(root),
+        time: unix_time(),
+        runs: extent.runs,
+        seconds_per_size: extent.seconds,
+        method: part.method.take(),
+        seconds: start.elapsed().as_secs_f64(),
+        complete: !part.failed && !part.skipped,
+        notes: part.notes.clone(),
+    };
+    (record, part)
 }
 
-/// Section and name of every row that a complete report has.
-fn planned(cli: &Cli) -> Vec<(&'static str, String)> {
-    let tests = plan::tests(&sections(cli), extent(cli));
-    let rows = tests.iter().flat_map(|test| test.figures.iter().map(|figure| (test.section.key(), figure.row.clone())));
-    let rows = rows.chain(libqb::planned().filter(|_| sections(cli).contains(&Section::Libqb)));
-    let network = sections(cli).contains(&Section::Network).then(|| network::planned(extent(cli)));
-    let knet = sections(cli).contains(&Section::Knet).then(|| knet::planned(extent(cli)));
-    let workers = sections(cli).contains(&Section::Workers).then(|| workers::planned(extent(cli)));
-    rows.chain(network.into_iter().flatten())
-        .chain(knet.into_iter().flatten())
-        .chain(workers.into_iter().flatten())
-        .collect()
-}
-
-/// Tests whose program could be compiled on this machine.
-fn runnable(sections: &[Section], extent: Extent) -> Vec<plan::Test> {
-    let mut tests = plan::tests(sections, extent);
-    tests.retain(|test| test.section != Section::Plain || has_original_headers());
-    tests
-}
-
-fn has_original_headers() -> bool {
-    Path::new("/usr/include/corosync/cpg.h").exists()
+fn level(cli: &Cli) -> Level {
+    match cli {
+        Cli { quick: true, .. } => Level::Quick,
+        Cli { full: true, .. } => Level::Full,
+        Cli { publish: true, .. } => Level::Publish,
+        _ => Level::Default,
+    }
 }
 
 fn sections(cli: &Cli) -> Vec<Section> {
-    if cli.only.is_empty() {
-        return Section::value_variants().to_vec();
-    }
-    let mut sections = cli.only.clone();
-    sections.sort();
-    sections.dedup();
-    sections
+    let selected = |section: &Section| match cli.only.as_slice() {
+        [] => *section != Section::Scale || level(cli) >= Level::Publish,
+        only => only.contains(section),
+    };
+    Section::all().filter(selected).collect()
 }
 
-fn extent(cli: &Cli) -> Extent {
-    let (runs, seconds) = if cli.full { (5, 3.0) } else { (1, 0.5) };
-    Extent { runs: cli.runs.unwrap_or(runs).max(1), seconds: cli.seconds.unwrap_or(seconds), quick: !cli.full }
+fn extent(cli: &Cli, section: Section) -> Extent {
+    let extent = section.spec().extent(level(cli));
+    Extent { runs: cli.runs.unwrap_or(extent.runs).max(1), seconds: cli.seconds.unwrap_or(extent.seconds), ..extent }
 }
 
 /// Sides, programs and the screen.
-fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) -> Result<Session, String> {
-    let root = cli.root.canonicalize().map_err(|e| format!("{}: {e}", cli.root.display()))?;
+fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &mut Report) -> Result<Session, String> {
     let usr = root.join("target/stage/usr");
     let realtime = cli.sched == Class::Rr;
-    let ours = Side::ours(&usr, work, realtime)?;
+    let ours = Side::ours("evensong", &usr, work, realtime)?;
+    let baseline = cli.baseline.as_ref().map(|stage| {
+        let stage = stage.canonicalize().map_err(|e| format!("--baseline {}: {e}", stage.display()))?;
+        Side::ours("baseline", &stage.join("usr"), work, realtime)
+    });
+    let baseline = baseline.transpose()?;
     let original = match cli.vs {
         Versus::None => Err("disabled by --vs none".to_owned()),
         _ => Side::original(work, realtime),
@@ -219,88 +265,70 @@ fn prepare(cli: &Cli, work: &Path, interrupt: Interrupt, report: &mut Report) ->
         Err(error) if cli.vs == Versus::Corosync => return Err(error),
         Err(error) => {
             println!("No comparison with corosync: {error}");
-            report.notes.push(format!("no comparison: {error}"));
+            if report.rows.is_empty() {
+                report.notes.push(format!("no comparison: {error}"));
+            }
             None
         }
     };
-    report.compared = original.is_some();
     let programs = work.join("programs");
-    let tests = runnable(&sections(cli), extent(cli));
-    compile_programs(&root, &usr, &programs, &tests, &sections(cli))?;
-    let sides = if original.is_some() { 2.0 } else { 1.0 };
-    let mut total: f64 = tests
-        .iter()
-        .map(|test| {
-            test.runs as f64
-                * test.seconds
-                * if matches!(test.reference, plan::Reference::Ours(_)) { 2.0 } else { sides }
-        })
-        .sum();
-    if sections(cli).contains(&Section::Resources) {
-        total += resources::seconds(extent(cli), sides as usize);
-    }
-    if sections(cli).contains(&Section::Libqb) {
-        total += libqb::seconds(extent(cli), sides as usize);
-    }
-    if sections(cli).contains(&Section::Network) {
-        total += network::seconds(extent(cli), sides as usize);
-    }
-    if sections(cli).contains(&Section::Ring) {
-        total += ring::seconds(extent(cli));
-    }
-    if sections(cli).contains(&Section::Knet) {
-        total += knet::seconds(extent(cli), sides as usize);
-    }
-    if sections(cli).contains(&Section::Workers) {
-        total += workers::seconds(extent(cli));
-    }
-    let hint = if cli.full { "" } else { ", --full for stable results" };
-    println!("Estimated time: {:.1} minutes. Use --only to select sections{hint}.", total * 1.1 / 60.0);
-    if !has_original_headers() && sections(cli).contains(&Section::Plain) {
-        report.notes.push("plainloop skipped: corosync's headers are not installed".to_owned());
-    }
-    let quiet = Duration::from_secs(cli.wait_quiet);
-    Ok(Session { ours, original, programs, interrupt, quiet, screen: screen::Screen::new(total) })
+    compile::program(&root.join("tools/bench/c"), "cpgidle", &programs, Headers::Staged(&usr))?;
+    let total: f64 = sections(cli).into_iter().map(|section| section.spec().estimate(extent(cli, section))).sum();
+    let hint = if level(cli) >= Level::Publish { "" } else { ", --full for stable results" };
+    println!("Estimated time: {:.1} minutes. Use --only to select sections{hint}.", total / 60.0);
+    Ok(Session {
+        ours,
+        original,
+        baseline,
+        compare: cli.vs != Versus::None,
+        realtime,
+        namespaces: c_tests::lab::Lab::build(1, 1500).map(drop),
+        cases: cli.case.clone(),
+        daemons: Default::default(),
+        groups: Default::default(),
+        programs,
+        interrupt,
+        quiet: Duration::from_secs(cli.wait_quiet),
+        screen: screen::Screen::new(total),
+    })
 }
 
-fn compile_programs(
-    root: &Path,
-    usr: &Path,
-    programs: &Path,
-    tests: &[plan::Test],
-    sections: &[Section],
-) -> Result<(), String> {
-    let mut names = vec!["cpgbench"];
-    if sections.contains(&Section::Network) {
-        names.extend(["cpgflood", "cpglat"]);
-    }
-    if sections.iter().any(|section| matches!(section, Section::Ring | Section::Knet | Section::Workers)) {
-        names.extend(["ringbench", "cpglat"]);
-    }
-    for test in tests {
-        names.push(test.program);
-        if let plan::Reference::Ours(program) = test.reference {
-            names.push(program);
-        }
-    }
-    names.sort_unstable();
-    names.dedup();
-    for name in names {
-        let headers = if name == "plainloop" { Headers::System } else { Headers::Staged(usr) };
+fn compile_programs(root: &Path, session: &Session, build: Build, names: &[&str]) -> Result<(), String> {
+    let Some(usr) = session.side(build).ok().and_then(Side::usr) else { return Ok(()) };
+    let programs = &session.programs_of(build);
+    for name in ["cpgbench"].iter().chain(names).filter(|name| !programs.join(name).exists()) {
+        let headers = if *name == "plainloop" { Headers::System } else { Headers::Staged(usr) };
         compile::program(&root.join("c-tests/c/bench"), name, programs, headers)?;
     }
-    compile::program(&root.join("tools/bench/c"), "cpgidle", programs, Headers::Staged(usr))?;
     Ok(())
 }
 
+/// A new report, or the saved one if this run adds to it.
+fn open_report(cli: &Cli, path: &Path) -> Result<Report, String> {
+    let new = new_report(cli);
+    let adds = cli.update || (cli.publish && !cli.only.is_empty());
+    if !adds || !path.exists() {
+        return Ok(new);
+    }
+    let saved = output::load(path)?;
+    match ["cpu", "processors"].into_iter().find(|key| saved.machine.get(*key) != new.machine.get(*key)) {
+        Some(key) => Err(format!("{} is from another machine (`{key}` differs): measure all sections", path.display())),
+        None => Ok(Report { quick: saved.quick || new.quick, ..saved }),
+    }
+}
+
+fn unix_time() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs())
+}
+
 fn new_report(cli: &Cli) -> Report {
-    let extent = extent(cli);
+    let extent = extent(cli, Section::Cpg);
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
     let cpu = read("/proc/cpuinfo");
     let cpu = cpu.lines().find_map(|line| line.strip_prefix("model name")).unwrap_or("unknown");
     let mut report = Report {
         format: 1,
-        time: SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |t| t.as_secs()),
+        time: unix_time(),
         commit: commit(&cli.root),
         runs: extent.runs,
         seconds_per_size: extent.seconds,
@@ -321,26 +349,9 @@ fn commit(root: &Path) -> String {
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
     };
     let Some(commit) = git(&["rev-parse", "--short=12", "HEAD"]) else { return "unknown".to_owned() };
-    match git(&["status", "--porcelain", "--untracked-files=no"]) {
+    match git(&["status", "--porcelain", "--untracked-files=no", "--", ":!docs", ":!README.md"]) {
         Some(changes) if !changes.is_empty() => format!("{commit} with changes"),
         _ => commit,
-    }
-}
-
-fn write_report(cli: &Cli, report: &Report) -> Result<(), String> {
-    let folder = if cli.output.is_absolute() { cli.output.clone() } else { cli.root.join(&cli.output) };
-    fs::create_dir_all(&folder).map_err(|e| format!("{}: {e}", folder.display()))?;
-    let write = |name: &str, text: &str| {
-        let path = folder.join(name);
-        fs::write(&path, text).map_err(|e| format!("{}: {e}", path.display()))?;
-        println!("wrote {}", path.display());
-        Ok::<(), String>(())
-    };
-    write("bench.json", &serde_json::to_string_pretty(report).map_err(|e| e.to_string())?)?;
-    write("bench.md", &table::markdown(report))?;
-    match plot::svg(report) {
-        Some(svg) => write("bench.svg", &svg),
-        None => Ok(()),
     }
 }
 
@@ -369,10 +380,13 @@ mod tests {
     #[test]
     fn only_full_selects_the_long_run() {
         let parse = |line: &str| {
-            let Extent { runs, seconds, quick } = extent(&Cli::parse_from(line.split(' ')));
+            let cli = Cli::parse_from(line.split(' '));
+            let Extent { runs, seconds, quick, .. } = extent(&cli, Section::Cpg);
+            assert_eq!(sections(&cli).contains(&Section::Scale), !quick);
             (runs, seconds, quick)
         };
-        assert_eq!(["x", "x --quick", "x --full --quick"].map(parse), [(1, 0.5, true); 3]);
+        assert_eq!(["x", "x --publish"].map(parse), [(1, 0.3, true), (3, 0.3, false)]);
+        assert_eq!(["x --quick", "x --full --quick"].map(parse), [(1, 0.05, true); 2]);
         assert_eq!(["x --full", "x --quick --full"].map(parse), [(5, 3.0, false); 2]);
     }
 }

@@ -8,10 +8,22 @@ use c_tests::lab::{Config, Engine, Lab, Link, DEEP_QUEUE, SHALLOW_QUEUE};
 use c_tests::Running;
 use serde_json::Value;
 
-use crate::plan::{Extent, Goal, Section};
+use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
+use crate::section::{Need, Pace, Spec};
 use crate::session::Session;
 use crate::{latency, ring, table};
+
+pub const SPEC: Spec = Spec {
+    key: "network",
+    title: "Three nodes under a flood: shaped links and a light group",
+    programs: &["cpgflood", "cpglat"],
+    needs: &[Need::Namespaces],
+    paces: [Pace(1, 0.3, 7.0), Pace(1, 1.0, 26.0), Pace(3, 3.0, 190.0)],
+    all_cases_by_default: false,
+    axis: None,
+    measure,
+};
 
 const NODES: usize = 3;
 /// The node that floods.
@@ -20,8 +32,6 @@ const SENDER: usize = 1;
 const BULK_SIZE: usize = 20_000;
 /// Message size of the flood beside a light group.
 const FLOOD_SIZE: usize = 1400;
-/// Seconds to form a ring and warm up.
-const SETUP: f64 = 1.0;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where the bottleneck is.
@@ -64,9 +74,7 @@ impl Scenario {
 
     /// Its empty rows, in the order of the results of a run.
     fn rows(self) -> Vec<(Row, Goal)> {
-        let row = |name, unit, goal| {
-            (Row::new(Section::Network.key(), &format!("{}: {name}", self.name()), unit, "corosync"), goal)
-        };
+        let row = |name, unit, goal| (Row::new(SPEC.key, &format!("{}: {name}", self.name()), unit, "corosync"), goal);
         match self {
             Scenario::Shaped(..) => vec![
                 row("throughput", "Mbit/s", Goal::RatioAtLeast { must: 0.95, aim: 1.0 }),
@@ -81,50 +89,20 @@ impl Scenario {
             ],
         }
     }
-
-    /// Measured seconds of one run. A slow link delivers too few messages for less than a second.
-    fn seconds(self, extent: Extent) -> f64 {
-        match self {
-            Scenario::Shaped(..) => extent.seconds.max(1.0),
-            Scenario::LightGroup => 2.0 * extent.seconds,
-        }
-    }
-}
-
-fn runs(extent: Extent) -> usize {
-    extent.runs.min(3)
-}
-
-/// Estimated duration of the section.
-pub fn seconds(extent: Extent, sides: usize) -> f64 {
-    let once: f64 = Scenario::all(extent).iter().map(|scenario| scenario.seconds(extent) + SETUP).sum();
-    once * (runs(extent) * sides) as f64
-}
-
-/// Section and name of every row of a complete report.
-pub fn planned(extent: Extent) -> impl Iterator<Item = (&'static str, String)> {
-    Scenario::all(extent).into_iter().flat_map(Scenario::rows).map(|(row, _)| (Section::Network.key(), row.name))
 }
 
 /// Measures all scenarios and adds their rows. A failed run is a note and a missing sample.
-pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mut Report) -> Result<(), String> {
-    session.screen.line(&format!("\n{}", Section::Network.title()));
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     for scenario in Scenario::all(extent) {
         let mut rows = scenario.rows();
-        for (name, engine) in ring::engines(compare).repeat(runs(extent)) {
+        for (name, engine) in ring::engines(session.compare).repeat(extent.runs) {
             session.interrupt.check()?;
             session.screen.now(&format!("{name} {}", scenario.name()));
-            let lab = match Lab::build(NODES, 1500) {
-                Ok(lab) => lab,
-                Err(why) => {
-                    report.notes.push(format!("network section skipped: {why}"));
-                    return Ok(());
-                }
-            };
+            let lab = Lab::build(NODES, 1500)?;
             lab.configure(Config::default().realtime());
             lab.form(&[engine; NODES]);
             ring::record_daemon(report, name, engine, &lab);
-            let run = Run { session, lab, seconds: scenario.seconds(extent) };
+            let run = Run { session, lab, seconds: extent.seconds };
             let results = match scenario {
                 Scenario::Shaped(mbit, queue) => run.shaped(mbit, queue),
                 Scenario::LightGroup => run.light_group(),
@@ -136,7 +114,6 @@ pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mu
             for ((row, _), value) in rows.iter_mut().zip(results) {
                 if engine == Engine::Evensong { &mut row.ours } else { &mut row.reference }.push(value);
             }
-            session.screen.advance(scenario.seconds(extent) + SETUP);
         }
         for (mut row, goal) in rows {
             row.judge(goal);
@@ -180,7 +157,7 @@ impl Run<'_> {
         let mut members = self.flood(FLOOD_SIZE)?;
         let p50 = |node: usize| {
             let program = self.lab.node(node).client(self.session.program("cpglat"));
-            let mut light = program.args(["-p", "4000", "-j", "-t", &(self.seconds / 2.0).to_string()]).spawn();
+            let mut light = program.args(["-p", "4000", "-j", "-t", &self.seconds.to_string()]).spawn();
             field(&self.line(&mut light)?, "p50_us")
         };
         let (other, own) = (p50(NODES)?, p50(SENDER)?);
@@ -215,7 +192,7 @@ impl Run<'_> {
 }
 
 /// A number from a program's JSON line.
-fn field(line: &str, name: &str) -> Result<f64, String> {
+pub fn field(line: &str, name: &str) -> Result<f64, String> {
     let mut value: Value = serde_json::from_str(line).map_err(|e| format!("{e}: {line}"))?;
     latency::summarize(&mut value)?;
     value[name].as_f64().ok_or_else(|| format!("no {name} in {line}"))

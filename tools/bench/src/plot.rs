@@ -1,185 +1,191 @@
-//! The throughput plot: messages a second over write size, both axes logarithmic, as one SVG file.
+//! The plot of a section as SVG: a grid of panels, drawn from the rows that have a position.
 
-use crate::plan::Section;
-use crate::report::{Report, Row, Samples};
-use std::fmt::Write;
+use crate::report::Report;
+use crate::section::Section;
 
-const WIDTH: f64 = 820.0;
-const HEIGHT: f64 = 520.0;
-const LEFT: f64 = 80.0;
-const RIGHT: f64 = 30.0;
-const TOP: f64 = 50.0;
-const BOTTOM: f64 = 60.0;
+const WIDTH: f64 = 460.0;
+const HEIGHT: f64 = 300.0;
+/// The frame within a panel.
+const LEFT: f64 = 66.0;
+const RIGHT: f64 = WIDTH - 24.0;
+const TOP: f64 = 30.0;
+const BOTTOM: f64 = HEIGHT - 50.0;
+const TITLE_HEIGHT: f64 = 36.0;
+const LEGEND_WIDTH: f64 = 200.0;
+const LEGEND_HEIGHT: f64 = 18.0;
+/// The Okabe-Ito palette, which colour-blind readers can tell apart.
+const COLOURS: [&str; 7] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000"];
 
-/// A line of the plot: name, colour, points of write size and messages a second.
-struct Line {
-    name: &'static str,
-    colour: &'static str,
-    points: Vec<(f64, f64)>,
+/// An x axis. The y axis is logarithmic where the values span more than a decade, and otherwise starts at zero.
+#[derive(Clone, Copy)]
+pub struct Axis {
+    pub label: &'static str,
+    pub logarithmic: bool,
 }
 
-/// Logarithmic axes over whole decades.
-struct Axes {
-    x: (i32, i32),
-    y: (i32, i32),
+impl Axis {
+    pub const BYTES: Axis = Axis { label: "bytes per write", logarithmic: true };
 }
 
-/// The plot; none when there is nothing to draw.
-pub fn svg(report: &Report) -> Option<String> {
-    let lines = [
-        Line { name: "evensong", colour: "#0b6e4f", points: points(report, |row| &row.ours) },
-        Line { name: "corosync", colour: "#b5462f", points: points(report, |row| &row.reference) },
-    ];
-    let axes = Axes {
-        x: decades(lines.iter().flat_map(|line| &line.points).map(|point| point.0))?,
-        y: decades(lines.iter().flat_map(|line| &line.points).map(|point| point.1))?,
-    };
-    let mut svg = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{HEIGHT}\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" \
-         font-family=\"sans-serif\" font-size=\"13\">\n<rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n\
-         <text x=\"{LEFT}\" y=\"28\" font-size=\"17\">cpgbench, one node: messages per second by write size</text>\n"
-    );
-    draw_axes(&mut svg, &axes);
-    for (number, line) in lines.iter().filter(|line| !line.points.is_empty()).enumerate() {
-        draw_line(&mut svg, &axes, line, number);
+struct Point<'a> {
+    panel: &'a str,
+    line: &'a str,
+    unit: &'a str,
+    x: f64,
+    y: f64,
+}
+
+/// The plot, or none if there is nothing to draw.
+pub fn svg(report: &Report, section: Section) -> Option<String> {
+    let axis = section.spec().axis?;
+    let mut points = Vec::new();
+    for row in report.rows_of(section.key()) {
+        let Some(at) = &row.plot else { continue };
+        for (line, samples) in
+            [(&*at.line, &row.ours), (&*row.reference_name, &row.reference), ("baseline", &row.baseline)]
+        {
+            let y = samples.value().filter(|y| *y > 0.0);
+            points.extend(y.map(|y| Point { panel: &at.panel, line, unit: &row.unit, x: at.x.max(1) as f64, y }));
+        }
     }
-    svg += "</svg>\n";
-    Some(svg)
-}
-
-fn points(report: &Report, side: fn(&Row) -> &Samples) -> Vec<(f64, f64)> {
-    let wanted = [Section::Cpg.key(), Section::Series.key()];
-    let rows = report.rows.iter().filter(|row| wanted.contains(&row.section.as_str()));
-    let mut points: Vec<(f64, f64)> = rows
-        .filter_map(|row| {
-            let size = row.name.strip_suffix(" B")?.parse().ok()?;
-            Some((size, side(row).median.filter(|rate| *rate > 0.0)?))
-        })
-        .collect();
-    points.sort_by(|a, b| a.0.total_cmp(&b.0));
-    // a size in both sections is drawn once
-    points.dedup_by_key(|point| point.0);
-    points
-}
-
-/// The whole decades around all values.
-fn decades(values: impl Iterator<Item = f64>) -> Option<(i32, i32)> {
-    let (mut low, mut high) = (f64::INFINITY, 0.0_f64);
-    for value in values {
-        low = low.min(value);
-        high = high.max(value);
-    }
-    if high == 0.0 {
+    if points.is_empty() {
         return None;
     }
-    let (low, high) = (low.log10().floor() as i32, high.log10().ceil() as i32);
-    Some((low, high.max(low + 1)))
-}
-
-impl Axes {
-    fn x(&self, value: f64) -> f64 {
-        let share = (value.log10() - f64::from(self.x.0)) / f64::from(self.x.1 - self.x.0);
-        LEFT + share * (WIDTH - LEFT - RIGHT)
-    }
-
-    fn y(&self, value: f64) -> f64 {
-        let share = (value.log10() - f64::from(self.y.0)) / f64::from(self.y.1 - self.y.0);
-        HEIGHT - BOTTOM - share * (HEIGHT - TOP - BOTTOM)
-    }
-}
-
-fn draw_axes(svg: &mut String, axes: &Axes) {
-    let (bottom, right) = (HEIGHT - BOTTOM, WIDTH - RIGHT);
-    for decade in axes.x.0..=axes.x.1 {
-        let x = axes.x(10_f64.powi(decade));
-        push(svg, format_args!("<path d=\"M{x:.1} {TOP}V{bottom}\" stroke=\"#ddd\"/>"));
-        push(
-            svg,
-            format_args!("<text x=\"{x:.1}\" y=\"{}\" text-anchor=\"middle\">{}</text>", bottom + 20.0, power(decade)),
-        );
-    }
-    for decade in axes.y.0..=axes.y.1 {
-        let y = axes.y(10_f64.powi(decade));
-        push(svg, format_args!("<path d=\"M{LEFT} {y:.1}H{right}\" stroke=\"#ddd\"/>"));
-        push(
-            svg,
-            format_args!(
-                "<text x=\"{}\" y=\"{:.1}\" text-anchor=\"end\">{}</text>",
-                LEFT - 8.0,
-                y + 4.0,
-                power(decade)
-            ),
-        );
-    }
-    push(svg, format_args!("<path d=\"M{LEFT} {TOP}V{bottom}H{right}\" fill=\"none\" stroke=\"#333\"/>"));
-    let middle = (LEFT + right) / 2.0;
-    push(
-        svg,
-        format_args!("<text x=\"{middle}\" y=\"{}\" text-anchor=\"middle\">bytes per write</text>", HEIGHT - 16.0),
+    let (panels, lines) = (distinct(points.iter().map(|p| p.panel)), distinct(points.iter().map(|p| p.line)));
+    points.sort_by(|a, b| a.x.total_cmp(&b.x));
+    let columns = panels.len().min(2);
+    let top = TITLE_HEIGHT + LEGEND_HEIGHT * lines.len().div_ceil(2 * columns) as f64;
+    let (width, height) = (WIDTH * columns as f64, top + HEIGHT * panels.len().div_ceil(columns) as f64);
+    let mut svg = format!(
+        "<svg xmlns='http://www.w3.org/2000/svg' width='{width}' height='{height}' viewBox='0 0 {width} {height}' \
+         font-family='sans-serif' font-size='12'>\n<rect width='100%' height='100%' fill='white'/>\n"
     );
-    let middle = (TOP + bottom) / 2.0;
-    push(
-        svg,
-        format_args!("<text transform=\"translate(20 {middle}) rotate(-90)\" text-anchor=\"middle\">messages/s</text>"),
-    );
-}
-
-fn draw_line(svg: &mut String, axes: &Axes, line: &Line, number: usize) {
-    let colour = line.colour;
-    let path: Vec<String> = line.points.iter().map(|(x, y)| format!("{:.1},{:.1}", axes.x(*x), axes.y(*y))).collect();
-    push(
-        svg,
-        format_args!("<polyline points=\"{}\" fill=\"none\" stroke=\"{colour}\" stroke-width=\"2\"/>", path.join(" ")),
-    );
-    for (size, rate) in &line.points {
-        let (x, y) = (axes.x(*size), axes.y(*rate));
-        push(
-            svg,
-            format_args!(
-                "<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3\" fill=\"{colour}\"><title>{}: {size} B, {rate:.0} msg/s</title></circle>",
-                line.name
-            ),
-        );
+    svg += &text(12.0, 22.0, "font-size='15'", section.spec().title);
+    for (index, (line, colour)) in lines.iter().zip(COLOURS.iter().cycle()).enumerate() {
+        let x = LEFT + LEGEND_WIDTH * (index % (2 * columns)) as f64;
+        let y = TITLE_HEIGHT + 8.0 + LEGEND_HEIGHT * (index / (2 * columns)) as f64;
+        svg += &format!("<path d='M{x} {y}h20' stroke='{colour}' stroke-width='3'/>\n");
+        svg += &text(x + 26.0, y + 4.0, "", line);
     }
-    let y = TOP + 18.0 + 20.0 * number as f64;
-    let x = WIDTH - RIGHT - 120.0;
-    push(svg, format_args!("<path d=\"M{x} {}h24\" stroke=\"{colour}\" stroke-width=\"3\"/>", y - 4.0));
-    push(svg, format_args!("<text x=\"{}\" y=\"{y}\">{}</text>", x + 32.0, line.name));
+    for (index, title) in panels.iter().enumerate() {
+        let (x, y) = (WIDTH * (index % columns) as f64, top + HEIGHT * (index / columns) as f64);
+        let own: Vec<&Point> = points.iter().filter(|point| point.panel == *title).collect();
+        svg += &format!("<g transform='translate({x} {y})'>\n{}</g>\n", panel(&own, &lines, axis));
+    }
+    Some(svg + "</svg>\n")
 }
 
-/// 10^3 as people write it.
-fn power(decade: i32) -> String {
-    match decade {
-        0..=2 => format!("{}", 10_i32.pow(decade as u32)),
-        3..=5 => format!("{} k", 10_i32.pow(decade as u32 - 3)),
-        6..=8 => format!("{} M", 10_i32.pow(decade as u32 - 6)),
-        other => format!("1e{other}"),
+/// The different items, in the order of their first appearance.
+pub fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut seen = Vec::new();
+    for item in items {
+        if !seen.contains(&item) {
+            seen.push(item);
+        }
+    }
+    seen
+}
+
+/// Draws at least one point, sorted by x.
+fn panel(points: &[&Point], lines: &[&str], axis: Axis) -> String {
+    let xs = distinct(points.iter().map(|point| point.x));
+    let x_scale = match xs.len() {
+        2..=5 => Scale { ticks: xs, logarithmic: axis.logarithmic },
+        count => Scale::around(xs[0], xs[count - 1], axis.logarithmic),
+    };
+    let (low, high) = points.iter().fold((f64::MAX, 0.0), |(low, high), p| (p.y.min(low), p.y.max(high)));
+    let y_scale = Scale::around(low, high, high > 10.0 * low);
+    let x = |value| LEFT + x_scale.fraction(value) * (RIGHT - LEFT);
+    let y = |value| BOTTOM - y_scale.fraction(value) * (BOTTOM - TOP);
+
+    let mut svg = text(LEFT, TOP - 10.0, "font-weight='bold'", points[0].panel);
+    for &tick in &x_scale.ticks {
+        svg += &format!("<path d='M{:.1} {TOP}V{BOTTOM}' stroke='#ddd'/>\n", x(tick));
+        svg += &text(x(tick), BOTTOM + 17.0, "text-anchor='middle'", &tick_label(tick));
+    }
+    for &tick in &y_scale.ticks {
+        svg += &format!("<path d='M{LEFT} {:.1}H{RIGHT}' stroke='#ddd'/>\n", y(tick));
+        svg += &text(LEFT - 7.0, y(tick) + 4.0, "text-anchor='end'", &tick_label(tick));
+    }
+    svg += &format!("<path d='M{LEFT} {TOP}V{BOTTOM}H{RIGHT}' fill='none' stroke='#333'/>\n");
+    svg += &text((LEFT + RIGHT) / 2.0, BOTTOM + 35.0, "text-anchor='middle'", axis.label);
+    svg += &text(-(TOP + BOTTOM) / 2.0, 15.0, "text-anchor='middle' transform='rotate(-90)'", points[0].unit);
+    for (line, colour) in lines.iter().zip(COLOURS.iter().cycle()) {
+        let path = distinct(points.iter().filter(|point| point.line == *line).map(|point| (x(point.x), y(point.y))));
+        if !path.is_empty() {
+            let list = Vec::from_iter(path.iter().map(|(x, y)| format!("{x:.1},{y:.1}"))).join(" ");
+            svg += &format!("<polyline points='{list}' fill='none' stroke='{colour}' stroke-width='2'/>\n");
+        }
+        for (x, y) in path.iter().filter(|_| path.len() < 20) {
+            svg += &format!("<circle cx='{x:.1}' cy='{y:.1}' r='3' fill='{colour}'/>\n");
+        }
+    }
+    svg
+}
+
+/// An axis that runs from its first tick to its last.
+struct Scale {
+    ticks: Vec<f64>,
+    logarithmic: bool,
+}
+
+impl Scale {
+    /// Round ticks that enclose a positive range.
+    fn around(low: f64, high: f64, logarithmic: bool) -> Scale {
+        let ticks = if logarithmic {
+            let first = low.log10().floor() as i32;
+            (first..=(high.log10().ceil() as i32).max(first + 1)).map(|decade| 10_f64.powi(decade)).collect()
+        } else {
+            let decade = 10_f64.powf(high.log10().floor());
+            let step = decade * [0.2, 0.5, 1.0].into_iter().find(|step| high <= 7.0 * step * decade).unwrap_or(2.0);
+            (0..=(high / step).ceil() as u32).map(|index| f64::from(index) * step).collect()
+        };
+        Scale { ticks, logarithmic }
+    }
+
+    fn fraction(&self, value: f64) -> f64 {
+        let [first, last, value] =
+            [self.ticks[0], self.ticks[self.ticks.len() - 1], value].map(|v| if self.logarithmic { v.ln() } else { v });
+        (value - first) / (last - first)
     }
 }
 
-fn push(svg: &mut String, line: std::fmt::Arguments) {
-    // writing to a String cannot fail
-    writeln!(svg, "{line}").ok();
+fn tick_label(value: f64) -> String {
+    let (unit, suffix) =
+        [(1e9, " G"), (1e6, " M"), (1e3, " k")].into_iter().find(|(unit, _)| value >= *unit).unwrap_or((1.0, ""));
+    let precision = if value < 1.0 { 1e6 } else { 10.0 };
+    format!("{}{suffix}", (value / unit * precision).round() / precision)
+}
+
+fn text(x: f64, y: f64, attributes: &str, content: &str) -> String {
+    format!("<text x='{x:.1}' y='{y:.1}' {attributes}>{}</text>\n", content.replace('&', "&amp;").replace('<', "&lt;"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::Row;
 
     #[test]
-    fn both_lines_are_drawn_within_the_frame() {
+    fn both_lines_are_drawn_and_labels_are_escaped() {
         let mut report = Report::default();
-        assert!(svg(&report).is_none());
+        assert!(svg(&report, Section::Cpg).is_none());
         for (size, ours, theirs) in [(64, 8e6, 3e5), (1_000_000, 1.6e4, 230.0)] {
-            let mut row = Row::new("cpg", &format!("{size} B"), "msg/s", "corosync");
+            let mut row = Row::new("cpg", "", "msg/s", "corosync").plotted("a<b", "evensong", size);
             row.ours.push(ours);
             row.reference.push(theirs);
             report.rows.push(row);
         }
-        let text = svg(&report).expect("a plot");
-        assert_eq!(text.matches("<polyline").count(), 2);
-        assert_eq!(text.matches("<circle").count(), 4);
-        let axes = Axes { x: (1, 6), y: (2, 7) };
-        assert!(axes.x(1e6) <= WIDTH - RIGHT && axes.y(8e6) >= TOP && axes.y(230.0) <= HEIGHT - BOTTOM);
+        let text = svg(&report, Section::Cpg).expect("a plot");
+        assert_eq!(["<polyline", "<circle", "a&lt;b"].map(|part| text.matches(part).count()), [2, 4, 1]);
+    }
+
+    #[test]
+    fn values_stay_within_the_frame() {
+        for (low, high) in [(230.0, 8e6), (100.0, 100.0), (0.03, 0.9), (1.0, 49_001.0)] {
+            for scale in [false, true].map(|logarithmic| Scale::around(low, high, logarithmic)) {
+                assert!(scale.fraction(low) >= 0.0 && scale.fraction(high) <= 1.0, "{:?}", scale.ticks);
+            }
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! The report: rows of samples, their medians and ratios, what is missing, and its JSON form.
 
 use crate::plan::Goal;
+use crate::target::Build;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -21,7 +22,34 @@ pub struct Report {
     /// why not, or what went wrong
     pub notes: Vec<String>,
     pub daemons: BTreeMap<String, Facts>,
+    /// how each section was measured, by key; `runs` and `seconds_per_size` are those of `cpg`
+    #[serde(default)]
+    pub sections: BTreeMap<String, Record>,
     pub rows: Vec<Row>,
+    /// while one section is measured: a run on evensong failed
+    #[serde(skip)]
+    pub failed: bool,
+    /// while one section is measured: this host could not run all of it
+    #[serde(skip)]
+    pub skipped: bool,
+    /// while one section is measured: its method, unless that is the median of equal runs
+    #[serde(skip)]
+    pub method: Option<String>,
+}
+
+/// When and how one section was measured.
+#[derive(Serialize, Deserialize, Default)]
+pub struct Record {
+    pub commit: String,
+    /// seconds since 1970
+    pub time: u64,
+    pub runs: usize,
+    pub seconds_per_size: f64,
+    pub method: Option<String>,
+    /// the duration of the whole section
+    pub seconds: f64,
+    pub complete: bool,
+    pub notes: Vec<String>,
 }
 
 /// What is known about a daemon.
@@ -40,7 +68,7 @@ pub struct Row {
     pub unit: String,
     pub ours: Samples,
     pub reference: Samples,
-    /// what the reference is: `corosync`, or another program on our side
+    /// what the reference is: `corosync`, or another program on our side; empty if there is none
     pub reference_name: String,
     /// ours divided by the reference, medians
     pub ratio: Option<f64>,
@@ -50,6 +78,44 @@ pub struct Row {
     /// runs in which other programs used much of the machine
     #[serde(default)]
     pub disturbed: usize,
+    /// the build of `--baseline`
+    #[serde(default, skip_serializing_if = "Samples::is_empty")]
+    pub baseline: Samples,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plot: Option<Position>,
+    /// left out of tables
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plot_only: bool,
+    /// the reference may fail at this test
+    #[serde(skip)]
+    pub reference_optional: bool,
+}
+
+/// Where a row appears in its section's plot.
+#[derive(Serialize, Deserialize, Clone)]
+pub struct Position {
+    pub panel: String,
+    /// the legend of `ours`
+    pub line: String,
+    pub x: usize,
+}
+
+/// One of a row's sets of samples.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Column {
+    Ours,
+    Reference,
+    Baseline,
+}
+
+impl From<Build> for Column {
+    fn from(build: Build) -> Column {
+        match build {
+            Build::Evensong => Column::Ours,
+            Build::Corosync => Column::Reference,
+            Build::Baseline => Column::Baseline,
+        }
+    }
 }
 
 /// Results of the alternating runs, in their order.
@@ -57,9 +123,30 @@ pub struct Row {
 pub struct Samples {
     pub values: Vec<f64>,
     pub median: Option<f64>,
+    /// present where the experiment reports the mean, which then replaces the median in ratios
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mean: Option<f64>,
 }
 
 impl Samples {
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// The reported result.
+    pub fn value(&self) -> Option<f64> {
+        self.mean.or(self.median)
+    }
+
+    /// Reports the mean of the values so far.
+    pub fn use_mean(&mut self) {
+        self.mean = self.median.map(|_| self.values.iter().sum::<f64>() / self.values.len() as f64);
+    }
+
+    pub fn ratio_to(&self, other: &Samples) -> Option<f64> {
+        Some(self.value()? / other.value().filter(|value| *value > 0.0)?)
+    }
+
     /// Adds one result.
     pub fn push(&mut self, value: f64) {
         self.values.push(value);
@@ -85,19 +172,44 @@ impl Row {
             goal: String::new(),
             met: None,
             disturbed: 0,
+            baseline: Samples::default(),
+            plot: None,
+            plot_only: false,
+            reference_optional: false,
+        }
+    }
+
+    /// Puts the row into the plot.
+    pub fn plotted(self, panel: &str, line: &str, x: usize) -> Row {
+        Row { plot: Some(Position { panel: panel.to_owned(), line: line.to_owned(), x }), ..self }
+    }
+
+    pub fn column(&mut self, column: Column) -> &mut Samples {
+        match column {
+            Column::Ours => &mut self.ours,
+            Column::Reference => &mut self.reference,
+            Column::Baseline => &mut self.baseline,
+        }
+    }
+
+    pub fn column_name(&self, column: Column) -> &str {
+        match column {
+            Column::Ours => Build::Evensong.name(),
+            Column::Reference => &self.reference_name,
+            Column::Baseline => Build::Baseline.name(),
         }
     }
 
     /// Works out ratio and verdict once all samples are in.
     pub fn judge(&mut self, goal: Goal) {
-        self.ratio = match (self.ours.median, self.reference.median) {
-            (Some(ours), Some(reference)) if reference > 0.0 => Some(ours / reference),
-            _ => None,
-        };
+        self.ratio = self.ours.ratio_to(&self.reference);
         (self.goal, self.met) = match goal {
             Goal::None => (String::new(), None),
             Goal::RatioAtLeast { must, aim } => (format!("ratio >= {must} (aim {aim})"), self.ratio.map(|r| r >= must)),
             Goal::RatioAtMost { must, aim } => (format!("ratio <= {must} (aim {aim})"), self.ratio.map(|r| r <= must)),
+            Goal::OverBaseline { must, aim } => {
+                (format!("over baseline >= {must} (aim {aim})"), self.ours.ratio_to(&self.baseline).map(|r| r >= must))
+            }
             Goal::ValueAtLeast(must) => (format!(">= {must}"), self.ours.median.map(|v| v >= must)),
             Goal::ValueAtMost(must) => (format!("<= {must}"), self.ours.median.map(|v| v <= must)),
             Goal::Never => {
@@ -118,14 +230,39 @@ impl Report {
         known.judge(goal);
     }
 
-    /// What a complete comparison would have and this report lacks. `planned`: section and name
-    /// of each row that was asked for.
-    pub fn missing(&self, planned: &[(&str, String)]) -> Vec<String> {
-        let mut missing = Vec::new();
-        for (section, name) in planned {
-            if !self.rows.iter().any(|row| row.section == *section && row.name == *name) {
-                missing.push(format!("{section} {name}: the row"));
+    pub fn rows_of<'a>(&'a self, section: &'a str) -> impl Iterator<Item = &'a Row> {
+        self.rows.iter().filter(move |row| row.section == section)
+    }
+
+    /// Records that this host cannot run something.
+    pub fn skip(&mut self, what: &str, why: &str) {
+        self.notes.push(format!("{what} skipped: {why}"));
+        self.skipped = true;
+    }
+
+    /// Adds or replaces one section. An incomplete measurement never replaces a complete one.
+    pub fn merge(&mut self, key: &str, record: Record, part: Report) {
+        if let Some(old) = self.sections.get(key) {
+            if old.complete && !record.complete {
+                return;
             }
+            self.notes.retain(|note| !old.notes.contains(note));
+        }
+        self.rows.retain(|row| row.section != key);
+        self.rows.extend(part.rows);
+        self.notes.extend(part.notes);
+        self.compared |= part.compared;
+        for (name, facts) in part.daemons {
+            self.daemons.entry(name).or_insert(facts);
+        }
+        self.sections.insert(key.to_owned(), record);
+    }
+
+    /// What a complete comparison would have and this report lacks.
+    pub fn missing(&self) -> Vec<String> {
+        let mut missing = Vec::new();
+        if self.skipped {
+            missing.push("the skipped cases".to_owned());
         }
         if !self.compared {
             missing.push("the comparison with corosync".to_owned());
@@ -138,7 +275,8 @@ impl Report {
                 missing.push(format!("{} {}: the result for evensong", row.section, row.name));
             }
             // a reference of nothing (no wake-up, no byte grown) has a figure but no ratio
-            if row.ratio.is_none() && row.reference.median != Some(0.0) {
+            let expected = !row.reference_name.is_empty() && !row.reference_optional;
+            if expected && row.ratio.is_none() && row.reference.median != Some(0.0) {
                 missing.push(format!("{} {}: the ratio to {}", row.section, row.name, row.reference_name));
             }
         }
@@ -175,6 +313,30 @@ mod tests {
     }
 
     #[test]
+    fn a_remeasured_section_replaces_the_old_one_unless_it_failed() {
+        let mut report = Report::default();
+        for (value, complete, kept) in [(1.0, false, 1.0), (2.0, true, 2.0), (3.0, false, 2.0), (4.0, true, 4.0)] {
+            let notes = vec![value.to_string()];
+            let record = Record { complete, notes: notes.clone(), ..Record::default() };
+            report.merge(
+                "cpg",
+                record,
+                Report { rows: vec![row(&[value], &[], Goal::None)], notes, ..Report::default() },
+            );
+            assert_eq!((report.rows.len(), report.rows[0].ours.median), (1, Some(kept)));
+            assert_eq!(report.notes, [kept.to_string()]);
+        }
+    }
+
+    #[test]
+    fn the_mean_replaces_the_median_in_the_ratio() {
+        let mut row = row(&[1.0, 2.0, 9.0], &[2.0], Goal::None);
+        row.ours.use_mean();
+        row.judge(Goal::None);
+        assert_eq!((row.ours.median, row.ratio), (Some(2.0), Some(2.0)));
+    }
+
+    #[test]
     fn medians_and_ratios() {
         let row = row(&[30.0, 10.0, 20.0], &[2.0, 4.0], Goal::RatioAtLeast { must: 6.0, aim: 9.0 });
         assert_eq!(row.ours.median, Some(20.0));
@@ -186,13 +348,14 @@ mod tests {
     fn an_absent_comparison_or_ratio_is_missing_and_a_low_ratio_is_not() {
         let goal = Goal::RatioAtLeast { must: 6.0, aim: 9.0 };
         let mut report = Report { compared: true, rows: vec![row(&[1.0], &[5.0], goal)], ..Report::default() };
-        let planned = [("cpg", "64 B".to_owned())];
-        assert!(report.missing(&planned).is_empty());
-        assert_eq!(report.missing(&[("plain", "64 B".to_owned())]).len(), 1);
+        assert!(report.missing().is_empty());
+        report.skipped = true;
+        assert_eq!(report.missing().len(), 1);
+        report.skipped = false;
         report.rows.push(row(&[1.0], &[], goal));
-        assert_eq!(report.missing(&planned).len(), 1);
+        assert_eq!(report.missing().len(), 1);
         report.compared = false;
-        assert_eq!(report.missing(&planned).len(), 2);
-        assert!(!Report { compared: true, ..Report::default() }.missing(&[]).is_empty());
+        assert_eq!(report.missing().len(), 2);
+        assert!(!Report { compared: true, ..Report::default() }.missing().is_empty());
     }
 }

@@ -2,15 +2,27 @@
 //!
 //! Each side is measured with daemons of its own, one side after the other.
 
-use crate::plan::{Extent, Goal, Section};
+use crate::plan::{Extent, Goal};
 use crate::process::{self, Owned};
 use crate::report::{Report, Row};
+use crate::section::{Pace, Spec};
 use crate::session::Session;
 use crate::side::{Daemon, Side};
 use nix::time::{clock_gettime, ClockId};
 use std::io::{BufRead, BufReader};
 use std::process::{ChildStdout, Stdio};
 use std::time::Duration;
+
+pub const SPEC: Spec = Spec {
+    key: "resources",
+    title: "Resources",
+    programs: &[],
+    needs: &[],
+    paces: [Pace(1, 0.2, 4.0), Pace(3, 1.5, 16.0), Pace(5, 3.0, 90.0)],
+    all_cases_by_default: false,
+    axis: None,
+    measure,
+};
 
 /// Clients that sit in poll() while wake-ups are counted.
 const IDLE_CLIENTS: usize = 10;
@@ -34,14 +46,8 @@ struct Figures {
     messages: f64,
 }
 
-/// About how long `measure` takes.
-pub fn seconds(extent: Extent, sides: usize) -> f64 {
-    sides as f64 * (extent.runs as f64 * 0.3 + if extent.quick { 5.0 } else { 25.0 })
-}
-
 /// Measures both sides and adds the rows.
-pub fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    session.screen.line(&format!("\n{}", Section::Resources.title()));
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let ours = one_side(session, &session.ours, extent)?;
     let theirs = match &session.original {
         Some(side) => Some(one_side(session, side, extent)?),
@@ -58,7 +64,6 @@ pub fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Re
                 .push(format!("memory of {name} was read after {:.1} million messages", figures.messages / 1e6));
         }
     }
-    session.screen.advance(seconds(extent, 1 + usize::from(theirs.is_some())));
     Ok(())
 }
 
@@ -74,7 +79,7 @@ fn rows(ours: &Figures, theirs: Option<&Figures>) -> Vec<Row> {
     table
         .into_iter()
         .map(|(name, unit, read, goal)| {
-            let mut row = Row::new(Section::Resources.key(), name, unit, "corosync");
+            let mut row = Row::new(SPEC.key, name, unit, "corosync");
             read(ours).into_iter().for_each(|value| row.ours.push(value));
             theirs.map(read).into_iter().flatten().for_each(|value| row.reference.push(value));
             row.judge(goal);
@@ -98,7 +103,7 @@ fn one_side(session: &Session, side: &Side, extent: Extent) -> Result<Figures, S
     let daemon = daemon.ok_or("no run")?;
     let pid = daemon.process.pid();
     let gone = || format!("{}: the daemon exited{}", side.name, side.log_tail());
-    pause(session, 0.5)?;
+    session.interrupt.sleep(extent.seconds.min(0.5))?;
     figures.rss_start = process::resident_kib(pid).ok_or_else(gone)?;
 
     session.screen.now(&format!("{} idle with {IDLE_CLIENTS} clients", side.name));
@@ -108,21 +113,21 @@ fn one_side(session: &Session, side: &Side, extent: Extent) -> Result<Figures, S
         joined(&mut client)?;
         clients.push(client);
     }
-    pause(session, 1.0)?;
-    let window = if extent.quick { 2.0 } else { 5.0 };
+    session.interrupt.sleep(extent.seconds.min(1.0))?;
+    let window = extent.seconds;
     let before = process::sleeps(pid).ok_or_else(gone)?;
-    pause(session, window)?;
+    session.interrupt.sleep(window)?;
     figures.wakeups = (process::sleeps(pid).ok_or_else(gone)? - before) / window;
     drop(clients);
 
-    let call = if extent.quick { 1.0 } else { 3.0 };
-    let enough = if extent.quick { 1.0 } else { MANY_MESSAGES };
+    let call = extent.seconds;
+    let enough = if extent.full { MANY_MESSAGES } else { 1.0 };
     let arguments = ["-t", &call.to_string(), "-s", "64", "-j"].map(str::to_owned);
     for round in 0..20 {
         session.screen.now(&format!("{} memory after {:.1} million messages", side.name, figures.messages / 1e6));
         let value = session.call(side, "cpgbench", &arguments, call)?;
         figures.messages += value["delivered"].as_f64().unwrap_or(0.0);
-        pause(session, 0.2)?;
+        session.interrupt.sleep(0.2)?;
         figures.rss_after = process::resident_kib(pid).ok_or_else(gone)?;
         if round == 0 {
             figures.rss_first = figures.rss_after;
@@ -170,14 +175,4 @@ fn next_line(client: &mut Idle) -> Result<String, String> {
     let mut line = String::new();
     client.lines.read_line(&mut line).map_err(|e| format!("cpgidle: {e}"))?;
     Ok(line.trim_end().to_owned())
-}
-
-/// Waits in small steps, so that an interruption is heard.
-fn pause(session: &Session, seconds: f64) -> Result<(), String> {
-    let end = std::time::Instant::now() + Duration::from_secs_f64(seconds);
-    while std::time::Instant::now() < end {
-        session.interrupt.check()?;
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    Ok(())
 }

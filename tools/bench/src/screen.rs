@@ -7,7 +7,9 @@ use std::time::Instant;
 /// The terminal.
 pub struct Screen {
     terminal: bool,
+    /// when the current section began, and its estimated seconds
     started: Instant,
+    current: f64,
     /// seconds of measuring in the whole session
     total: f64,
     done: f64,
@@ -16,7 +18,7 @@ pub struct Screen {
 impl Screen {
     /// `total`: about how many seconds of measuring lie ahead.
     pub fn new(total: f64) -> Screen {
-        Screen { terminal: io::stderr().is_terminal(), started: Instant::now(), total, done: 0.0 }
+        Screen { terminal: io::stderr().is_terminal(), started: Instant::now(), current: 0.0, total, done: 0.0 }
     }
 
     /// A line that stays.
@@ -32,19 +34,19 @@ impl Screen {
         if !self.terminal {
             return;
         }
-        let elapsed = self.started.elapsed().as_secs_f64();
-        // what was measured took longer than its bare seconds; what comes will as well
-        let stretch = if self.done > 0.0 { elapsed / self.done } else { 1.1 };
-        let left = ((self.total - self.done).max(0.0) * stretch).round();
-        let percent = (100.0 * self.done / self.total.max(0.1)).min(100.0);
+        let done = self.done + self.started.elapsed().as_secs_f64().min(self.current);
+        let left = (self.total - done).max(0.0);
+        let percent = 100.0 * done / self.total.max(0.1);
         let left = if left >= 90.0 { format!("{:.0} min", left / 60.0) } else { format!("{left:.0} s") };
         write!(io::stderr(), "\r\x1b[2K[{percent:3.0} %, {left} left] {text}").ok();
         io::stderr().flush().ok();
     }
 
-    /// So many seconds of measuring are done.
-    pub fn advance(&mut self, seconds: f64) {
-        self.done += seconds;
+    /// Starts a section of about this many seconds.
+    pub fn begin(&mut self, title: &str, seconds: f64) {
+        self.line(&format!("\n{title}"));
+        self.done += self.current;
+        (self.started, self.current) = (Instant::now(), seconds);
     }
 
     /// Takes the progress line away.

@@ -3,12 +3,16 @@
 use crate::client;
 use crate::interrupt::Interrupt;
 use crate::others::{self, Watch};
-use crate::plan::{Reference, Test};
+use crate::plan::{Goal, Test};
 use crate::process;
-use crate::report::{Facts, Report, Row};
+use crate::report::{Column, Facts, Report, Row};
 use crate::screen::Screen;
 use crate::side::{Daemon, Side};
+use crate::target::Build;
 use serde_json::Value;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -16,6 +20,18 @@ use std::time::Duration;
 pub struct Session {
     pub ours: Side,
     pub original: Option<Side>,
+    pub baseline: Option<Side>,
+    /// whether corosync is wanted; it can run in namespaces even where `original` cannot
+    pub compare: bool,
+    pub realtime: bool,
+    /// why this host cannot run several nodes, if it cannot
+    pub namespaces: Result<(), String>,
+    /// the filter of `--case`
+    pub cases: Vec<String>,
+    /// the daemons that have run so far
+    pub daemons: RefCell<BTreeMap<String, Facts>>,
+    /// the number of group names handed out
+    pub groups: Cell<usize>,
     /// folder with the compiled programs
     pub programs: PathBuf,
     pub interrupt: Interrupt,
@@ -42,6 +58,103 @@ impl Session {
         self.programs.join(name)
     }
 
+    /// The programs for a build. A baseline may lack newer symbol versions, so it has its own.
+    pub fn programs_of(&self, build: Build) -> PathBuf {
+        self.programs.join(if build == Build::Baseline { build.name() } else { "" })
+    }
+
+    pub fn side(&self, build: Build) -> Result<&Side, String> {
+        let side = match build {
+            Build::Evensong => Some(&self.ours),
+            Build::Corosync => self.original.as_ref(),
+            Build::Baseline => self.baseline.as_ref(),
+        };
+        side.ok_or_else(|| format!("{} is not part of this run", build.name()))
+    }
+
+    /// The builds to measure, evensong first.
+    pub fn builds(&self) -> Vec<Build> {
+        [Build::Evensong, Build::Baseline, Build::Corosync]
+            .into_iter()
+            .filter(|build| self.side(*build).is_ok())
+            .collect()
+    }
+
+    /// Whether goals that are relative to release 0.1.0 apply.
+    pub fn baseline_is_first_release(&self) -> bool {
+        // Development builds after it have the same version number, but more libraries.
+        let lacks_later_libraries =
+            |usr: &Path| usr.join("lib/libevs.so.2").exists() && !usr.join("lib/libevs.so.3").exists();
+        self.baseline.as_ref().and_then(Side::usr).is_some_and(lacks_later_libraries)
+    }
+
+    /// Records a daemon's version and scheduling class, and checks that clients get its library.
+    pub fn record_daemon(&self, side: &Side, pid: u32) -> Result<(), String> {
+        if !self.daemons.borrow().contains_key(side.name) {
+            let mut facts = facts(side, pid, &self.program("cpgbench"))?;
+            self.screen.line(&format!("{:<9}{}, {}, {}", side.name, facts.version, facts.scheduling, facts.library));
+            if side.name == Build::Baseline.name() {
+                // A path outside the tree means nothing in a published report.
+                facts.library.clear();
+            }
+            self.daemons.borrow_mut().insert(side.name.to_owned(), facts);
+        }
+        Ok(())
+    }
+
+    /// A cpg group name that no earlier run has used.
+    pub fn new_group(&self) -> String {
+        format!("run{}", self.groups.replace(self.groups.get() + 1))
+    }
+
+    /// Announces a case. Returns false if `--case` excludes it or this host cannot run that many nodes.
+    pub fn begin_case(&self, name: &str, nodes: usize, report: &mut Report) -> bool {
+        if !self.cases.is_empty() && !self.cases.iter().any(|part| name.contains(part)) {
+            return false;
+        }
+        if let (2.., Err(why)) = (nodes, &self.namespaces) {
+            report.skip(name, why);
+            return false;
+        }
+        self.screen.line(&format!("-- {name}"));
+        true
+    }
+
+    /// Makes one run that yields a value for each row. A failed run is recorded; only an interruption is an error.
+    pub fn sample(
+        &self,
+        rows: &mut [Row],
+        column: impl Into<Column>,
+        report: &mut Report,
+        run: impl FnOnce() -> Result<Vec<f64>, String>,
+    ) -> Result<(), String> {
+        let column = column.into();
+        let label = format!("{} on {}", rows[0].name, rows[0].column_name(column));
+        self.screen.now(&label);
+        others::wait_for_quiet(&[], self.quiet, || self.interrupt.check())?;
+        let outcome = catch_panic(run).flatten();
+        self.interrupt.check()?;
+        match outcome {
+            Ok(values) => rows.iter_mut().zip(values).for_each(|(row, value)| row.column(column).push(value)),
+            Err(why) => {
+                let note = format!("{label}: {why}");
+                self.screen.line(&note);
+                report.notes.push(note);
+                report.failed |= column == Column::Ours;
+            }
+        }
+        Ok(())
+    }
+
+    /// Judges a finished row, shows it and adds it to the report.
+    pub fn add(&self, mut row: Row, goal: Goal, report: &mut Report) {
+        row.judge(goal);
+        if !row.plot_only {
+            self.screen.line(&format!("         {}", crate::table::summary(&row)));
+        }
+        report.rows.push(row);
+    }
+
     /// Calls one program once on one side and returns its last JSON line.
     pub fn call(&self, side: &Side, program: &str, arguments: &[String], seconds: f64) -> Result<Value, String> {
         let mut command = side.client(&self.program(program));
@@ -59,12 +172,7 @@ impl Session {
             return Ok(());
         }
         let mut up = self.start(report)?;
-        let mut heading = None;
         for test in tests {
-            if heading != Some(test.section) {
-                heading = Some(test.section);
-                self.screen.line(&format!("\n{}", test.section.title()));
-            }
             let rows = self.run_test(test, &mut up, report)?;
             for row in rows.iter().filter(|row| row.ratio.is_some()) {
                 self.screen.line(&format!("         {}", crate::table::summary(row)));
@@ -78,19 +186,17 @@ impl Session {
     fn start(&self, report: &mut Report) -> Result<Up, String> {
         let idle = self.program("cpgidle");
         let ours = self.ours.start(&idle, &self.interrupt)?;
-        report.daemons.insert(self.ours.name.to_owned(), facts(&self.ours, &ours, &self.program("cpgbench"))?);
+        self.record_daemon(&self.ours, ours.process.pid())?;
         let original = match &self.original {
             Some(side) => {
                 let daemon = side.start(&idle, &self.interrupt)?;
-                report.daemons.insert(side.name.to_owned(), facts(side, &daemon, &self.program("cpgbench"))?);
+                self.record_daemon(side, daemon.process.pid())?;
                 Some(daemon)
             }
             None => None,
         };
-        for (name, facts) in &report.daemons {
-            self.screen.line(&format!("{name:<9}{}, {}, {}", facts.version, facts.scheduling, facts.library));
-        }
-        let mut classes: Vec<&str> = report.daemons.values().map(|facts| facts.scheduling.as_str()).collect();
+        let daemons = self.daemons.borrow();
+        let mut classes: Vec<&str> = daemons.values().map(|facts| facts.scheduling.as_str()).collect();
         classes.dedup();
         if classes.len() > 1 {
             report.notes.push(format!("the daemons ran in different scheduling classes: {}", classes.join(", ")));
@@ -99,15 +205,20 @@ impl Session {
     }
 
     fn run_test(&mut self, test: &Test, up: &mut Up, report: &mut Report) -> Result<Vec<Row>, String> {
-        let reference = match &test.reference {
-            Reference::Original => "corosync".to_owned(),
-            Reference::Ours(program) => format!("our {program}"),
+        let new_row = |figure: &crate::plan::Figure| {
+            let row = Row::new(test.section.key(), &figure.row, figure.unit, "corosync");
+            match test.size {
+                Some(size) => row.plotted("one node", "evensong", size),
+                None => row,
+            }
         };
-        let new_row = |figure: &crate::plan::Figure| Row::new(test.section.key(), &figure.row, figure.unit, &reference);
+        let program = test.program;
         let mut rows: Vec<Row> = test.figures.iter().map(new_row).collect();
         for run in 1..=test.runs {
             for reference_turn in [false, true] {
-                let Some((side, program)) = self.turn(test, reference_turn) else { continue };
+                let Ok(side) = self.side(if reference_turn { Build::Corosync } else { Build::Evensong }) else {
+                    continue;
+                };
                 self.screen
                     .now(&format!("{} {program} {}, run {run} of {}", side.name, test.figures[0].row, test.runs));
                 let pids = up.pids();
@@ -124,22 +235,12 @@ impl Session {
                     report.notes.push(note);
                     self.revive(up, report)?;
                 }
-                self.screen.advance(test.seconds);
             }
         }
         for (row, figure) in rows.iter_mut().zip(&test.figures) {
             row.judge(figure.goal);
         }
         Ok(rows)
-    }
-
-    /// Side and program of a turn; none when the reference is not there.
-    fn turn<'a>(&'a self, test: &'a Test, reference_turn: bool) -> Option<(&'a Side, &'static str)> {
-        match (&test.reference, reference_turn) {
-            (_, false) => Some((&self.ours, test.program)),
-            (Reference::Ours(program), true) => Some((&self.ours, program)),
-            (Reference::Original, true) => self.original.as_ref().map(|side| (side, test.program)),
-        }
     }
 
     /// Starts a daemon again that has ended under the tests, and says so in the report.
@@ -170,10 +271,18 @@ fn enter(rows: &mut [Row], test: &Test, value: &Value, reference_turn: bool) -> 
     Ok(())
 }
 
-fn facts(side: &Side, daemon: &Daemon, program: &Path) -> Result<Facts, String> {
+fn facts(side: &Side, pid: u32, program: &Path) -> Result<Facts, String> {
     Ok(Facts {
         version: side.version(),
-        scheduling: process::scheduling(daemon.process.pid()).unwrap_or_else(|| "unknown".to_owned()),
+        scheduling: process::scheduling(pid).unwrap_or_else(|| "unknown".to_owned()),
         library: side.library(program)?,
+    })
+}
+
+/// Turns a panic into an error with the first line of its message. Labs panic when a ring does not form.
+pub fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(run)).map_err(|panic| {
+        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        message.and_then(|text| text.lines().next()).unwrap_or("panic").to_owned()
     })
 }

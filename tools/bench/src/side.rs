@@ -2,6 +2,7 @@
 
 use crate::interrupt::Interrupt;
 use crate::process::{self, Owned};
+use c_tests::Program;
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ pub const ORIGINAL: &str = "/usr/sbin/corosync";
 
 /// One side.
 pub struct Side {
-    /// `evensong` or `corosync`
+    /// `evensong`, `baseline` or `corosync`
     pub name: &'static str,
     program: PathBuf,
     /// folder with the libraries; none: the system's
@@ -30,12 +31,12 @@ pub struct Daemon {
 
 impl Side {
     /// Ours, from a staged tree, as one node on built-in defaults.
-    pub fn ours(usr: &Path, work: &Path, realtime: bool) -> Result<Side, String> {
+    pub fn ours(name: &'static str, usr: &Path, work: &Path, realtime: bool) -> Result<Side, String> {
         let program = usr.join("sbin/evensongd");
         if !program.exists() {
             return Err(format!("{} does not exist: run `make stage` first", program.display()));
         }
-        let run_dir = work.join("run");
+        let run_dir = work.join(name);
         fs::create_dir_all(&run_dir).map_err(|e| format!("{}: {e}", run_dir.display()))?;
         // a file of its own: where the original is installed, its file would be read otherwise
         let text = format!(
@@ -44,7 +45,7 @@ impl Side {
         );
         let config = Some(write(work.join("evensong.conf"), &text)?);
         let libraries = Some(usr.join("lib"));
-        Ok(Side { name: "evensong", program, libraries, config, run_dir, log: work.join("evensongd.log") })
+        Ok(Side { name, program, libraries, config, run_dir, log: work.join(format!("{name}.log")) })
     }
 
     /// The original, as one node on the loopback address. Says why when it cannot run here.
@@ -85,6 +86,20 @@ impl Side {
         let mut command = Command::new(program);
         self.surround(&mut command);
         command
+    }
+
+    /// The same as a `Program`.
+    pub fn program(&self, path: &Path) -> Program {
+        let program = Program::new(path).env("EVENSONG_RUN_DIR", &self.run_dir);
+        match &self.libraries {
+            Some(folder) => program.env("LD_LIBRARY_PATH", folder),
+            None => program.env_remove("LD_LIBRARY_PATH"),
+        }
+    }
+
+    /// The installation prefix of an evensong build.
+    pub fn usr(&self) -> Option<&Path> {
+        self.libraries.as_deref()?.parent()
     }
 
     fn surround(&self, command: &mut Command) {

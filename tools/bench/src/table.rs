@@ -1,9 +1,10 @@
 //! Figures for people: the summary on the terminal and the table in `docs/PERFORMANCE.md`.
 
 use crate::others::DISTURBED;
-use crate::plan::{Section, BESIDE, EVS_ORIENTATION};
+use crate::plan::BESIDE;
+use crate::plot::distinct;
 use crate::report::{Report, Row, Samples};
-use clap::ValueEnum;
+use crate::section::Section;
 
 /// The display form of a row or reference name. The names identify rows in saved reports, so they cannot change.
 fn label(name: &str) -> String {
@@ -14,7 +15,7 @@ fn label(name: &str) -> String {
         ("share of the rate without", "fraction of the lossless rate"),
         ("orderly stop", "clean shutdown"),
         ("changes of membership", "membership changes"),
-        ("itself early on", "baseline"),
+        ("itself early on", "halfway"),
         ("our cpgbench", "cpgbench"),
         ("our evsbench", "evsbench"),
     ];
@@ -30,6 +31,9 @@ pub fn summary(row: &Row) -> String {
     if let Some(ratio) = row.ratio {
         text += &format!(", ratio {}", short(ratio));
     }
+    if let Some(ratio) = row.ours.ratio_to(&row.baseline) {
+        text += &format!("; baseline {}, ratio {}", figure(&row.baseline, &row.unit), short(ratio));
+    }
     if !row.goal.is_empty() {
         text += &format!("; goal {}", row.goal);
         text += match row.met {
@@ -44,44 +48,63 @@ pub fn summary(row: &Row) -> String {
 /// The whole report as text in the table format of Markdown.
 pub fn markdown(report: &Report) -> String {
     let mut text = head(report);
-    for section in Section::value_variants() {
-        let rows: Vec<&Row> = report.rows.iter().filter(|row| row.section == section.key()).collect();
-        let Some(first) = rows.first() else { continue };
-        text += &format!("\n### {}\n\n", section.title());
-        text += &format!(
-            "| | evensong | {} | ratio | goal | met |\n|---|---|---|---|---|---|\n",
-            label(&first.reference_name)
-        );
-        for row in &rows {
-            let met = match row.met {
-                Some(true) => "yes",
-                Some(false) => "**no**",
-                None => "",
-            };
-            text += &format!(
-                "| {}{} | {} | {} | {} | {} | {met} |\n",
-                label(&row.name),
-                if row.disturbed > 0 { "\\*" } else { "" },
-                figure(&row.ours, &row.unit),
-                match figure(&row.reference, &row.unit) {
-                    value if value.is_empty() || row.reference_name == first.reference_name => value,
-                    value => format!("{value}, {}", label(&row.reference_name)),
-                },
-                row.ratio.map(short).unwrap_or_default(),
-                row.goal,
-            );
+    for part in Section::all() {
+        let body = section(report, part);
+        if !body.is_empty() {
+            text += &format!("\n### {}\n{body}", part.spec().title);
         }
-        if *section == Section::Evs {
-            let rates: Vec<String> =
-                EVS_ORIENTATION.iter().map(|(size, rate)| format!("{} at {size} B", scaled(*rate))).collect();
-            text += &format!(
-                "\nFor reference: corosync 1.4.10, the last release with evs, wrote {} messages per second on the same kind of host.\n",
-                rates.join(", ")
-            );
-        }
-        if *section == Section::Plain {
-            text += &plain_deviation(report);
-        }
+    }
+    text
+}
+
+/// One table for each reference of a section, then how it was measured.
+pub fn section(report: &Report, section: Section) -> String {
+    let rows = || report.rows_of(section.key()).filter(|row| !row.plot_only);
+    let mut text = String::new();
+    for reference in distinct(rows().map(|row| &row.reference_name)) {
+        text += &table(&Vec::from_iter(rows().filter(|row| row.reference_name == *reference)), &label(reference));
+    }
+    if section == Section::Plain {
+        text += &plain_deviation(report);
+    }
+    if let Some(record) = report.sections.get(section.key()) {
+        let method = record.method.clone().unwrap_or_else(|| runs(record.runs, record.seconds_per_size));
+        let incomplete = if record.complete { "" } else { " **Incomplete.**" };
+        text += &format!("\n{method}; {:.0} s in total, at commit {}.{incomplete}\n", record.seconds, record.commit);
+        text.extend(record.notes.iter().map(|note| format!("Note: {note}.\n")));
+    }
+    text
+}
+
+fn runs(count: usize, seconds: f64) -> String {
+    match count {
+        1 => format!("One run of {seconds} s"),
+        _ => format!("Median of {count} alternating runs of {seconds} s"),
+    }
+}
+
+fn table(rows: &[&Row], reference: &str) -> String {
+    let compared = !reference.is_empty();
+    let baseline = rows.iter().any(|row| !row.baseline.is_empty());
+    let goals = rows.iter().any(|row| !row.goal.is_empty());
+    let shown = [true, true, compared, compared, baseline, baseline, goals, goals];
+    let line = |cells: [&str; 8]| {
+        let cells = cells.into_iter().zip(shown).filter_map(|(cell, shown)| shown.then_some(cell));
+        format!("| {} |\n", Vec::from_iter(cells).join(" | "))
+    };
+    let header = line(["", "evensong", reference, "ratio", "baseline", "over baseline", "goal", "met"]);
+    let mut text = format!("\n{header}{}", line(["---"; 8]));
+    for row in rows {
+        text += &line([
+            &(label(&row.name) + if row.disturbed > 0 { "\\*" } else { "" }),
+            &figure(&row.ours, &row.unit),
+            &figure(&row.reference, &row.unit),
+            &row.ratio.map(short).unwrap_or_default(),
+            &figure(&row.baseline, &row.unit),
+            &row.ours.ratio_to(&row.baseline).map(short).unwrap_or_default(),
+            &row.goal,
+            row.met.map_or("", |met| if met { "yes" } else { "**no**" }),
+        ]);
     }
     text
 }
@@ -107,20 +130,25 @@ fn plain_deviation(report: &Report) -> String {
     text
 }
 
-fn head(report: &Report) -> String {
+/// The machine, the daemons, and notes that belong to no section.
+pub fn head(report: &Report) -> String {
     let fact = |name: &str| report.machine.get(name).map_or("?", String::as_str);
-    let mut text = format!(
-        "Machine: {}, {} CPUs, Linux {}. Commit {}. Median of {} alternating runs of {} s{}.\n",
-        fact("cpu"),
-        fact("processors"),
-        fact("kernel"),
-        report.commit,
-        report.runs,
-        report.seconds_per_size,
-        if report.quick { " (indicative only; use --full for stable results)" } else { "" }
-    );
+    let mut text = format!("Machine: {}, {} CPUs, Linux {}.\n", fact("cpu"), fact("processors"), fact("kernel"));
+    if report.sections.is_empty() {
+        text += &format!("Commit {}. {}.\n", report.commit, runs(report.runs, report.seconds_per_size));
+    } else {
+        text += &format!(
+            "Measuring took {:.1} minutes.\n",
+            report.sections.values().map(|record| record.seconds).sum::<f64>() / 60.0
+        );
+    }
+    if report.quick {
+        text += "Indicative only; use --full for stable results.\n";
+    }
     for (name, facts) in &report.daemons {
-        text += &format!("{name}: {}, {}.\n", facts.version, facts.scheduling);
+        let version =
+            facts.version.trim_start_matches("Provided by ").trim_end_matches(", which follows the version above");
+        text += &format!("{name}: {version}, {}.\n", facts.scheduling);
     }
     if !report.compared {
         text += "Not compared with corosync.\n";
@@ -133,7 +161,7 @@ fn head(report: &Report) -> String {
             DISTURBED * 100.0
         );
     }
-    for note in &report.notes {
+    for note in report.notes.iter().filter(|note| !report.sections.values().any(|record| record.notes.contains(note))) {
         text += &format!("Note: {note}\n");
     }
     text
@@ -141,7 +169,7 @@ fn head(report: &Report) -> String {
 
 /// The median with its unit, and the spread where there is one.
 fn figure(samples: &Samples, unit: &str) -> String {
-    let Some(median) = samples.median else { return "–".to_owned() };
+    let Some(median) = samples.value() else { return "–".to_owned() };
     let number = |value: f64| if unit == "msg/s" { scaled(value) } else { short(value) };
     let low = samples.values.iter().copied().fold(f64::INFINITY, f64::min);
     let high = samples.values.iter().copied().fold(0.0, f64::max);

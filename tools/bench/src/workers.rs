@@ -12,16 +12,26 @@ use c_tests::lab::{Config, Engine};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::plan::{Extent, Goal, Section};
+use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row, Samples};
+use crate::section::{Need, Pace, Spec};
 use crate::session::Session;
 use crate::{knet, ring, table};
+
+pub const SPEC: Spec = Spec {
+    key: "workers",
+    title: "Send workers with aes256/sha256",
+    programs: &["ringbench"],
+    needs: &[Need::Namespaces],
+    paces: [Pace(1, 0.05, 3.0), Pace(7, 0.15, 24.0), Pace(15, 0.5, 130.0)],
+    all_cases_by_default: false,
+    axis: None,
+    measure,
+};
 
 const THREADS_MAX: usize = 2;
 /// The memory that one worker may cost: 2 MB.
 const WORKER_KIB: f64 = 1953.0;
-/// Estimated seconds to start and drain one run.
-const OVERHEAD: f64 = 0.05;
 const TESTS: [Test; 6] =
     [Test::Ring(64), Test::Ring(1400), Test::Ring(40_000), Test::Memory, Test::Lone(10), Test::Lone(500)];
 
@@ -53,7 +63,7 @@ impl Test {
             Test::Memory => ("ring, private memory of the sender".to_owned(), "KiB"),
             Test::Lone(frames) => (format!("lone sender, batches of {frames} frames"), "MB/s"),
         };
-        Row::new(Section::Workers.key(), &format!("{name}, threads: {threads}"), unit, "threads: 0")
+        Row::new(SPEC.key, &format!("{name}, threads: {threads}"), unit, "threads: 0")
     }
 
     fn goal(self, threads: usize, unthreaded: &Samples) -> Goal {
@@ -85,36 +95,10 @@ fn tests(extent: Extent) -> impl Iterator<Item = Test> {
     TESTS.into_iter().filter(move |test| !(extent.quick && matches!(test, Test::Lone(_))))
 }
 
-/// Many short runs, because the machine drifts by more than the differences of interest.
-fn shorter(extent: Extent) -> Extent {
-    let parts = if extent.quick { 1 } else { 3 };
-    Extent { runs: extent.runs * parts, seconds: extent.seconds / (2 * parts) as f64, ..extent }
-}
-
-/// Estimated duration of the section.
-pub fn seconds(extent: Extent) -> f64 {
-    let extent = shorter(extent);
-    (tests(extent).count() * (THREADS_MAX + 1) * extent.runs) as f64 * (extent.seconds + OVERHEAD)
-}
-
-/// Section and name of every row of a complete report.
-pub fn planned(extent: Extent) -> impl Iterator<Item = (&'static str, String)> {
-    tests(extent)
-        .flat_map(|test| (1..=THREADS_MAX).map(move |threads| (Section::Workers.key(), test.row(threads).name)))
-}
-
 /// Runs all tests and adds their rows. A failed run is a note and a missing sample.
-pub fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    session.screen.line(&format!("\n{}", Section::Workers.title()));
-    let extent = shorter(extent);
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let plan = |threads| (("evensong", Engine::Evensong), Config::default().totem(&format!("threads: {threads}")));
-    let clusters = match knet::ENCRYPTED.form((0..=THREADS_MAX).map(plan)) {
-        Ok(clusters) => clusters,
-        Err(why) => {
-            report.notes.push(format!("workers section skipped: {why}"));
-            return Ok(());
-        }
-    };
+    let clusters = knet::ENCRYPTED.form((0..=THREADS_MAX).map(plan))?;
     ring::record_daemon(report, clusters[0].name, clusters[0].engine, &clusters[0].lab);
     for test in tests(extent) {
         let mut rows: Vec<Row> = (0..=THREADS_MAX).map(|threads| test.row(threads)).collect();
@@ -126,7 +110,6 @@ pub fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Re
                 Ok(value) => row.ours.push(value),
                 Err(why) => report.notes.push(format!("{}: {why}", row.name)),
             }
-            session.screen.advance(extent.seconds + OVERHEAD);
         }
         let unthreaded = rows.remove(0).ours;
         for (threads, mut row) in (1..).zip(rows) {

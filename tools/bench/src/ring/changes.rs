@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use c_tests::lab::Config;
 use nix::sys::signal::Signal;
 
-use super::{Bench, Cluster, Samples, NODES};
-use crate::plan::{Extent, Goal, Section};
+use super::{Bench, Cluster, Samples, NODES, SPEC};
+use crate::plan::{Extent, Goal};
 use crate::report::Row;
 
 /// Seconds in which the processor time of a ring at rest is counted.
@@ -17,12 +17,6 @@ const CHANGES: usize = 300;
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Token timeout of three nodes with `token: 1000`, consensus, and 200 ms.
 const NOTICED_MS: f64 = 1650.0 + 1980.0 + 200.0;
-
-/// About how long this part takes.
-pub fn seconds(extent: Extent) -> f64 {
-    let rounds = extent.runs as f64 * 2.0 * 6.0;
-    rounds + if extent.quick { 5.0 } else { REST + 60.0 }
-}
 
 impl Bench<'_> {
     pub(super) fn changes(&mut self) -> Result<(), String> {
@@ -39,7 +33,6 @@ impl Bench<'_> {
                 stopped[n].push(until(side, &[1, 2], || last.signal(Signal::SIGTERM))?);
                 last.start(side.engine);
                 side.lab.ring_within(&[1, 2, 3], PATIENCE)?;
-                self.session.screen.advance(6.0);
             }
         }
         self.row("SIGKILL of a node to the new ring", "ms", Goal::ValueAtMost(NOTICED_MS), killed);
@@ -49,11 +42,11 @@ impl Bench<'_> {
     }
 
     fn rest(&mut self) -> Result<(), String> {
-        let seconds = if self.extent.quick { 2.0 } else { REST };
+        let seconds = if self.extent.full { REST } else { (self.extent.seconds * 10.0).min(REST) };
         self.session.screen.now("idle ring");
-        self.pause(1.0)?;
+        self.session.interrupt.sleep(seconds.min(1.0))?;
         let before: Vec<f64> = self.sides.iter().map(Cluster::processor_time).collect();
-        self.pause(seconds)?;
+        self.session.interrupt.sleep(seconds)?;
         let mut shares: Samples = Default::default();
         for (n, side) in self.sides.iter().enumerate() {
             shares[n].push((side.processor_time() - before[n]) * 1000.0 / seconds / NODES as f64);
@@ -65,7 +58,11 @@ impl Bench<'_> {
 
     /// Only ours: the original would need an hour.
     fn memory(&mut self) -> Result<(), String> {
-        let changes = if self.extent.quick { 10 } else { CHANGES };
+        let changes = match self.extent {
+            Extent { full: true, .. } => CHANGES,
+            Extent { quick: true, .. } => 6,
+            _ => CHANGES / 3,
+        };
         let side = &self.sides[0];
         let lab = &side.lab;
         // The flight recorder keeps the lines of the last changes: it would fill up to its limit meanwhile.
@@ -86,7 +83,7 @@ impl Bench<'_> {
             }
         }
         let name = format!("memory after {} changes of membership, and after {changes}", changes * 2);
-        let mut row = Row::new(Section::Ring.key(), &name, "KiB", "itself early on");
+        let mut row = Row::new(SPEC.key, &name, "KiB", "itself early on");
         row.ours.push(first.resident_kib() as f64);
         row.reference.push(early as f64);
         row.judge(Goal::RatioAtMost { must: 1.05, aim: 1.0 });

@@ -20,20 +20,12 @@ const SIZES: [(usize, f64, f64); 9] = [
 const QUICK: [usize; 3] = [64, 1400, 200_000];
 /// Rounds with three senders: the original once collapsed in one.
 const ROUNDS: usize = 10;
-/// Largest share of a run that the time for its start and end may be.
-const OVERHEAD: f64 = 0.4;
-
-/// About how long this part takes, for one transport.
-pub fn seconds(extent: Extent) -> f64 {
-    let floods = extent.runs * 2 * (if extent.quick { QUICK.len() } else { SIZES.len() } + 3) + rounds(extent) * 8;
-    (extent.seconds + OVERHEAD) * floods as f64
-}
 
 fn rounds(extent: Extent) -> usize {
-    if extent.quick {
-        2
-    } else {
+    if extent.full {
         ROUNDS
+    } else {
+        extent.runs
     }
 }
 
@@ -144,7 +136,6 @@ impl Bench<'_> {
                         self.report.notes.push(note);
                     }
                 }
-                self.session.screen.advance(self.extent.seconds + OVERHEAD);
             }
         }
         Ok(results)

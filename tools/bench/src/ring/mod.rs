@@ -6,14 +6,24 @@
 mod changes;
 mod load;
 
-use std::time::{Duration, Instant};
-
 use c_tests::lab::{Config, Engine, Lab};
 
 use crate::cluster::{Cluster, NODES};
-use crate::plan::{Extent, Goal, Section};
+use crate::plan::{Extent, Goal};
 use crate::report::{Facts, Report, Row};
+use crate::section::{Need, Pace, Spec};
 use crate::session::Session;
+
+pub const SPEC: Spec = Spec {
+    key: "ring",
+    title: "Three nodes, each verifying every message",
+    programs: &["ringbench", "cpglat"],
+    needs: &[Need::Namespaces],
+    paces: [Pace(1, 0.05, 20.0), Pace(3, 0.25, 115.0), Pace(3, 1.5, 680.0)],
+    all_cases_by_default: false,
+    axis: None,
+    measure,
+};
 
 /// Transports, each of which is measured with rings of its own.
 const TRANSPORTS: [&str; 2] = ["udpu", "udp"];
@@ -31,31 +41,12 @@ struct Bench<'a> {
     transport: &'static str,
 }
 
-/// Many sizes on two transports: shorter and fewer runs than on one node, or it would take half an hour.
-fn shorter(extent: Extent) -> Extent {
-    Extent { runs: extent.runs.min(3), seconds: extent.seconds.min(1.5), ..extent }
-}
-
-/// About how long it takes.
-pub fn seconds(extent: Extent) -> f64 {
-    let extent = shorter(extent);
-    TRANSPORTS.len() as f64 * load::seconds(extent) + changes::seconds(extent)
-}
-
 /// Measures everything and adds the rows.
-pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mut Report) -> Result<(), String> {
-    session.screen.line(&format!("\n{}", Section::Ring.title()));
-    let extent = shorter(extent);
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let mut bench = Bench { session, report, extent, sides: Vec::new(), transport: "" };
     for transport in TRANSPORTS {
         bench.transport = transport;
-        bench.sides = match rings(transport, compare) {
-            Ok(sides) => sides,
-            Err(why) => {
-                bench.report.notes.push(format!("ring section skipped: {why}"));
-                return Ok(());
-            }
-        };
+        bench.sides = rings(transport, bench.session.compare)?;
         bench.facts()?;
         bench.throughput()?;
         bench.load()?;
@@ -65,19 +56,6 @@ pub fn measure(session: &mut Session, extent: Extent, compare: bool, report: &mu
         }
     }
     Ok(())
-}
-
-/// Transports of which a report has nothing: a machine may not allow networks of our own.
-pub fn missing(report: &Report) -> Vec<String> {
-    let has = |transport: &str| {
-        let own = format!("{transport}, ");
-        report.rows.iter().any(|row| row.section == Section::Ring.key() && row.name.starts_with(&own))
-    };
-    TRANSPORTS
-        .iter()
-        .filter(|transport| !has(transport))
-        .map(|transport| format!("ring {transport}: every row"))
-        .collect()
 }
 
 /// The daemons to measure, with their names in the report.
@@ -122,34 +100,11 @@ impl Bench<'_> {
     /// Adds a row and shows it.
     fn row(&mut self, name: &str, unit: &'static str, goal: Goal, samples: Samples) {
         let name = format!("{}, {name}", self.transport);
-        let mut row = Row::new(Section::Ring.key(), &name, unit, "corosync");
+        let mut row = Row::new(SPEC.key, &name, unit, "corosync");
         samples[0].iter().for_each(|value| row.ours.push(*value));
         samples[1].iter().for_each(|value| row.reference.push(*value));
         row.judge(goal);
         self.session.screen.line(&format!("         {}", crate::table::summary(&row)));
         self.report.rows.push(row);
-    }
-
-    /// Waits, and hears an interruption.
-    fn pause(&self, seconds: f64) -> Result<(), String> {
-        let end = Instant::now() + Duration::from_secs_f64(seconds);
-        while Instant::now() < end {
-            self.session.interrupt.check()?;
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_transport_without_rows_is_missing() {
-        let mut report = Report::default();
-        assert_eq!(missing(&report).len(), TRANSPORTS.len());
-        report.rows.push(Row::new(Section::Ring.key(), "udp, 64 B", "msg/s", "corosync"));
-        assert_eq!(missing(&report), ["ring udpu: every row"]);
     }
 }

@@ -1,0 +1,122 @@
+//! The `chat` section: the chat-room benchmark of 2001 over cpg on both daemons, and over a TCP relay.
+//!
+//! Evensong always runs to completion. The references are much slower, so their runs are cut short after
+//! `Extent::seconds`, and only `--full` repeats them.
+
+use std::cell::Cell;
+
+use c_tests::lab::Config;
+use c_tests::Program;
+
+use crate::plan::{Extent, Goal};
+use crate::plot::Axis;
+use crate::report::{Column, Report, Row};
+use crate::section::{Pace, Spec};
+use crate::session::Session;
+use crate::target::{Build, Target};
+
+pub const SPEC: Spec = Spec {
+    key: "chat",
+    title: "Chat rooms of 20 users",
+    programs: &["chatbench"],
+    needs: &[],
+    paces: [Pace(1, 0.5, 3.0), Pace(5, 1.0, 110.0), Pace(5, 5.0, 900.0)],
+    all_cases_by_default: true,
+    axis: Some(Axis { label: "messages per user", logarithmic: false }),
+    measure,
+};
+
+const BOOST: usize = 2;
+/// A run on evensong that takes longer has lost a message.
+const COMPLETION_SECONDS: f64 = 30.0;
+
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+    let probe = Program::new(session.program("chatbench")).env("LD_LIBRARY_PATH", c_tests::stage::lib());
+    let may_boost = probe.args(format!("-m tcp -r 1 -n 1 -b {BOOST}").split(' ')).run().code() == Some(0);
+    if !may_boost {
+        report.skip("chat with a priority boost", "it needs CAP_SYS_NICE");
+    }
+    let chat =
+        Chat { session, extent, reference_runs: if extent.full { extent.runs } else { 1 }, cut_short: Cell::new(0) };
+    let steps = if extent.quick { 1 } else { 3 };
+    for rooms in [10, 20, 30].into_iter().take(steps) {
+        for boost in [0, BOOST].into_iter().filter(|boost| *boost == 0 || may_boost) {
+            for messages in [100, 200, 300].into_iter().take(steps) {
+                chat.case(rooms, messages, boost, report)?;
+            }
+        }
+    }
+    report.method = Some(format!(
+        "Runs per result: {} on evensong, to completion, and {} on each reference. Results are means. \
+         {} runs of the references were cut short after {} s",
+        extent.runs,
+        chat.reference_runs,
+        chat.cut_short.get(),
+        extent.seconds
+    ));
+    Ok(())
+}
+
+struct Chat<'a> {
+    session: &'a Session,
+    extent: Extent,
+    reference_runs: usize,
+    cut_short: Cell<usize>,
+}
+
+impl Chat<'_> {
+    fn case(&self, rooms: usize, messages: usize, boost: usize, report: &mut Report) -> Result<(), String> {
+        let session = self.session;
+        let case = format!("{rooms} rooms, {messages} messages, boost {boost}");
+        if !session.begin_case(&case, 1, report) {
+            return Ok(());
+        }
+        let line = format!("chatbench -J -r {rooms} -n {messages} -b {boost}");
+        let panel = format!("{rooms} rooms, boost {boost}");
+        let row = |name: &str, reference| {
+            [Row::new(SPEC.key, name, "msg/s", reference).plotted(&panel, "evensong", messages)]
+        };
+        let (mut cpg, mut tcp) = (row(&case, "corosync"), row(&format!("{case}, beside TCP"), "TCP relay"));
+        let start = |build| Target::form(session, &[build], 1, &Config::default()).map(|mut one| one.remove(0));
+        let ours = start(Build::Evensong)?;
+        for run in 0..self.extent.runs {
+            session.sample(&mut cpg, Column::Ours, report, || {
+                match run_once(&ours, "evensong", &line, COMPLETION_SECONDS)? {
+                    (rate, true) => Ok(vec![rate]),
+                    (_, false) => Err(format!("not every message was delivered within {COMPLETION_SECONDS} s")),
+                }
+            })?;
+            if run >= self.reference_runs {
+                continue;
+            }
+            session.sample(&mut tcp, Column::Reference, report, || {
+                self.bounded(&ours, "TCP", &format!("{line} -m tcp"))
+            })?;
+            if session.original.is_some() {
+                // A run that is cut short leaves a backlog in the daemon, so each gets a new one.
+                session.sample(&mut cpg, Column::Reference, report, || {
+                    self.bounded(&start(Build::Corosync)?, "corosync", &line)
+                })?;
+            }
+        }
+        tcp[0].ours = cpg[0].ours.clone();
+        for ([mut row], floor) in [(cpg, 15.0), (tcp, 5.0)] {
+            row.ours.use_mean();
+            row.reference.use_mean();
+            session.add(row, Goal::RatioAtLeast { must: floor, aim: floor }, report);
+        }
+        Ok(())
+    }
+
+    fn bounded(&self, target: &Target, label: &str, line: &str) -> Result<Vec<f64>, String> {
+        let (rate, complete) = run_once(target, label, line, self.extent.seconds)?;
+        self.cut_short.set(self.cut_short.get() + usize::from(!complete));
+        Ok(vec![rate])
+    }
+}
+
+/// The throughput, and whether every message was delivered within the limit.
+fn run_once(target: &Target, label: &str, line: &str, limit: f64) -> Result<(f64, bool), String> {
+    let value = target.run(label, &format!("{line} -t {limit}"), limit)?.pop().unwrap_or_default();
+    value["per_second"].as_f64().zip(value["complete"].as_bool()).ok_or_else(|| "chatbench printed no result".into())
+}

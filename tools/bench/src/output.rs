@@ -1,0 +1,126 @@
+//! Reports on disk, and the documentation that is generated from the published one.
+//!
+//! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is a section's key,
+//! `machine` or `headline`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::report::Report;
+use crate::section::Section;
+use crate::setups::{SETUPS, SIZES};
+use crate::{plot, table};
+
+/// The directory of the published report and its plots, in the source tree.
+pub const PUBLISHED: &str = "docs/performance";
+pub const JSON: &str = "bench.json";
+const PAGES: [&str; 2] = ["docs/PERFORMANCE.md", "README.md"];
+const BEGIN: &str = "<!-- bench:";
+const END: &str = "<!-- /bench -->";
+
+/// Paths and their contents.
+type Files = Vec<(PathBuf, String)>;
+
+fn read(path: &Path) -> Result<String, String> {
+    fs::read_to_string(path).map_err(|e| format!("{}: {e}", path.display()))
+}
+
+pub fn load(path: &Path) -> Result<Report, String> {
+    serde_json::from_str(&read(path)?).map_err(|e| format!("{}: {e}", path.display()))
+}
+
+fn write(files: Files) -> Result<(), String> {
+    files.into_iter().try_for_each(|(path, text)| {
+        let created = path.parent().map_or(Ok(()), fs::create_dir_all);
+        created.and_then(|()| fs::write(&path, text)).map_err(|e| format!("{}: {e}", path.display()))
+    })
+}
+
+fn plots(report: &Report, directory: &Path) -> Files {
+    let file = |section: Section| Some((directory.join(format!("{}.svg", section.key())), plot::svg(report, section)?));
+    Section::all().filter_map(file).collect()
+}
+
+/// Writes the JSON, the tables and the plots.
+pub fn save(report: &Report, directory: &Path) -> Result<(), String> {
+    let json = serde_json::to_string_pretty(report).map_err(|e| e.to_string())?;
+    let mut files = vec![(directory.join(JSON), json), (directory.join("bench.md"), table::markdown(report))];
+    let main_plot = plot::svg(report, Section::Cpg).or_else(|| plot::svg(report, Section::Series));
+    files.extend(main_plot.map(|svg| (directory.join("bench.svg"), svg)));
+    files.extend(plots(report, directory));
+    write(files)
+}
+
+/// Makes this the published report. Its JSON has one row per line, for readable diffs.
+pub fn publish(report: &Report, root: &Path) -> Result<(), String> {
+    let json = serde_json::to_string(report).map_err(|e| e.to_string())?;
+    let json = json.replace("{\"section\":", "\n{\"section\":").replace(&format!("\"{}/", root.display()), "\"");
+    write(vec![(root.join(PUBLISHED).join(JSON), json + "\n")])?;
+    update_docs(root)
+}
+
+/// Regenerates the pages and plots from the published report.
+pub fn update_docs(root: &Path) -> Result<(), String> {
+    write(docs(root)?)
+}
+
+fn docs(root: &Path) -> Result<Files, String> {
+    let report = load(&root.join(PUBLISHED).join(JSON))?;
+    let mut files = plots(&report, &root.join(PUBLISHED));
+    for page in PAGES {
+        let path = root.join(page);
+        let text = fill(&read(&path)?, &report).map_err(|why| format!("{page}: {why}"))?;
+        files.push((path, text));
+    }
+    Ok(files)
+}
+
+fn fill(page: &str, report: &Report) -> Result<String, String> {
+    let mut parts = page.split(BEGIN);
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let name = part.split(' ').next().unwrap_or_default();
+        let (_, rest) = part.split_once(END).ok_or_else(|| format!("block {name} does not end with {END}"))?;
+        text += &format!("{BEGIN}{name} -->\n\n{}\n\n{END}{rest}", block(name, report)?.trim());
+    }
+    Ok(text)
+}
+
+fn block(name: &str, report: &Report) -> Result<String, String> {
+    match (name, Section::all().find(|section| section.key() == name)) {
+        ("machine", _) => Ok(table::head(report)),
+        ("headline", _) => Ok(headline(report)),
+        (_, Some(_)) if !report.sections.contains_key(name) => Ok("Not measured in this result set.".to_owned()),
+        (_, Some(section)) => {
+            let image =
+                plot::svg(report, section).map(|_| format!("![{}](performance/{name}.svg)\n", section.spec().title));
+            Ok(image.unwrap_or_default() + &table::section(report, section))
+        }
+        (_, None) => Err(format!("block {name} is not a section, `machine` or `headline`")),
+    }
+}
+
+fn headline(report: &Report) -> String {
+    let mut text = format!("| setup | {} |\n|---|---|---|---|\n", SIZES.map(|size| format!("{size} B")).join(" | "));
+    for setup in &SETUPS {
+        let ratio = |size| report.rows_of(Section::Setups.key()).find(|row| row.name == setup.row_name(size))?.ratio;
+        let cell =
+            |size| ratio(size).map_or("–".to_owned(), |ratio| format!("{ratio:.*}", usize::from(ratio < 9.95)));
+        text += &format!("| {} | {} |\n", setup.name, SIZES.map(cell).join(" | "));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_well_formed_blocks_are_replaced() {
+        let fill = |page: &str| fill(page, &Report::default());
+        let filled = "a\n<!-- bench:cpg -->\n\nNot measured in this result set.\n\n<!-- /bench -->\nb";
+        assert_eq!(fill("a\n<!-- bench:cpg -->old<!-- /bench -->\nb").as_deref(), Ok(filled));
+        assert!(fill("<!-- bench:cpg --> prose <!-- bench:lat --><!-- /bench -->").is_err());
+        assert!(fill("<!-- bench:typo --><!-- /bench -->").is_err());
+    }
+}

@@ -1,0 +1,165 @@
+//! The `scale` section: rings of 4 to 64 daemons on encrypted knet, one ring at a time.
+//!
+//! The daemons run at normal priority: dozens of real-time daemons would starve their clients and the host.
+
+use std::time::{Duration, Instant};
+
+use c_tests::lab::{Config, Lab, Node};
+
+use crate::knet::ENCRYPTED;
+use crate::plan::{Extent, Goal};
+use crate::plot::Axis;
+use crate::report::{Report, Row};
+use crate::section::{Need, Pace, Spec};
+use crate::session::{catch_panic, Session};
+use crate::target::{Build, Target};
+
+pub const SPEC: Spec = Spec {
+    key: "scale",
+    title: "4 to 64 daemons on encrypted knet",
+    programs: &["cpgflood"],
+    needs: &[Need::Namespaces],
+    paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 120.0), Pace(3, 3.0, 480.0)],
+    all_cases_by_default: true,
+    axis: Some(Axis { label: "nodes", logarithmic: true }),
+    measure,
+};
+
+/// The same at every size. With the default coefficient, recovery at 64 nodes would wait 95 s for timers.
+const TOKEN_MS: u32 = 2000;
+/// In the order of measurement.
+const FIGURES: [(&str, &str); 5] = [
+    ("cold start", "ms"),
+    ("idle CPU per daemon", "ms/s"),
+    ("idle RSS per daemon", "KiB"),
+    ("recovery after a kill", "ms"),
+    ("throughput at 1400 B", "msg/s"),
+];
+
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+    let mut builds = session.builds();
+    builds.retain(|build| *build != Build::Baseline);
+    let limit = Duration::from_secs(if extent.full { 60 } else { 15 });
+    for nodes in [4, 8, 16, 32, 64].into_iter().take(if extent.quick { 1 } else { 5 }) {
+        let case = format!("ring of {nodes}");
+        if !session.begin_case(&case, nodes, report) {
+            continue;
+        }
+        let mut rows = FIGURES.map(|(name, unit)| Row {
+            reference_optional: true,
+            ..Row::new(SPEC.key, &format!("{case}: {name}"), unit, "corosync").plotted(name, "evensong", nodes)
+        });
+        for build in builds.repeat(extent.runs) {
+            let mut run = Run { session, seconds: extent.seconds, limit, figures: Vec::new() };
+            let outcome = catch_panic(|| run.measure(build, nodes)).flatten();
+            // A run that fails still has its earlier figures.
+            let reached = run.figures.len();
+            session.sample(&mut rows, build, report, || Ok(run.figures))?;
+            if let Err(why) = outcome {
+                session.sample(&mut rows[reached..], build, report, || Err(why))?;
+            }
+        }
+        if rows[0].reference.is_empty() {
+            builds.retain(|build| *build != Build::Corosync);
+        }
+        rows.into_iter().for_each(|row| session.add(row, Goal::None, report));
+    }
+    Ok(())
+}
+
+/// The life of one ring.
+struct Run<'a> {
+    session: &'a Session,
+    seconds: f64,
+    /// The longest wait for each step.
+    limit: Duration,
+    figures: Vec<f64>,
+}
+
+impl Run<'_> {
+    fn measure(&mut self, build: Build, nodes: usize) -> Result<(), String> {
+        self.session.screen.now(&format!("{} on {nodes} nodes", build.name()));
+        let lab = Lab::build(nodes, 1500)?;
+        lab.pin_neighbours();
+        let config = Config::default().transport("knet").crypto("aes256", "sha256");
+        lab.configure(config.token(TOKEN_MS).totem("token_coefficient: 0"));
+        let start = Instant::now();
+        let target = Target::launch(self.session, build, lab)?;
+        let lab = target.lab().ok_or("no lab")?;
+        self.time_ring(lab, nodes, start)?;
+        self.session.record_daemon(self.session.side(build)?, lab.node(1).pid())?;
+        self.idle(lab)?;
+
+        let start = Instant::now();
+        lab.node(nodes).kill();
+        self.time_ring(lab, nodes - 1, start)?;
+        lab.node(nodes).restart();
+        self.wait_for_ring(lab, nodes)?;
+        self.wait_for_mtu(lab)?;
+        self.flood(&target, nodes)
+    }
+
+    fn wait_for_ring(&self, lab: &Lab, nodes: usize) -> Result<(), String> {
+        let ring = lab.ring_within(&Vec::from_iter(1..=nodes), self.limit);
+        ring.map_err(|_| format!("no ring of {nodes} within {:?}", self.limit))?;
+        self.session.interrupt.check()
+    }
+
+    fn time_ring(&mut self, lab: &Lab, nodes: usize, start: Instant) -> Result<(), String> {
+        self.wait_for_ring(lab, nodes)?;
+        self.figures.push(start.elapsed().as_secs_f64() * 1e3);
+        Ok(())
+    }
+
+    fn wait_for_mtu(&self, lab: &Lab) -> Result<(), String> {
+        let deadline = Instant::now() + self.limit;
+        while !ENCRYPTED.knows_mtu(lab) {
+            if Instant::now() > deadline {
+                return Err(format!("path MTU discovery did not finish within {:?}", self.limit));
+            }
+            self.session.interrupt.sleep(0.2)?;
+        }
+        Ok(())
+    }
+
+    fn idle(&mut self, lab: &Lab) -> Result<(), String> {
+        let mean = |of: fn(&Node) -> f64| lab.nodes().iter().map(of).sum::<f64>() / lab.nodes().len() as f64;
+        let cpu_ms = || mean(|node| node.processor_time().as_secs_f64() * 1e3);
+        self.wait_for_mtu(lab)?;
+        self.session.interrupt.sleep(0.5)?;
+        let (start, before) = (Instant::now(), cpu_ms());
+        self.session.interrupt.sleep(self.seconds)?;
+        self.figures.push((cpu_ms() - before) / start.elapsed().as_secs_f64());
+        self.figures.push(mean(|node| node.resident_kib() as f64));
+        Ok(())
+    }
+
+    /// The slowest member's rate. It comes last because a large ring takes long to drain the sender's queue.
+    fn flood(&mut self, target: &Target, nodes: usize) -> Result<(), String> {
+        let deadline = Instant::now() + self.limit + Duration::from_secs_f64(self.seconds);
+        let spawn =
+            |node, mode| target.client(node, &format!("cpgflood -m {mode} -s 1400 -t {}", self.seconds)).spawn();
+        let line = |member: &mut c_tests::Running| {
+            let line = member.line_within(deadline.saturating_duration_since(Instant::now()));
+            line.ok_or_else(|| format!("no result within {:?} {}", self.limit, member.complaints().trim()))
+        };
+        let mut members: Vec<_> = (2..=nodes).map(|node| spawn(node, "receive")).collect();
+        for member in &mut members {
+            let _joined = line(member)?;
+        }
+        let _sender = spawn(1, "send");
+        let mut slowest = f64::INFINITY;
+        for member in &mut members {
+            let _warm = line(member)?;
+            slowest = slowest.min(crate::network::field(&line(member)?, "per_second")?);
+        }
+        self.session.screen.line(&format!(
+            "{:<8} {nodes:5} nodes  1400 bytes per write {:7.3} Seconds runtime {slowest:9.3} TP/s {:7.3} MB/s.",
+            target.build.name(),
+            self.seconds,
+            slowest * 1400.0 / 1e6
+        ));
+        self.figures.push(slowest);
+        Ok(())
+    }
+}

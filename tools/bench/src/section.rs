@@ -1,0 +1,137 @@
+//! The list of sections. To add one, write a module with a [`Spec`], list it here, and give it a block in
+//! `docs/PERFORMANCE.md`.
+
+use clap::ValueEnum;
+
+use crate::plan::Extent;
+use crate::plot::Axis;
+use crate::report::Report;
+use crate::session::Session;
+
+/// A part of the benchmark that can be chosen by name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Section {
+    /// one sender: alone, with more members, on three nodes, without offload, encrypted
+    Setups,
+    /// evsbench of 2005 on four nodes, and each evs API on one
+    Evs,
+    /// cpg zero-copy buffers
+    Zc,
+    /// the chat-room benchmark of 2001, over cpg and TCP
+    Chat,
+    /// start-up time, idle wake-ups, memory
+    Resources,
+    /// cpg throughput over write sizes
+    Cpg,
+    /// the classic 100 to 1400 byte series
+    Series,
+    /// many processes in many groups
+    Multi,
+    /// round trips, one message outstanding
+    Lat,
+    /// a plain send loop compiled with corosync's headers
+    Plain,
+    /// corosync's own libcpg on both daemons, on one and three nodes
+    Libqb,
+    /// three nodes: throughput, latency, packet loss, membership changes
+    Ring,
+    /// three nodes: slow links, shallow queues, a light group beside a flood
+    Network,
+    /// three nodes over knet, with and without encryption
+    Knet,
+    /// send workers (totem.threads), on a ring and for a lone sender
+    Workers,
+    /// 4 to 64 daemons on encrypted knet (part of --full and --publish only)
+    Scale,
+}
+
+impl Section {
+    pub fn spec(self) -> &'static Spec {
+        match self {
+            Section::Setups => &crate::setups::SPEC,
+            Section::Evs => &crate::evs::SPEC,
+            Section::Zc => &crate::zc::SPEC,
+            Section::Chat => &crate::chat::SPEC,
+            Section::Resources => &crate::resources::SPEC,
+            Section::Cpg => &crate::plan::CPG_SPEC,
+            Section::Series => &crate::plan::SERIES_SPEC,
+            Section::Multi => &crate::plan::MULTI_SPEC,
+            Section::Lat => &crate::plan::LAT_SPEC,
+            Section::Plain => &crate::plan::PLAIN_SPEC,
+            Section::Libqb => &crate::libqb::SPEC,
+            Section::Ring => &crate::ring::SPEC,
+            Section::Network => &crate::network::SPEC,
+            Section::Knet => &crate::knet::SPEC,
+            Section::Workers => &crate::workers::SPEC,
+            Section::Scale => &crate::scale::SPEC,
+        }
+    }
+
+    /// The key in reports.
+    pub fn key(self) -> &'static str {
+        self.spec().key
+    }
+
+    pub fn all() -> impl Iterator<Item = Section> {
+        Section::value_variants().iter().copied()
+    }
+}
+
+/// The definition of a section.
+pub struct Spec {
+    pub key: &'static str,
+    pub title: &'static str,
+    /// Its programs in `c-tests/c/bench`.
+    pub programs: &'static [&'static str],
+    /// Without these, the section is skipped.
+    pub needs: &'static [Need],
+    /// For `--quick`, `--publish` and `--full`.
+    pub paces: [Pace; 3],
+    /// Whether the default level runs all cases, or only those of `--quick`.
+    pub all_cases_by_default: bool,
+    /// The x axis of its plot, if it has one.
+    pub axis: Option<Axis>,
+    /// Adds the rows. After an error or a panic, the remaining sections still run.
+    pub measure: fn(&mut Session, Extent, &mut Report) -> Result<(), String>,
+}
+
+/// Something that not every host has.
+#[derive(Clone, Copy)]
+pub enum Need {
+    Namespaces,
+    /// An installed file of corosync.
+    File(&'static str),
+}
+
+/// Runs of each test, seconds of each run, and the typical seconds of the whole section beside corosync.
+#[derive(Clone, Copy)]
+pub struct Pace(pub usize, pub f64, pub f64);
+
+/// How thorough a run is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    Quick,
+    /// One run, as long as those of `Publish`.
+    Default,
+    Publish,
+    Full,
+}
+
+impl Spec {
+    pub fn extent(&self, level: Level) -> Extent {
+        let [quick, publish, full] = self.paces;
+        let (runs, seconds, quick) = match level {
+            Level::Quick => (quick.0, quick.1, true),
+            Level::Default => (1, publish.1, !self.all_cases_by_default),
+            Level::Publish => (publish.0, publish.1, false),
+            Level::Full => (full.0, full.1, false),
+        };
+        Extent { runs, seconds, quick, full: level == Level::Full }
+    }
+
+    /// A rough duration in seconds. It assumes that half of a run is setup.
+    pub fn estimate(&self, extent: Extent) -> f64 {
+        let Pace(runs, seconds, total) = self.paces[usize::from(!extent.quick) + usize::from(extent.full)];
+        total * extent.runs as f64 / runs as f64 * (1.0 + extent.seconds / seconds) / 2.0
+    }
+}

@@ -1,0 +1,156 @@
+//! A running build, on one node or several, and the client programs that run on it.
+
+use std::time::{Duration, Instant};
+
+use c_tests::lab::{Config, Engine, Lab};
+use c_tests::{Program, Running};
+use serde_json::Value;
+
+use crate::session::Session;
+use crate::side::{Daemon, Side};
+
+/// How long a client may take beyond its measuring time.
+const GRACE_SECONDS: f64 = 60.0;
+
+/// Whose daemon and libraries run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Build {
+    Evensong,
+    Corosync,
+    /// The evensong of `--baseline`.
+    Baseline,
+}
+
+impl Build {
+    pub fn name(self) -> &'static str {
+        match self {
+            Build::Evensong => "evensong",
+            Build::Corosync => "corosync",
+            Build::Baseline => "baseline",
+        }
+    }
+}
+
+enum Host {
+    Lab(Box<Lab>),
+    /// One node without namespaces, which needs no privileges.
+    Local(Daemon),
+}
+
+/// The daemons of one build. Dropping it stops them.
+pub struct Target<'a> {
+    pub build: Build,
+    session: &'a Session,
+    side: &'a Side,
+    host: Host,
+}
+
+impl<'a> Target<'a> {
+    /// Forms a ring for each build. More than one node needs namespaces; without them, `config` is not used.
+    /// Release 0.1.0 is left out over knet, which it lacks.
+    pub fn form(session: &'a Session, builds: &[Build], nodes: usize, config: &Config) -> Result<Vec<Self>, String> {
+        let mut targets = Vec::new();
+        for &build in builds {
+            if build == Build::Baseline
+                && session.baseline_is_first_release()
+                && config.text(nodes).contains("transport: knet")
+            {
+                continue;
+            }
+            let target = if nodes == 1 && session.namespaces.is_err() {
+                let side = session.side(build)?;
+                let daemon = side.start(&session.program("cpgidle"), &session.interrupt)?;
+                Target { build, session, side, host: Host::Local(daemon) }
+            } else {
+                let lab = Lab::build(nodes, 1500)?;
+                lab.configure(if session.realtime { config.clone().realtime() } else { config.clone() });
+                Target::launch(session, build, lab)?
+            };
+            targets.push(target);
+        }
+        for target in &targets {
+            let pid = match &target.host {
+                Host::Lab(lab) => {
+                    lab.nodes().iter().for_each(|node| node.ready());
+                    lab.wait_for_ring(&Vec::from_iter(1..=nodes));
+                    lab.node(1).pid()
+                }
+                Host::Local(daemon) => daemon.process.pid(),
+            };
+            session.record_daemon(target.side, pid)?;
+        }
+        Ok(targets)
+    }
+
+    /// Starts the daemons of a configured lab, and does not wait for them.
+    pub fn launch(session: &'a Session, build: Build, lab: Lab) -> Result<Self, String> {
+        let side = session.side(build)?;
+        for node in lab.nodes() {
+            match side.usr() {
+                Some(usr) => node.launch_installation(usr),
+                None => node.launch(Engine::Corosync),
+            }
+        }
+        Ok(Target { build, session, side, host: Host::Lab(Box::new(lab)) })
+    }
+
+    pub fn lab(&self) -> Option<&Lab> {
+        match &self.host {
+            Host::Lab(lab) => Some(lab),
+            Host::Local(_) => None,
+        }
+    }
+
+    /// A benchmark program and its arguments, separated by spaces, with this build's libraries.
+    pub fn client(&self, node: usize, line: &str) -> Program {
+        let mut words = line.split_whitespace();
+        let path = self.session.programs_of(self.build).join(words.next().unwrap_or_default());
+        self.lab().map_or_else(|| self.side.program(&path), |lab| lab.node(node).client(&path)).args(words)
+    }
+
+    /// Runs a program that measures for `seconds` on node 1. Shows its classic lines and returns its JSON lines.
+    pub fn run(&self, label: &str, line: &str, seconds: f64) -> Result<Vec<Value>, String> {
+        let limit = Duration::from_secs_f64(seconds * 2.0 + GRACE_SECONDS);
+        let deadline = Instant::now() + limit;
+        let mut running = self.client(1, line).timeout(limit).spawn();
+        let mut values = Vec::new();
+        let mut take = |line: &str| match serde_json::from_str::<Value>(line) {
+            Ok(value) if value.is_object() => values.push(value),
+            _ => self.session.screen.line(&format!("{label:<8} {line}")),
+        };
+        while running.ended().is_none() && Instant::now() < deadline {
+            self.session.interrupt.check()?;
+            match running.line_within(Duration::from_millis(100)) {
+                Some(line) => take(&line),
+                None => std::thread::sleep(Duration::from_millis(1)),
+            }
+        }
+        running.forget();
+        let done = running.finish();
+        done.stdout.lines().for_each(take);
+        match done.status {
+            Some(status) if status.success() => Ok(values),
+            Some(status) => Err(format!("{} ({status})", done.stderr.lines().next().unwrap_or(line))),
+            None => Err(format!("{line}: no result within {} s", limit.as_secs())),
+        }
+    }
+
+    /// Messages per second at each size, from a program with the options of `bench.h`.
+    pub fn rates(&self, label: &str, line: &str, sizes: &[usize], seconds: f64) -> Result<Vec<f64>, String> {
+        let list = Vec::from_iter(sizes.iter().map(usize::to_string)).join(",");
+        let values = self.run(label, &format!("{line} -J -t {seconds} -s {list}"), seconds * sizes.len() as f64)?;
+        let rates: Vec<f64> = values.iter().filter_map(|value| value["per_second"].as_f64()).collect();
+        if rates.len() != sizes.len() {
+            return Err(format!("{line}: {} results for {} sizes", rates.len(), sizes.len()));
+        }
+        Ok(rates)
+    }
+
+    /// Starts all `ringbench` members but the sender, spread over the nodes. Returns them and the sender's command line.
+    pub fn receivers(&self, members: usize, options: &str, seconds: f64) -> (Vec<Running>, String) {
+        let nodes = self.lab().map_or(1, |lab| lab.nodes().len());
+        let line = format!("ringbench -n {members} -g {} {options}", self.session.new_group());
+        let spawn = |index| self.client(index % nodes + 1, &format!("{line} -i {index} -t {seconds} -s 64")).spawn();
+        ((1..members).map(spawn).collect(), line)
+    }
+}

@@ -1,0 +1,75 @@
+//! The `zc` section: `cpg_zcb_mcast_joined` beside corosync's, and beside evensong's `cpg_mcast_joined`.
+
+use c_tests::lab::Config;
+
+use crate::plan::{Extent, Goal};
+use crate::plot::Axis;
+use crate::report::{Column, Report, Row};
+use crate::section::{Pace, Spec};
+use crate::session::Session;
+use crate::target::{Build, Target};
+
+pub const SPEC: Spec = Spec {
+    key: "zc",
+    title: "cpgbenchzc: zero-copy buffers",
+    programs: &["cpgbenchzc", "ringbench"],
+    needs: &[],
+    paces: [Pace(1, 0.05, 2.0), Pace(5, 0.1, 34.0), Pace(5, 0.7, 180.0)],
+    all_cases_by_default: true,
+    axis: Some(Axis::BYTES),
+    measure,
+};
+
+/// Name, nodes and members of the comparisons with `cpg_mcast_joined`.
+const GROUPS: [(&str, usize, usize); 3] =
+    [("one node, sender alone", 1, 1), ("one node, one more member", 1, 2), ("three nodes", 3, 3)];
+
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+    beside_corosync(session, extent, report)?;
+    let sizes: &[usize] = if extent.quick { &[1400, 262_144] } else { &[1400, 16_384, 65_536, 262_144, 1_000_000] };
+    for (case, nodes, members) in GROUPS {
+        if !session.begin_case(case, nodes, report) {
+            continue;
+        }
+        let target = Target::form(session, &[Build::Evensong], nodes, &Config::default())?.remove(0);
+        let row = |size: &usize| {
+            Row::new(SPEC.key, &format!("{case}, {size} B"), "msg/s", "cpg_mcast_joined").plotted(
+                case,
+                "cpg_zcb_mcast_joined",
+                *size,
+            )
+        };
+        let mut rows: Vec<Row> = sizes.iter().map(row).collect();
+        for (mode, column) in [("zcb", Column::Ours), ("copy", Column::Reference)].repeat(extent.runs) {
+            session.sample(&mut rows, column, report, || {
+                let (_receivers, sender) = match members {
+                    1 => (Vec::new(), "cpgbenchzc".to_owned()),
+                    _ => target.receivers(members, "-H", extent.seconds),
+                };
+                target.rates(mode, &format!("{sender} -m {mode}"), sizes, extent.seconds)
+            })?;
+        }
+        for (row, size) in rows.into_iter().zip(sizes) {
+            // Never slower, within the noise of two runs of the same code.
+            session.add(row, Goal::RatioAtLeast { must: 0.95, aim: if *size >= 65_536 { 1.3 } else { 1.0 } }, report);
+        }
+    }
+    Ok(())
+}
+
+fn beside_corosync(session: &Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+    let case = "one node, beside corosync";
+    if !session.begin_case(case, 1, report) {
+        return Ok(());
+    }
+    let sizes = &[200, 600, 1000, 1400, 4000, 8000, 12_000];
+    let targets = Target::form(session, &session.builds(), 1, &Config::default())?;
+    let mut rows =
+        sizes.map(|size| Row::new(SPEC.key, &format!("{size} B"), "msg/s", "corosync").plotted(case, "evensong", size));
+    for target in (0..extent.runs).flat_map(|_| &targets) {
+        let rates = || target.rates(target.build.name(), "cpgbenchzc", sizes, extent.seconds);
+        session.sample(&mut rows, target.build, report, rates)?;
+    }
+    rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 10.0, aim: 30.0 }, report));
+    Ok(())
+}
