@@ -66,6 +66,37 @@ fn the_evsbench_of_each_generation_has_its_classic_head() {
 }
 
 #[test]
+fn the_evsbench_of_openais_keeps_ten_messages_outstanding() {
+    let daemon = Daemon::start();
+    for generation in [EVS[0], EVS[3]] {
+        let program = generation.compile("bench/evsbench.c", Knows::Header);
+        let done = daemon.client(&program).args(["-t", "0.002", "-j"]).run();
+        let lines: Vec<&str> = done.expect_success().stdout.lines().collect();
+        assert_eq!((lines.len(), number(lines[49], "size")), (50, 49_001.0));
+        for line in lines {
+            assert!(number(line, "writes") - number(line, "in_time") <= 10.0, "{line}");
+        }
+    }
+}
+
+#[test]
+fn chat_counts_every_delivery_and_says_when_it_is_cut_short() {
+    let daemon = Daemon::start();
+    for (mode, copies) in [("cpg", 20.0), ("tcp", 19.0)] {
+        let done = run(&daemon, "chatbench", &format!("-m {mode} -r 2 -n 10 -t 60 -J"));
+        let (classic, line) = done.expect_success().stdout.split_once('\n').expect("two lines");
+        assert!(classic.contains("seconds Average throughput : "), "{classic}");
+        assert_eq!((number(line, "total"), number(line, "delivered")), (8000.0, 400.0 * copies), "{line}");
+        assert!((number(line, "per_second") * number(line, "seconds") / 8000.0 - 1.0).abs() < 0.01, "{line}");
+    }
+    let done = run(&daemon, "chatbench", "-m tcp -r 2 -n 10000 -t 0.001 -j");
+    assert!(done.expect_success().stdout.contains("\"complete\": false"), "{}", done.stdout);
+    for wrong in ["-m udp", "-r 0", "-r 51", "-s 64"] {
+        assert_eq!(run(&daemon, "chatbench", wrong).code(), Some(2), "{wrong}");
+    }
+}
+
+#[test]
 fn figures_are_complete_and_nothing_is_lost() {
     let daemon = Daemon::start();
     for name in ["cpgbench", "cpgbenchzc", "evsbench"] {
@@ -78,6 +109,8 @@ fn figures_are_complete_and_nothing_is_lost() {
             assert_eq!(number(line, "delivered"), number(line, "writes"), "{name}: {line}");
         }
     }
+    let done = run(&daemon, "cpgbench", "-t 0.01 -s 64 -d -j");
+    assert_eq!(number(&done.expect_success().stdout, "in_time"), number(&done.stdout, "writes"));
     for mode in ["poll", "spin"] {
         let done = run(&daemon, "cpglat", &format!("-m {mode} -t 0.05 -s 100 -J"));
         let (classic, line) = done.expect_success().stdout.split_once('\n').expect("two lines");

@@ -7,6 +7,7 @@
  *   -s SIZE[,SIZE]   write sizes in bytes
  *   -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
  *                    thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
+ *   -d               stop the clock at the last delivery, not the last write (cpgbench, cpgbenchzc, evsbench)
  *   -j               one JSON line per size instead of the classic line
  *   -J               one after it
  * An error is one line on stderr and exit status 1; wrong usage is status 2.
@@ -39,6 +40,7 @@ struct bench_options {
 	/* which lines each size has */
 	int classic;
 	int json;
+	int until_delivered;
 };
 
 /* What one size gave. */
@@ -273,7 +275,8 @@ static inline void bench_options(struct bench_options *options, int argc, char *
 	options->size_count = 0;
 	options->classic = 1;
 	options->json = 0;
-	snprintf(letters, sizeof(letters), "t:s:S:jJ%s", more);
+	options->until_delivered = 0;
+	snprintf(letters, sizeof(letters), "t:s:S:djJ%s", more);
 	while ((option = getopt(argc, argv, letters)) != -1) {
 		if (option == 't') {
 			options->seconds = bench_number(options, option, optarg, 0.001, 86400);
@@ -281,12 +284,14 @@ static inline void bench_options(struct bench_options *options, int argc, char *
 			bench_add_sizes(options, optarg);
 		} else if (option == 'S' && bench_add_series(options, optarg)) {
 			continue;
+		} else if (option == 'd') {
+			options->until_delivered = 1;
 		} else if (option == 'j' || option == 'J') {
 			options->json = 1;
 			options->classic = option == 'J';
 		} else if (option == '?' || own == NULL || !own(options, option, optarg)) {
 			fprintf(stderr,
-				"usage: %s [-t SECONDS] [-s SIZE[,SIZE]...] [-S classic|x5|thousands|evs|openais] [-j|-J]%s%s\n",
+				"usage: %s [-t SECONDS] [-s SIZE[,SIZE]...] [-S classic|x5|thousands|evs|openais] [-d] [-j|-J]%s%s\n",
 				options->program, *more ? "  further options: " : "", more);
 			exit(2);
 		}
@@ -311,6 +316,15 @@ static inline size_t bench_largest(const struct bench_options *options)
 	return largest;
 }
 
+/* Applies -d. Without it, a short run understates a daemon that queues much before it delivers. */
+static inline void bench_include_drain(const struct bench_options *options, struct bench_result *result, double start)
+{
+	if (options->until_delivered) {
+		result->in_time = result->delivered;
+		result->seconds = bench_now() - start;
+	}
+}
+
 /*
  * The time is over: dispatches until all that was written has come back, or nothing came for
  * BENCH_DRAIN_SECONDS. For programs that send and dispatch in turn.
@@ -331,6 +345,7 @@ static inline void bench_drain(const struct bench_options *options, struct bench
 			progress = bench_now();
 	}
 	result->delivered = *delivered;
+	bench_include_drain(options, result, start);
 }
 
 #endif

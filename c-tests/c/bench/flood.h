@@ -154,6 +154,7 @@ static inline void flood_run(const struct bench_options *options, size_t size, c
 		bench_nap(200);
 	}
 	result->delivered = now;
+	bench_include_drain(options, result, start);
 }
 
 static inline void flood_end(const struct bench_options *options)

@@ -1,10 +1,11 @@
 /*
- * plainloop [-t SECONDS] [-s SIZE[,SIZE]...] [-j] [-V] - the plain classic loop, kept apart from the
+ * plainloop [-t SECONDS] [-s SIZE[,SIZE]...] [-d] [-j] [-V] - the plain classic loop, kept apart from the
  * other benchmarks so that it can check them: it shares no code with them, is compiled with the
  * original's headers and libraries, and runs on either.
  *
  * With -V each message carries its number and a pattern that depends on it, every byte of every
- * message is looked at on delivery, and order, length and number must be right.
+ * message is looked at on delivery, and order, length and number must be right. With -d the clock stops
+ * at the last delivery, not the last write.
  */
 #include <corosync/corotypes.h>
 #include <corosync/cpg.h>
@@ -122,6 +123,8 @@ static int has_received(unsigned long wanted)
 	return atomic_load(&received) >= wanted;
 }
 
+static int until_delivered;
+
 static void loop(size_t size, double seconds, int json, char *data)
 {
 	struct itimerval timer = {{0, 0}, {(time_t)seconds, (suseconds_t)((seconds - (double)(time_t)seconds) * 1e6)}};
@@ -156,6 +159,10 @@ static void loop(size_t size, double seconds, int json, char *data)
 	gettimeofday(&end, NULL);
 	in_time = atomic_load(&received);
 	wait_until(20, has_received, writes, "accepted messages were lost");
+	if (until_delivered) {
+		gettimeofday(&end, NULL);
+		in_time = writes;
+	}
 	if (atomic_load(&wrong) != 0)
 		fail("messages differ from what was sent", (int)atomic_load(&wrong));
 	took = (double)(end.tv_sec - begin.tv_sec) + (double)(end.tv_usec - begin.tv_usec) / 1e6;
@@ -213,20 +220,22 @@ int main(int argc, char **argv)
 	int json = 0, option;
 	char *end;
 
-	while ((option = getopt(argc, argv, "t:s:jV")) != -1) {
+	while ((option = getopt(argc, argv, "t:s:djV")) != -1) {
 		if (option == 't')
 			seconds = atof(optarg);
 		else if (option == 's')
 			sizes = optarg;
 		else if (option == 'j')
 			json = 1;
+		else if (option == 'd')
+			until_delivered = 1;
 		else if (option == 'V')
 			verify = 1;
 		else
 			return 2;
 	}
 	if (optind < argc || seconds < 0.001) {
-		fputs("usage: plainloop [-t SECONDS] [-s SIZE[,SIZE]...] [-j] [-V]\n", stderr);
+		fputs("usage: plainloop [-t SECONDS] [-s SIZE[,SIZE]...] [-d] [-j] [-V]\n", stderr);
 		return 2;
 	}
 	prepare();

@@ -20,7 +20,7 @@ pub const SPEC: Spec = Spec {
     title: "Chat rooms of 20 users",
     programs: &["chatbench"],
     needs: &[],
-    paces: [Pace(1, 0.5, 3.0), Pace(5, 1.0, 110.0), Pace(5, 5.0, 900.0)],
+    paces: [Pace(1, 0.2, 5.0), Pace(5, 1.0, 140.0), Pace(5, 5.0, 900.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "messages per user", logarithmic: false }),
     measure,

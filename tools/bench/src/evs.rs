@@ -18,7 +18,7 @@ pub const SPEC: Spec = Spec {
     title: "evsbench",
     programs: &["evsbench", "evsbench-2005", "evsbench-0.80"],
     needs: &[],
-    paces: [Pace(1, 0.03, 4.0), Pace(3, 0.05, 52.0), Pace(5, 0.25, 340.0)],
+    paces: [Pace(1, 0.03, 8.0), Pace(3, 0.04, 52.0), Pace(5, 0.25, 340.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "bytes per write", logarithmic: false }),
     measure,
@@ -32,7 +32,9 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     let sizes = if extent.quick { TABULATED.to_vec() } else { (1..=49_001).step_by(1000).collect() };
     let mut evs = Evs { session, extent, sizes, report };
     evs.udpu()?;
-    evs.knet("four nodes, plain knet", &PLAIN)?;
+    if !extent.quick {
+        evs.knet("four nodes, plain knet", &PLAIN)?;
+    }
     evs.knet("four nodes, encrypted knet", &ENCRYPTED)?;
     evs.one_node()
 }

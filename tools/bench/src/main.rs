@@ -195,6 +195,7 @@ fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session)
     if compile_programs(root, session, Build::Baseline, spec.programs).is_err() {
         session.screen.line("the programs of this section do not compile against the baseline");
     }
+    let watch = others::Watch::start(&[]);
     let outcome = match unmet {
         Some(why) => {
             part.skip(&format!("{} section", spec.key), &why);
@@ -203,6 +204,11 @@ fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session)
         None => compile_programs(root, session, Build::Evensong, spec.programs)
             .and_then(|()| session::catch_panic(|| (spec.measure)(session, extent, &mut part)).flatten()),
     };
+    // The section's daemons have exited by now, so their CPU time counts as our own.
+    let foreign = watch.share(&[]);
+    if foreign > others::DISTURBED && !part.rows.is_empty() {
+        part.notes.push(format!("other processes used {:.0} % of the CPUs during `{}`", foreign * 100.0, spec.key));
+    }
     let empty = (part.rows.is_empty() && !part.skipped).then(|| "no case matches --case".to_owned());
     if let Some(why) = outcome.err().or(empty) {
         session.screen.line(&why);

@@ -50,7 +50,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             ..Row::new(SPEC.key, &format!("{case}: {name}"), unit, "corosync").plotted(name, "evensong", nodes)
         });
         for build in builds.repeat(extent.runs) {
-            let mut run = Run { session, seconds: extent.seconds, limit, figures: Vec::new() };
+            let mut run = Run { session, seconds: extent.seconds, limit, ring: None, figures: Vec::new() };
             let outcome = catch_panic(|| run.measure(build, nodes)).flatten();
             // A run that fails still has its earlier figures.
             let reached = run.figures.len();
@@ -73,6 +73,8 @@ struct Run<'a> {
     seconds: f64,
     /// The longest wait for each step.
     limit: Duration,
+    /// The id of the last ring that formed.
+    ring: Option<String>,
     figures: Vec<f64>,
 }
 
@@ -85,24 +87,41 @@ impl Run<'_> {
         lab.configure(config.token(TOKEN_MS).totem("token_coefficient: 0"));
         let start = Instant::now();
         let target = Target::launch(self.session, build, lab)?;
+        let outcome = self.steps(&target, nodes, start);
+        if let (Err(_), Build::Evensong, Some(lab)) = (&outcome, build, target.lab()) {
+            self.session.screen.line(&format!("log of node 1:\n{}", lab.node(1).log()));
+        }
+        outcome
+    }
+
+    fn steps(&mut self, target: &Target, nodes: usize, start: Instant) -> Result<(), String> {
         let lab = target.lab().ok_or("no lab")?;
         self.time_ring(lab, nodes, start)?;
-        self.session.record_daemon(self.session.side(build)?, lab.node(1).pid())?;
+        self.session.record_daemon(self.session.side(target.build)?, lab.node(1).pid())?;
         self.idle(lab)?;
 
         let start = Instant::now();
         lab.node(nodes).kill();
         self.time_ring(lab, nodes - 1, start)?;
-        lab.node(nodes).restart();
+        target.launch_node(lab.node(nodes));
         self.wait_for_ring(lab, nodes)?;
         self.wait_for_mtu(lab)?;
-        self.flood(&target, nodes)
+        self.flood(target, nodes)
     }
 
-    fn wait_for_ring(&self, lab: &Lab, nodes: usize) -> Result<(), String> {
-        let ring = lab.ring_within(&Vec::from_iter(1..=nodes), self.limit);
-        ring.map_err(|_| format!("no ring of {nodes} within {:?}", self.limit))?;
-        self.session.interrupt.check()
+    /// Waits for a new ring of the first `nodes`. It reads logs, because a polling client per node would slow the ring.
+    fn wait_for_ring(&mut self, lab: &Lab, nodes: usize) -> Result<(), String> {
+        let deadline = Instant::now() + self.limit;
+        while Instant::now() < deadline {
+            let mut rings = lab.nodes()[..nodes].iter().map(|node| synchronized_ring(&node.log()));
+            let first = rings.next().flatten();
+            if first.is_some() && first != self.ring && rings.all(|ring| ring == first) {
+                self.ring = first;
+                return Ok(());
+            }
+            self.session.interrupt.sleep(0.02)?;
+        }
+        Err(format!("no ring of {nodes} within {:?}", self.limit))
     }
 
     fn time_ring(&mut self, lab: &Lab, nodes: usize, start: Instant) -> Result<(), String> {
@@ -162,4 +181,10 @@ impl Run<'_> {
         self.figures.push(slowest);
         Ok(())
     }
+}
+
+/// The id of the last ring in a daemon's log, once its services have synchronized.
+fn synchronized_ring(log: &str) -> Option<String> {
+    let (id, rest) = log.rsplit_once("A new membership (")?.1.split_once(')')?;
+    rest.contains("Completed service synchronization").then(|| id.to_owned())
 }

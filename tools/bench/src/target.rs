@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use c_tests::lab::{Config, Engine, Lab};
+use c_tests::lab::{Config, Engine, Lab, Node};
 use c_tests::{Program, Running};
 use serde_json::Value;
 
@@ -85,13 +85,16 @@ impl<'a> Target<'a> {
     /// Starts the daemons of a configured lab, and does not wait for them.
     pub fn launch(session: &'a Session, build: Build, lab: Lab) -> Result<Self, String> {
         let side = session.side(build)?;
-        for node in lab.nodes() {
-            match side.usr() {
-                Some(usr) => node.launch_installation(usr),
-                None => node.launch(Engine::Corosync),
-            }
+        let target = Target { build, session, side, host: Host::Lab(Box::new(lab)) };
+        target.lab().into_iter().flat_map(Lab::nodes).for_each(|node| target.launch_node(node));
+        Ok(target)
+    }
+
+    pub fn launch_node(&self, node: &Node) {
+        match self.side.usr() {
+            Some(usr) => node.launch_installation(usr),
+            None => node.launch(Engine::Corosync),
         }
-        Ok(Target { build, session, side, host: Host::Lab(Box::new(lab)) })
     }
 
     pub fn lab(&self) -> Option<&Lab> {
@@ -138,7 +141,7 @@ impl<'a> Target<'a> {
     /// Messages per second at each size, from a program with the options of `bench.h`.
     pub fn rates(&self, label: &str, line: &str, sizes: &[usize], seconds: f64) -> Result<Vec<f64>, String> {
         let list = Vec::from_iter(sizes.iter().map(usize::to_string)).join(",");
-        let values = self.run(label, &format!("{line} -J -t {seconds} -s {list}"), seconds * sizes.len() as f64)?;
+        let values = self.run(label, &format!("{line} -d -J -t {seconds} -s {list}"), seconds * sizes.len() as f64)?;
         let rates: Vec<f64> = values.iter().filter_map(|value| value["per_second"].as_f64()).collect();
         if rates.len() != sizes.len() {
             return Err(format!("{line}: {} results for {} sizes", rates.len(), sizes.len()));

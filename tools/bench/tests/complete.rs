@@ -40,3 +40,23 @@ fn an_absent_comparison_is_a_failure_only_where_it_is_required() {
     assert!(complaints.contains("the comparison with corosync"), "{complaints}");
     assert!(complaints.contains("cpg 1000 B: the ratio to corosync"), "{complaints}");
 }
+
+#[test]
+fn a_failed_section_loses_no_other_and_can_be_added_later() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-sections");
+    let report = || -> serde_json::Value {
+        serde_json::from_slice(&std::fs::read(folder.join("bench.json")).expect("a report")).expect("JSON")
+    };
+    let done = bench(&folder, &["--only", "zc,lat", "--case", "no such case"]);
+    assert_eq!(done.status.code(), Some(1));
+    let first = report();
+    assert_eq!(["zc", "lat"].map(|key| first["sections"][key]["complete"].as_bool()), [Some(false), Some(true)]);
+
+    let stage = root().join("target/stage");
+    let done = bench(&folder, &["--only", "zc", "--update", "--baseline", &stage.to_string_lossy()]);
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    let second = report();
+    let [before, after] = [&first, &second].map(|report| report["rows"].as_array().expect("rows"));
+    assert!(before.iter().zip(after).all(|(old, new)| old["name"] == new["name"]));
+    assert!(after[before.len()]["baseline"]["median"].is_number(), "{second}");
+}
