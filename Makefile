@@ -39,14 +39,16 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
 .PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
-        stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean
+        stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean bench-publish bench-docs
 
 all: stage
 
 help:
 	@echo 'make               build everything into $(STAGE)/usr (the same as make stage)'
-	@echo 'make bench         throughput and latency, compared with corosync if it is installed; about two minutes'
+	@echo 'make bench         throughput and latency, compared with corosync if it is installed; about four minutes'
 	@echo '                   (BENCH_ARGS=--full for the long run, BENCH_ARGS=--help for all options)'
+	@echo 'make bench-publish measure every section beside corosync for docs/PERFORMANCE.md; about 13 minutes'
+	@echo 'make bench-docs    regenerate docs/PERFORMANCE.md, its plots and the README table from the saved results'
 	@echo 'make check         unit, golden-frame and short simulator tests; no root, under a minute once built'
 	@echo 'make test          the whole test suite, then a list of skipped tests; multi-node tests need root'
 	@echo '                   (COROSYNC=1: install corosync, and fail if the comparisons with it cannot run)'
@@ -95,6 +97,12 @@ test-lib32: need stage lib32
 
 bench: need stage
 	$(CARGO) run -q -p evensong-bench -- $(BENCH_ARGS)
+
+bench-publish: need stage
+	$(CARGO) run -q -p evensong-bench -- --publish --vs corosync $(BENCH_ARGS)
+
+bench-docs:
+	$(CARGO) run -q -p evensong-bench -- --docs
 
 check:
 	@$(RUN_TESTS) $(MAKE) --no-print-directory check-tests

@@ -116,6 +116,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_documentation_shows_the_published_report() {
+        let root = c_tests::stage::root();
+        for (path, text) in docs(&root).expect("a published report") {
+            assert!(read(&path) == Ok(text), "{} is out of date: run `make bench-docs`", path.display());
+        }
+        let page = read(&root.join(PAGES[0])).expect("the page");
+        for key in Section::all().map(Section::key) {
+            assert!(page.contains(&format!("{BEGIN}{key} -->")), "{} has no block for {key}", PAGES[0]);
+        }
+    }
+
+    #[test]
     fn only_well_formed_blocks_are_replaced() {
         let fill = |page: &str| fill(page, &Report::default());
         let filled = "a\n<!-- bench:cpg -->\n\nNot measured in this result set.\n\n<!-- /bench -->\nb";
