@@ -212,6 +212,11 @@ impl Congestion {
         self.shared_until
     }
 
+    /// Whether a light sender is expected to wait for a heavy one.
+    pub fn is_shared(&self, now: Instant) -> bool {
+        now < self.shared_until
+    }
+
     /// Bytes per rotation above which this node loses frames.
     pub fn overflow_limit(&self) -> Option<u64> {
         self.overflow.limit()

@@ -7,6 +7,7 @@ use evensong_proto::ids::NodeId;
 use super::congestion::{Load, Loss};
 use super::mutation::Mutation;
 use super::progress::Progress;
+use super::rest::Rest;
 use super::window::{live, Window};
 use super::{Outputs, Ring, State};
 use crate::seq::Seq;
@@ -74,9 +75,8 @@ pub(super) struct Flow {
     /// The token, while it stays here: the representative keeps that of an idle ring, and a node
     /// that alone sends now and then lets it rest.
     pub held: Option<Token>,
-    /// It rests: until when at most, and when something was last sent with it.
-    pub rests: Option<(Instant, Instant)>,
-    /// It may rest somewhere else: a single frame came since it was here.
+    pub rest: Rest,
+    /// The token may be resting with another node, which has sent lately.
     pub rests_elsewhere: bool,
     /// The ring is idle: the token may be kept somewhere.
     pub idle: bool,
@@ -113,7 +113,7 @@ impl Flow {
             bytes: 0,
             missing: Vec::new(),
             held: None,
-            rests: None,
+            rest: Rest::default(),
             rests_elsewhere: false,
             idle: false,
             asks: false,

@@ -28,6 +28,7 @@ mod operational;
 mod progress;
 mod queue;
 mod recovery;
+mod rest;
 mod settings;
 mod sound;
 mod stall;
@@ -340,7 +341,7 @@ impl<M> Ring<M> {
                 Timer::Token => self.on_token_loss("token timeout", now, outputs),
                 Timer::Heartbeat => self.on_token_loss("heartbeat timeout", now, outputs),
                 Timer::TokenRetransmit => self.resend_token(now, outputs),
-                Timer::Hold => self.release_token(now, outputs),
+                Timer::Hold => self.on_hold_timer(now, outputs),
                 Timer::Pace => {
                     if let Some(token) = self.stall.deferred.take() {
                         self.on_token(token, now, outputs);

@@ -173,7 +173,7 @@ impl<M> Ring<M> {
         if count > 0 {
             self.stay_awake(now);
             self.beat(now);
-            self.flow.rests_elsewhere = false;
+            self.flow.rests_elsewhere = self.adaptive.is_some();
             let (frames, content) = (count as u32, Content::Frames(run.part(at..at + count)));
             self.window.insert(Entry { first: mcast.seq, frames, origin: mcast.from, safe: false, content });
             self.report_progress(now, outputs);

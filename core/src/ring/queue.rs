@@ -77,7 +77,7 @@ impl Queue {
     pub fn resize(&mut self, limit: usize) {
         if limit.clamp(PAYLOAD_MIN, PAYLOAD_MAX) != self.limit() {
             self.set_limit(limit);
-            self.repack();
+            self.repack(|_| {});
         }
     }
 
@@ -123,12 +123,13 @@ impl Queue {
         self.packer.set_fills(fills);
         self.fills = fills;
         if !fills {
-            self.repack();
+            self.repack(|_| {});
         }
     }
 
-    /// Packs what waits as it would be packed now.
-    fn repack(&mut self) {
+    /// Packs the queue again with the current settings. `rewrite` may change each message that is wholly unsent.
+    pub fn repack(&mut self, rewrite: impl Fn(&mut Vec<u8>)) {
+        self.flush();
         let frames = std::mem::take(&mut self.waiting);
         self.count = 0;
         let mut message = Vec::new();
@@ -147,7 +148,10 @@ impl Queue {
                     continue;
                 }
                 match std::mem::take(&mut begun) {
-                    0 => self.push(&[&message], safe),
+                    0 => {
+                        rewrite(&mut message);
+                        self.push(&[&message], safe);
+                    }
                     step => self.push_rest(&message, safe, step),
                 }
                 message.clear();
@@ -292,10 +296,16 @@ impl Queue {
         self.target = payloads as usize;
     }
 
+    /// Complete payloads, including those of the batch that is being filled.
+    #[inline]
+    pub fn complete(&self) -> usize {
+        self.count + self.packer.complete()
+    }
+
     /// How many more full payloads clients may add.
     #[inline]
     pub fn room(&self) -> usize {
-        self.target.saturating_sub(self.count + self.packer.complete())
+        self.target.saturating_sub(self.complete())
     }
 
     /// Whether clients may add to it.

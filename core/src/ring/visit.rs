@@ -22,11 +22,6 @@ use crate::time::{Instant, Span};
 use crate::wire::frame::{self, Mcast, MCAST_HEADER, ORDINARY, RECOVERY};
 use crate::wire::token::{Limit, Token, RTR_MAX};
 
-/// How long the token rests with a node that alone sends single messages, waiting for the next one: a
-/// program that answers what it gets does so within this time.
-const REST: Span = Span(200_000);
-/// Longest rest. Others take a token that stays away longer for lost, and send it again.
-const REST_MAX: Span = Span::from_millis(1);
 /// Frames of a visit that heavy local senders leave to light ones.
 const LIGHT_RESERVE: u32 = 3;
 /// Full rotations that a retransmission may take after its request before new frames yield to it.
@@ -119,7 +114,8 @@ impl<M> Ring<M> {
         self.watch_for_stall(&token, sent, now, outputs);
         self.flow.token_seq = token.token_seq;
         self.flow.asks = false;
-        self.flow.rests_elsewhere = false;
+        self.flow.rests_elsewhere = self.adaptive.is_some() && now < self.flow.contended_until;
+        self.flow.rest.on_sent(sent, now);
         token.token_seq = token.token_seq.next();
         self.visit_in_recovery(&mut token, now, outputs);
         self.timers.set(Timer::Token, now.after(self.config.token));
@@ -133,16 +129,16 @@ impl<M> Ring<M> {
         let visits = self.flow.unchanged.saturating_add(u32::from(!represents));
         let quiet = visits > self.config.seqno_unchanged_const && self.is_operational();
         self.flow.idle = quiet && complete && !urgent;
-        if self.flow.idle && represents {
+        let hold_until = if self.flow.idle && represents {
+            self.flow.rest.end();
+            Some(now.after(self.config.hold))
+        } else {
+            self.begin_rest(&token, now)
+        };
+        if let Some(until) = hold_until {
             self.timers.stop(Timer::TokenRetransmit);
-            self.timers.set(Timer::Hold, now.after(self.config.hold));
+            self.timers.set(Timer::Hold, until);
             self.flow.held = Some(token);
-            self.flow.rests = None;
-        } else if sent == 1 && resent == 0 && self.may_rest(&token) {
-            self.timers.stop(Timer::TokenRetransmit);
-            self.timers.set(Timer::Hold, now.after(REST));
-            self.flow.held = Some(token);
-            self.flow.rests = Some((now.after(REST_MAX), now));
         } else {
             self.pass_token(token, now, outputs);
         }
@@ -478,6 +474,7 @@ impl<M> Ring<M> {
 
     /// Sends the token to the member behind this one.
     pub(super) fn pass_token(&mut self, token: Token, now: Instant, outputs: &mut Outputs) {
+        self.flow.rest.end();
         let to = next_of(self.ring_members(), self.me);
         let mut out = Vec::new();
         token.encode(self.me, to, Order::NATIVE, &mut out);
@@ -534,6 +531,16 @@ impl<M> Ring<M> {
         self.all_ours && !self.syncing && self.is_operational() && alone && !self.window.awaits_others()
     }
 
+    /// Lets the token rest after this visit if that pays, and returns until when.
+    fn begin_rest(&mut self, token: &Token, now: Instant) -> Option<Instant> {
+        if !self.flow.resent.is_empty() || !self.may_rest(token) {
+            return None;
+        }
+        let only_sender = self.flow.load.frames == self.flow.load.own && !self.congestion.is_shared(now);
+        let has_room = self.regular.is_empty() && self.flow.sent < self.share() && !self.flow.idle;
+        self.flow.rest.begin(self.flow.sent, self.adaptive.is_some() && only_sender && has_room, now)
+    }
+
     /// The token that stays here goes on. What came to wait meanwhile goes with it.
     pub(super) fn release_token(&mut self, now: Instant, outputs: &mut Outputs) {
         let Some(mut token) = self.flow.held.take() else { return };
@@ -553,38 +560,37 @@ impl<M> Ring<M> {
         let mut late = Vec::new();
         let sent = self.send_new(token, allowed, &mut late, outputs);
         self.count_sent(token, self.flow.sent + sent);
+        self.flow.rest.on_sent(sent, now);
         if sent > 0 {
             self.update_aru(token, live!(self).my_aru());
         }
         late
     }
 
-    /// A message came while the token rests: it is sent at once. When more come at the same time, or
-    /// a large one, the rest is over: they had better be packed together.
-    fn send_at_rest(&mut self, sent_at: Instant, until: Instant, now: Instant, outputs: &mut Outputs) {
-        self.regular.flush();
-        let waits = self.regular.len() + self.change.len();
-        if now == sent_at || now >= until || waits != 1 || self.flow.sent + 1 >= self.share() {
+    /// Sends a burst that was queued during a rest, or ends the hold.
+    pub(super) fn on_hold_timer(&mut self, now: Instant, outputs: &mut Outputs) {
+        if !self.flow.rest.is_active() || self.regular.is_empty() {
             return self.release_token(now, outputs);
         }
         let Some(mut token) = self.flow.held.take() else { return };
         let late = self.send_with_held(&mut token, now, outputs);
-        late.into_iter().for_each(|frames| Self::send(outputs, NodeId(0), frames));
-        if self.window.awaits_others() {
-            self.timers.stop(Timer::Hold);
-            return self.pass_token(token, now, outputs);
+        let may_stay = self.regular.is_empty() && self.flow.sent < self.share() && !self.window.awaits_others();
+        match self.flow.rest.resume(now).filter(|_| may_stay) {
+            Some(until) => {
+                self.timers.set(Timer::Hold, until);
+                self.flow.held = Some(token);
+            }
+            None => self.pass_token(token, now, outputs),
         }
-        self.timers.set(Timer::Hold, now.after(REST));
-        self.flow.held = Some(token);
-        self.flow.rests = Some((until, now));
+        late.into_iter().for_each(|frames| Self::send(outputs, NodeId(0), frames));
     }
 
     /// Something waits: whoever keeps the token of the idle ring must let it go.
     pub(super) fn wake_holder(&mut self, now: Instant, outputs: &mut Outputs) {
         let may_rest = self.flow.rests_elsewhere && self.all_ours && self.flow.waited == 0;
         if self.flow.held.is_some() {
-            match self.flow.rests {
-                Some((until, sent_at)) => self.send_at_rest(sent_at, until, now, outputs),
+            match self.flow.rest.send_at(self.regular.complete() as u32, now) {
+                Some(at) => self.timers.set(Timer::Hold, at),
                 None => {
                     self.flow.idle = false;
                     self.release_token(now, outputs);
@@ -616,6 +622,7 @@ impl<M> Ring<M> {
             if self.flow.idle {
                 self.expect_token(now);
             }
+            self.flow.rest.on_request();
             self.release_token(now, outputs);
         }
     }

@@ -20,6 +20,7 @@ mod lies;
 mod logs;
 mod programs;
 mod registry;
+mod rest;
 mod window;
 
 /// Nodes and what is under way between them; a frame takes a tenth of a millisecond.

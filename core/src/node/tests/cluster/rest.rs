@@ -1,0 +1,28 @@
+//! The resting token across nodes.
+
+use super::*;
+
+#[test]
+fn a_lone_sender_needs_no_rotation_between_bursts_and_yields_on_request() {
+    let mut cluster = Cluster::new(&[1, 2, 3]);
+    cluster.run(500);
+    (1..=3).for_each(|id| cluster.join(id));
+    cluster.run(3);
+    cluster.take(2);
+    let burst = |cluster: &mut Cluster| (0..4).for_each(|_| cluster.mcast(2, &[7; 500], Guarantee::Agreed));
+    burst(&mut cluster);
+    while cluster.take(2).is_empty() {
+        cluster.run_for(Span(10_000));
+    }
+    for _ in 0..3 {
+        burst(&mut cluster);
+        cluster.run_for(Span(50_000));
+        assert_eq!(cluster.take(2).len(), 4);
+    }
+    cluster.mcast(3, b"mine", Guarantee::Agreed);
+    for _ in 0..3 {
+        burst(&mut cluster);
+        cluster.run_for(DELAY);
+    }
+    assert!(cluster.take(3).contains(&"3:mine".to_owned()), "one hop for the request and one for the token");
+}
