@@ -79,6 +79,7 @@ impl Frames {
         (payload, bytes)
     }
 
+    #[inline(always)]
     fn add(&mut self, place: Place, len: u32) -> Payload {
         let key = self.base + self.slots.len() as u64;
         self.slots.push(Slot { place, skip: 0, len, joined: OnceCell::new() });
@@ -86,7 +87,7 @@ impl Frames {
     }
 
     /// Holds a message that came in frames.
-    #[inline]
+    #[inline(always)]
     pub fn hold(&mut self, found: Found<'_>) -> Payload {
         let first = self.parts.len();
         let len = match found {
@@ -103,6 +104,7 @@ impl Frames {
         self.add(Place::Parts { first: first as u32, count }, u32::try_from(len).expect("messages are bounded"))
     }
 
+    #[inline(always)]
     fn add_part(&mut self, memory: &Bytes, range: &Range<usize>) {
         if !self.memory.last().is_some_and(|last| is_same(last, memory)) {
             self.memory.push(memory.clone());

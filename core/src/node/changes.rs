@@ -35,6 +35,8 @@ pub(super) struct Peers {
     capabilities: BTreeMap<NodeId, Capability>,
     /// Members that asked for the capability step. This is known before any service synchronizes.
     evensong: BTreeSet<NodeId>,
+    /// Whether cpg messages are queued in the compact form.
+    pub compact: bool,
 }
 
 impl Node {
@@ -139,7 +141,7 @@ impl Node {
     pub(super) fn capability(&self) -> Capability {
         Capability {
             version: capability::VERSION,
-            flags: capability::BACKPRESSURE | capability::CONGESTION_CONTROL,
+            flags: capability::BACKPRESSURE | capability::CONGESTION_CONTROL | capability::COMPACT_CPG,
             ring: self.peers.ring,
             window: self.ring.receive_window(),
             max_messages: 0,
@@ -209,7 +211,12 @@ impl Node {
         let capable =
             told.iter().filter(|(node, told)| **node != self.config.node && told.flags & capability::BACKPRESSURE != 0);
         self.flow.on_capabilities(members.len() - 1, capable.count());
+        let reads_compact = |node| told.get(node).is_some_and(|told| told.flags & capability::COMPACT_CPG != 0);
+        let compact = members.iter().all(reads_compact);
         self.ring.set_all_ours(all_ours);
+        if std::mem::replace(&mut self.peers.compact, compact) && !compact {
+            self.ring.rewrite_queued(|message| cpg::compact::expand(self.config.node, message));
+        }
         let members = self.ring.members();
         if let Some(window) = capability::adaptive_window(members.iter().map(|node| told.get(node))) {
             self.ring.set_adaptive(window);

@@ -10,10 +10,11 @@ use evensong_proto::Payload;
 use super::traffic::CPG_MCAST;
 use super::Node;
 use crate::flow::wire::{self as flow, FlowMessage};
+use crate::frames::Found;
 use crate::ring::Delivery;
 use crate::service::cpg::wire::{Exec as CpgExec, Piece};
 use crate::service::registry::route;
-use crate::service::{cpg, evs, Message};
+use crate::service::{cpg, evs, GroupIndex, Message};
 use crate::wire::service::{self as wire, Incoming};
 use crate::wire::sync::SyncMessage;
 
@@ -38,7 +39,7 @@ impl Node {
         head.clear();
         match message {
             Message::CpgMcast { group, pid, payload } => {
-                cpg::wire::encode_mcast(me, self.cpg.name(*group), *pid, payload.len(), &mut head);
+                self.encode_mcast(*group, *pid, payload.len(), &mut head);
             }
             Message::CpgPartial { group, pid, part, total, payload } => {
                 let piece = Piece { pid: *pid, part: *part, total: *total, len: payload.len() };
@@ -72,10 +73,19 @@ impl Node {
         };
         let mut head = std::mem::take(&mut self.head);
         head.clear();
-        cpg::wire::encode_mcast(self.config.node, self.cpg.name(group), pid, len, &mut head);
+        self.encode_mcast(group, pid, len, &mut head);
         self.traffic.sent(CPG_MCAST);
         self.ring.mcast_filled(&head, len as usize, fill, safe, self.now, &mut self.outputs);
         self.head = head;
+    }
+
+    #[inline]
+    fn encode_mcast(&self, group: GroupIndex, pid: u32, len: u32, head: &mut Vec<u8>) {
+        if self.peers.compact {
+            cpg::compact::encode(self.cpg.name(group), pid, head);
+        } else {
+            cpg::wire::encode_mcast(self.config.node, self.cpg.name(group), pid, len, head);
+        }
     }
 
     /// Decodes a message out of frames and delivers it. Messages for services or groups that
@@ -85,20 +95,36 @@ impl Node {
         let Delivery { origin, order, .. } = *delivery;
         let Some(found) = self.ring.found(delivery) else { return Ok(()) };
         let all = self.frames.hold(found);
-        if !self.sync.is_running() {
-            // Ordinary messages of cpg need not be in one piece.
-            let mut space = [0; cpg::wire::MCAST_HEAD];
-            let head = self.frames.head(all, &mut space);
-            if let Some((group, pid, data)) = cpg::wire::decode_mcast_head(head, all.len() as usize, order) {
-                self.traffic.received(CPG_MCAST);
-                if let Some(group) = self.cpg.find(group) {
-                    let payload = self.frames.narrow(all, data);
-                    self.deliver(origin, Message::CpgMcast { group, pid, payload });
-                }
-                return Ok(());
-            }
+        // Ordinary cpg messages need not be contiguous.
+        let mut space = [0; cpg::wire::MCAST_HEAD];
+        let (head, len) = (self.frames.head(all, &mut space), all.len() as usize);
+        let compact = cpg::compact::decode(head).map(|(name, pid, start)| (name, pid, start..len));
+        let Some((name, pid, data)) = compact.or_else(|| cpg::wire::decode_mcast_head(head, len, order)) else {
+            return self.deliver_other(origin, order, all);
+        };
+        self.traffic.received(CPG_MCAST);
+        if let Some(group) = self.cpg.find(name) {
+            let payload = self.frames.narrow(all, data);
+            self.deliver(origin, Message::CpgMcast { group, pid, payload });
+            self.deliver_following(origin, group);
         }
-        self.deliver_other(origin, order, all)
+        Ok(())
+    }
+
+    /// Delivers the compact messages to the same group that follow in the frame, without a lookup for each.
+    #[inline(never)]
+    fn deliver_following(&mut self, origin: NodeId, group: GroupIndex) {
+        let Node { ring, cpg, frames, traffic, outputs, .. } = self;
+        ring.take_whole_messages(|memory, range| {
+            let decoded = cpg::compact::decode(&memory[range.clone()]);
+            let Some((_, pid, start)) = decoded.filter(|(name, ..)| *name == cpg.name(group).bytes()) else {
+                return false;
+            };
+            traffic.received(CPG_MCAST);
+            let payload = frames.hold(Found::Inside(memory, range.start + start..range.end));
+            cpg.on_mcast(origin, group, pid, payload, outputs);
+            true
+        });
     }
 
     fn deliver_other(&mut self, origin: NodeId, order: Order, all: Payload) -> Result<(), DecodeError> {

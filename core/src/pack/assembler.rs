@@ -92,7 +92,7 @@ impl Assembler {
 
     /// The next message that is complete, until `None`: then the frame is through. `memory` is what
     /// the frame was opened in.
-    #[inline]
+    #[inline(always)]
     pub fn next(&mut self, memory: &Bytes) -> Option<Piece> {
         if self.joined.len > 0 {
             self.joined.clear();
@@ -127,6 +127,19 @@ impl Assembler {
         }
         self.rest = None;
         None
+    }
+
+    /// Offers the next messages to `take` while they lie wholly in this frame. One that it declines stays the next.
+    #[inline]
+    pub fn take_whole(&mut self, memory: &[u8], mut take: impl FnMut(Range<usize>) -> bool) {
+        let Some(rest) = self.rest.as_mut().filter(|rest| !rest.continues) else { return };
+        while rest.count > usize::from(rest.fragmented) {
+            let end = rest.at + usize::from(rest.order.u16([memory[rest.lengths], memory[rest.lengths + 1]]));
+            if !take(rest.at..end) {
+                return;
+            }
+            (rest.at, rest.lengths, rest.count) = (end, rest.lengths + PIECE_COST, rest.count - 1);
+        }
     }
 
     /// All of that at once: the messages that a payload completes, for whoever is in no hurry.

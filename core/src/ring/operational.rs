@@ -5,6 +5,8 @@
 //! building of frames may be skipped while nobody else would read them; the numbers that the
 //! frames would have taken are used up all the same.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
@@ -325,6 +327,16 @@ impl<M> Ring<M> {
         }
         self.opened = None;
         None
+    }
+
+    /// Offers the whole messages that remain in the open frame to `take`, with their memory, until it declines one.
+    #[inline]
+    pub fn take_whole_messages(&mut self, mut take: impl FnMut(&Bytes, Range<usize>) -> bool) {
+        let Some(opened) = self.opened.as_ref().filter(|opened| opened.next > 0 && !opened.of_change) else { return };
+        if let Some(assembler) = self.assemblers.get_mut(&opened.origin) {
+            let memory = opened.run.bytes();
+            assembler.take_whole(memory, |range| take(memory, range));
+        }
     }
 
     /// Where the message lies that was delivered last.

@@ -104,4 +104,10 @@ impl<M> Ring<M> {
         }
         self.regular.set_fills(all);
     }
+
+    /// Converts the queued messages for members that cannot read them. If the previous ring had only evensong nodes,
+    /// [`Ring::set_all_ours`] has requeued a partly sent message, so that is converted too.
+    pub fn rewrite_queued(&mut self, rewrite: impl Fn(&mut Vec<u8>)) {
+        self.regular.repack(rewrite);
+    }
 }

@@ -31,6 +31,8 @@ pub const ANNOUNCE: u32 = 1;
 /// Flag: the node has congestion control. Its `window` is an upper bound, and its `max_messages` is 0, which keeps
 /// nodes of release 0.1.0 at corosync's window instead of a fixed large one.
 pub const CONGESTION_CONTROL: u64 = 2;
+/// The node decodes [compact](super::cpg::compact) cpg messages.
+pub const COMPACT_CPG: u64 = 1 << 3;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

@@ -78,6 +78,7 @@ pub fn decode(bytes: &[u8], order: Order) -> Result<Option<Incoming<'_>>, Decode
 
 /// Reads the header of a totempg group; the reader stands at the message behind it. `None` when
 /// `name` is not among the names.
+#[inline]
 pub(crate) fn message_for<'a>(name: &[u8], bytes: &'a [u8], order: Order) -> Result<Option<Reader<'a>>, DecodeError> {
     let mut reader = Reader::new(bytes, order);
     if order == Order::NATIVE && name == b"a" && bytes.starts_with(&GROUP_HEADER) {

@@ -7,6 +7,7 @@
 //! What the ring delivers is handled in `deliver`.
 
 mod change;
+pub mod compact;
 mod deliver;
 mod groups;
 mod iteration;
