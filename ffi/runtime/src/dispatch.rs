@@ -6,14 +6,13 @@
 
 use std::ffi::c_int;
 use std::os::fd::RawFd;
-use std::sync::Arc;
 use std::thread::LocalKey;
 
 use evensong_client::{Connection, Course, Event, Extent, Next};
 use evensong_proto::Status;
 
 use crate::turns::{Active, Turn, Turns};
-use crate::{guard_quick, Handles};
+use crate::{guard_quick, Handles, Pinned};
 
 /// The object behind a handle, as a source of callbacks.
 pub trait Source: Sized + 'static {
@@ -84,7 +83,7 @@ pub fn dispatch<S: Source>(
         Ok(active) => active,
         Err(error) => return error,
     };
-    let Some(source) = active.turn().source.as_ref().map(Arc::as_ptr) else { return Status::Library };
+    let Some(source) = active.turn().source.as_deref().map(std::ptr::from_ref) else { return Status::Library };
     loop {
         match active.turn().step() {
             // SAFETY: the `Dispatch` keeps its reference to the source until a step yields `Return`.
@@ -106,7 +105,7 @@ enum Step<C> {
 /// The state of one dispatch call.
 pub struct Dispatch<S: Source> {
     /// `None` once the call has ended.
-    source: Option<Arc<S>>,
+    source: Option<Pinned<'static, S>>,
     course: Course,
     finalized: Finalized,
     held: Option<S::Held>,
@@ -114,7 +113,7 @@ pub struct Dispatch<S: Source> {
 
 impl<S: Source> Dispatch<S> {
     fn new(handle: u64, extent: Extent, finalized: Finalized) -> Result<Dispatch<S>, Status> {
-        let source = S::handles().get(handle).ok_or(Status::BadHandle)?;
+        let source = S::handles().pin(handle).ok_or(Status::BadHandle)?;
         Ok(Dispatch { source: Some(source), course: Course::new(extent), finalized, held: None })
     }
 
@@ -132,6 +131,7 @@ impl<S: Source> Dispatch<S> {
         step
     }
 
+    #[inline(always)]
     fn advance(&mut self) -> Step<S::Call> {
         self.held = None;
         let Some(source) = self.source.as_deref() else { return Step::Return(Status::Library) };

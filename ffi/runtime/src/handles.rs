@@ -1,28 +1,75 @@
 //! Handle tables: what C programs hold are numbers, never pointers.
 //!
 //! A handle is a slot's index with a check value above it, so a stale or invented one is
-//! refused (`CS_ERR_BAD_HANDLE`) and 0 is never valid. A lookup hands out a reference count;
-//! nothing stays locked while the caller works, blocks or calls back. What a fork finds locked
-//! stays so in the child (see the client's `lock.rs`): nobody waits for long here.
+//! refused (`CS_ERR_BAD_HANDLE`) and 0 is never valid. The table is lock-free, so it works in signal handlers and after
+//! a fork. A call pins its slot, and the last one to leave a removed slot drops the item.
 
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::cell::UnsafeCell;
+use std::ops::Deref;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::Arc;
 
-use evensong_client::CHILD_WAIT;
 use evensong_proto::Status;
+use once_cell::race::OnceBox;
 use once_cell::sync::Lazy;
-use parking_lot::RwLock;
 
 static NEXT_CHECK: Lazy<AtomicU32> = Lazy::new(|| AtomicU32::new(crate::sys::entropy()));
 
+/// Chunk `n` has 2^n slots.
+const CHUNKS: usize = 24;
+/// The bits of the check value, in a handle and in a slot's state.
+const CHECK: u64 = !0 << 32;
+/// The handle has not been removed.
+const LIVE: u64 = 1 << 31;
+
+/// Aligned so that threads with different handles share no cache line.
+#[repr(align(64))]
 struct Slot<T> {
-    check: u32,
-    item: Option<Arc<T>>,
+    /// The check value, [`LIVE`] and the number of pins; 0 if the slot is free.
+    state: AtomicU64,
+    item: UnsafeCell<Option<Arc<T>>>,
+}
+
+// SAFETY: `item` is read only while pinned, and written only by the one thread that has made the slot neither free,
+// live nor pinned.
+unsafe impl<T: Send + Sync> Sync for Slot<T> {}
+
+/// Keeps an item alive, even if its handle is removed.
+pub struct Pinned<'a, T> {
+    slot: &'a Slot<T>,
+}
+
+impl<T> Pinned<'_, T> {
+    #[inline]
+    fn item(&self) -> &Arc<T> {
+        // SAFETY: the slot was live when it was pinned, so it has an item, which does not change until it is unpinned.
+        unsafe { (*self.slot.item.get()).as_ref().unwrap_unchecked() }
+    }
+}
+
+impl<T> Deref for Pinned<'_, T> {
+    type Target = T;
+
+    #[inline]
+    fn deref(&self) -> &T {
+        self.item()
+    }
+}
+
+impl<T> Drop for Pinned<'_, T> {
+    #[inline]
+    fn drop(&mut self) {
+        if self.slot.state.fetch_sub(1, Ordering::AcqRel) & !CHECK == 1 {
+            // SAFETY: this was the last pin of a removed slot, and its check value keeps it from being reused.
+            let _item = unsafe { (*self.slot.item.get()).take() };
+            self.slot.state.store(0, Ordering::Release);
+        }
+    }
 }
 
 /// One table, for one kind of handle.
 pub struct Handles<T> {
-    slots: Lazy<RwLock<Vec<Slot<T>>>>,
+    chunks: [OnceBox<Vec<Slot<T>>>; CHUNKS],
 }
 
 impl<T> Default for Handles<T> {
@@ -34,51 +81,54 @@ impl<T> Default for Handles<T> {
 impl<T> Handles<T> {
     /// An empty table; fit for a `static`.
     pub const fn new() -> Handles<T> {
-        Handles { slots: Lazy::new(|| RwLock::new(Vec::new())) }
+        Handles { chunks: [const { OnceBox::new() }; CHUNKS] }
     }
 
-    /// Puts an item in and returns its handle, or `CS_ERR_TRY_AGAIN` in a child of a fork that
-    /// found the table locked.
+    /// Adds an item and returns its handle.
     pub fn insert(&self, item: T) -> Result<u64, Status> {
         let check = loop {
             let next = NEXT_CHECK.fetch_add(0x9e37_79b1, Ordering::Relaxed);
             if next != 0 {
-                break next;
+                break u64::from(next) << 32;
             }
         };
-        let item = Some(Arc::new(item));
-        let mut slots = self.slots.try_write_for(CHILD_WAIT).ok_or(Status::TryAgain)?;
-        let index = match slots.iter().position(|slot| slot.item.is_none()) {
-            Some(index) => {
-                slots[index] = Slot { check, item };
-                index
+        let free = |_| Slot { state: AtomicU64::new(0), item: UnsafeCell::new(None) };
+        let chunk = |n: usize| self.chunks[n].get_or_init(|| Box::new((0..1 << n).map(free).collect()));
+        for (index, slot) in (0..).zip((0..CHUNKS).flat_map(chunk)) {
+            if slot
+                .state
+                .fetch_update(Ordering::Acquire, Ordering::Relaxed, |state| (state == 0).then_some(check))
+                .is_ok()
+            {
+                // SAFETY: this thread has reserved the slot, and it cannot be pinned before it is live.
+                unsafe { *slot.item.get() = Some(Arc::new(item)) };
+                slot.state.store(check | LIVE, Ordering::Release);
+                return Ok(check | index);
             }
-            None => {
-                slots.push(Slot { check, item });
-                slots.len() - 1
-            }
-        };
-        Ok(u64::from(check) << 32 | index as u64)
+        }
+        Err(Status::NoMemory)
+    }
+
+    /// Borrows the item of a handle, with half the locked instructions of [`Handles::get`].
+    #[inline]
+    pub fn pin(&self, handle: u64) -> Option<Pinned<'_, T>> {
+        let number = (handle & !CHECK) + 1;
+        let chunk = number.ilog2();
+        let slot = self.chunks.get(chunk as usize)?.get()?.get((number - (1 << chunk)) as usize)?;
+        let pin = |state| (state & (CHECK | LIVE) == handle & CHECK | LIVE).then(|| state + 1);
+        slot.state.fetch_update(Ordering::Acquire, Ordering::Relaxed, pin).ok()?;
+        Some(Pinned { slot })
     }
 
     /// The item of a handle.
     pub fn get(&self, handle: u64) -> Option<Arc<T>> {
-        let slots = self.slots.try_read().or_else(|| self.slots.try_read_for(CHILD_WAIT))?;
-        let slot = slots.get((handle & 0xffff_ffff) as usize)?;
-        if u64::from(slot.check) != handle >> 32 {
-            return None;
-        }
-        slot.item.clone()
+        self.pin(handle).map(|pinned| Arc::clone(pinned.item()))
     }
 
     /// Takes the item of a handle out; the handle is bad from now on.
     pub fn remove(&self, handle: u64) -> Option<Arc<T>> {
-        let mut slots = self.slots.try_write_for(CHILD_WAIT)?;
-        let slot = slots.get_mut((handle & 0xffff_ffff) as usize)?;
-        if u64::from(slot.check) != handle >> 32 {
-            return None;
-        }
-        slot.item.take()
+        let pinned = self.pin(handle)?;
+        (pinned.slot.state.fetch_and(!LIVE, Ordering::AcqRel) & LIVE != 0).then(|| Arc::clone(pinned.item()))
     }
 }
 
@@ -89,12 +139,39 @@ mod tests {
     #[test]
     fn stale_and_invented_handles_are_refused() {
         let table = Handles::new();
-        let first = table.insert(1).expect("nobody has it locked");
+        let first = table.insert(1).expect("a free slot");
         assert_eq!(table.get(first).as_deref(), Some(&1));
         assert!(table.get(0).is_none() && table.get(first ^ (1 << 40)).is_none() && table.get(first + 1).is_none());
         assert!(table.remove(first).is_some() && table.get(first).is_none() && table.remove(first).is_none());
-        let second = table.insert(2).expect("nobody has it locked");
+        let second = table.insert(2).expect("a free slot");
         assert_ne!(first, second);
         assert!(table.get(first).is_none());
+    }
+
+    #[test]
+    fn the_last_pin_drops_a_removed_item_and_frees_its_slot() {
+        let (table, item) = (Handles::new(), Arc::new(()));
+        let insert = || table.insert(Arc::clone(&item)).expect("a free slot");
+        let handle = insert();
+        let pinned = table.pin(handle);
+        assert!(table.remove(handle).is_some() && table.pin(handle).is_none() && table.pin(u64::MAX).is_none());
+        assert_eq!((Arc::strong_count(&item), insert() & !CHECK), (2, 1));
+        drop(pinned);
+        assert_eq!((Arc::strong_count(&item), insert() & !CHECK), (2, 0));
+    }
+
+    #[test]
+    fn racing_threads_remove_each_handle_once() {
+        let table = Handles::new();
+        let handles: Vec<u64> = (0..500).map(|n| table.insert(n).expect("a free slot")).collect();
+        let remove = |(n, handle): &(u32, &u64)| {
+            assert!(table.pin(**handle).is_none_or(|item| *item == *n));
+            table.remove(**handle).is_some() && table.insert(u32::MAX).is_ok()
+        };
+        let removed = std::thread::scope(|scope| {
+            let threads = [(); 4].map(|()| scope.spawn(|| (0..).zip(&handles).filter(remove).count()));
+            threads.map(|thread| thread.join().expect("no panic"))
+        });
+        assert_eq!(removed.iter().sum::<usize>(), 500);
     }
 }

@@ -15,6 +15,6 @@ mod turns;
 
 pub use forward::Successor;
 pub use guard::{guard, guard_quick};
-pub use handles::Handles;
+pub use handles::{Handles, Pinned};
 pub use numbering::DispatchNumbering;
 pub use turns::Turns;

@@ -4,7 +4,7 @@
 
 use std::cell::UnsafeCell;
 use std::ops::{Deref, DerefMut};
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{compiler_fence, fence, AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use evensong_shm::{futex_wait, futex_wake_one};
@@ -18,11 +18,14 @@ const LOOKS: u32 = 30;
 const SLICE: Duration = Duration::from_millis(100);
 
 /// Something that one thread uses at a time.
+#[repr(align(64))]
 pub struct Known<T> {
     /// The thread that has it ([`sys::thread_mark`]); 0: none.
     holder: AtomicUsize,
     /// 1: somebody may sleep here until it is free.
     sleepers: AtomicU32,
+    /// A thread has had to wait for it. Until then, unlocking needs no fence.
+    contended: AtomicBool,
     item: UnsafeCell<T>,
 }
 
@@ -32,7 +35,12 @@ unsafe impl<T: Send> Sync for Known<T> {}
 impl<T> Known<T> {
     /// Free.
     pub const fn new(item: T) -> Known<T> {
-        Known { holder: AtomicUsize::new(0), sleepers: AtomicU32::new(0), item: UnsafeCell::new(item) }
+        Known {
+            holder: AtomicUsize::new(0),
+            sleepers: AtomicU32::new(0),
+            contended: AtomicBool::new(false),
+            item: UnsafeCell::new(item),
+        }
     }
 
     /// Whether this very thread has it: a signal handler interrupted that.
@@ -57,6 +65,9 @@ impl<T> Known<T> {
         if self.is_mine() {
             return false;
         }
+        // An unlock that misses this flag has already issued its store, which the loop below or, at worst, the check
+        // after one `SLICE` sees.
+        self.contended.store(true, Ordering::SeqCst);
         for look in 0..LOOKS {
             for _ in 0..look {
                 std::hint::spin_loop();
@@ -102,7 +113,12 @@ impl<T> DerefMut for Holding<'_, T> {
 impl<T> Drop for Holding<'_, T> {
     #[inline]
     fn drop(&mut self) {
-        self.0.holder.swap(0, Ordering::SeqCst);
+        self.0.holder.store(0, Ordering::Release);
+        compiler_fence(Ordering::SeqCst);
+        if !self.0.contended.load(Ordering::Relaxed) {
+            return;
+        }
+        fence(Ordering::SeqCst);
         if self.0.sleepers.load(Ordering::SeqCst) != 0 && self.0.sleepers.swap(0, Ordering::SeqCst) != 0 {
             futex_wake_one(&self.0.sleepers);
         }

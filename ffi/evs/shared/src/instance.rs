@@ -89,7 +89,7 @@ impl<G: Generation> Instance<G> {
 
 /// Does something with the instance of a handle.
 pub(crate) fn with<G: Generation>(handle: u64, body: impl FnOnce(&Instance<G>) -> Status) -> Status {
-    let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };
+    let Some(instance) = G::handles().pin(handle) else { return Status::BadHandle };
     match body(&instance) {
         // Another thread ended the handle meanwhile; the daemon is well.
         Status::Library if instance.finalized.load(Ordering::Acquire) => Status::BadHandle,
