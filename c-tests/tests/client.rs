@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use c_tests::compile::{compile, source, Against};
-use c_tests::Daemon;
+use c_tests::lab::{Config, Engine, Lab};
+use c_tests::{Daemon, Program};
 
 fn run(name: &str) -> String {
     let program = compile(&source(name), Against::Staged);
@@ -52,6 +53,52 @@ fn large_messages_of_ones_own_are_whole_whatever_happens_meanwhile() {
                     with a visitor: 120 messages, 0 wrong\n\
                     read by another thread: 2000 messages, 0 wrong\n";
     assert_eq!(said, expected);
+}
+
+/// Runs `client/zcb.c` as the members of one group.
+fn exchange_zero_copy<const N: usize>(members: [Program; N], mode: &str) {
+    for member in members.map(|member| member.arg(mode).timeout(Duration::from_secs(60)).spawn()) {
+        assert_eq!(member.finish().expect_success().stdout, format!("{} received\n", 24 * N), "{mode}");
+    }
+}
+
+#[test]
+fn zero_copy_buffers_are_reusable_on_return_with_any_number_of_members() {
+    let program = compile(&source("client/zcb.c"), Against::Staged);
+    let daemons = [(); 3].map(|()| Daemon::start());
+    exchange_zero_copy([daemons[0].client(&program)], "1");
+    exchange_zero_copy([(); 2].map(|()| daemons[1].client(&program)), "2");
+    exchange_zero_copy([(); 6].map(|()| daemons[2].client(&program)), "6");
+}
+
+#[test]
+fn zero_copy_buffers_survive_exhaustion_and_a_fork() {
+    let program = compile(&source("client/zcb.c"), Against::Staged);
+    for mode in ["exhaustion", "fork"] {
+        exchange_zero_copy([Daemon::start().client(&program)], mode);
+    }
+}
+
+#[test]
+fn zero_copy_messages_reach_all_nodes_once_and_do_not_wait_for_a_paused_daemon() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(Config::default());
+    lab.form(&[Engine::Evensong; 2]);
+    let program = compile(&source("client/zcb.c"), Against::Staged);
+    exchange_zero_copy([1, 2, 2].map(|node| lab.node(node).client(&program)), "3");
+    let mut sender = lab.node(1).client(&program).arg("paused").spawn();
+    sender.expect_line("joined");
+    lab.node(1).pause();
+    sender.say("");
+    sender.expect_line("sent");
+    lab.node(1).resume();
+    sender.say("");
+    sender.expect_line("24 received");
+}
+
+#[test]
+fn offers_and_bursts_are_validated_and_delivered_once() {
+    assert_eq!(run("client/records.c"), "done\n");
 }
 
 #[test]

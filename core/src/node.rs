@@ -268,6 +268,31 @@ impl Node {
         self.frames.end_input();
     }
 
+    /// On a ring of one, orders a client's multicasts of the lengths `lens` to its joined groups. There are no outputs:
+    /// the caller delivers them to the [`Node::recipients`]. False: nothing was done, and they need [`Node::handle`].
+    #[inline]
+    pub fn order_burst(&mut self, client: ClientId, mut lens: impl Iterator<Item = u32> + Clone) -> bool {
+        let payload = Payload::Caller { key: 0, len: 0 };
+        let empty = match (self.cpg.sender(client), self.evs.groups(client)) {
+            _ if self.ring.builds_frames() => return false,
+            (Ok((group, pid)), _) if self.cpg.has_local_member(group) => Message::CpgMcast { group, pid, payload },
+            (_, Ok(groups)) if lens.clone().all(|len| evs_fits(groups.len(), len as usize)) => {
+                Message::EvsMcast { groups: Arc::clone(groups), payload }
+            }
+            _ => return false,
+        };
+        let (headers, route) = (empty.wire_len(), traffic::route_of(&empty));
+        // Only the first can fail: numbering a message leaves the ring as idle as it was.
+        lens.all(|len| {
+            let numbered = self.ring.number_next(headers + u64::from(len));
+            if numbered {
+                self.traffic.sent(route);
+                self.traffic.received(route);
+            }
+            numbered
+        })
+    }
+
     /// The next output, in order.
     #[inline(always)]
     pub fn poll_output(&mut self) -> Option<Output> {

@@ -12,6 +12,7 @@
 
 mod arrivals;
 mod delays;
+mod duty_cycle;
 mod errands;
 mod leaving;
 mod neighbour;
@@ -37,6 +38,7 @@ use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 
 use self::delays::Delays;
+use self::duty_cycle::DutyCycle;
 use self::errands::Reading;
 use self::leaving::Leaving;
 use self::neighbour::Neighbour;
@@ -47,6 +49,7 @@ use crate::effects::Effects;
 use crate::errands::Errands;
 use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Server};
 use crate::net::Transport;
+use crate::sys::scheduling::{cpu_time, is_real_time};
 use crate::sys::wait::epoll_wait;
 use crate::watchdog::Watchdog;
 use network::Network;
@@ -64,6 +67,8 @@ const TOKEN_SOON: Duration = Duration::from_micros(500);
 const EVENTS_MAX: usize = 64;
 /// How often a spinning loop looks at its descriptors.
 const SPIN_LOOK: Duration = Duration::from_micros(2);
+/// Least time between two polls of a flooding client, each of which takes cache lines away from it.
+const STREAM_POLL: Duration = Duration::from_micros(2);
 /// Least time that the loop spins for the next request.
 const SPIN_MIN: Duration = Duration::from_micros(1);
 
@@ -116,6 +121,9 @@ pub struct EventLoop<S: Surroundings> {
     epoch: Instant,
     neighbour: Neighbour,
     spin: Duration,
+    duty_cycle: DutyCycle,
+    /// Requests served in this turn and in the previous one.
+    served: [u32; 2],
     refusals: Throttle,
     disconnects: Throttle,
     /// Set when the loop is to end: what the daemon ends with.
@@ -147,6 +155,8 @@ impl<S: Surroundings> EventLoop<S> {
         Ok(EventLoop {
             neighbour: Neighbour::default(),
             spin: ipc.limits().spin_max,
+            duty_cycle: DutyCycle::new(now, cpu_time()),
+            served: [0; 2],
             node,
             ipc,
             acceptor,
@@ -201,7 +211,9 @@ impl<S: Surroundings> EventLoop<S> {
 
     /// One turn, and what is to be waited for after it. `turns` counts those that did something.
     fn step(&mut self, turns: &mut u32) -> io::Result<()> {
-        let worked = self.turn();
+        let now = self.now();
+        let worked = self.turn(now);
+        self.pause(now.system);
         *turns += 1;
         if worked && *turns < TURNS_PER_LOOK {
             return Ok(());
@@ -214,6 +226,20 @@ impl<S: Surroundings> EventLoop<S> {
             self.sleep()?;
         }
         Ok(())
+    }
+
+    /// Pauses after the turn that began at `start`, if that pays off.
+    fn pause(&mut self, start: Instant) {
+        if let Some(pause) = self.duty_cycle.pause(start, cpu_time).filter(|_| is_real_time()) {
+            self.ipc.clients.wake_deferred();
+            std::thread::sleep(pause);
+        }
+        let streaming = !self.served.contains(&0) && self.served != [1, 1];
+        if streaming && self.node.placement() == Placement::Caller && !self.neighbour.is_in_the_way() {
+            while start.elapsed() < STREAM_POLL.min(self.ipc.limits().spin_max) {
+                std::hint::spin_loop();
+            }
+        }
     }
 
     fn now(&self) -> Now {
@@ -253,8 +279,8 @@ impl<S: Surroundings> EventLoop<S> {
 
     /// Serves every active client once, then takes what other nodes sent; whether anything was
     /// done. Clients come first: what they want sent can go with the token that may be waiting.
-    fn turn(&mut self) -> bool {
-        let now = self.now();
+    fn turn(&mut self, now: Now) -> bool {
+        self.served = [0, self.served[0]];
         self.detect_pause(now.system);
         let due = self.tick_is_due(now);
         self.ipc.tick(now);
@@ -284,6 +310,7 @@ impl<S: Surroundings> EventLoop<S> {
             let mut router = self.outputs.router(&mut self.network);
             let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut router, now);
             self.ipc.clients.flush();
+            self.served[0] = self.served[0].saturating_add(served.requests);
             let took = served.requests > 0;
             worked |= took;
             paced |= served.wait == Some(Wait::Paced);

@@ -15,6 +15,7 @@ use evensong_proto::{CpgConfchg, Payload, Reply, Request, TotemConfchg};
 use evensong_shm::Body;
 
 use super::backlog::{Backlog, Queued};
+use super::burst::Burst;
 use super::fault::Fault;
 
 /// Memory that holds the payloads of requests. It is shared because a payload is read while events are pushed to
@@ -122,8 +123,27 @@ pub trait Connection: Debug {
     /// Decodes the oldest request. A blocked request is peeked again later.
     fn peek(&mut self) -> Result<Option<Incoming>, Fault>;
 
+    /// If the oldest requests form a [`Burst`], appends the lengths of up to `most` messages to `lens`. The result holds
+    /// the first request, and the offset and size of all records.
+    fn peek_burst(&mut self, _most: usize, _lens: &mut Vec<u32>) -> Option<Incoming> {
+        None
+    }
+
+    /// Consumes the first `size` bytes of the peeked burst.
+    fn consume_burst(&mut self, _size: u32) {}
+
+    /// Writes a whole burst into the event queue; false if its messages must be pushed one by one. The backlog is empty.
+    fn push_burst(&mut self, _burst: &Burst<'_>) -> Result<bool, Fault> {
+        Ok(false)
+    }
+
+    /// Secures the payload of the peeked message. False: the client has withdrawn it, and it is only consumed.
+    fn claim(&mut self) -> bool {
+        true
+    }
+
     /// The peeked request is about to be executed. `loopback`: it is a message that is delivered before
-    /// [`Connection::consume`], to its sender only.
+    /// [`Connection::consume`], and its sender is a recipient.
     fn begin(&mut self, loopback: bool) -> Result<(), Fault>;
 
     /// The peeked request has been executed and its payload is no longer needed. The node does not reply to

@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 
 use evensong_core::node::Node;
 use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::{CpgConfchg, Part, Reply, Service, Status, TotemConfchg};
+use evensong_proto::{CpgConfchg, Part, Payload, Reply, Service, Status, TotemConfchg};
 use evensong_shm::Body;
 
+use super::burst::{payloads, Burst};
 use super::chunk::{Chunk, Pool};
 use super::client::Client;
 use super::clients::Clients;
@@ -146,9 +147,10 @@ impl Server {
             self.clients.flush();
         }
         let Some(client) = self.clients.get(id) else { return };
-        if client.dirty && client.flush() {
-            client.connection.wake();
+        if client.dirty {
+            client.flush();
         }
+        client.connection.wake();
         client.counters.responses += 1;
         if let Err(fault) = client.connection.reply(reply) {
             self.clients.close(id, fault);
@@ -183,6 +185,36 @@ impl Server {
         self.clients.mark_dirty(to);
         if queued == Some(true) && self.pool.used() > self.pool_max() {
             self.close_largest_backlog(0);
+        }
+    }
+
+    /// Delivers a burst that has just been ordered; `own`: to its sender.
+    pub(super) fn deliver_burst(&mut self, to: ClientId, burst: &Burst<'_>, own: bool) {
+        let (count, size) = (burst.lens.len() as u64, burst.records.len());
+        let pushed = self.clients.with(to, |client| {
+            if !client.backlog.is_empty() || !client.connection.push_burst(burst)? {
+                return Ok(false);
+            }
+            client.counters.events += count;
+            let full = !client.lag.probe(size).map_or(Ok(true), |len| client.connection.fits(len))?;
+            if client.lag.delivered(size) || full {
+                self.monitor.schedule(to, full);
+            }
+            Ok(true)
+        });
+        if pushed != Some(false) {
+            self.clients.stats.events += count;
+            return self.clients.mark_dirty(to);
+        }
+        for data in payloads(burst.lens, burst.records) {
+            let (node, payload) = (burst.node, Payload::Caller { key: 0, len: data.len() });
+            if let Some(client) = self.clients.get(to).filter(|_| own) {
+                client.lag.sent(node, data.len());
+            }
+            match burst.pid {
+                Some(pid) => self.deliver(to, &Event::CpgDeliver { node, pid, payload, data: &[data] }),
+                None => self.deliver(to, &Event::EvsDeliver { node, data }),
+            }
         }
     }
 

@@ -56,6 +56,8 @@ pub struct Connection {
     pub(crate) answer_expected: AtomicBool,
     /// Waiting for lent memory was vain, and none has come back since.
     pub(crate) loans_stall: AtomicBool,
+    /// Large zero-copy units that [`crate::cpg::SharedBuffers`] holds.
+    pub(crate) reserved_units: AtomicU32,
     /// A call waits for room in the request ring.
     call_wants_room: AtomicBool,
 }
@@ -84,6 +86,7 @@ impl Connection {
             sent_since_quiet: AtomicU32::new(0),
             answer_expected: AtomicBool::new(false),
             loans_stall: AtomicBool::new(false),
+            reserved_units: AtomicU32::new(0),
             call_wants_room: AtomicBool::new(false),
         })
     }
@@ -224,7 +227,7 @@ impl Connection {
 
     fn look_now_and_then(&self, sender: &mut Sender) {
         let now = sys::coarse_now();
-        if now - sender.looked >= LIVENESS_EVERY {
+        if now != sender.looked && now - sender.looked >= LIVENESS_EVERY {
             sender.looked = now;
             self.look_alive();
         }
@@ -248,7 +251,7 @@ impl Connection {
     /// dispatch it, and until then the daemon takes no more. Programs send in a loop and dispatch
     /// when told to try again; each would lose the whole wait every time. Where another thread
     /// dispatches, it is the other way round: trying again at once would only keep that from it.
-    fn holds_itself_up(&self) -> bool {
+    pub(crate) fn holds_itself_up(&self) -> bool {
         if self.dispatcher.load(Ordering::Relaxed) != sys::thread_mark() {
             return false;
         }
@@ -261,7 +264,10 @@ impl Connection {
     fn sent_one(&self) {
         // Not atomic on purpose: a lost count only spoils a guess.
         let before = self.sent_since_quiet.load(Ordering::Relaxed);
-        self.sent_since_quiet.store(before.saturating_add(1), Ordering::Relaxed);
+        // Only 0, 1 and more matter, and the dispatching thread reads this cache line.
+        if before < 2 {
+            self.sent_since_quiet.store(before + 1, Ordering::Relaxed);
+        }
         if before == 0 && self.answer_expected.load(Ordering::Relaxed) {
             self.await_answer();
         }
@@ -276,6 +282,7 @@ impl Connection {
         }
     }
 
+    #[inline]
     unsafe fn try_send(&self, header: RecordHeader, head: &[u8], iov: &[libc::iovec]) -> Result<bool, Status> {
         let control = self.control();
         let mut sender = self.hold(&self.sender).ok_or(Status::TryAgain)?;
@@ -290,6 +297,11 @@ impl Connection {
         let pushed = match iov {
             // The common shapes cost no list.
             [] => sender.producer.push(&self.memory, head_word, header, &[Body::of_slice(head)], Reach::Share),
+            [one] if head.is_empty() => {
+                // SAFETY: the caller's promise.
+                let parts = [Body::of_slice(unsafe { bytes(one) })];
+                sender.producer.push(&self.memory, head_word, header, &parts, Reach::Share)
+            }
             [one] => {
                 // SAFETY: the caller's promise.
                 let parts = [Body::of_slice(head), Body::of_slice(unsafe { bytes(one) })];

@@ -54,10 +54,20 @@ impl Course {
 
     /// Lets the last event go and looks for the next. `note` sees each event in the ring's order,
     /// whichever threads take them.
+    #[inline(always)]
     pub fn next(&mut self, connection: &Connection, mut note: impl FnMut(&Event)) -> Next {
         if self.has_enough() {
             return Next::Over(Status::Ok);
         }
+        if let Some(event) = self.done.and_then(|done| connection.take_adjacent(done, &mut note)) {
+            self.done = Some(event.ticket);
+            return Next::Event(event);
+        }
+        self.search(connection, note)
+    }
+
+    #[inline(never)]
+    fn search(&mut self, connection: &Connection, mut note: impl FnMut(&Event)) -> Next {
         if self.extent == Extent::All && self.done.is_none() && !self.begun && connection.is_still_quiet() {
             self.end.tidy = true;
             return Next::Over(Status::Ok);

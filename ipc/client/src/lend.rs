@@ -1,5 +1,5 @@
 //! Sending a large message out of memory that is lent, not copied by the daemon (see
-//! [`evensong_shm::loans`]). Only while the daemon says that this program is alone in its group here.
+//! [`evensong_shm::loans`]). Only while the daemon enables it.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -74,9 +74,13 @@ impl Connection {
     /// The message is done with.
     pub(crate) fn give_loan_back(&self, loan: Loan) {
         let control = self.control();
-        self.loans_stall.store(false, Ordering::Relaxed);
+        if self.loans_stall.load(Ordering::Relaxed) {
+            self.loans_stall.store(false, Ordering::Relaxed);
+        }
         // Room for one message only would have both threads wake each other for each.
-        if loans::give_back(&self.memory, loan) && signal::must_wake(control.loans_wanted()) {
+        if loans::give_back(&self.memory, loan, self.reserved_units.load(Ordering::Relaxed))
+            && signal::must_wake(control.loans_wanted())
+        {
             control.loans_freed().fetch_add(1, Ordering::Release);
             futex_wake(control.loans_freed());
         }

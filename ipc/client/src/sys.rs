@@ -5,6 +5,7 @@
 
 use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd, RawFd};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 /// A number that tells the running threads of a process apart, never 0. Cheap, and good in signal handlers.
@@ -104,4 +105,20 @@ pub fn secure_env(name: &std::ffi::CStr) -> Option<Vec<u8>> {
         let value = secure_getenv(name.as_ptr());
         (!value.is_null()).then(|| std::ffi::CStr::from_ptr(value).to_bytes().to_vec())
     }
+}
+
+/// A value that changes in both processes at each fork after the first call; `None` if forks cannot be tracked.
+pub fn fork_epoch() -> Option<u64> {
+    static FORKS: AtomicU32 = AtomicU32::new(0);
+    static REGISTERED: AtomicBool = AtomicBool::new(false);
+    extern "C" fn count() {
+        FORKS.fetch_add(1, Ordering::SeqCst);
+    }
+    // Racing threads may both register, which is harmless.
+    // SAFETY: the handler only increments a counter, and libc removes it when the library is unloaded.
+    if !REGISTERED.load(Ordering::Acquire) && unsafe { libc::pthread_atfork(Some(count), Some(count), None) } != 0 {
+        return None;
+    }
+    REGISTERED.store(true, Ordering::Release);
+    Some(u64::from(std::process::id()) << 32 | u64::from(FORKS.load(Ordering::SeqCst)))
 }

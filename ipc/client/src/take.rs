@@ -146,6 +146,30 @@ impl Connection {
         self.take_next(None, None, &mut |_| ())
     }
 
+    /// The fast path of [`Connection::take_next`]: one thread dispatches, and moves its claim to an event that is
+    /// already in the ring buffer. `None`: `done` has not been released.
+    #[inline(always)]
+    pub(crate) fn take_adjacent(&self, done: Ticket, note: &mut impl FnMut(&Event)) -> Option<Event> {
+        let taker = &mut *self.taker()?;
+        if taker.claims.len() != 1 || done.0 != taker.first || taker.byte_missing {
+            return None;
+        }
+        let claim = taker.claims.front_mut().filter(|claim| claim.loan.is_none())?;
+        let record = taker.consumer.peek_adjacent(&self.memory)?;
+        let RecordHeader { len, kind, flags, a, b } = record.header;
+        if kind == kind::LOAN_BACK || event::is_lent(&record.header) {
+            return None;
+        }
+        taker.consumer.advance(&record);
+        taker.free = std::mem::replace(&mut claim.end, record.end);
+        taker.first += 1;
+        self.report_progress(taker);
+        let body = self.memory.pointer(taker.area, record.at, len).as_ptr();
+        let event = Event { kind, flags, a, b, body, len, ticket: Ticket(taker.first) };
+        note(&event);
+        Some(event)
+    }
+
     /// Releases the event that was taken before, if any, and takes the next one, in one step.
     /// `note` sees each event in the ring's order, whichever threads take them.
     ///
@@ -276,6 +300,11 @@ impl Connection {
         if let Some(loan) = taker.settle(ticket) {
             self.give_loan_back(loan);
         }
+        self.report_progress(taker);
+    }
+
+    #[inline(always)]
+    fn report_progress(&self, taker: &mut Taker) {
         // With a backlog every event is reported, or the daemon would take a slow reader for a stalled one.
         if taker.free.abs_diff(taker.told) >= GIVE_BACK_EVERY || self.more_follows() {
             self.give_back(taker);

@@ -28,9 +28,12 @@
 //! | 960 | client | event ring: 1 = the program dispatches without being told that something is due |
 //! | 1024 | daemon | event ring: 1 = more is due, and follows when there is room; 2 = so much that the program has to read before it sends |
 //! | 1088 | daemon | loans: 1 = the client gets its own messages back as they lie there |
+//! | 1092 | daemon | smallest message that the client should offer in place; 0 (always in 0.1.0): none |
 //! | 1152 | client | loans: which units are in use, a bit for each, several words |
 //! | 1216 | client | loans: number that changes when half are free (futex) |
 //! | 1220 | client | loans: 1 = a client thread waits for that |
+//! | 1280 | both | state of the offer (futex) |
+//! | 1284 | both | 1 = a client thread sleeps on the word above |
 
 /// First word of a handshake and of the control page ("evs1").
 pub const MAGIC: u32 = 0x6576_7331;
@@ -78,9 +81,12 @@ pub mod offset {
     pub const EVENT_LOOKS: usize = 960;
     pub const EVENT_FOLLOWS: usize = 1024;
     pub const LOANS_OPEN: usize = 1088;
+    pub const OFFER_MIN: usize = 1092;
     pub const LOANS_USED: usize = 1152;
     pub const LOANS_FREED: usize = 1216;
     pub const LOANS_WANTED: usize = 1220;
+    pub const OFFER_STATE: usize = 1280;
+    pub const OFFER_WAITING: usize = 1284;
 }
 
 /// Largest message that travels unfragmented, in bytes: what `cpg_max_atomic_msgsize_get`

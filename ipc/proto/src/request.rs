@@ -9,6 +9,7 @@
 //! | `CPG_LEAVE` | | | pid u32, 0 u32, name |
 //! | `CPG_MCAST` | guarantee | | message |
 //! | the same, lent | guarantee, [`LENT`] | offset in the memory that is lent | nothing; `b` is the length |
+//! | the same, offered | guarantee, [`LENT`], [`OFFERED`] | as above | as above |
 //! | `CPG_PARTIAL_MCAST` | guarantee, part << 8 | total length | piece of the message |
 //! | `CPG_MEMBERSHIP` | | | name |
 //! | `CPG_ITERATION_START` | | | what u32, 0 u32, name |
@@ -67,6 +68,13 @@ pub const ARGS_MAX: u32 = super::layout::MAX_BODY;
 
 /// Flag of a `CPG_MCAST` whose message lies in the memory that the client lends.
 pub const LENT: u16 = 0x100;
+/// With [`LENT`]: the client keeps the buffer, and waits until the daemon has copied the message.
+pub const OFFERED: u16 = 0x200;
+
+/// Whether a request has both flags.
+pub fn is_offered(header: &RecordHeader) -> bool {
+    header.kind == kind::CPG_MCAST && header.flags & (LENT | OFFERED) == LENT | OFFERED
+}
 
 /// Where in the memory that the client lends the message of a request lies: offset and length.
 pub fn lent(header: &RecordHeader) -> Result<Option<(u32, u32)>, BadRequest> {

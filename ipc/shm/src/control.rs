@@ -36,7 +36,7 @@ impl<'a> Control<'a> {
 macro_rules! words {
     ($($(#[$doc:meta])* $name:ident = $offset:ident;)*) => {
         impl<'a> Control<'a> {
-            $($(#[$doc])* pub fn $name(self) -> &'a AtomicU32 { &self.0.word(offset::$offset).0 })*
+            $($(#[$doc])* #[inline] pub fn $name(self) -> &'a AtomicU32 { &self.0.word(offset::$offset).0 })*
         }
     };
 }
@@ -82,6 +82,12 @@ words! {
     loans_freed = LOANS_FREED;
     /// Loans: 1 while a client thread waits for that.
     loans_wanted = LOANS_WANTED;
+    /// Smallest message that the client should offer; 0: none.
+    offer_min = OFFER_MIN;
+    /// See [`crate::offer`].
+    offer_state = OFFER_STATE;
+    /// 1 while a client thread sleeps on that state.
+    offer_waiting = OFFER_WAITING;
     /// 1 when the daemon closed the connection.
     closed = CLOSED;
 }

@@ -1,18 +1,17 @@
-//! Copying bytes between memories that are larger than the processor's cache.
+//! Copies of messages: the routine for each size class, chosen by CPU features.
 //!
-//! What is under way between programs and daemons is touched once in a round of many megabytes: source and target
-//! come from main memory, and a plain copy waits for both line by line. The processor looks ahead within a page at
-//! best, and begins anew with every piece of a message. So lines are asked for some way ahead, also beyond the end:
-//! the next piece lies there, as a rule. What is in the cache takes as long as without.
+//! The `copy` section of the benchmark compares the candidates. Only AVX2 with prefetching beats libc's memcpy, and
+//! only at medium sizes.
 
-/// From how many bytes on that pays off.
-const LEAST: usize = 512;
-/// How many bytes ahead lines are asked for.
-const AHEAD: usize = 2048;
-/// Bytes that are copied at a time.
-const STEP: usize = 256;
-/// Size of a line.
+/// Size of a cache line.
+#[cfg(all(target_arch = "x86_64", not(miri)))]
 const LINE: usize = 64;
+
+/// Selects the routines for this process. Until then, and with `EVENSONG_COPY=libc`, all copies use memcpy.
+pub(crate) fn select() {
+    #[cfg(all(target_arch = "x86_64", not(miri)))]
+    avx2::enable_if_supported(std::env::var_os("EVENSONG_COPY").is_none_or(|name| name != "libc"));
+}
 
 /// Copies `len` bytes.
 ///
@@ -20,20 +19,58 @@ const LINE: usize = 64;
 /// As for [`std::ptr::copy_nonoverlapping`].
 #[inline]
 pub(crate) unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
-    let mut done = 0;
-    if len >= LEAST {
-        while len - done >= STEP {
-            // SAFETY: `STEP` more bytes are part of what the caller vouches for.
-            unsafe {
-                let (from, to) = (from.add(done), to.add(done));
-                ask_for(from, to);
-                std::ptr::copy_nonoverlapping(from, to, STEP);
+    #[cfg(all(target_arch = "x86_64", not(miri)))]
+    if avx2::handles(len) {
+        // SAFETY: this function's contract, and the check above.
+        return unsafe { avx2::copy(from, to, len) };
+    }
+    // SAFETY: this function's contract.
+    unsafe { std::ptr::copy_nonoverlapping(from, to, len) }
+}
+
+#[cfg(all(target_arch = "x86_64", not(miri)))]
+mod avx2 {
+    use std::arch::x86_64::{_mm256_loadu_si256, _mm256_store_si256};
+    use std::ops::Range;
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use super::{prefetch, LINE};
+
+    const SIZES: Range<usize> = 512..256 * 1024;
+    /// The prefetch distance. It reaches beyond the end, where the next message usually is.
+    const AHEAD: usize = 2048;
+    const STEP: usize = 2 * LINE;
+
+    static ENABLED: AtomicBool = AtomicBool::new(false);
+
+    pub fn enable_if_supported(wanted: bool) {
+        ENABLED.store(wanted && is_x86_feature_detected!("avx2"), Ordering::Relaxed);
+    }
+
+    #[inline]
+    pub fn handles(len: usize) -> bool {
+        SIZES.contains(&len) && ENABLED.load(Ordering::Relaxed)
+    }
+
+    /// # Safety
+    /// As for [`std::ptr::copy_nonoverlapping`], and [`handles`] is true for `len`.
+    #[target_feature(enable = "avx2")]
+    pub unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
+        let mut done = to.addr().wrapping_neg() % LINE;
+        // SAFETY: `len` exceeds `STEP`, every access ends at or before `len`, and `to + done` is aligned.
+        unsafe {
+            std::ptr::copy_nonoverlapping(from, to, LINE);
+            while len - done > STEP {
+                prefetch(from.wrapping_add(done + AHEAD), false);
+                prefetch(to.wrapping_add(done + AHEAD), true);
+                for at in [0, 32, 64, 96] {
+                    _mm256_store_si256(to.add(done + at).cast(), _mm256_loadu_si256(from.add(done + at).cast()));
+                }
+                done += STEP;
             }
-            done += STEP;
+            std::ptr::copy_nonoverlapping(from.add(len - STEP), to.add(len - STEP), STEP);
         }
     }
-    // SAFETY: the rest of what the caller vouches for.
-    unsafe { std::ptr::copy_nonoverlapping(from.add(done), to.add(done), len - done) }
 }
 
 /// Bytes by which a ring buffer's ends prefetch ahead of short records, whose lines the peer's CPU owns.
@@ -57,11 +94,23 @@ pub(crate) fn prefetch(at: *const u8, write: bool) {
     let _not_needed = (at, write);
 }
 
-/// Asks for the lines that will be read and written soon. No address is wrong here: nothing is read.
-#[inline]
-fn ask_for(from: *const u8, to: *mut u8) {
-    for line in (AHEAD..AHEAD + STEP).step_by(2 * LINE) {
-        prefetch(from.wrapping_add(line), false);
-        prefetch(to.wrapping_add(line), true);
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_size_class_copies_exactly_its_bytes_at_any_alignment() {
+        select();
+        let from: Vec<u8> = (0..300_000).map(|at| (1 + at % 251) as u8).collect();
+        for len in (510..650).chain([0, 1, 40_000, 262_143, 262_144]) {
+            let mut to = vec![0; len + 128];
+            for at in 0..64 {
+                to.fill(0);
+                // SAFETY: both vectors are long enough.
+                unsafe { copy(from[3..].as_ptr(), to[at..].as_mut_ptr(), len) };
+                assert!(to[at..][..len] == from[3..][..len], "{len} bytes at {at}");
+                assert!(to[..at].iter().chain(&to[at + len..]).all(|byte| *byte == 0), "{len} bytes at {at}");
+            }
+        }
     }
 }

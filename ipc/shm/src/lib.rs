@@ -9,13 +9,14 @@
 //!
 //! `plan` is the arithmetic, `ring` the two ends, `signal` who wakes whom (explored by loom,
 //! see `tests/loom.rs`), `memory` the sealed memfd, `control` the words of the control page,
-//! `copy` how messages are copied.
+//! `copy` how messages are copied, `loans` and `offer` the zero-copy buffers.
 
 mod control;
 mod copy;
 mod futex;
 pub mod loans;
 mod memory;
+pub mod offer;
 mod plan;
 mod ring;
 pub mod signal;

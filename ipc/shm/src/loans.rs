@@ -1,7 +1,9 @@
 //! Memory that a client lends for its own large messages.
 //!
-//! A program that is the only local member of its group gets its message back as it lies here: the
-//! daemon puts it in order and never copies it. The client alone manages the memory. It is cut into
+//! On a single node the sender receives its message in place, and the daemon copies it only for other members. The
+//! buffers of `cpg_zcb_alloc` are allocated here too.
+//!
+//! The client alone manages the memory. It is cut into
 //! small and large units, and bits in the control page say which are in use; the lowest free ones are
 //! taken first, so that a pair of threads that keeps pace works in memory that stays in the cache.
 //! Unlike places in a ring, units are given back in any order: a callback that takes long holds up
@@ -36,6 +38,11 @@ struct Class {
 
 const SMALL: Class = Class { unit: LOAN_SMALL, first: 0, words: LOAN_SMALL_WORDS, at: 0 };
 const LARGE: Class = Class { unit: LOAN_LARGE, first: LOAN_SMALL_WORDS, words: LOAN_LARGE_WORDS, at: SMALL.end() };
+/// The number of large units that [`reserve`] uses.
+pub const RESERVABLE_UNITS: u32 = 32;
+/// The offset of the first.
+pub const RESERVABLE_AT: u32 = LARGE.end() - RESERVABLE_UNITS * LOAN_LARGE;
+const RESERVABLE: Class = Class { first: LARGE.first + LARGE.words - 1, words: 1, at: RESERVABLE_AT, ..LARGE };
 /// Largest message in small units.
 const SMALL_MAX: u32 = LOAN_LARGE / 2;
 
@@ -65,10 +72,18 @@ fn first_run(used: u32, count: u32) -> Option<u32> {
 
 /// Takes units for `len` bytes, if there are enough in a row.
 pub fn take(memory: &Memory, len: u32) -> Option<Loan> {
+    take_from(memory, if len <= SMALL_MAX { SMALL } else { LARGE }, len)
+}
+
+/// Takes large units for a long-lived buffer. Half of them always remain for [`take`].
+pub fn reserve(memory: &Memory, len: u32) -> Option<Loan> {
+    take_from(memory, RESERVABLE, len)
+}
+
+fn take_from(memory: &Memory, class: Class, len: u32) -> Option<Loan> {
     if memory.loans().size < LARGE.end() {
         return None;
     }
-    let class = if len <= SMALL_MAX { SMALL } else { LARGE };
     for word in class.words() {
         let bits = Control(memory).loans_used(word);
         let mut used = bits.load(Ordering::Relaxed);
@@ -86,8 +101,8 @@ pub fn take(memory: &Memory, len: u32) -> Option<Loan> {
     None
 }
 
-/// Gives units back. True: half of those of their size are free now.
-pub fn give_back(memory: &Memory, loan: Loan) -> bool {
+/// Frees units. True: half of those of their size are free now, not counting `reserved` large ones.
+pub fn give_back(memory: &Memory, loan: Loan, reserved: u32) -> bool {
     let class = if loan.at < SMALL.end() { SMALL } else { LARGE };
     let first = (loan.at - class.at) / class.unit;
     if first >= class.words * 32 {
@@ -96,7 +111,7 @@ pub fn give_back(memory: &Memory, loan: Loan) -> bool {
     let bits = class.bits(loan.len) << (first % 32);
     Control(memory).loans_used(class.first + first / 32).fetch_and(!bits, Ordering::Release);
     let used = |word| Control(memory).loans_used(word).load(Ordering::Relaxed).count_ones();
-    class.words().map(used).sum::<u32>() <= class.words * 16
+    class.words().map(used).sum::<u32>() <= class.words * 16 + if class == LARGE { reserved / 2 } else { 0 }
 }
 
 #[cfg(test)]
@@ -130,7 +145,7 @@ mod tests {
         assert!(loans.windows(2).all(|pair| pair[0].at + pair[0].len <= pair[1].at), "{loans:?}");
         assert!(loans.iter().all(|loan| loan.at + loan.len <= memory.loans().size));
         for loan in loans {
-            give_back(&memory, loan);
+            give_back(&memory, loan, 0);
         }
         assert!((0..6).all(|word| Control(&memory).loans_used(word).load(Ordering::Relaxed) == 0));
         assert_eq!(take(&memory, 1), Some(Loan { at: 0, len: 1 }), "the lowest first");

@@ -80,6 +80,7 @@ impl Memory {
     }
 
     fn map(fd: BorrowedFd<'_>, layout: Welcome) -> io::Result<Memory> {
+        crate::copy::select();
         let size = layout.size as usize;
         // SAFETY: a fresh shared mapping at an address the kernel chooses; nothing else refers to it.
         let base = unsafe {
@@ -125,6 +126,7 @@ impl Memory {
     }
 
     /// A word of the control page; `at` is one of [`evensong_proto::offset`].
+    #[inline]
     pub fn word(&self, at: usize) -> &Word {
         assert!(at + 4 <= CONTROL_SIZE as usize && at.is_multiple_of(4), "not a control word");
         // SAFETY: inside the mapping (a mapping is never smaller than the control page, checked
@@ -133,6 +135,7 @@ impl Memory {
     }
 
     /// Pointer to `len` bytes at `at` inside `area`; panics when they are not all inside.
+    #[inline]
     pub fn pointer(&self, area: Area, at: u32, len: u32) -> NonNull<u8> {
         let end = u64::from(at) + u64::from(len);
         assert!(end <= u64::from(area.size), "outside the area");
@@ -143,6 +146,7 @@ impl Memory {
     }
 
     /// Copies bytes out of an area.
+    #[inline]
     pub fn read(&self, area: Area, at: u32, into: &mut [u8]) {
         let from = self.pointer(area, at, into.len() as u32);
         // SAFETY: `pointer` checked the range; the peer may write meanwhile, which can only
@@ -158,6 +162,7 @@ impl Memory {
     }
 
     /// Copies a record header out of an area.
+    #[inline]
     pub(crate) fn read_header(&self, area: Area, at: u32) -> [u8; RECORD_HEADER as usize] {
         let mut bytes = [0; RECORD_HEADER as usize];
         self.read(area, at, &mut bytes);

@@ -60,6 +60,7 @@ impl<'a> Body<'a> {
     }
 
     /// Takes the first `len` bytes off; panics when there are not so many.
+    #[inline]
     pub fn split_to(&mut self, len: u32) -> Body<'a> {
         assert!(len <= self.len, "more than there is");
         let first = Body { len, ..*self };
@@ -83,7 +84,7 @@ impl<'a> Body<'a> {
         // peer may write meanwhile, which can only change the bytes.
         unsafe {
             let end = into.as_mut_ptr().add(into.len());
-            std::ptr::copy_nonoverlapping(self.start.as_ptr(), end, self.len as usize);
+            copy(self.start.as_ptr(), end, self.len as usize);
             into.set_len(into.len() + self.len as usize);
         }
     }
@@ -234,23 +235,7 @@ impl Producer {
         reach: Reach,
     ) -> Result<bool, Corrupt> {
         let need = record_size(header.len);
-        let chosen = match self.place(need, reach) {
-            Some(chosen) if chosen == Place::Start || self.tail < self.back.free || self.tail < self.head => chosen,
-            known => {
-                // A fresh look may allow going back to the start.
-                self.refresh(head)?;
-                match self.place(need, reach).or(known) {
-                    Some(chosen) => chosen,
-                    None => return Ok(false),
-                }
-            }
-        };
-        if chosen == Place::Start {
-            let jump = RecordHeader { kind: KIND_JUMP, ..RecordHeader::default() };
-            memory.write(self.area, self.tail, &jump.to_bytes());
-            (self.end, self.tail) = (self.tail, 0);
-        }
-        let mut target = memory.pointer(self.area, self.tail, need);
+        let Some(mut target) = self.reserve(memory, head, need, reach)? else { return Ok(false) };
         prefetch(target.as_ptr().wrapping_add(RECORDS_AHEAD as usize), true);
         let bytes = header.to_bytes();
         let mut room = header.len;
@@ -270,10 +255,68 @@ impl Producer {
         self.tail += need;
         Ok(true)
     }
+
+    /// Copies consecutive records in one piece and replaces their headers, whose lengths must match the layout.
+    #[inline]
+    pub fn push_records(
+        &mut self,
+        memory: &Memory,
+        head: &AtomicU32,
+        headers: impl Iterator<Item = RecordHeader>,
+        records: Body<'_>,
+    ) -> Result<bool, Corrupt> {
+        let Some(target) = self.reserve(memory, head, records.len, Reach::Ring)? else { return Ok(false) };
+        // SAFETY: `reserve` checked the range.
+        unsafe { copy(records.as_ptr(), target.as_ptr(), records.len as usize) };
+        let mut at = 0;
+        for header in headers {
+            assert!(record_size(header.len) <= records.len - at, "headers longer than the records");
+            // SAFETY: the record lies inside the reserved range, and a byte array needs no alignment.
+            unsafe { target.add(at as usize).cast().write(header.to_bytes()) };
+            at += record_size(header.len);
+            // The padding holds earlier messages of the sender, perhaps to other groups.
+            let padding = header.len.wrapping_neg() % RECORD_HEADER;
+            if padding != 0 {
+                // SAFETY: the last 16 bytes of the same record.
+                unsafe {
+                    let last = target.add(at as usize).cast::<u128>().sub(1);
+                    last.write_unaligned(last.read_unaligned() & (u128::MAX >> (8 * padding)).to_le());
+                }
+            }
+        }
+        assert!(at == records.len, "headers shorter than the records");
+        self.tail += at;
+        Ok(true)
+    }
+
+    /// Moves the tail to `need` contiguous free bytes, and returns their address.
+    #[inline(always)]
+    fn reserve(
+        &mut self,
+        memory: &Memory,
+        head: &AtomicU32,
+        need: u32,
+        reach: Reach,
+    ) -> Result<Option<NonNull<u8>>, Corrupt> {
+        let limit = if self.tail < self.head { self.head } else { self.back.free.min(self.share) };
+        let fits = u64::from(self.tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(limit);
+        Ok((fits || self.find_space(memory, head, need, reach)?).then(|| memory.pointer(self.area, self.tail, need)))
+    }
+
+    fn find_space(&mut self, memory: &Memory, head: &AtomicU32, need: u32, reach: Reach) -> Result<bool, Corrupt> {
+        self.refresh(head)?;
+        let chosen = self.place(need, reach);
+        if chosen == Some(Place::Start) {
+            let jump = RecordHeader { kind: KIND_JUMP, ..RecordHeader::default() };
+            memory.write(self.area, self.tail, &jump.to_bytes());
+            (self.end, self.tail) = (self.tail, 0);
+        }
+        Ok(chosen.is_some())
+    }
 }
 
 /// The reading end.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Consumer {
     area: Area,
     /// Where the next record is; may be ahead of what is published.
@@ -301,6 +344,11 @@ impl Consumer {
     /// Position of the next record: everything before it has been taken.
     pub fn head(&self) -> u32 {
         self.head
+    }
+
+    /// Whether nothing is left up to the producer's position as last read.
+    pub fn is_caught_up(&self) -> bool {
+        self.head == self.tail
     }
 
     /// Whether nothing is left, looking at the producer's position if needed.
@@ -341,6 +389,24 @@ impl Consumer {
         Ok(Some(Record { header, at: self.head + RECORD_HEADER, end: end as u32 }))
     }
 
+    /// The next record, if it is valid, known to be published, and follows the previous one without a gap.
+    #[inline(always)]
+    pub fn peek_adjacent(&self, memory: &Memory) -> Option<Record> {
+        let limit = if self.tail >= self.head { self.tail.min(self.area.size) } else { self.area.size };
+        let space = limit.checked_sub(self.head + RECORD_HEADER)? / RECORD_HEADER * RECORD_HEADER;
+        let header = RecordHeader::from_bytes(&memory.read_header(self.area, self.head));
+        if header.kind == KIND_JUMP || header.len > space || !is_position(self.tail, self.area) {
+            return None;
+        }
+        let size = record_size(header.len);
+        // Each header gives the position of the next, so guess that the following records have the same size.
+        let ahead = size.saturating_mul(8);
+        if ahead < space {
+            prefetch(memory.pointer(self.area, self.head, RECORD_HEADER).as_ptr().wrapping_add(ahead as usize), false);
+        }
+        Some(Record { header, at: self.head + RECORD_HEADER, end: self.head + size })
+    }
+
     fn header_here(&self, memory: &Memory) -> Result<RecordHeader, Corrupt> {
         if self.head + RECORD_HEADER > self.area.size {
             return Err(Corrupt);
@@ -351,6 +417,11 @@ impl Consumer {
     /// Takes the record that `peek` showed.
     pub fn advance(&mut self, record: &Record) {
         self.head = record.end;
+    }
+
+    /// Takes `size` bytes of adjacent records that a clone has peeked.
+    pub fn skip(&mut self, size: u32) {
+        self.head += size;
     }
 
     /// Copies `into.len()` bytes of a record's body, from `skip` on.

@@ -6,6 +6,7 @@
 
 #![cfg(loom)]
 
+use evensong_shm::offer::Offer;
 use evensong_shm::{place, record_size, signal, Place, Return};
 use loom::cell::UnsafeCell;
 use loom::sync::atomic::{AtomicU32, Ordering};
@@ -329,5 +330,30 @@ fn descriptor_is_exact_while_an_event_is_handed_out() {
         let due = words.tail.load(Ordering::Acquire) != descriptor.head;
         let readable = words.bytes.load(Ordering::Acquire);
         assert!(readable <= 1 && (!due || readable == 1), "due {due}, {readable} bytes");
+    });
+}
+
+#[test]
+fn an_offered_buffer_is_read_or_withdrawn_and_its_sender_is_woken() {
+    loom::model(|| {
+        let (shared, state) = (Shared::new(), Arc::new(AtomicU32::new(0)));
+        shared.write(0, 7);
+        assert!(Offer(&state).open());
+        let daemon = {
+            let (shared, state) = (Arc::clone(&shared), Arc::clone(&state));
+            thread::spawn(move || {
+                Offer(&state).claim().then(|| (shared.read(0), Offer(&state).complete(&shared.asleep)))
+            })
+        };
+        let withdrawn = Offer(&state).withdraw();
+        signal::announce(&shared.asleep, &state);
+        let sleeps = !withdrawn && !Offer(&state).is_complete();
+        if !sleeps {
+            shared.write(0, 8);
+        }
+        match daemon.join().expect("the daemon ends") {
+            Some((value, wakes)) => assert!(value == 7 && !withdrawn && (wakes || !sleeps)),
+            None => assert!(withdrawn && Offer(&state).open()),
+        }
     });
 }

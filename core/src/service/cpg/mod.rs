@@ -248,6 +248,11 @@ impl Cpg {
         &self.groups.get(group).listeners
     }
 
+    /// Whether a group's listeners accept messages from this node.
+    pub fn has_local_member(&self, group: GroupIndex) -> bool {
+        self.groups.get(group).has_node(self.me)
+    }
+
     /// The names of all groups.
     pub fn names(&self) -> impl Iterator<Item = &GroupName> {
         self.groups.names()

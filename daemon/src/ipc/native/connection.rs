@@ -3,16 +3,20 @@
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use evensong_proto::{event, request, Payload, Reply, Service, LOAN_LEAST};
-use evensong_shm::{signal, Body, Control, Memory};
+use evensong_shm::offer::Offer;
+use evensong_shm::{futex_wake, signal, Body, Control, Memory};
 use nix::errno::Errno;
 use nix::sys::socket::{recv, send, MsgFlags};
 
+use super::coalescing::Coalescing;
 use super::events::EventQueue;
 use super::requests::RequestQueue;
 use super::wakeup::Wakeup;
 use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::burst::Burst;
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load, QueueLevel};
 use crate::ipc::fault::Fault;
 
@@ -22,6 +26,9 @@ const QUOTA_MIN: u32 = 16 * 1024;
 const QUOTA_MULTI_NODE: u32 = 2 << 20;
 /// With more senders than this, zero-copy buffers are disabled because they bypass the quota.
 const ZERO_COPY_SENDERS: usize = 4;
+/// From this size, waiting until the daemon has built the frames is faster for a `cpg_zcb_*` sender than a copy. On one
+/// node it never is: the sender's copy is also its delivery, and runs in parallel with the daemon.
+const OFFER_MIN: u32 = 512 * 1024;
 
 /// The zero-copy buffer of the request that is being executed.
 #[derive(Clone, Copy, Debug)]
@@ -40,10 +47,15 @@ pub struct NativeConnection {
     requests: RequestQueue,
     events: EventQueue,
     wakeup: Wakeup,
+    coalescing: Coalescing,
     /// Only cpg and evs clients poll often enough to gain from deferred wake-ups.
     may_defer: bool,
     zero_copy: Option<ZeroCopy>,
     zero_copy_enabled: bool,
+    /// The latest message was delivered in place.
+    in_place: bool,
+    /// The request that is being executed is an offer that was claimed.
+    claimed: bool,
     load: Load,
     /// Bytes of the request ring buffer that the client should use.
     quota: u32,
@@ -57,9 +69,12 @@ impl NativeConnection {
             requests: RequestQueue::new(&memory, service),
             events: EventQueue::new(&memory),
             wakeup: Wakeup::default(),
+            coalescing: Coalescing::default(),
             may_defer: matches!(service, Service::Cpg | Service::Evs),
             zero_copy: None,
             zero_copy_enabled: false,
+            in_place: false,
+            claimed: false,
             load: Load::default(),
             quota: memory.requests().size,
             memory: Rc::new(memory),
@@ -111,10 +126,31 @@ impl Connection for NativeConnection {
         self.requests.peek(&self.memory)
     }
 
+    fn peek_burst(&mut self, most: usize, lens: &mut Vec<u32>) -> Option<Incoming> {
+        self.requests.peek_burst(&self.memory, most, lens)
+    }
+
+    fn consume_burst(&mut self, size: u32) {
+        self.requests.consume_burst(size);
+    }
+
+    fn push_burst(&mut self, burst: &Burst<'_>) -> Result<bool, Fault> {
+        self.in_place = false;
+        self.coalescing.count(burst.lens.len(), burst.records.len());
+        self.events.push_burst(&self.memory, burst)
+    }
+
+    fn claim(&mut self) -> bool {
+        self.claimed = self.requests.is_offer() && Offer(self.control().offer_state()).claim();
+        self.claimed || !self.requests.is_offer()
+    }
+
     fn begin(&mut self, loopback: bool) -> Result<(), Fault> {
         let header = self.requests.begin()?;
         self.zero_copy = request::lent(header)?.map(|(at, len)| ZeroCopy { at, len, loopback });
         let len = self.zero_copy.map_or(header.len, |buffer| buffer.len);
+        // An offered buffer stays with the client.
+        self.zero_copy.take_if(|_| self.claimed);
         let enable = loopback && self.load.senders <= ZERO_COPY_SENDERS;
         if len >= LOAN_LEAST && header.kind == request::kind::CPG_MCAST && enable != self.zero_copy_enabled {
             self.zero_copy_enabled = enable;
@@ -125,6 +161,10 @@ impl Connection for NativeConnection {
 
     fn consume(&mut self, backlog: &mut Backlog) -> Result<(), Fault> {
         self.requests.consume();
+        let control = Control(&self.memory);
+        if std::mem::take(&mut self.claimed) && Offer(control.offer_state()).complete(control.offer_waiting()) {
+            futex_wake(control.offer_state());
+        }
         // A zero-copy message that was copied or dropped frees its buffer.
         let Some(ZeroCopy { at, len, .. }) = self.zero_copy.take() else { return Ok(()) };
         self.events.push_record(&self.memory, event::loan_back(at, len), &[], backlog)
@@ -140,8 +180,15 @@ impl Connection for NativeConnection {
     }
 
     fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+        self.in_place = false;
+        match event {
+            Event::CpgDeliver { payload, .. } => self.coalescing.count(1, payload.len()),
+            Event::EvsDeliver { data, .. } => self.coalescing.count(1, data.len()),
+            _ => {}
+        }
         if let Event::CpgDeliver { node, pid, payload: Payload::Caller { .. }, .. } = *event {
             if let Some(ZeroCopy { at, len, .. }) = self.zero_copy.take_if(|buffer| buffer.loopback) {
+                self.in_place = true;
                 let (header, place) = event::cpg_deliver_lent(node, pid, at, len);
                 return self.events.push_record(&self.memory, header, &[Body::of_slice(&place)], backlog);
             }
@@ -155,7 +202,7 @@ impl Connection for NativeConnection {
 
     fn fits(&mut self, len: u32) -> Result<bool, Fault> {
         // With zero-copy buffers a long message takes no space.
-        self.events.fits(&self.memory, if self.zero_copy_enabled { len.min(2 * LOAN_LEAST) } else { len })
+        self.events.fits(&self.memory, if self.in_place { len.min(2 * LOAN_LEAST) } else { len })
     }
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {
@@ -168,21 +215,36 @@ impl Connection for NativeConnection {
 
     fn flush(&mut self, backlog: BacklogState) -> bool {
         self.events.publish(&self.memory, backlog);
-        if self.wakeup.is_deferred() {
+        if self.wakeup.is_deferred() || self.coalescing.is_holding() {
             return false;
         }
         let control = Control(&self.memory);
-        let deferred = self.may_defer
-            && control.event_armed().load(Ordering::Relaxed) != 0
-            && control.event_looks().load(Ordering::Relaxed) != 0
-            && self.wakeup.defer(control.event_head().load(Ordering::Relaxed));
-        if !deferred {
-            self.notify_if_armed();
+        if self.may_defer && control.event_armed().load(Ordering::Relaxed) != 0 {
+            let deferred = if control.event_looks().load(Ordering::Relaxed) != 0 {
+                self.wakeup.defer(control.event_head().load(Ordering::Relaxed))
+            } else {
+                // With several nodes, the token already batches deliveries.
+                !self.load.multi_node && self.coalescing.try_hold(Instant::now)
+            };
+            if self.coalescing.is_holding() {
+                self.events.expect_stream();
+            }
+            if deferred {
+                return true;
+            }
+            self.coalescing.release();
         }
-        deferred
+        self.notify_if_armed();
+        false
     }
 
     fn poll_wakeup(&mut self) -> bool {
+        if self.coalescing.is_holding() {
+            if self.coalescing.is_due(Instant::now()) {
+                self.wake();
+            }
+            return self.coalescing.is_holding();
+        }
         let head = self.control().event_head().load(Ordering::Acquire);
         if self.wakeup.missed(head, self.events.tail()) {
             self.notify_if_armed();
@@ -191,7 +253,8 @@ impl Connection for NativeConnection {
     }
 
     fn wake(&mut self) {
-        if self.wakeup.take() {
+        if self.wakeup.take() || self.coalescing.is_holding() {
+            self.coalescing.release();
             self.notify_if_armed();
         }
     }
@@ -210,6 +273,7 @@ impl Connection for NativeConnection {
         let most = if load.multi_node { size.min(QUOTA_MULTI_NODE) } else { size };
         self.quota = (size / (load.senders as u32).next_power_of_two()).max(QUOTA_MIN).min(most);
         self.control().request_share().store(self.quota, Ordering::Relaxed);
+        self.control().offer_min().store(if load.multi_node { OFFER_MIN } else { 0 }, Ordering::Relaxed);
         self.events.set_quota(&self.memory, self.quota, load.multi_node);
     }
 

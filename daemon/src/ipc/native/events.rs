@@ -7,13 +7,16 @@ use evensong_proto::{control, event_share, RecordHeader};
 use evensong_shm::{record_size, Body, Control, Memory, Producer, Reach, Return};
 
 use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::burst::Burst;
 use crate::ipc::connection::{BacklogState, Event, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::reassembly::Fragment;
 
 /// The part of the ring buffer that is reused while the client keeps up, so that it stays in the cache.
-const WARM: Return = Return::within(256 * 1024);
-/// The same with several nodes: further token visits arrive before pacing takes effect, and must still fit.
+const WARM: Return = Return::within(WARM_SIZE);
+const WARM_SIZE: u32 = 256 * 1024;
+const WARM_SIZE_STREAM: u32 = 1 << 20;
+/// [`WARM`] with several nodes: further token visits arrive before pacing takes effect, and must still fit.
 const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
 
 /// Events of one client.
@@ -42,6 +45,11 @@ impl EventQueue {
         self.quota = event_share(request_quota, memory.events().size);
         self.producer.set_share(self.quota);
         self.producer.set_return(if multi_node { WARM_MULTI_NODE } else { WARM });
+    }
+
+    /// Widens the reused part for the events that accumulate while a wake-up is held, unless there are many clients.
+    pub fn expect_stream(&mut self) {
+        self.producer.set_return(Return::within((self.quota / 8).clamp(WARM_SIZE, WARM_SIZE_STREAM)));
     }
 
     /// Encodes an event into the ring buffer or the backlog.
@@ -76,6 +84,18 @@ impl EventQueue {
             return Ok(());
         }
         backlog.push(&header.to_bytes(), body)
+    }
+
+    /// Writes a burst; false if it does not fit.
+    pub fn push_burst(&mut self, memory: &Memory, burst: &Burst<'_>) -> Result<bool, Fault> {
+        let header = burst.pid.map_or(event::evs_deliver(burst.node, 0), |pid| event::cpg_deliver(burst.node, pid, 0));
+        let headers = burst.lens.iter().map(|len| RecordHeader { len: *len, ..header });
+        let pushed = self.producer.push_records(memory, Control(memory).event_head(), headers, burst.records)?;
+        if pushed {
+            self.written += u64::from(burst.records.len());
+            self.tail = self.producer.tail();
+        }
+        Ok(pushed)
     }
 
     /// Writes an entry of the backlog; false if it does not fit.

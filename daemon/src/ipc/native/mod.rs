@@ -2,6 +2,7 @@
 //!
 //! The layout is in `evensong_proto`. No other part of the daemon knows about ring buffers or zero-copy buffers.
 
+mod coalescing;
 mod connection;
 mod events;
 mod handshake;

@@ -7,17 +7,20 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 
 use evensong_proto::request::{self, BadRequest};
-use evensong_proto::{reply, Payload, RecordHeader, Reply, Service};
+use evensong_proto::{reply, Payload, RecordHeader, Reply, Service, LOAN_LEAST};
+use evensong_shm::offer::Offer;
 use evensong_shm::{futex_wake, record_size, signal, Area, Body, Consumer, Control, Memory, Record};
 
+use crate::ipc::burst;
 use crate::ipc::connection::{Buffer, Incoming};
 use crate::ipc::fault::Fault;
 
 /// Most unanswered synchronous requests of one client.
 const CALLS_MAX: usize = 64;
-/// Extra polls (about 200 ns) before a batch of a polling client ends. It then gets several events at a time, which
-/// is cheaper for both sides.
-const LINGER: u32 = 8;
+/// Most bytes of a burst, which stays in the L1 cache while it is copied to each recipient.
+const BURST_BYTES: u32 = 16 * 1024;
+const _: () = assert!(BURST_BYTES >= record_size(LOAN_LEAST), "a burst is never empty");
+const _: () = assert!(burst::HEADER == record_size(0) && burst::stride(1) == record_size(1), "the layouts agree");
 /// Capacity of the argument buffer that is kept between requests.
 const ARGUMENTS_KEPT: usize = 4096;
 
@@ -64,17 +67,12 @@ impl RequestQueue {
     #[inline]
     pub fn peek(&mut self, memory: &Rc<Memory>) -> Result<Option<Incoming>, Fault> {
         let control = Control(memory);
-        let mut polls = 0;
-        self.current = loop {
-            match self.consumer.peek(memory, control.request_tail())? {
-                Some(record) => break record,
-                None if self.in_batch && polls < LINGER && control.event_looks().load(Ordering::Relaxed) != 0 => {
-                    polls += 1;
-                    std::hint::spin_loop();
-                }
-                None => return Ok(None),
-            }
-        };
+        // A batch ends at the tail that it first saw: following the sender would take its cache lines at every message.
+        if self.in_batch && self.consumer.is_caught_up() {
+            return Ok(None);
+        }
+        let Some(record) = self.consumer.peek(memory, control.request_tail())? else { return Ok(None) };
+        self.current = record;
         let header = self.current.header;
         if request::service(header.kind) != Some(self.service) {
             return Err(BadRequest::Kind(header.kind).into());
@@ -86,6 +84,8 @@ impl RequestQueue {
             Some((at, len)) if at.saturating_add(len) <= memory.loans().size => (memory.loans().offset + at, len),
             Some(_) => return Err(request::outside_the_loans().into()),
         };
+        // A withdrawn offer should not be charged for its payload.
+        let len = if self.is_offer() && Offer(control.offer_state()).is_withdrawn() { 0 } else { len };
         self.scratch.clear();
         if arguments > 0 {
             self.scratch.resize(arguments as usize, 0);
@@ -94,6 +94,44 @@ impl RequestQueue {
         let request = request::decode(&header, &self.scratch, Payload::Caller { key: 0, len })?;
         let buffer: Rc<Memory> = Rc::clone(memory);
         Ok(Some(Incoming { request, buffer, at, size: record_size(header.len) }))
+    }
+
+    /// Whether the peeked request offers a buffer.
+    pub fn is_offer(&self) -> bool {
+        request::is_offered(&self.current.header)
+    }
+
+    /// Decodes adjacent short multicasts with the same flags. Anything invalid is left for [`RequestQueue::peek`].
+    #[inline]
+    pub fn peek_burst(&mut self, memory: &Rc<Memory>, most: usize, lens: &mut Vec<u32>) -> Option<Incoming> {
+        let kind = match self.service {
+            Service::Cpg => request::kind::CPG_MCAST,
+            Service::Evs => request::kind::EVS_MCAST_JOINED,
+            _ => return None,
+        };
+        if !self.in_batch && !self.has_request(memory) {
+            return None;
+        }
+        let is_short = |record: &Record| record.header.kind == kind && record.header.len < LOAN_LEAST;
+        let first = self.consumer.peek_adjacent(memory).filter(is_short)?;
+        if first.header.flags & request::LENT != 0 {
+            return None;
+        }
+        let request = request::decode(&first.header, &[], Payload::Caller { key: 0, len: first.header.len }).ok()?;
+        let (start, mut ahead, mut next) = (self.consumer.head(), self.consumer.clone(), Some(first));
+        while let Some(record) = next.filter(|record| lens.len() < most && record.end - start <= BURST_BYTES) {
+            lens.push(record.header.len);
+            ahead.advance(&record);
+            next = ahead.peek_adjacent(memory).filter(|next| is_short(next) && next.header.flags == first.header.flags);
+        }
+        let buffer: Rc<Memory> = Rc::clone(memory);
+        Some(Incoming { request, buffer, at: ahead.area().offset + start, size: ahead.head() - start })
+    }
+
+    /// Advances past `size` bytes of the peeked burst.
+    pub fn consume_burst(&mut self, size: u32) {
+        self.consumer.skip(size);
+        self.in_batch |= size > 0;
     }
 
     /// Registers the peeked request for a reply if it expects one, and returns its header.

@@ -1,4 +1,4 @@
-//! Buffers of `cpg_zcb_alloc`: pages of the library's, known by their address.
+//! Buffers of `cpg_zcb_alloc`: memory shared with the daemon or, when that is exhausted, private pages.
 //!
 //! The bytes of a message are taken when `cpg_zcb_mcast_joined` returns, so that programs may
 //! write the next one at once, as they do.
@@ -8,6 +8,7 @@ use std::ffi::c_void;
 use std::ptr::NonNull;
 use std::sync::Arc;
 
+use evensong_client::cpg::{send_in_place, SharedBuffers};
 use evensong_client::lock_shortly;
 use evensong_proto::Status;
 use evensong_runtime::{guard, guard_quick};
@@ -32,11 +33,13 @@ pub unsafe fn zcb_alloc<G: ZeroCopy>(handle: u64, size: usize, buffer: *mut *mut
             if buffer.is_null() {
                 return Status::InvalidParam;
             }
-            // The memory is private, but clients expect this call to detect a dead daemon.
+            // Allocation needs no request, but clients expect this call to detect a dead daemon.
             if !instance.connection.look_alive() {
                 return Status::Library;
             }
-            let start = G::buffers(instance).alloc(size).map(NonNull::as_ptr);
+            let Buffers { shared, private } = G::buffers(instance);
+            let start = shared.allocate(&instance.connection, size).map(NonNull::cast);
+            let start = start.map_or_else(|| private.alloc(size), Ok).map(NonNull::as_ptr);
             // SAFETY: checked for NULL above.
             unsafe { answer(buffer, start) }
         })
@@ -45,7 +48,15 @@ pub unsafe fn zcb_alloc<G: ZeroCopy>(handle: u64, size: usize, buffer: *mut *mut
 
 /// Frees a buffer.
 pub fn zcb_free<G: ZeroCopy>(handle: u64, buffer: *const c_void) -> Status {
-    guard(|| with(handle, |instance| G::buffers(instance).free(buffer).err().unwrap_or(Status::Ok)))
+    guard(|| {
+        with(handle, |instance| {
+            let Buffers { shared, private } = G::buffers(instance);
+            if shared.free(&instance.connection, buffer.cast()) {
+                return Status::Ok;
+            }
+            private.free(buffer).err().unwrap_or(Status::Ok)
+        })
+    })
 }
 
 /// Sends the first `len` bytes of a buffer.
@@ -57,7 +68,24 @@ fn mcast<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_vo
     if len > ZCB_MAX {
         return Status::TooBig;
     }
-    let pages = match G::buffers(instance).get(start) {
+    let Some(buffer) = G::buffers(instance).shared.find(&instance.connection, start.cast()) else {
+        return mcast_private(instance, guarantee, start, len);
+    };
+    let Some(message) = buffer.prefix(len) else { return Status::InvalidParam };
+    if !instance.is_joined() {
+        return Status::NotExist;
+    }
+    let part = libc::iovec { iov_base: start.cast_mut(), iov_len: len };
+    match send_in_place(&instance.connection, crate::send::guarantee(guarantee), message) {
+        Ok(true) => Status::Ok,
+        // SAFETY: the buffer has `len` bytes, and is mapped as long as the connection.
+        Ok(false) => unsafe { crate::send::mcast(instance, guarantee, &[part]) },
+        Err(error) => error,
+    }
+}
+
+fn mcast_private<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_void, len: usize) -> Status {
+    let pages = match G::buffers(instance).private.get(start) {
         Ok(pages) => pages,
         Err(error) => return error,
     };
@@ -108,9 +136,15 @@ impl Drop for Pages {
 
 /// The buffers of one handle.
 #[derive(Default)]
-pub struct Buffers(Mutex<BTreeMap<usize, Arc<Pages>>>);
+pub struct Buffers {
+    shared: SharedBuffers,
+    private: PrivateBuffers,
+}
 
-impl Buffers {
+#[derive(Default)]
+struct PrivateBuffers(Mutex<BTreeMap<usize, Arc<Pages>>>);
+
+impl PrivateBuffers {
     /// A new buffer. Errors are `cs_error_t` values here.
     fn alloc(&self, len: usize) -> Result<NonNull<c_void>, Status> {
         let pages = Pages::map(len).ok_or(Status::NoMemory)?;
@@ -139,7 +173,7 @@ mod tests {
 
     #[test]
     fn buffers_are_known_by_their_start_alone() {
-        let buffers = Buffers::default();
+        let buffers = PrivateBuffers::default();
         let start = buffers.alloc(0).expect("memory").as_ptr();
         assert_eq!(start as usize % 4096, 0);
         let pages = buffers.get(start).expect("known");

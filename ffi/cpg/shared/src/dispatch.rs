@@ -110,7 +110,7 @@ impl<G: Generation> Source for Instance<G> {
         self.finalized.load(Ordering::Acquire)
     }
 
-    #[inline]
+    #[inline(always)]
     unsafe fn decode(&self, event: &Event, message: &mut Option<Vec<u8>>) -> Decoded<Call> {
         match event.kind {
             kind::CPG_DELIVER => {
@@ -131,6 +131,7 @@ impl<G: Generation> Source for Instance<G> {
 
 /// # Safety
 /// The body of the event lies in memory of ours.
+#[cold]
 unsafe fn partial<G: Generation>(
     instance: &Instance<G>,
     event: &Event,
@@ -170,6 +171,7 @@ unsafe fn copy(event: &Event) -> Vec<u8> {
 ///
 /// # Safety
 /// The body of the event lies in memory of ours.
+#[cold]
 unsafe fn change<G: Generation>(instance: &Instance<G>, event: &Event) -> Decoded<Call> {
     // SAFETY: the caller's promise.
     let Ok(change) = event::decode_cpg_confchg(&unsafe { copy(event) }) else { return Decoded::Fatal(Status::Library) };
@@ -192,6 +194,7 @@ unsafe fn change<G: Generation>(instance: &Instance<G>, event: &Event) -> Decode
 ///
 /// # Safety
 /// The body of the event lies in memory of ours.
+#[cold]
 unsafe fn ring(event: &Event) -> Decoded<Call> {
     // SAFETY: the caller's promise.
     let Ok(change) = event::decode_totem_confchg(&unsafe { copy(event) }) else {

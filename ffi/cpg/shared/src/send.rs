@@ -7,7 +7,7 @@ use evensong_runtime::{guard, guard_quick};
 use crate::instance::{with, Generation, Instance};
 
 /// The guarantee of a C value; values that mean nothing count as agreed, as in the original.
-fn guarantee(number: u32) -> Guarantee {
+pub(crate) fn guarantee(number: u32) -> Guarantee {
     match number {
         0 => Guarantee::Unordered,
         1 => Guarantee::Fifo,

@@ -1,0 +1,83 @@
+/* The daemon's handling of offered buffers and of bursts, with records written by hand so that nothing depends on timing. */
+#include "../hostile/wire.h"
+#include <assert.h>
+
+enum { OFFER_STATE = 1280, OFFER = 2 | LENT | 0x200, CPG_DELIVER = 0x0281, CPG_CONFCHG = 0x0283, PATIENCE_MS = 20000 };
+enum { IDLE, OFFERED, CLAIMED, COMPLETE, WITHDRAWN };
+
+static struct link peer;
+static uint32_t head;
+
+static struct record *next_event(void)
+{
+	struct record *event = (struct record *)(peer.memory + peer.welcome.event_at + head);
+
+	while (__atomic_load_n(word(&peer, EVENT_TAIL), __ATOMIC_ACQUIRE) == head)
+		usleep(1000);
+	head += 16 + (event->len + 15) / 16 * 16;
+	return event;
+}
+
+static void expect_message(const char *text, uint32_t len)
+{
+	struct record *event = next_event();
+
+	assert(event->kind == CPG_DELIVER && event->flags == 0 && event->b == 77);
+	assert(event->len == len && memcmp(event + 1, text, len) == 0);
+	for (; len % 16 != 0; len++)
+		assert(((char *)(event + 1))[len] == 0);
+}
+
+/* Returns the state that the daemon leaves. */
+static uint32_t offer(uint32_t before, const char *text)
+{
+	uint32_t len = strlen(text), at = peer.welcome.loan_size - len;
+
+	memcpy(peer.memory + peer.welcome.loan_at + at, text, len);
+	*word(&peer, OFFER_STATE) = before;
+	put(&peer, (struct record){0, CPG_MCAST, OFFER, at, len}, "", 0);
+	publish(&peer, peer.tail);
+	assert(taken(&peer, PATIENCE_MS));
+	return *word(&peer, OFFER_STATE);
+}
+
+static void expect_closed(struct record record)
+{
+	assert(open_link(&peer, CPG));
+	*word(&peer, OFFER_STATE) = OFFERED;
+	put(&peer, (struct record){1, CPG_MCAST, 2, 0, 0}, "x", 1);
+	put(&peer, record, "", 0);
+	publish(&peer, peer.tail);
+	assert(hung_up(peer.fd, PATIENCE_MS) && *word(&peer, CLOSED) == 1);
+	close_link(&peer);
+}
+
+int main(void)
+{
+	static const char text[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+
+	assert(open_link(&peer, CPG));
+	join(&peer, 77, "records");
+	assert(next_event()->kind == CPG_CONFCHG);
+	assert(offer(OFFERED, "first") == COMPLETE && offer(WITHDRAWN, "withdrawn") == IDLE);
+	assert(offer(99, "never offered") == 99 && offer(OFFERED, "second") == COMPLETE);
+	expect_message("first", 5);
+	expect_message("second", 6);
+
+	/* Several bursts, whose headers claim another sender and whose padding is not empty. */
+	memset(peer.memory + peer.welcome.request_at + peer.tail, 0xff, 64000);
+	for (uint32_t i = 0; i < 1000; i++)
+		put(&peer, (struct record){i % 41, CPG_MCAST, i % 300 ? 2 : 3, 5, 5}, text + i % 7, i % 41);
+	publish(&peer, peer.tail);
+	for (uint32_t i = 0; i < 1000; i++)
+		expect_message(text + i % 7, i % 41);
+	close_link(&peer);
+
+	expect_closed((struct record){0, CPG_MCAST, OFFER, peer.welcome.loan_size - 4, 5});
+	expect_closed((struct record){0, CPG_MCAST, OFFER, UINT32_MAX, 2});
+	expect_closed((struct record){0, CPG_MCAST, OFFER, 0, peer.welcome.max_atomic + 1});
+	expect_closed((struct record){1, CPG_MCAST, 2, 0, 0});
+	expect_closed((struct record){0, CPG_MCAST, 4, 0, 0});
+	puts("done");
+	return 0;
+}

@@ -1,0 +1,67 @@
+//! The handshake for a message that the daemon reads from a buffer that the client wants back at once.
+//!
+//! The client offers the buffer and waits. Either the daemon claims it, copies the message and completes the offer, or
+//! the client withdraws first and sends a copy. So a call never waits for flow control, and the message is sent once.
+//! A connection has one offer at a time; a withdrawn one lasts until the daemon has skipped its request.
+
+#[cfg(loom)]
+use loom::sync::atomic::{AtomicU32, Ordering};
+#[cfg(not(loom))]
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use crate::signal;
+
+const IDLE: u32 = 0;
+const OFFERED: u32 = 1;
+const CLAIMED: u32 = 2;
+const COMPLETE: u32 = 3;
+const WITHDRAWN: u32 = 4;
+
+/// The state word of a connection's offer.
+#[derive(Clone, Copy, Debug)]
+pub struct Offer<'a>(pub &'a AtomicU32);
+
+impl Offer<'_> {
+    fn change(self, from: u32, to: u32) -> bool {
+        self.0.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire).is_ok()
+    }
+
+    /// Client: starts an offer, before it publishes the request. False if another is in progress.
+    pub fn open(self) -> bool {
+        self.change(IDLE, OFFERED)
+    }
+
+    /// Client: ends an offer that is complete, or whose request was not published.
+    pub fn close(self) {
+        self.0.swap(IDLE, Ordering::Release);
+    }
+
+    /// Client: true if the daemon will never read the buffer.
+    pub fn withdraw(self) -> bool {
+        self.change(OFFERED, WITHDRAWN)
+    }
+
+    /// Client: whether the daemon has finished with the buffer.
+    pub fn is_complete(self) -> bool {
+        self.0.load(Ordering::Acquire) == COMPLETE
+    }
+
+    /// Daemon: whether [`Offer::claim`] is certain to fail.
+    pub fn is_withdrawn(self) -> bool {
+        self.0.load(Ordering::Relaxed) == WITHDRAWN
+    }
+
+    /// Daemon: true if it may read the buffer. Otherwise the request must be skipped.
+    pub fn claim(self) -> bool {
+        let claimed = self.change(OFFERED, CLAIMED);
+        if !claimed {
+            self.change(WITHDRAWN, IDLE);
+        }
+        claimed
+    }
+
+    /// Daemon: returns a claimed buffer. True if the client has announced in `waiting` that it must be woken.
+    pub fn complete(self, waiting: &AtomicU32) -> bool {
+        self.change(CLAIMED, COMPLETE) && signal::must_wake(waiting)
+    }
+}
