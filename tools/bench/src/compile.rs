@@ -13,6 +13,8 @@ pub enum Headers<'a> {
     Staged(&'a Path),
     /// the system's
     System,
+    /// none, but these compiler options
+    None(&'a [&'a str]),
 }
 
 /// Programs that are evsbench on the interface of another time: name, its number there, folder of
@@ -48,6 +50,9 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
         (Headers::Staged(usr), None) => {
             command.arg("-I").arg(usr.join("include")).arg("-L").arg(usr.join("lib"));
             command.args(["-lcpg", "-levs", "-lcorosync_common"]);
+        }
+        (Headers::None(options), _) => {
+            command.args(options);
         }
         (Headers::System, _) => {
             command.args(["-lcpg", "-lcorosync_common"]);

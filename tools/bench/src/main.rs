@@ -9,6 +9,7 @@ mod chat;
 mod client;
 mod cluster;
 mod compile;
+mod copy;
 mod evs;
 mod interrupt;
 mod knet;
@@ -63,7 +64,7 @@ struct Cli {
     /// Run only these sections
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Section>,
-    /// In setups, evs, zc, chat and scale, run only the cases whose name contains this; can be repeated
+    /// In setups, evs, zc, copy, chat and scale, run only the cases whose name contains this; can be repeated
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["publish", "update"])]
     case: Vec<String>,
     /// Also measure this build in setups, evs and zc: the target/stage of another checkout

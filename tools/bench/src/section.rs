@@ -17,6 +17,8 @@ pub enum Section {
     Evs,
     /// cpg zero-copy buffers
     Zc,
+    /// copy routines beside libc's memcpy, alone and end to end
+    Copy,
     /// the chat-room benchmark of 2001, over cpg and TCP
     Chat,
     /// start-up time, idle wake-ups, memory
@@ -51,6 +53,7 @@ impl Section {
             Section::Setups => &crate::setups::SPEC,
             Section::Evs => &crate::evs::SPEC,
             Section::Zc => &crate::zc::SPEC,
+            Section::Copy => &crate::copy::SPEC,
             Section::Chat => &crate::chat::SPEC,
             Section::Resources => &crate::resources::SPEC,
             Section::Cpg => &crate::plan::CPG_SPEC,

@@ -3,6 +3,7 @@
 use crate::interrupt::Interrupt;
 use crate::process::{self, Owned};
 use c_tests::Program;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -13,6 +14,7 @@ use std::time::{Duration, Instant};
 pub const ORIGINAL: &str = "/usr/sbin/corosync";
 
 /// One side.
+#[derive(Clone)]
 pub struct Side {
     /// `evensong`, `baseline` or `corosync`
     pub name: &'static str,
@@ -22,6 +24,8 @@ pub struct Side {
     config: Option<PathBuf>,
     run_dir: PathBuf,
     log: PathBuf,
+    /// additional variables for a daemon without namespaces and its clients
+    pub environment: Vec<(&'static str, OsString)>,
 }
 
 /// A daemon that runs; dropping it stops it.
@@ -45,7 +49,15 @@ impl Side {
         );
         let config = Some(write(work.join("evensong.conf"), &text)?);
         let libraries = Some(usr.join("lib"));
-        Ok(Side { name, program, libraries, config, run_dir, log: work.join(format!("{name}.log")) })
+        Ok(Side {
+            name,
+            program,
+            libraries,
+            config,
+            run_dir,
+            log: work.join(format!("{name}.log")),
+            environment: Vec::new(),
+        })
     }
 
     /// The original, as one node on the loopback address. Says why when it cannot run here.
@@ -78,6 +90,7 @@ impl Side {
             config,
             run_dir: work.to_owned(),
             log: work.join("corosync.log"),
+            environment: Vec::new(),
         })
     }
 
@@ -91,6 +104,7 @@ impl Side {
     /// The same as a `Program`.
     pub fn program(&self, path: &Path) -> Program {
         let program = Program::new(path).env("EVENSONG_RUN_DIR", &self.run_dir);
+        let program = self.environment.iter().fold(program, |program, (name, value)| program.env(name, value));
         match &self.libraries {
             Some(folder) => program.env("LD_LIBRARY_PATH", folder),
             None => program.env_remove("LD_LIBRARY_PATH"),
@@ -107,7 +121,7 @@ impl Side {
             Some(folder) => command.env("LD_LIBRARY_PATH", folder),
             None => command.env_remove("LD_LIBRARY_PATH"),
         };
-        command.env("EVENSONG_RUN_DIR", &self.run_dir).process_group(0);
+        command.env("EVENSONG_RUN_DIR", &self.run_dir).envs(self.environment.clone()).process_group(0);
     }
 
     /// Starts the daemon; it may not answer yet.

@@ -82,6 +82,13 @@ impl<'a> Target<'a> {
         Ok(targets)
     }
 
+    /// Starts one node of a variant of evensong, without namespaces.
+    pub fn local(session: &'a Session, side: &'a Side) -> Result<Self, String> {
+        let daemon = side.start(&session.program("cpgidle"), &session.interrupt)?;
+        session.record_daemon(side, daemon.process.pid())?;
+        Ok(Target { build: Build::Evensong, session, side, host: Host::Local(daemon) })
+    }
+
     /// Starts the daemons of a configured lab, and does not wait for them.
     pub fn launch(session: &'a Session, build: Build, lab: Lab) -> Result<Self, String> {
         let side = session.side(build)?;
