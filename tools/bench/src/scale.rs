@@ -19,14 +19,15 @@ pub const SPEC: Spec = Spec {
     title: "4 to 64 daemons on encrypted knet",
     programs: &["cpgflood"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 120.0), Pace(3, 3.0, 480.0)],
+    paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 180.0), Pace(3, 3.0, 480.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "nodes", logarithmic: true }),
     measure,
 };
 
-/// The same at every size. With the default coefficient, recovery at 64 nodes would wait 95 s for timers.
-const TOKEN_MS: u32 = 2000;
+const TOKEN_MS: u32 = 1000;
+/// A tenth of the default, with which recovery at 64 nodes would wait 90 s for timers.
+const COEFFICIENT_MS: u32 = 65;
 /// In the order of measurement.
 const FIGURES: [(&str, &str); 5] = [
     ("cold start", "ms"),
@@ -39,7 +40,7 @@ const FIGURES: [(&str, &str); 5] = [
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let mut builds = session.builds();
     builds.retain(|build| *build != Build::Baseline);
-    let limit = Duration::from_secs(if extent.full { 60 } else { 15 });
+    let limit = Duration::from_secs(if extent.full { 60 } else { 25 });
     for nodes in [4, 8, 16, 32, 64].into_iter().take(if extent.quick { 1 } else { 5 }) {
         let case = format!("ring of {nodes}");
         if !session.begin_case(&case, nodes, report) {
@@ -57,10 +58,8 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             session.sample(&mut rows, build, report, || Ok(run.figures))?;
             if let Err(why) = outcome {
                 session.sample(&mut rows[reached..], build, report, || Err(why))?;
+                builds.retain(|other| *other != build || build == Build::Evensong);
             }
-        }
-        if rows[0].reference.is_empty() {
-            builds.retain(|build| *build != Build::Corosync);
         }
         rows.into_iter().for_each(|row| session.add(row, Goal::None, report));
     }
@@ -84,7 +83,7 @@ impl Run<'_> {
         let lab = Lab::build(nodes, 1500)?;
         lab.pin_neighbours();
         let config = Config::default().transport("knet").crypto("aes256", "sha256");
-        lab.configure(config.token(TOKEN_MS).totem("token_coefficient: 0"));
+        lab.configure(config.token(TOKEN_MS).totem(&format!("token_coefficient: {COEFFICIENT_MS}")));
         let start = Instant::now();
         let target = Target::launch(self.session, build, lab)?;
         let outcome = self.steps(&target, nodes, start);
