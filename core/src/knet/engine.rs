@@ -200,6 +200,8 @@ impl Engine {
     ) -> Result<Arrival, Rejected> {
         let at = self.index(packet.node).ok_or(Rejected::Node(packet.node))?;
         let host = &mut self.hosts[at];
+        let all = &self.local.settings;
+        let before = (!matches!(packet.body, Body::Data(..))).then(|| (host.deadline(all), host.data_mtus(all)));
         let link = host.admit(link, from, &packet.body, self.local.settings.block_unlisted)?;
         if link.receive(&packet.body, len, &mut self.local, now) {
             host.on_pong(now);
@@ -210,7 +212,15 @@ impl Engine {
             _ => {}
         }
         host.advance(&mut self.local, now);
-        self.summarize(now);
+        // Visiting every peer for each peer's ping and pong would be a quadratic cost.
+        let (all, earliest) = (&self.local.settings, self.deadline);
+        let unaffected = before.is_some_and(|(was_due, mtus)| {
+            let due = host.deadline(all);
+            mtus == host.data_mtus(all) && (due == earliest || due.min(was_due) > earliest)
+        });
+        if !unaffected || earliest <= Some(now) {
+            self.summarize(now);
+        }
         Ok(Arrival::Nothing)
     }
 

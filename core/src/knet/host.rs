@@ -64,6 +64,17 @@ pub(super) struct Host {
 }
 
 impl Host {
+    /// The earliest timer of its links.
+    pub fn deadline(&self, all: &Settings) -> Option<Instant> {
+        self.links.iter().map(|link| link.deadline(all)).min()
+    }
+
+    /// The lowest data MTU of its links in use, and of the measured ones among them.
+    pub fn data_mtus(&self, all: &Settings) -> [Option<u32>; 2] {
+        let measured = self.links_in_use().filter(|link| link.pmtu.is_measured());
+        [self.links_in_use().map(|link| link.data_mtu(all)).min(), measured.map(|link| link.data_mtu(all)).min()]
+    }
+
     pub fn new(node: NodeId) -> Host {
         Host {
             node,
