@@ -25,6 +25,9 @@ use crate::time::{Instant, Span};
 use crate::wire::hearing::Hearing;
 use crate::wire::join::Join;
 
+/// Above this many conflicting pairs, a review costs far more than receiving a join.
+const MANY_CONFLICTS: usize = 64;
+
 /// The last join of a node.
 #[derive(Debug)]
 struct Word {
@@ -406,6 +409,11 @@ impl Forming {
     pub fn awaited(&self) -> Vec<NodeId> {
         let agrees = |node: &NodeId| self.words.get(node).is_some_and(|word| word.agrees(&self.proc, &self.failed));
         self.wanted.iter().copied().filter(|node| *node != self.me && !agrees(node)).collect()
+    }
+
+    /// Whether reviews should be batched. In an overloaded ring, conflicts grow with the square of the nodes.
+    pub fn has_many_conflicts(&self) -> bool {
+        self.pairs.len() > MANY_CONFLICTS
     }
 
     /// How many nodes are known.

@@ -20,9 +20,9 @@ const JOINS_MISSED: u64 = 3;
 /// Least time between two joins for each node that is known: when many start at once, each hears
 /// of all others within moments, and does not tell so one by one.
 const JOIN_GAP: Span = Span(50_000);
-/// A node repeats its join after the configured interval, and after one more for each so many nodes that
-/// are known: all say it to all, so what a ring of hundreds has to read grows with the square of them.
-const JOINS_OF_ONE_INTERVAL: u64 = 64;
+/// A join is repeated after one configured interval for each this many known nodes. Every join goes to every node,
+/// so this keeps the packet rate of each node constant.
+const JOINS_OF_ONE_INTERVAL: u64 = 8;
 /// So many joins it sends all the same before it could be given up.
 const JOINS_IN_TIME: u64 = 4;
 
@@ -74,8 +74,15 @@ impl<M> Ring<M> {
 
     /// How long a node waits before it says the same again.
     fn join_interval(&self) -> Span {
-        let interval = self.config.join.0 * (1 + self.forming.known_nodes() as u64 / JOINS_OF_ONE_INTERVAL);
+        let interval = self.config.join.0 * (self.forming.known_nodes() as u64 / JOINS_OF_ONE_INTERVAL);
         Span(interval.min(self.config.consensus.0 / JOINS_IN_TIME).max(self.config.join.0))
+    }
+
+    /// The least time between joins that report a change. Without it, each peer's first join would trigger one to all.
+    fn join_gap(&self) -> Span {
+        let nodes = self.forming.known_nodes() as u64;
+        // The time to exchange one round of joins grows with the square of the nodes.
+        Span((JOIN_GAP.0 * nodes * (nodes / 2).max(1)).min(self.join_interval().0 / 4))
     }
 
     fn grace(&self) -> Span {
@@ -85,8 +92,12 @@ impl<M> Ring<M> {
     /// What is known has changed, or time has passed: says so, if it changes what this node says,
     /// and goes on if all agree.
     fn review(&mut self, now: Instant, outputs: &mut Outputs) {
+        let earliest = self.said_at.after(self.join_gap());
+        if self.forming.has_many_conflicts() {
+            // The join timer reviews everything that has arrived by then at once.
+            return self.timers.set(Timer::Join, earliest.max(now));
+        }
         if self.forming.review(now, self.grace()) {
-            let earliest = self.said_at.after(Span(JOIN_GAP.0 * self.forming.known_nodes() as u64));
             if earliest <= now {
                 self.send_join(now, outputs);
             } else {

@@ -3,6 +3,7 @@
 use super::*;
 use crate::frames::Found;
 use crate::wire::frame::Mcast;
+use crate::wire::join::Join;
 use proptest::prelude::*;
 
 fn config(always_frame: bool) -> NodeConfig {
@@ -57,6 +58,47 @@ fn safe_frames_wait_unless_that_is_switched_off() {
         };
         assert_eq!((waits(3), waits(2)), (honour_safe, false));
     }
+}
+
+/// Each join goes to every peer, so one join per peer heard would be a quadratic cost for each node.
+#[test]
+fn joins_do_not_multiply_with_the_number_of_peers() {
+    for count in [16, 32, 64, 128] {
+        let nodes: Vec<NodeId> = (1..=count).map(NodeId).collect();
+        let mut ring = started(&NodeConfig { node: NodeId(1), nodes: nodes.clone(), ..config(false) });
+        let (mut now, mut outputs) = (Instant(0), VecDeque::new());
+        for &from in &nodes[2..] {
+            // Peers share a link or a CPU, and each copy of a join takes 50 µs.
+            now = Instant(now.0 + 50_000 * u64::from(count));
+            let join = Join { from, leaves: false, proc: nodes.clone(), failed: Vec::new(), ring_seq: 5 };
+            let mut frame = Vec::new();
+            join.encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
+            ring.packet(frame.into(), now, &mut outputs);
+            ring.tick(now, &mut outputs);
+        }
+        let joins = outputs.iter().filter(|output| matches!(output, Output::Send { .. })).count();
+        assert!((2..=5).contains(&joins), "{joins} joins among {count} nodes");
+    }
+}
+
+#[test]
+fn many_conflicts_are_reviewed_in_batches_and_still_resolve() {
+    let nodes: Vec<NodeId> = (1..=32).map(NodeId).collect();
+    let mut ring = started(&NodeConfig { node: NodeId(1), nodes: nodes.clone(), ..config(false) });
+    let mut outputs = VecDeque::new();
+    // Half of the nodes mark the other half failed, then withdraw that.
+    for (now, failed) in [(Instant(1), &nodes[16..]), (Instant(100_000_000), &[][..])] {
+        for &from in nodes[1..].iter().rev() {
+            let failed = if failed.contains(&from) { Vec::new() } else { failed.to_vec() };
+            let join = Join { from, leaves: false, proc: nodes.clone(), failed, ring_seq: 5 };
+            let mut frame = Vec::new();
+            join.encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
+            ring.packet(frame.into(), now, &mut outputs);
+        }
+        assert!(ring.forming.has_many_conflicts() && matches!(ring.state, State::Gather));
+        ring.tick(now, &mut outputs);
+    }
+    assert!(matches!(&ring.state, State::Commit(members) if *members == nodes));
 }
 
 #[test]
