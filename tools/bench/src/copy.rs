@@ -67,6 +67,8 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         if !session.begin_case(case, 1, report) {
             continue;
         }
+        // The messages of ringbench start with a header.
+        let sizes = &Vec::from_iter(sizes.iter().map(|&size| if members > 1 { size.max(64) } else { size }));
         let mut rows = rows(case, "msg/s", sizes, &routines);
         for (index, routine) in (0..extent.runs).flat_map(|_| routines.iter().enumerate()) {
             let side = side(session, routine, &preload);
