@@ -231,3 +231,24 @@ macro_rules! coded_struct {
         }
     };
 }
+
+/// Lets enums declared with `coded!` be fields: the variant's number, then its fields.
+#[macro_export]
+macro_rules! coded_field {
+    ($($name:ty),+) => {$(
+        impl $crate::coded::Field for $name {
+            fn write(&self, writer: &mut $crate::cursor::Writer<'_>) {
+                writer.u16($crate::coded::Coded::kind(self));
+                $crate::coded::Coded::write_fields(self, writer);
+            }
+
+            fn read(
+                reader: &mut $crate::cursor::Reader<'_>,
+                field: &'static str,
+            ) -> Result<Self, $crate::cursor::DecodeError> {
+                let unknown = reader.error(field, $crate::cursor::Fault::Value);
+                <Self as $crate::coded::Coded>::read_fields(reader.u16(field)?, reader)?.ok_or(unknown)
+            }
+        }
+    )+};
+}

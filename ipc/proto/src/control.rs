@@ -9,7 +9,7 @@ use super::coded::Coded;
 #[cfg(feature = "test-service")]
 use super::counter;
 use super::layout::{Service, KIND_JUMP};
-use super::{cfg, cmap, pload, quorum, votequorum};
+use super::{cfg, cmap, pload, quorum, saf, votequorum};
 use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 /// Most bytes of a request's fields: a key and the largest value, with room to spare.
@@ -75,16 +75,16 @@ macro_rules! by_service {
 by_service!(
     /// A request.
     ControlRequest of Request: Cmap in cmap, Cfg in cfg, Quorum in quorum, Pload in pload, Votequorum in votequorum,
-    #[cfg(feature = "test-service")] Counter in counter
+    Saf in saf, #[cfg(feature = "test-service")] Counter in counter
 );
 by_service!(
     /// The answer to a request that was successful and asked for something.
     ControlAnswer of Answer: Cmap in cmap, Cfg in cfg, Quorum in quorum, Votequorum in votequorum,
-    #[cfg(feature = "test-service")] Counter in counter
+    Saf in saf, #[cfg(feature = "test-service")] Counter in counter
 );
 by_service!(
     /// An event.
-    ControlEvent of Event: Cmap in cmap, Cfg in cfg, Quorum in quorum, Votequorum in votequorum
+    ControlEvent of Event: Cmap in cmap, Cfg in cfg, Quorum in quorum, Votequorum in votequorum, Saf in saf
 );
 
 /// The service that requests and events of this kind belong to, if it is one of these.

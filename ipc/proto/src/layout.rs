@@ -285,6 +285,17 @@ impl Welcome {
         }
     }
 
+    /// Adapts the layout to a service: SA Forum clients have large replies and no zero-copy buffers.
+    #[must_use]
+    pub fn for_service(self, service: Service) -> Welcome {
+        if service != Service::Saf {
+            return self;
+        }
+        let reply_size = (crate::saf::PART_MAX as u32).next_power_of_two();
+        let size = self.reply_offset + reply_size;
+        Welcome { size, reply_size, loan_offset: size, loan_size: 0, ..self }
+    }
+
     /// The message as it goes over the socket.
     pub fn to_bytes(self) -> [u8; WELCOME_SIZE] {
         let mut out = [0; WELCOME_SIZE];
@@ -356,6 +367,8 @@ pub enum Service {
     Votequorum = 5,
     /// Extended virtual synchrony.
     Evs = 20,
+    /// The SA Forum services.
+    Saf = 21,
     /// The test-only example service. It is not in [`Service::ALL`], so no socket reaches it.
     #[cfg(feature = "test-service")]
     Counter = 63,
@@ -363,8 +376,16 @@ pub enum Service {
 
 impl Service {
     /// All that this build has.
-    pub const ALL: [Service; 7] =
-        [Service::Cmap, Service::Cfg, Service::Cpg, Service::Quorum, Service::Pload, Service::Votequorum, Service::Evs];
+    pub const ALL: [Service; 8] = [
+        Service::Cmap,
+        Service::Cfg,
+        Service::Cpg,
+        Service::Quorum,
+        Service::Pload,
+        Service::Votequorum,
+        Service::Evs,
+        Service::Saf,
+    ];
 
     /// The service with this number, if this build has it.
     pub fn from_number(number: u32) -> Option<Service> {

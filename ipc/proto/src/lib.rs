@@ -20,6 +20,7 @@ pub mod pload;
 pub mod quorum;
 pub mod reply;
 pub mod request;
+pub mod saf;
 mod status;
 pub mod text;
 mod types;

@@ -129,7 +129,8 @@ pub fn service(kind: u16) -> Option<Service> {
 
 /// Whether a request of this kind is answered by a reply.
 pub fn is_synchronous(kind: u16) -> bool {
-    service(kind).is_some() && !matches!(kind, kind::CPG_MCAST | kind::EVS_MCAST_JOINED | kind::EVS_MCAST_GROUPS)
+    service(kind).is_some()
+        && !matches!(kind, kind::CPG_MCAST | kind::EVS_MCAST_JOINED | kind::EVS_MCAST_GROUPS | crate::saf::PUBLISH)
 }
 
 /// Where in the body the message starts: `None` when the whole body is arguments, else the
@@ -152,7 +153,7 @@ pub fn payload_offset(header: &RecordHeader) -> Result<Option<u32>, BadRequest> 
         }
         _ => {
             let limit = match service {
-                Service::Evs => ARGS_MAX,
+                Service::Evs | Service::Saf => ARGS_MAX,
                 Service::Cpg => 256,
                 _ => control::ARGUMENTS_MAX,
             };

@@ -88,7 +88,7 @@ fn answer(hello: &[u8; HELLO_SIZE], peer: &Peer, gate: &Gate<'_>) -> Result<Prog
     }
     let unknown = || refusal(Status::NotSupported, format!("unknown service {service}"));
     let service = Service::from_number(service).ok_or_else(unknown)?;
-    let layout = Welcome::accept(gate.server.limits().ring_size);
+    let layout = Welcome::accept(gate.server.limits().ring_size).for_service(service);
     gate.admit(peer, service, layout.size.into())?;
     let connection = welcome(&peer.stream, layout, service).map_err(|error| {
         let exhausted = matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM | libc::EFBIG));

@@ -47,7 +47,7 @@ impl EventQueue {
             Event::Control(ControlEvent::Cmap(event)) => cmap::event(out, event),
             Event::Control(ControlEvent::Quorum(event)) => quorum::event(out, event, quorum_model),
             Event::Control(ControlEvent::Votequorum(event)) => votequorum::event(out, event),
-            Event::EvsDeliver { .. } | Event::EvsConfchg(_) => return Ok(()),
+            Event::EvsDeliver { .. } | Event::EvsConfchg(_) | Event::Control(ControlEvent::Saf(_)) => return Ok(()),
         }
         self.check_size(body)?;
         if backlog.is_empty() && self.ring.push(&self.message, body)? {

@@ -158,7 +158,6 @@ impl Codec {
                 ControlAnswer::Cfg(answer) => cfg::answer(out, answer, response.argument as u32),
                 ControlAnswer::Quorum(answer) => quorum::answer(out, answer),
                 ControlAnswer::Votequorum(answer) => votequorum::answer(out, answer),
-                #[allow(unreachable_patterns, reason = "tests add a service")]
                 _ => {}
             },
             body => cpg::answer(out, body),

@@ -1,0 +1,32 @@
+//! Operations of the lock service.
+
+use super::Blob;
+use crate::coded;
+
+/// Most locks in the cluster, granted or waiting.
+pub const LOCKS_MAX: usize = 65_536;
+
+coded! {
+    /// How a lock request ended. The C values differ between API versions.
+    #[derive(Copy)]
+    pub enum LockStatus {
+        1 => Granted,
+        2 => NotQueued,
+        /// Not queued, and an orphan lock is in the way.
+        3 => Orphaned,
+        /// The handle already has an exclusive lock.
+        4 => DuplicateExclusive,
+    }
+}
+
+coded! {
+    /// An operation.
+    pub enum Op {
+        1 => Open { handle: u64, name: Blob, create: bool },
+        /// Blocks. Answer: `Lock`.
+        2 => Lock { handle: u64, lock: u64, exclusive: bool, no_queue: bool, orphan: bool, signal: u64, timeout: u64 },
+        /// Releases a lock, or cancels a request, which then ends with `Interrupt`.
+        3 => Unlock { handle: u64, lock: u64 },
+        4 => Purge { handle: u64 },
+    }
+}

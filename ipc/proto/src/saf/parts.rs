@@ -1,0 +1,95 @@
+//! Byte strings, and the transfer in parts of requests and answers that exceed one IPC record.
+
+use super::{Answer, Request, REQUEST_MAX};
+use crate::coded::{Coded, Field};
+use crate::control::fields;
+use crate::cursor::{DecodeError, Order, Reader, Writer};
+use crate::Status;
+
+/// Most bytes of a request or answer that travels whole, and of each part of a larger one.
+pub const PART_MAX: usize = 255 * 1024;
+
+/// A byte string that is encoded with one copy.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Blob(pub Vec<u8>);
+
+impl std::fmt::Debug for Blob {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "b\"{}\"", self.0.escape_ascii())
+    }
+}
+
+impl std::ops::Deref for Blob {
+    type Target = [u8];
+
+    #[inline]
+    fn deref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl From<&[u8]> for Blob {
+    fn from(bytes: &[u8]) -> Blob {
+        Blob(bytes.to_vec())
+    }
+}
+
+impl Field for Blob {
+    fn write(&self, writer: &mut Writer<'_>) {
+        writer.count(self.len());
+        writer.bytes(self);
+    }
+
+    fn read(reader: &mut Reader<'_>, field: &'static str) -> Result<Blob, DecodeError> {
+        let len = reader.count(1, REQUEST_MAX, field)?;
+        reader.take(len, field).map(Blob::from)
+    }
+}
+
+/// Encodes a value in host byte order.
+pub fn encode(value: &impl Field) -> Vec<u8> {
+    fields(|writer| value.write(writer))
+}
+
+/// Decodes a value that fills `bytes`.
+pub fn decode<T: Field>(bytes: &[u8], order: Order) -> Result<T, DecodeError> {
+    let mut reader = Reader::new(bytes, order);
+    let value = T::read(&mut reader, "kind")?;
+    reader.finish("end")?;
+    Ok(value)
+}
+
+/// Makes a request of any size. `call` sends one record (kind, body) and returns the body of a successful reply.
+/// No other call may use the connection meanwhile.
+pub fn exchange(
+    request: &Request,
+    mut call: impl FnMut(u16, &[u8]) -> Result<Vec<u8>, Status>,
+) -> Result<Option<Answer>, Status> {
+    let mut ask = |kind: u16, encoded: &[u8]| {
+        let body = call(kind, &encoded[size_of::<u16>()..])?;
+        (!body.is_empty()).then(|| decode(&body, Order::NATIVE).map_err(|_| Status::Library)).transpose()
+    };
+    let encoded = encode(request);
+    let mut answer = None;
+    if encoded.len() > REQUEST_MAX {
+        return Err(Status::NoResources);
+    } else if encoded.len() <= PART_MAX {
+        answer = ask(request.kind(), &encoded)?;
+    } else {
+        for (index, bytes) in encoded.chunks(PART_MAX).enumerate() {
+            let offset = index * PART_MAX;
+            let last = offset + bytes.len() == encoded.len();
+            let part = Request::Part { offset: offset as u32, last, bytes: bytes.into() };
+            answer = ask(part.kind(), &encode(&part))?;
+        }
+    }
+    let mut whole = Vec::new();
+    while let Some(Answer::Part { last, bytes }) = &answer {
+        whole.extend_from_slice(bytes);
+        if *last {
+            return decode(&whole, Order::NATIVE).map(Some).map_err(|_| Status::Library);
+        }
+        answer = ask(Request::More.kind(), &encode(&Request::More))?;
+    }
+    Ok(answer)
+}
