@@ -123,7 +123,18 @@ impl Node {
     /// Switches a rule of the protocol off, for the simulator's self-test.
     #[cfg(feature = "mutation")]
     pub fn switch_off(&mut self, rule: crate::ring::mutation::Mutation) {
-        self.ring.switch_off(rule);
+        use crate::ring::mutation::Mutation;
+        use crate::service::saf::Rule;
+        let rule = match rule {
+            Mutation::SafTransfer => Rule::Transfer,
+            Mutation::SafQuorum => Rule::Quorum,
+            Mutation::SafRevocation => Rule::Revocation,
+            Mutation::SafResendOrder => Rule::ResendOrder,
+            Mutation::SafEventsOnce => Rule::EventsOnce,
+            Mutation::SafMessagesOnce => Rule::MessagesOnce,
+            _ => return self.ring.switch_off(rule),
+        };
+        self.control.saf_mut().switch_off(rule);
     }
 
     /// Lets frames and tokens of every ring be numbered from `start` on, for the simulator.
@@ -208,8 +219,9 @@ impl Node {
     /// Flow control of the local clients.
     #[inline]
     pub fn flow(&mut self, now: Instant) -> Flow<'_> {
+        let congested = self.control.demand().congested;
         let Node { flow, cpg, evs, ring, outputs, .. } = self;
-        Flow { state: flow, node: flow::Context { cpg, evs, ring, outputs, now } }
+        Flow { state: flow, node: flow::Context { cpg, evs, ring, outputs, now, congested } }
     }
 
     /// The node's health as of the last input.
@@ -489,8 +501,12 @@ impl Node {
     fn next_event(&mut self) -> Option<Event<Message>> {
         loop {
             let event = self.ring.poll_event();
-            if event.is_some() || self.steps.is_empty() || !self.take_steps() {
+            if event.is_some() {
                 return event;
+            }
+            let stepped = !self.steps.is_empty() && self.take_steps();
+            if !(stepped || (self.control.demand().has_output && self.send_paced())) {
+                return None;
             }
         }
     }

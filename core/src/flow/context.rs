@@ -21,6 +21,8 @@ pub(crate) struct Context<'a> {
     pub ring: &'a mut Ring<Message>,
     pub outputs: &'a mut VecDeque<Output>,
     pub now: Instant,
+    /// Whether publishers of SA Forum events must wait.
+    pub congested: bool,
 }
 
 impl Context<'_> {

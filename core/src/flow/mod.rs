@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use evensong_proto::ids::{ClientId, GroupName, NodeId};
 use evensong_proto::text::printable;
-use evensong_proto::{Part, Request, TotemConfchg};
+use evensong_proto::{saf, Part, Request, TotemConfchg};
 
 pub(crate) use self::context::Context;
 use self::holds::{Blocker, GroupKey, Hold, Holds};
@@ -235,6 +235,9 @@ impl Flow<'_> {
     #[inline]
     pub fn admit(&mut self, id: ClientId, request: &Request, in_call: impl FnOnce() -> bool) -> Admission {
         let Flow { state, node } = self;
+        if node.congested && matches!(request, Request::Control(request) if request.kind() == saf::PUBLISH) {
+            return Admission::Wait(Wait::Paced);
+        }
         let Some(client) = state.clients.get_mut(id).filter(|_| request.needs_ring()) else { return Admission::Accept };
         let cost = node.cost(id, request);
         if !node.ring.takes_messages() {

@@ -90,6 +90,7 @@ impl Node {
                     self.in_process = None;
                     self.stuck_at = None;
                     self.ring.sync_done();
+                    self.on_synchronized();
                     let text = "Completed service synchronization, ready to provide service.".to_owned();
                     let event = LogEvent { level: LogLevel::Notice, subsystem: "MAIN", text };
                     self.outputs.push_back(Output::Log(Box::new(event)));
@@ -98,6 +99,15 @@ impl Node {
             }
         }
         any
+    }
+
+    fn on_synchronized(&mut self) {
+        let mut members: Vec<_> = self.peers.capabilities.iter().map(|(node, told)| (*node, told.flags)).collect();
+        if members.is_empty() {
+            // A node that is alone has announced nothing.
+            members.push((self.config.node, self.capability().flags));
+        }
+        self.each_service(|service, context| service.on_synchronized(&members, context));
     }
 
     /// A change that stands still keeps all programs of the ring waiting, while its token goes around and nobody sees
@@ -141,7 +151,10 @@ impl Node {
     pub(super) fn capability(&self) -> Capability {
         Capability {
             version: capability::VERSION,
-            flags: capability::BACKPRESSURE | capability::CONGESTION_CONTROL | capability::COMPACT_CPG,
+            flags: self.control.iter().fold(0, |flags, service| flags | service.capabilities())
+                | capability::BACKPRESSURE
+                | capability::CONGESTION_CONTROL
+                | capability::COMPACT_CPG,
             ring: self.peers.ring,
             window: self.ring.receive_window(),
             max_messages: 0,

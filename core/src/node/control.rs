@@ -5,7 +5,7 @@ use evensong_proto::cmap::Request;
 use evensong_proto::control::ControlRequest;
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::Value;
+use evensong_proto::{saf, Value};
 
 use super::Node;
 use crate::input::{MapEdit, Reload};
@@ -66,6 +66,28 @@ impl Node {
         result
     }
 
+    /// Sends the services' bulk traffic as the ring takes it; true if there was any. A part of the queue in front of
+    /// the token stays free for cpg and evs.
+    pub(super) fn send_paced(&mut self) -> bool {
+        let mut any = false;
+        loop {
+            let (waiting, room) = self.ring.waiting();
+            if self.ring.is_changing() || waiting >= 3 * room {
+                return any;
+            }
+            let size = (self.ring.visit_bytes() / 8).clamp(512, 64 * 1024);
+            let Some(message) = self.control.poll_message(size, self.now) else { return any };
+            self.send(Message::Control(Box::new(message)), false);
+            any = true;
+        }
+    }
+
+    /// The SA Forum services, for the simulator.
+    #[cfg(any(test, feature = "simulated"))]
+    pub fn saf(&mut self) -> &mut crate::service::saf::Saf {
+        self.control.saf_mut()
+    }
+
     /// Calls every registered service.
     pub(super) fn each_service(&mut self, call: impl Fn(&mut dyn ControlService, &mut Context<'_>)) {
         self.control(|registry, context| registry.iter_mut().for_each(|service| call(service, context)));
@@ -82,6 +104,11 @@ impl Node {
 
     /// A request of a client of these services.
     pub(super) fn on_control(&mut self, client: ClientId, request: ControlRequest) {
+        if let ControlRequest::Saf(saf::Request::Publish { handle, event }) = &request {
+            if self.control.saf_mut().extend_batch(client, *handle, event) {
+                return;
+            }
+        }
         self.monitor().check();
         if let ControlRequest::Cmap(request) = &request {
             self.prepare(client, request);

@@ -49,11 +49,23 @@ pub enum Mutation {
     LinkTimeout,
     /// Path MTU discovery is repeated.
     MtuDiscovery,
+    /// SA Forum state transfer carries entries in full.
+    SafTransfer,
+    /// Only nodes with quorum are granted locks.
+    SafQuorum,
+    /// A merge revokes conflicting locks.
+    SafRevocation,
+    /// Undelivered calls keep their order on the next ring.
+    SafResendOrder,
+    /// A merge delivers no retained event again.
+    SafEventsOnce,
+    /// A merge restores no consumed message.
+    SafMessagesOnce,
 }
 
 impl Mutation {
     /// All of them.
-    pub const ALL: [Mutation; 21] = [
+    pub const ALL: [Mutation; 27] = [
         Mutation::RetransmitList,
         Mutation::Asking,
         Mutation::LowerAru,
@@ -75,6 +87,12 @@ impl Mutation {
         Mutation::Failover,
         Mutation::LinkTimeout,
         Mutation::MtuDiscovery,
+        Mutation::SafTransfer,
+        Mutation::SafQuorum,
+        Mutation::SafRevocation,
+        Mutation::SafResendOrder,
+        Mutation::SafEventsOnce,
+        Mutation::SafMessagesOnce,
     ];
 }
 

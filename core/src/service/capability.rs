@@ -37,6 +37,10 @@ pub const COMPACT_CPG: u64 = 1 << 3;
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.
 pub const BACKPRESSURE: u64 = 1;
+/// Flag: the node takes part in version 1 of the SA Forum services.
+pub const SAF: u64 = 1 << 4;
+/// Flag: its replica of them has been used, so the participants must compare theirs.
+pub const SAF_USED: u64 = 1 << 5;
 const SIZE: usize = SERVICE_HEADER + 2 * 4 + 8 + RING_ID + 4 + 2 * 4;
 const _: () = assert!(SIZE == 56);
 

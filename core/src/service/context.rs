@@ -153,6 +153,15 @@ impl<A> Outcome<A> {
     }
 }
 
+/// What a service with bulk traffic needs from the node.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Demand {
+    /// [`ControlService::poll_message`] has a message.
+    pub has_output: bool,
+    /// Requests without a reply must wait.
+    pub congested: bool,
+}
+
 /// A service. Every callback is optional.
 pub trait ControlService: Any + Debug + Send {
     /// Its id in service synchronization (below 64), if it takes part.
@@ -199,6 +208,24 @@ pub trait ControlService: Any + Debug + Send {
 
     /// All members have said it: take effect.
     fn activate(&mut self, _context: &mut Context<'_>) {}
+
+    /// Its flags for the node's capability announcement.
+    fn capabilities(&self) -> u64 {
+        0
+    }
+
+    /// Service synchronization has ended. Lists the members that announced capabilities, with their flags.
+    fn on_synchronized(&mut self, _members: &[(NodeId, u64)], _context: &mut Context<'_>) {}
+
+    /// What it needs from the node now.
+    fn demand(&self) -> Demand {
+        Demand::default()
+    }
+
+    /// The ring has room for a message of about `size` bytes. Never called during synchronization.
+    fn poll_message(&mut self, _size: usize, _now: Instant) -> Option<Outgoing> {
+        None
+    }
 
     /// A request for this service.
     fn on_request(

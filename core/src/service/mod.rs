@@ -15,6 +15,7 @@ pub mod pload;
 pub mod quorum;
 pub mod registry;
 mod resources;
+pub mod saf;
 mod track;
 pub mod votequorum;
 

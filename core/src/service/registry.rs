@@ -12,7 +12,8 @@ use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{Service, Status};
 
 use super::cmap::Cmap;
-use super::context::{Context, ControlService, Outcome};
+use super::context::{Context, ControlService, Demand, Outcome, Outgoing};
+use super::saf::Saf;
 use super::{cfg, pload, quorum, resources, votequorum};
 use crate::config::NodeConfig;
 use crate::output::LogLevel;
@@ -70,6 +71,7 @@ pub const ENTRIES: &[Entry] = &[
     Entry::without_instance("wd", 7, 0..0),
     // Function 1 is the capability announcement; function 4 belongs to flow control.
     Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
+    Entry { name: None, ..Entry::new("saf", Service::Saf, 0..1, |config| Box::new(Saf::new(config))) },
     #[cfg(test)]
     Entry::new("counter", Service::Counter, 0..2, |_| Box::<super::counter::Counter>::default()),
 ];
@@ -112,13 +114,14 @@ pub struct Registry {
     instances: Vec<Option<Box<dyn ControlService>>>,
     /// Cached by [`Registry::settle`], because the event loop asks in every iteration.
     deadline: Option<Instant>,
+    demand: Demand,
 }
 
 impl Registry {
     /// Creates the services.
     pub fn new(config: &NodeConfig) -> Registry {
         let instances = ENTRIES.iter().map(|entry| entry.create.map(|create| create(config))).collect();
-        Registry { instances, deadline: None }
+        Registry { instances, deadline: None, demand: Demand::default() }
     }
 
     /// All instances.
@@ -139,6 +142,26 @@ impl Registry {
     /// See [`Registry::cmap`].
     pub fn cmap_mut(&mut self) -> &mut Cmap {
         self.iter_mut().find_map(|service| (service as &mut dyn Any).downcast_mut()).expect("cmap is registered")
+    }
+
+    /// The SA Forum services.
+    #[inline]
+    pub fn saf_mut(&mut self) -> &mut Saf {
+        let service = self.serving(Service::Saf).and_then(|service| (service as &mut dyn Any).downcast_mut());
+        service.expect("they are registered")
+    }
+
+    /// The combined demand of all services.
+    #[inline]
+    pub fn demand(&self) -> Demand {
+        self.demand
+    }
+
+    /// See [`ControlService::poll_message`].
+    pub fn poll_message(&mut self, size: usize, now: Instant) -> Option<Outgoing> {
+        let message = self.iter_mut().find_map(|service| service.poll_message(size, now));
+        self.demand.has_output = message.is_some();
+        message
     }
 
     fn serving(&mut self, service: Service) -> Option<&mut dyn ControlService> {
@@ -220,6 +243,10 @@ impl Registry {
         }
         self.propagate_changes(context);
         self.deadline = self.iter().filter_map(ControlService::deadline).min();
+        self.demand = self.iter().map(ControlService::demand).fold(Demand::default(), |all, one| Demand {
+            has_output: all.has_output || one.has_output,
+            congested: all.congested || one.congested,
+        });
     }
 
     fn propagate_changes(&mut self, context: &mut Context<'_>) {

@@ -1,0 +1,107 @@
+//! The events that a session has yet to take: bounded, by priority, and stored as they go to the client.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use evensong_proto::saf::evt::{self, Delivery, EventRef};
+use evensong_proto::saf::PART_MAX;
+
+pub const BYTES_MAX: usize = 16 << 20;
+/// A segment fits into one reply.
+const SEGMENT: usize = PART_MAX - 64;
+
+#[derive(Debug, Default)]
+struct Segment {
+    records: Vec<u8>,
+    taken: usize,
+}
+
+impl Segment {
+    fn deliveries(&self) -> impl Iterator<Item = Delivery<'_>> {
+        Delivery::parse_all(&self.records[self.taken..])
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Backlog {
+    queues: [VecDeque<Segment>; evt::LOWEST_PRIORITY as usize + 1],
+    bytes: usize,
+    /// The handles that have lost events, each with an affected subscription.
+    lost: BTreeMap<u64, u32>,
+}
+
+impl Backlog {
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.bytes == 0 && self.lost.is_empty()
+    }
+
+    /// A full backlog drops the newest events of lower priorities, or else this one.
+    pub fn push(&mut self, priority: u8, delivery: Delivery<'_>) {
+        let priority = usize::from(priority);
+        while self.bytes + delivery.size() > BYTES_MAX {
+            let Some(segment) = self.queues[priority + 1..].iter_mut().rev().find_map(VecDeque::pop_back) else {
+                self.lost.insert(delivery.handle, delivery.subscription);
+                return;
+            };
+            for dropped in segment.deliveries() {
+                self.bytes -= dropped.size();
+                self.lost.insert(dropped.handle, dropped.subscription);
+            }
+        }
+        let queue = &mut self.queues[priority];
+        if queue.back().is_none_or(|last| last.records.len() + delivery.size() > SEGMENT) {
+            let capacity = if queue.is_empty() { delivery.size() } else { SEGMENT };
+            queue.push_back(Segment { records: Vec::with_capacity(capacity), taken: 0 });
+        }
+        delivery.encode(&mut queue.back_mut().expect("it has room").records);
+        self.bytes += delivery.size();
+    }
+
+    /// The records of up to `count` events. The report of a loss comes first.
+    pub fn take(&mut self, count: usize) -> Vec<u8> {
+        if let Some((handle, subscription)) = self.lost.pop_first() {
+            let (mut patterns, mut event, mut record) = (Vec::new(), Vec::new(), Vec::new());
+            evt::push_item(&mut patterns, evt::LOST_PATTERN);
+            EventRef { id: evt::LOST_ID, patterns: &patterns, ..EventRef::default() }.encode(&mut event);
+            Delivery { handle, subscription, event: &event }.encode(&mut record);
+            return record;
+        }
+        let Some(queue) = self.queues.iter_mut().find(|queue| !queue.is_empty()) else { return Vec::new() };
+        let segment = &mut queue[0];
+        let records = if segment.taken == 0 && count >= segment.records.len() {
+            std::mem::take(&mut segment.records)
+        } else {
+            let len: usize = segment.deliveries().take(count).map(|delivery| delivery.size()).sum();
+            segment.taken += len;
+            segment.records[segment.taken - len..segment.taken].to_vec()
+        };
+        if segment.taken == segment.records.len() {
+            queue.pop_front();
+        }
+        self.bytes -= records.len();
+        records
+    }
+
+    /// Gives the events of a handle the subscription that `matching` finds, or drops them. A loss is reported to
+    /// `fallback` instead.
+    pub fn reassign(&mut self, handle: u64, fallback: Option<u32>, matching: &dyn Fn(&EventRef<'_>) -> Option<u32>) {
+        if let (Some(_), Some(subscription)) = (self.lost.remove(&handle), fallback) {
+            self.lost.insert(handle, subscription);
+        }
+        self.bytes = 0;
+        for (priority, queue) in (0..).zip(std::mem::take(&mut self.queues)) {
+            for segment in queue {
+                for delivery in segment.deliveries() {
+                    if delivery.handle != handle {
+                        self.push(priority, delivery);
+                    } else if let Some(subscription) = EventRef::parse(delivery.event).as_ref().and_then(matching) {
+                        self.push(priority, Delivery { subscription, ..delivery });
+                    }
+                }
+            }
+        }
+    }
+}

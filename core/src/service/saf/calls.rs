@@ -1,0 +1,95 @@
+//! The calls of local clients that have no result yet, and their timeouts.
+//!
+//! A timeout goes through the ring like the grant or message that it races with, so all nodes agree on the winner.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::saf::{lck, msg, Op, FOREVER};
+
+use super::id::{Call, Id};
+use super::wire::Record;
+use crate::time::{Instant, Span};
+
+/// Where a result goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recipient {
+    Reply(ClientId),
+    /// An event with this tag.
+    Event(u64),
+    Nobody,
+}
+
+#[derive(Debug)]
+pub struct Pending {
+    pub call: Call,
+    pub recipient: Recipient,
+    /// If it can block: until when, and on which handle.
+    wait: Option<(Instant, Option<u64>)>,
+}
+
+#[derive(Debug, Default)]
+pub struct Calls {
+    last: Id,
+    pending: BTreeMap<u64, Pending>,
+    /// Deadline and call number.
+    deadlines: BTreeSet<(u64, u64)>,
+}
+
+impl Calls {
+    /// The first ring fixes the incarnation. The seed tells it from one whose stored ring number was lost.
+    pub fn on_ring(&mut self, node: NodeId, ring: RingId, seed: u64) {
+        if !self.is_started() {
+            self.last = Id { node, incarnation: ring.seq << 32 | seed >> 32, number: 1 };
+        }
+    }
+
+    pub fn is_started(&self) -> bool {
+        self.last.number > 0
+    }
+
+    pub fn len(&self) -> usize {
+        self.pending.len()
+    }
+
+    pub fn begin(&mut self, session: u64, op: &Op, recipient: Recipient, now: Instant) -> Call {
+        self.last.number += 1;
+        let call = Call { id: self.last, session };
+        let wait = match *op {
+            Op::Lck { op: lck::Op::Lock { handle, timeout, .. } }
+            | Op::Msg { op: msg::Op::Get { handle, timeout, .. } } => Some((timeout, Some(handle))),
+            Op::Msg { op: msg::Op::SendReceive { timeout, .. } } => Some((timeout, None)),
+            _ => None,
+        };
+        if let Some((timeout @ ..FOREVER, _)) = wait {
+            self.deadlines.insert((now.after(Span(timeout)).0, call.id.number));
+        }
+        let wait = wait.map(|(timeout, handle)| (now.after(Span(timeout)), handle));
+        self.pending.insert(call.id.number, Pending { call, recipient, wait });
+        call
+    }
+
+    pub fn end(&mut self, number: u64) -> Option<Pending> {
+        let pending = self.pending.remove(&number)?;
+        if let Some((until, _)) = pending.wait {
+            self.deadlines.remove(&(until.0, number));
+        }
+        Some(pending)
+    }
+
+    /// The record that ends a call if it is blocked.
+    pub fn timeout(&self, number: u64) -> Option<Record> {
+        let pending = self.pending.get(&number)?;
+        pending.wait.map(|(_, handle)| Record::Timeout { call: pending.call, handle })
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.deadlines.first().map(|(at, _)| Instant(*at))
+    }
+
+    pub fn poll_timeout(&mut self, now: Instant) -> Option<Record> {
+        self.deadline().filter(|at| *at <= now)?;
+        let (_, number) = self.deadlines.pop_first()?;
+        self.timeout(number)
+    }
+}

@@ -1,0 +1,288 @@
+//! Replication: orders the records of the participants, and reconciles their replicas on each new ring.
+//!
+//! The participants are the members that announced the capability. Reconciliation follows service synchronization
+//! and uses ordinary messages, so cpg and quorum never wait for it. A stream is valid on one ring only. A node always
+//! delivers what it has sent in full, so it sends exactly the undelivered records again on the next ring.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use evensong_proto::coded::Coded;
+use evensong_proto::cursor::{DecodeError, Order};
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
+
+use super::id::Handle;
+use super::local::Local;
+use super::replica::{Replica, Version};
+use super::stream::{Reassembly, Records};
+use super::transfer::Transfer;
+use super::wire::{self, Record, LENGTH};
+use super::{evt, merge, Rule};
+use crate::service::context::Outgoing;
+use crate::time::Instant;
+use crate::wire::service::Incoming;
+
+/// Timers in one record.
+const EXPIRED_MAX: usize = 1024;
+/// Publishers wait while this many bytes are undelivered.
+const PUBLISH_WINDOW: usize = 2 << 20;
+
+#[derive(Debug, Default)]
+enum Phase {
+    #[default]
+    Synchronizing,
+    Comparing(BTreeMap<NodeId, Version>),
+    Transferring(Box<Transfer>),
+    Serving,
+}
+
+/// The state that ends with a ring.
+#[derive(Debug, Default)]
+struct Epoch {
+    ring: RingId,
+    phase: Phase,
+    participants: BTreeMap<NodeId, Reassembly>,
+    unsent: Records,
+    /// Whether its transitional configuration was delivered.
+    ending: bool,
+    /// What this node has reported last.
+    reported_quorum: Option<Option<bool>>,
+    reported_pause: bool,
+    /// Whether an expiry record of this node is under way.
+    expiring: bool,
+    /// The other nodes that have paused the publishers.
+    pausing: BTreeSet<NodeId>,
+}
+
+#[derive(Debug, Default)]
+pub struct Engine {
+    pub replica: Replica,
+    pub local: Local,
+    /// `None` without a quorum provider.
+    pub quorate: Option<bool>,
+    /// A line for the log.
+    pub notice: Option<String>,
+    epoch: Epoch,
+    /// The durable records of this node that it has not delivered yet.
+    undelivered: Records,
+}
+
+impl Engine {
+    pub fn is_serving(&self) -> bool {
+        matches!(self.epoch.phase, Phase::Serving) && !self.epoch.ending
+    }
+
+    pub fn undelivered_bytes(&self) -> usize {
+        self.undelivered.bytes()
+    }
+
+    pub fn pauses_publishers(&self) -> bool {
+        self.undelivered.bytes() >= PUBLISH_WINDOW || self.epoch.reported_pause || !self.epoch.pausing.is_empty()
+    }
+
+    pub fn on_config(&mut self, change: &TotemConfchg) {
+        self.replica.suspend_grants(&mut self.local);
+        self.epoch.ending = true;
+        if !change.transitional {
+            self.epoch = Epoch { ring: change.ring, ..Epoch::default() };
+        }
+    }
+
+    /// Service synchronization has ended. `used`: some participant has state.
+    pub fn begin(&mut self, participants: &[NodeId], used: bool) {
+        self.epoch.participants.extend(participants.iter().map(|node| (*node, Reassembly::default())));
+        if !used {
+            return self.serve();
+        }
+        self.epoch.phase = Phase::Comparing(BTreeMap::new());
+        self.send(Record::Hello { version: self.replica.version });
+    }
+
+    /// The only participant needs no ring to order its records.
+    fn is_alone(&self) -> bool {
+        self.epoch.participants.len() == 1
+    }
+
+    fn serve(&mut self) {
+        self.epoch.phase = Phase::Serving;
+        if self.epoch.ending || !(self.replica.is_used() || self.undelivered.bytes() > 0) {
+            return;
+        }
+        self.report_quorum();
+        let mut waiting = std::mem::take(&mut self.undelivered);
+        if !self.local.obeys(Rule::ResendOrder) {
+            waiting.reverse();
+        }
+        while let Some(bytes) = waiting.pop() {
+            if !self.is_alone() {
+                self.enqueue(bytes);
+            } else if let Ok((record, tail)) = Record::decode(&bytes[LENGTH..], Order::NATIVE) {
+                self.apply(self.local.node, record, tail);
+            }
+        }
+    }
+
+    fn report_quorum(&mut self) {
+        if self.epoch.reported_quorum.replace(self.quorate) != Some(self.quorate) {
+            self.send(Record::Quorum { quorate: self.quorate });
+        }
+    }
+
+    /// Tells the participants of changes in this node's quorum and backpressure.
+    pub fn report(&mut self) {
+        if self.is_serving() && self.replica.is_used() {
+            self.report_quorum();
+            let on = self.local.inboxes.deadline().is_some();
+            if std::mem::replace(&mut self.epoch.reported_pause, on) != on {
+                self.send(Record::Pause { on });
+            }
+        }
+    }
+
+    /// Sends a record that concerns only this ring.
+    fn send(&mut self, record: Record) {
+        if self.is_alone() {
+            self.receive(self.local.node, record, &[]);
+        } else {
+            self.epoch.unsent.push(encode(&record, &[]));
+        }
+    }
+
+    /// Sends a durable record.
+    pub fn submit(&mut self, record: Record, tail: &[u8]) {
+        if self.is_serving() {
+            self.report_quorum();
+            if self.is_alone() {
+                return self.apply(self.local.node, record, tail);
+            }
+        }
+        self.enqueue(encode(&record, tail));
+    }
+
+    fn enqueue(&mut self, record: Bytes) {
+        if self.is_serving() {
+            self.epoch.unsent.push(record.clone());
+        }
+        self.undelivered.push(record);
+    }
+
+    pub fn has_output(&self) -> bool {
+        let Epoch { phase, unsent, ending, .. } = &self.epoch;
+        let transfers = matches!(phase, Phase::Transferring(transfer) if transfer.has_output(self.local.node));
+        !ending && (transfers || unsent.bytes() > 0)
+    }
+
+    /// The next message, with about `size` bytes at most.
+    pub fn poll_message(&mut self, size: usize) -> Option<Outgoing> {
+        /// Lets a record's header pass with `size` bytes of data.
+        const SLACK: usize = 256;
+        if !self.has_output() {
+            return None;
+        }
+        let Epoch { phase, unsent, ring, .. } = &mut self.epoch;
+        if let (Phase::Transferring(transfer), 0) = (phase, unsent.bytes()) {
+            unsent.push(transfer.encode(&self.replica, size, self.local.now.0).into());
+        }
+        unsent.cut(*ring, size + SLACK)
+    }
+
+    /// Takes a message from the ring. A malformed record is skipped.
+    pub fn deliver(&mut self, origin: NodeId, message: &Incoming<'_>) -> Result<(), DecodeError> {
+        let Some((_, mut input)) = wire::decode(message)?.filter(|(ring, _)| *ring == self.epoch.ring) else {
+            return Ok(());
+        };
+        let mut result = Ok(());
+        while let Some(stream) = self.epoch.participants.get_mut(&origin) {
+            let Some(bytes) = stream.next(&mut input, message.order)? else { break };
+            match Record::decode(&bytes[LENGTH..], message.order) {
+                Ok((record, tail)) => self.receive(origin, record, tail),
+                Err(error) => result = Err(error),
+            }
+        }
+        result
+    }
+
+    fn receive(&mut self, origin: NodeId, record: Record, tail: &[u8]) {
+        match (&mut self.epoch.phase, record) {
+            (Phase::Serving, record) => {
+                if origin == self.local.node && record.is_durable() {
+                    self.undelivered.pop();
+                }
+                return self.apply(origin, record, tail);
+            }
+            (Phase::Comparing(versions), Record::Hello { version }) => {
+                versions.insert(origin, version);
+                if versions.len() == self.epoch.participants.len() {
+                    self.epoch.phase = Phase::Transferring(Box::new(Transfer::new(versions)));
+                }
+            }
+            (Phase::Transferring(transfer), Record::State { state }) => {
+                transfer.receive(origin, state, tail, &self.local)
+            }
+            _ => {}
+        }
+        match std::mem::take(&mut self.epoch.phase) {
+            Phase::Transferring(transfer) if transfer.is_complete() => self.install(*transfer),
+            other => self.epoch.phase = other,
+        }
+    }
+
+    fn install(&mut self, transfer: Transfer) {
+        let sides = transfer.finish(self.local.node, std::mem::take(&mut self.replica));
+        if let [first, _, ..] = &sides[..] {
+            let nodes: Vec<String> = first.nodes.iter().map(|node| node.0.to_string()).collect();
+            let (count, nodes) = (sides.len(), nodes.join(" "));
+            self.notice = Some(format!("Merged {count} SA Forum replicas; that of nodes {nodes} takes precedence"));
+        }
+        self.replica = merge::merge(sides, self.epoch.ring.seq, &mut self.local);
+        self.serve();
+    }
+
+    fn apply(&mut self, origin: NodeId, record: Record, tail: &[u8]) {
+        let Engine { replica, local, epoch, .. } = self;
+        if !matches!(record, Record::Events { .. } | Record::Pause { .. }) {
+            let incarnation = if let Record::Call { call, .. } = &record { call.id.incarnation } else { 0 };
+            let kind = u64::from(record.kind()) << 1 | u64::from(epoch.ending);
+            replica.advance(&[epoch.ring.seq, origin.0.into(), incarnation, kind], local);
+        }
+        match record {
+            Record::Quorum { quorate } if !epoch.ending => replica.set_quorum(origin, quorate, epoch.ring.seq, local),
+            Record::Call { call, op } if call.id.node == origin => replica.call(call, op, local),
+            Record::Timeout { call, handle } if call.id.node == origin => replica.time_out(call, handle, local),
+            Record::Events { session, handle } => {
+                evt::deliver_batch(&replica.store, Handle { node: origin, session, number: handle }, tail, local);
+            }
+            Record::Expire { timers } => {
+                epoch.expiring = false;
+                timers.iter().for_each(|timer| replica.store.expire(timer, local));
+                replica.report_groups(local);
+            }
+            Record::Pause { on: true } if origin != local.node => drop(epoch.pausing.insert(origin)),
+            Record::Pause { on: false } => drop(epoch.pausing.remove(&origin)),
+            _ => {}
+        }
+    }
+
+    /// When this node must announce that timers have ended.
+    pub fn deadline(&self) -> Option<Instant> {
+        let at = self.replica.store.deadline()?;
+        let is_lowest = self.epoch.participants.keys().next() == Some(&self.local.node);
+        (is_lowest && self.is_serving() && !self.epoch.expiring).then_some(Instant(at))
+    }
+
+    pub fn tick(&mut self) {
+        let now = self.local.now;
+        self.local.inboxes.tick(now);
+        if self.deadline().is_some_and(|at| at <= now) {
+            self.epoch.expiring = true;
+            self.send(Record::Expire { timers: self.replica.store.expired(now.0, EXPIRED_MAX) });
+        }
+    }
+}
+
+fn encode(record: &Record, tail: &[u8]) -> Bytes {
+    let mut out = Vec::new();
+    record.encode(tail, &mut out);
+    out.into()
+}

@@ -1,0 +1,65 @@
+//! The event service. Channels and retained events are replicated; subscriptions stay on their node.
+
+use evensong_proto::saf::evt::{self, EventRef, Op};
+use evensong_proto::saf::{Blob, Kind, FOREVER};
+use evensong_proto::Status;
+
+use super::entries::{Entry, Info, Label};
+use super::id::{Call, Handle};
+use super::local::{require, Applied, Local, Progress};
+use super::object::{access, Body, Object, READ, WRITE};
+use super::store::Store;
+
+pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
+    match op {
+        Op::Open { handle, name, publish, subscribe, create } => {
+            let new = create.then(|| Object::new(call.id, FOREVER, Body::Channel));
+            store.open((call.handle(handle), access(subscribe, publish)), (Kind::Channel, name), new, local)?;
+        }
+        Op::Subscribe { .. } | Op::Unsubscribe { .. } if call.id.node != local.node => {}
+        Op::Subscribe { handle, subscription, filters } => {
+            let channel = store.opened(call.handle(handle), Kind::Channel, READ)?;
+            local.inboxes.subscribe(call.handle(handle), subscription, filters, &channel.entries)?;
+        }
+        Op::Unsubscribe { handle, subscription } => {
+            store.opened(call.handle(handle), Kind::Channel, 0)?;
+            local.inboxes.unsubscribe(call.handle(handle), subscription)?;
+        }
+        Op::Publish { handle, event } => {
+            let channel = store.opened(call.handle(handle), Kind::Channel, WRITE)?;
+            let EventRef { id, retention, .. } = EventRef::parse(&event).ok_or(Status::InvalidParam)?;
+            let label = Label { id: call.id, key: Some(key(id)), timer: local.timer(retention), info: Info::None };
+            let entry = Entry { label, data: event.0 };
+            require(retention == 0 || entry.cost() <= store.room(Kind::Channel), Status::NoResources)?;
+            deliver(channel, &entry.data, local);
+            if retention > 0 {
+                store.change(channel.header.id, local, |channel, _| channel.entries.push(0, entry));
+            }
+        }
+        Op::ClearRetention { handle, event } => {
+            let channel = store.opened(call.handle(handle), Kind::Channel, 0)?;
+            let position = channel.entries.find(&key(event)).ok_or(Status::NotExist)?;
+            store.change(channel.header.id, local, |channel, _| channel.entries.remove(position));
+        }
+    }
+    Ok(Progress::Done)
+}
+
+fn key(event: u64) -> Blob {
+    Blob(event.to_le_bytes().into())
+}
+
+/// Offers an event to the channel's local subscribers.
+pub fn deliver(channel: &Object, event: &[u8], local: &mut Local) {
+    for handle in channel.readers(local.node) {
+        local.inboxes.offer(handle, &mut std::iter::once(event));
+    }
+}
+
+/// The same for a batch of events without retention.
+pub fn deliver_batch(store: &Store, publisher: Handle, events: &[u8], local: &mut Local) {
+    let Ok(channel) = store.opened(publisher, Kind::Channel, WRITE) else { return };
+    for handle in channel.readers(local.node) {
+        local.inboxes.offer(handle, &mut evt::items(events));
+    }
+}

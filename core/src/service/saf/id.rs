@@ -1,0 +1,74 @@
+//! Cluster-wide identities, and the version vector that says which calls a replica has applied.
+
+use evensong_proto::coded_struct;
+use evensong_proto::ids::NodeId;
+
+/// Incarnations of a node that a version vector remembers.
+const INCARNATIONS_MAX: usize = 64;
+
+coded_struct! {
+    /// Identifies a call, and the object, entry or lock that it created.
+    #[derive(Copy, PartialOrd, Ord)]
+    pub struct Id {
+        pub node: NodeId,
+        /// Grows with each start of the daemon.
+        pub incarnation: u64,
+        pub number: u64,
+    }
+}
+
+coded_struct! {
+    /// An open handle.
+    #[derive(Copy, PartialOrd, Ord)]
+    pub struct Handle { pub node: NodeId, pub session: u64, pub number: u64 }
+}
+
+coded_struct! {
+    /// A call and its session.
+    #[derive(Copy)]
+    pub struct Call { pub id: Id, pub session: u64 }
+}
+
+impl Call {
+    /// The caller's handle with this number.
+    pub fn handle(self, number: u64) -> Handle {
+        Handle { node: self.id.node, session: self.session, number }
+    }
+}
+
+coded_struct! {
+    /// The last call of each daemon, sorted. It tells what a side has deleted from what it has never seen.
+    pub struct Seen { pub last: Vec<Id> }
+}
+
+impl Seen {
+    fn find(&self, id: Id) -> Result<usize, usize> {
+        self.last.binary_search_by_key(&(id.node, id.incarnation), |last| (last.node, last.incarnation))
+    }
+
+    pub fn contains(&self, id: Id) -> bool {
+        self.find(id).is_ok_and(|at| self.last[at] >= id)
+    }
+
+    pub fn insert(&mut self, id: Id) {
+        match self.find(id) {
+            Ok(at) => self.last[at] = self.last[at].max(id),
+            Err(at) => {
+                self.last.insert(at, id);
+                let oldest = self.last.partition_point(|last| last.node < id.node);
+                if self.last.get(oldest + INCARNATIONS_MAX).is_some_and(|last| last.node == id.node) {
+                    self.last.remove(oldest + usize::from(oldest == at));
+                }
+            }
+        }
+    }
+}
+
+/// Extends a hash chain. The result is never 0.
+pub fn chain(hash: u64, values: &[u64]) -> u64 {
+    let step = |hash: u64, value: &u64| {
+        let mixed = (hash ^ value).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        mixed ^ (mixed >> 29)
+    };
+    values.iter().fold(hash, step).max(1)
+}

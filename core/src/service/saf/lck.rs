@@ -1,0 +1,148 @@
+//! The lock service. Requests are granted in their order, so shared locks do not starve an exclusive one.
+
+use std::collections::BTreeMap;
+
+use evensong_proto::ids::NodeId;
+use evensong_proto::saf::lck::{LockStatus, Op, LOCKS_MAX};
+use evensong_proto::saf::{Answer, Event, Kind};
+use evensong_proto::{coded_struct, Status};
+
+use super::id::{Call, Handle, Id};
+use super::local::{require, Applied, Local, Progress};
+use super::object::{Body, Object};
+use super::store::Store;
+
+/// Most locks on one resource.
+const PER_RESOURCE_MAX: usize = 4096;
+/// Most waiter notifications for locks that are granted together. Each of them gets at least one.
+const NOTIFICATIONS_MAX: usize = 4 * PER_RESOURCE_MAX;
+
+coded_struct! {
+    /// A lock or a request for one.
+    pub struct Lock {
+        pub id: Id,
+        /// `None` for an orphan.
+        pub owner: Option<Handle>,
+        /// The owner's name for it.
+        pub number: u64,
+        pub signal: u64,
+        pub exclusive: bool,
+        pub no_queue: bool,
+        pub may_orphan: bool,
+        pub granted: bool,
+    }
+}
+
+impl Lock {
+    /// Its handle closes. True: it stays as an orphan.
+    pub fn abandon(&mut self, local: &mut Local) -> bool {
+        if !self.granted {
+            local.complete(self.id, Err(Status::BadHandle));
+        }
+        self.owner = None;
+        self.granted && self.may_orphan
+    }
+
+    pub fn blocks(&self, other: &Lock) -> bool {
+        self.granted && (self.exclusive || other.exclusive)
+    }
+
+    fn notify(&self, waiter: &Lock, local: &mut Local) {
+        let (lock, signal) = (self.number, waiter.signal);
+        let event =
+            Event::LockWaiter { lock, signal, held_exclusive: self.exclusive, wants_exclusive: waiter.exclusive };
+        if let Some(owner) = self.owner {
+            local.notify(owner, event);
+        }
+    }
+}
+
+pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
+    let handle = match op {
+        Op::Open { handle, name, create } => {
+            let new = create.then(|| Object::new(call.id, 0, Body::Resource { locks: Vec::new() }));
+            return store.open((call.handle(handle), 0), (Kind::Resource, name), new, local).map(|_| Progress::Done);
+        }
+        Op::Lock { handle, .. } | Op::Unlock { handle, .. } | Op::Purge { handle } => call.handle(handle),
+    };
+    let id = store.opened(handle, Kind::Resource, 0)?.header.id;
+    let inquorate = store.quorate.get(&handle.node) == Some(&false);
+    require(!inquorate || matches!(op, Op::Unlock { .. }), Status::TryAgain)?;
+    let (owner, total) = (Some(handle), store.usage(Kind::Resource).locks);
+    store.change(id, local, |object, local| {
+        let Body::Resource { locks } = &mut object.header.body else { return Err(Status::BadHandle) };
+        match op {
+            Op::Open { .. } => return Err(Status::BadOperation),
+            Op::Lock { lock: number, exclusive, no_queue, orphan: may_orphan, signal, .. } => {
+                require(total < LOCKS_MAX && locks.len() < PER_RESOURCE_MAX, Status::NoResources)?;
+                let lock = Lock { id: call.id, owner, number, signal, exclusive, no_queue, may_orphan, granted: false };
+                return request(locks, lock, local);
+            }
+            Op::Unlock { lock: number, .. } => {
+                let at = locks.iter().position(|lock| (lock.owner, lock.number) == (owner, number));
+                let lock = locks.remove(at.ok_or(Status::NotExist)?);
+                if !lock.granted {
+                    local.complete(lock.id, Err(Status::Interrupt));
+                }
+            }
+            Op::Purge { .. } => locks.retain(|lock| lock.owner.is_some()),
+        }
+        Ok(Progress::Done)
+    })
+}
+
+fn request(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) -> Applied {
+    for own in locks.iter().filter(|lock| lock.owner == new.owner) {
+        require(own.number != new.number, Status::InvalidParam)?;
+        if own.granted && own.exclusive && new.exclusive {
+            return Ok(Progress::Answer(Answer::Lock { status: LockStatus::DuplicateExclusive }));
+        }
+    }
+    enqueue(locks, new, local);
+    Ok(Progress::Blocked)
+}
+
+/// Appends a lock. If it must wait, the holders in its way are told.
+pub fn enqueue(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) {
+    if !new.granted && !new.no_queue {
+        locks.iter().filter(|holder| holder.blocks(&new)).for_each(|holder| holder.notify(&new, local));
+    }
+    locks.push(new);
+}
+
+/// Decides the requests that can be decided. Those of a node whose quorum is not known yet keep waiting.
+pub fn grant(locks: &mut Vec<Lock>, quorate: &BTreeMap<NodeId, bool>, local: &mut Local) {
+    // The strongest mode among the orphans, and among the holders and earlier requests.
+    let orphans = locks.iter().filter(|lock| lock.owner.is_none()).map(|lock| lock.exclusive).max();
+    let mut ahead = locks.iter().filter(|lock| lock.granted).map(|lock| lock.exclusive).max();
+    let mut granted = Vec::new();
+    locks.retain_mut(|lock| {
+        if lock.granted {
+            return true;
+        }
+        let conflicts = |mode: Option<bool>| mode.is_some_and(|exclusive| exclusive || lock.exclusive);
+        let verdict = match quorate.get(&lock.id.node) {
+            Some(false) => Some(Err(Status::TryAgain)),
+            Some(true) if !conflicts(ahead) => Some(Ok(LockStatus::Granted)),
+            Some(true) if lock.no_queue && conflicts(orphans) => Some(Ok(LockStatus::Orphaned)),
+            Some(true) if lock.no_queue => Some(Ok(LockStatus::NotQueued)),
+            _ => None,
+        };
+        if let Some(verdict) = verdict {
+            local.complete(lock.id, verdict.map(|status| Some(Answer::Lock { status })));
+            if verdict != Ok(LockStatus::Granted) {
+                return false;
+            }
+            lock.granted = true;
+            granted.push(lock.clone());
+        }
+        ahead = ahead.max(Some(lock.exclusive));
+        true
+    });
+    let node = local.node;
+    for holder in granted.iter().filter(|holder| holder.id.node == node) {
+        let waiters = locks.iter().filter(|waiter| !waiter.granted && holder.blocks(waiter));
+        waiters.take(NOTIFICATIONS_MAX.div_ceil(granted.len())).for_each(|waiter| holder.notify(waiter, local));
+    }
+    locks.shrink_to(4.max(4 * locks.len()));
+}

@@ -1,0 +1,85 @@
+//! What applying an operation means for this node's clients. Nothing here influences the replicated state.
+
+use evensong_proto::coded_struct;
+use evensong_proto::ids::NodeId;
+use evensong_proto::saf::{Answer, Event, FOREVER};
+use evensong_proto::Status;
+
+use super::group::Trackers;
+use super::id::{Handle, Id};
+use super::inbox::Inboxes;
+use super::Rule;
+use crate::time::Instant;
+
+/// The result of a call.
+pub type Reply = Result<Option<Answer>, Status>;
+
+/// How far applying a valid call got.
+#[derive(Debug)]
+pub enum Progress {
+    Done,
+    Answer(Answer),
+    /// It ends with a [`Local::complete`].
+    Blocked,
+}
+
+pub type Applied = Result<Progress, Status>;
+
+/// Fails with `error` unless the condition holds.
+pub fn require(condition: bool, error: Status) -> Result<(), Status> {
+    condition.then_some(()).ok_or(error)
+}
+
+coded_struct! {
+    /// A retention or expiry timer. Each node runs it on its own clock, and the lowest node announces its end.
+    #[derive(Copy)]
+    pub struct Timer {
+        /// On the local clock.
+        pub at: u64,
+        /// Equal on all nodes. It voids an announcement that a restart of the timer has overtaken.
+        pub stamp: u64,
+    }
+}
+
+/// Something to tell a client.
+#[derive(Debug)]
+pub enum Effect {
+    Complete { call: u64, reply: Reply },
+    Event { session: u64, event: Event },
+}
+
+/// The default value belongs to no node, so it discards all effects.
+#[derive(Debug, Default)]
+pub struct Local {
+    pub node: NodeId,
+    pub now: Instant,
+    /// For new timers.
+    pub stamp: u64,
+    pub effects: Vec<Effect>,
+    pub inboxes: Inboxes,
+    pub trackers: Trackers,
+    pub rule_off: Option<Rule>,
+}
+
+impl Local {
+    pub fn complete(&mut self, call: Id, reply: Reply) {
+        if call.node == self.node {
+            self.effects.push(Effect::Complete { call: call.number, reply });
+        }
+    }
+
+    pub fn notify(&mut self, handle: Handle, event: Event) {
+        if handle.node == self.node {
+            self.effects.push(Effect::Event { session: handle.session, event });
+        }
+    }
+
+    /// Starts a timer, unless the duration is endless.
+    pub fn timer(&self, duration: u64) -> Option<Timer> {
+        (duration < FOREVER).then(|| Timer { at: self.now.0.saturating_add(duration), stamp: self.stamp })
+    }
+
+    pub fn obeys(&self, rule: Rule) -> bool {
+        !cfg!(feature = "mutation") || self.rule_off != Some(rule)
+    }
+}

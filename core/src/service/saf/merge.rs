@@ -1,0 +1,164 @@
+//! Builds the replica of a new ring from those of its sides. `docs/SAF.md` states the rule.
+//!
+//! A side is a set of members with equal replicas. Each node's own side decides which handles and locks it has, so
+//! those of nodes that left or restarted are released here too.
+
+use std::collections::BTreeSet;
+
+use evensong_proto::ids::NodeId;
+use evensong_proto::saf::Kind;
+
+use super::entries::Entry;
+use super::id::{Id, Seen};
+use super::lck::{self, Lock};
+use super::local::Local;
+use super::object::{Body, Object};
+use super::replica::Replica;
+use super::{evt, group, msg, Rule};
+
+#[derive(Debug, Default)]
+pub struct Side {
+    /// In ascending order.
+    pub nodes: Vec<NodeId>,
+    pub replica: Replica,
+}
+
+/// What a side knew before the merge.
+struct Knowledge {
+    nodes: Vec<NodeId>,
+    seen: Seen,
+    locks: BTreeSet<Id>,
+}
+
+impl Knowledge {
+    fn of(Side { nodes, replica }: &Side) -> Knowledge {
+        let mut locks = BTreeSet::new();
+        locks.extend(replica.store.iter().flat_map(Object::locks).map(|lock| lock.id));
+        Knowledge { nodes: nodes.clone(), seen: replica.seen.clone(), locks }
+    }
+
+    fn has_released(&self, lock: &Lock) -> bool {
+        self.seen.contains(lock.id) && !self.locks.contains(&lock.id)
+    }
+
+    fn has_requested(&self, lock: &Lock) -> bool {
+        self.seen.contains(lock.id) && self.nodes.contains(&lock.id.node)
+    }
+}
+
+/// Merges the sides, which come in the order of their rank.
+pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> Replica {
+    let known: Vec<Knowledge> = sides.iter().map(Knowledge::of).collect();
+    let mut merged = Replica::default();
+    for (rank, Side { nodes, replica }) in sides.into_iter().enumerate() {
+        let Replica { version, seen, unlinked, senders, store } = replica;
+        if rank == 0 {
+            merged.version = version;
+            merged.unlinked = unlinked;
+        }
+        merged.advance(&[ring, version.history], local);
+        nodes.iter().for_each(|node| merged.advance(&[node.0.into()], local));
+        merged.senders.extend(senders.into_iter().filter(|(_, sender)| nodes.contains(&sender.call.id.node)));
+        for mut object in store.into_objects() {
+            object.detach_if(&|handle| !nodes.contains(&handle.node), &mut Local::default());
+            if let Body::Resource { locks } = &mut object.header.body {
+                // The owner of an orphan is back, and knows whether it still holds the lock.
+                let is_back = |lock: &Lock| known.iter().any(|side| side.has_requested(lock));
+                locks.retain(|lock| nodes.contains(&lock.id.node) || !is_back(lock));
+                let held = merged.store.counterpart(&object).map_or(&[][..], Object::locks);
+                revoke(&mut object, held, &known[..rank], local);
+            }
+            add(&mut merged, object, &seen, local);
+        }
+        seen.last.iter().for_each(|id| merged.seen.insert(*id));
+    }
+    merged.store.settle_all(local);
+    group::prune(&mut merged.store, local);
+    merged.report_groups(local);
+    merged
+}
+
+/// Removes the locks that a higher side has released or contradicts, and closes their handles.
+fn revoke(resource: &mut Object, held: &[Lock], higher: &[Knowledge], local: &mut Local) {
+    let Body::Resource { locks } = &mut resource.header.body else { return };
+    let mut losers = Vec::new();
+    locks.retain(|lock| {
+        let is_lost = lock.granted
+            && local.obeys(Rule::Revocation)
+            && (held.iter().any(|holder| holder.id == lock.id || holder.blocks(lock))
+                || higher.iter().any(|side| side.has_released(lock)));
+        losers.extend(lock.owner.filter(|_| is_lost));
+        !is_lost
+    });
+    losers.into_iter().for_each(|handle| resource.detach(handle, local));
+}
+
+/// Adds an object of a side that has applied the calls in `seen`.
+fn add(merged: &mut Replica, mut object: Object, seen: &Seen, local: &mut Local) {
+    let id = object.header.id;
+    let is_copy = merged.store.counterpart(&object).is_some_and(|winner| winner.is_copy_of(&object));
+    let is_deleted = !is_copy && merged.seen.contains(id);
+    if is_deleted && object.handles.is_empty() && object.locks().is_empty() {
+        return;
+    }
+    if is_deleted && merged.unlinked.contains(&id) {
+        object.header.name = None;
+    }
+    let Some(winner) = merged.store.counterpart(&object) else { return merged.store.insert(object) };
+    if winner.kind() != object.kind() || !(is_copy || winner.is_like(&object)) {
+        return object.detach_if(&|_| true, local);
+    }
+    merged.store.amend(winner.header.id, |winner| {
+        match winner.kind() {
+            Kind::Channel => merge_events((winner, &merged.seen), (&mut object, seen), local),
+            Kind::Queue => merge_messages((winner, &merged.seen), (&mut object, seen), local),
+            _ => {}
+        }
+        winner.add_aliases(&object);
+        winner.handles.extend(object.handles);
+        match (&mut winner.header.body, object.header.body) {
+            (Body::Resource { locks: all }, Body::Resource { locks }) => {
+                locks.into_iter().for_each(|lock| lck::enqueue(all, lock, local));
+            }
+            (Body::Queue { queue: all }, Body::Queue { queue }) => all.receivers.extend(queue.receivers),
+            _ => {}
+        }
+    });
+}
+
+/// An object, and the calls that its side has applied.
+type Branch<'a> = (&'a mut Object, &'a Seen);
+
+/// The subscribers of each side get the retained events that only the other side has seen.
+fn merge_events((winner, winner_saw): Branch<'_>, (loser, loser_saw): Branch<'_>, local: &mut Local) {
+    let once = local.obeys(Rule::EventsOnce);
+    for event in winner.entries.iter().filter(|event| !(once && loser_saw.contains(event.label.id))) {
+        evt::deliver(loser, &event.data, local);
+    }
+    while let Some((priority, event)) = loser.entries.pop() {
+        if !winner_saw.contains(event.label.id) {
+            evt::deliver(winner, &event.data, local);
+            winner.entries.push(priority, event);
+        }
+    }
+}
+
+/// Keeps the messages that neither side has consumed. The queue has one reader afterwards.
+fn merge_messages((winner, winner_saw): Branch<'_>, (loser, loser_saw): Branch<'_>, local: &mut Local) {
+    if !winner.handles.is_empty() {
+        loser.detach_if(&|_| true, local);
+    }
+    let is_new = |message: &Entry| !loser_saw.contains(message.label.id);
+    if winner.is_copy_of(loser) && local.obeys(Rule::MessagesOnce) {
+        let mut unread = BTreeSet::new();
+        unread.extend(loser.entries.iter().map(|message| message.label.id));
+        winner.entries.retain(&|message| is_new(message) || unread.contains(&message.label.id));
+    }
+    msg::announce(loser, winner.entries.iter().filter(|message| is_new(message)).count(), local);
+    while let Some((priority, message)) = loser.entries.pop() {
+        if !winner_saw.contains(message.label.id) {
+            winner.entries.push(priority, message);
+            msg::announce(winner, 1, local);
+        }
+    }
+}

@@ -1,0 +1,363 @@
+//! The SA Forum services: checkpoints, cluster membership, events, locks and messages. See `docs/SAF.md`.
+//!
+//! This file turns requests into records, and their effects into replies and events. `engine` replicates the records,
+//! with `transfer` and `merge` after a membership change. `replica` applies them through `ckpt`, `evt`, `lck` and
+//! `msg`, which keep their objects in one `store`.
+
+mod backlog;
+mod calls;
+mod ckpt;
+mod clm;
+mod engine;
+mod entries;
+mod evt;
+mod group;
+mod id;
+mod inbox;
+mod lck;
+mod local;
+mod merge;
+mod msg;
+mod object;
+mod replica;
+mod sessions;
+mod store;
+mod stream;
+mod transfer;
+mod wire;
+
+use std::sync::Arc;
+
+use evensong_proto::control::{ControlAnswer, ControlRequest};
+use evensong_proto::cursor::DecodeError;
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::saf::{self, Answer, Blob, Event, Op, Request};
+use evensong_proto::{Status, TotemConfchg};
+
+use self::calls::{Calls, Recipient};
+use self::engine::Engine;
+use self::local::{require, Effect, Reply};
+use self::sessions::Sessions;
+use self::wire::Record;
+use super::capability;
+use super::context::{Context, ControlService, Demand, Outcome, Outgoing, Verdict};
+use crate::config::NodeConfig;
+use crate::output::{LogLevel, Output};
+use crate::time::Instant;
+use crate::wire::service::Incoming;
+
+/// Most calls of a node without a result, and most bytes of those that the ring has not delivered.
+const CALLS_MAX: usize = 2 * saf::lck::LOCKS_MAX;
+const UNDELIVERED_MAX: usize = 64 << 20;
+/// A batch of events is sent at this size, or else in the event loop's next iteration.
+const BATCH_BYTES: usize = 32 * 1024;
+/// Event ids in one lease. The first block holds the reserved ids and is skipped.
+const EVENT_IDS: u32 = 16_384;
+
+/// A rule that the simulator's self-test can switch off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rule {
+    /// State transfer carries entries in full.
+    Transfer,
+    /// Only nodes with quorum are granted locks.
+    Quorum,
+    /// A merge revokes the conflicting locks of the lower side.
+    Revocation,
+    /// Undelivered calls keep their order on the next ring.
+    ResendOrder,
+    /// A merge delivers no retained event again.
+    EventsOnce,
+    /// A merge restores no consumed message.
+    MessagesOnce,
+}
+
+/// Consecutive events of one publisher.
+#[derive(Debug, Default)]
+struct Batch {
+    /// Session and handle.
+    publisher: (u64, u64),
+    events: Vec<u8>,
+}
+
+/// The services on one node.
+#[derive(Debug)]
+pub struct Saf {
+    engine: Engine,
+    sessions: Sessions,
+    calls: Calls,
+    membership: clm::Membership,
+    batch: Batch,
+    last_event_ids: u32,
+}
+
+impl Saf {
+    /// Creates the services, without state.
+    pub fn new(config: &NodeConfig) -> Saf {
+        let mut engine = Engine::default();
+        engine.local.node = config.node;
+        engine.quorate = config.quorum.votequorum.then_some(false);
+        Saf {
+            engine,
+            sessions: Sessions::new(config.seed),
+            calls: Calls::default(),
+            membership: clm::Membership::default(),
+            batch: Batch::default(),
+            // Retained events of an earlier daemon may still exist.
+            last_event_ids: (config.seed as u32).wrapping_mul(EVENT_IDS),
+        }
+    }
+
+    /// Switches a rule off.
+    #[cfg(feature = "mutation")]
+    pub fn switch_off(&mut self, rule: Rule) {
+        self.engine.local.rule_off = Some(rule);
+    }
+
+    /// Hashes of the replica's history and contents; `None` during a membership change or state transfer.
+    #[cfg(any(test, feature = "simulated"))]
+    pub fn digest(&self) -> Option<(u64, u64)> {
+        self.engine.is_serving().then(|| (self.engine.replica.version.history, self.engine.replica.digest()))
+    }
+
+    /// The fast path of [`Request::Publish`]: true if the event fits into the open batch, which has no other effect.
+    #[inline]
+    pub fn extend_batch(&mut self, client: ClientId, handle: u64, event: &[u8]) -> bool {
+        let Batch { publisher, events } = &mut self.batch;
+        let fits = !events.is_empty()
+            && events.len() + event.len() < BATCH_BYTES
+            && self.sessions.connection(client).is_ok_and(|connection| (connection.session, handle) == *publisher);
+        if fits {
+            saf::evt::push_item(events, event);
+        }
+        fits
+    }
+
+    fn publish(&mut self, client: ClientId, handle: u64, event: &[u8]) {
+        if !self.extend_batch(client, handle, event) {
+            self.send_batch();
+            if let Ok(connection) = self.sessions.connection(client) {
+                self.batch.publisher = (connection.session, handle);
+                saf::evt::push_item(&mut self.batch.events, event);
+            }
+        }
+    }
+
+    fn send_batch(&mut self) {
+        if !self.batch.events.is_empty() {
+            let (session, handle) = self.batch.publisher;
+            self.engine.submit(Record::Events { session, handle }, &self.batch.events);
+            self.batch.events.clear();
+        }
+    }
+
+    fn submit(&mut self, session: u64, op: Op, recipient: Recipient) -> u64 {
+        self.send_batch();
+        let call = self.calls.begin(session, &op, recipient, self.engine.local.now);
+        self.engine.submit(Record::Call { call, op }, &[]);
+        call.id.number
+    }
+
+    /// Submits a client's call unless the node is overloaded.
+    fn admit(&mut self, session: u64, op: Op, recipient: Recipient) -> Result<u64, Status> {
+        let has_room = self.calls.len() < CALLS_MAX && self.engine.undelivered_bytes() < UNDELIVERED_MAX;
+        require(has_room && self.calls.is_started() && !self.sessions.is_full(), Status::TryAgain)?;
+        let used = &mut self.sessions.session(session)?.used;
+        *used = !matches!(op, Op::Finalize);
+        Ok(self.submit(session, op, recipient))
+    }
+
+    fn request(
+        &mut self,
+        client: ClientId,
+        request: Request,
+        context: &mut Context<'_>,
+    ) -> Result<Outcome<Answer>, Status> {
+        if let Request::Publish { handle, event } = &request {
+            self.publish(client, *handle, event);
+            return Ok(Outcome::Later);
+        }
+        let connection = self.sessions.connection(client)?;
+        if connection.call.is_some() {
+            // Replies are matched with requests by their order.
+            let reason = "it made an SA Forum call before the previous one had returned".to_owned();
+            context.outputs.push_back(Output::Disconnect { client, reason });
+            return Ok(Outcome::Later);
+        }
+        let (session, mut answer) = (connection.session, None);
+        match request {
+            Request::Session => answer = Some(Answer::Session { session }),
+            Request::Attach { session } => self.sessions.attach(client, session)?,
+            Request::Call { op: Op::Finalize } if !self.sessions.session(session)?.used => {}
+            Request::Call { op } => {
+                let call = self.admit(session, op, Recipient::Reply(client))?;
+                self.sessions.connection(client)?.call = Some(call);
+                return Ok(Outcome::Later);
+            }
+            Request::Submit { tag, op } => {
+                self.admit(session, op, tag.map_or(Recipient::Nobody, Recipient::Event))?;
+            }
+            Request::Part { offset, last, bytes } => {
+                if let Some(whole) = self.sessions.collect(client, offset, last, &bytes)? {
+                    return self.request(client, whole, context);
+                }
+            }
+            Request::More => answer = self.sessions.next_part(client)?,
+            Request::EventIds => {
+                self.last_event_ids = self.last_event_ids.checked_add(EVENT_IDS).unwrap_or(EVENT_IDS);
+                let first = u64::from(context.config.node.0) << 32 | u64::from(self.last_event_ids);
+                answer = Some(Answer::EventIds { first, count: EVENT_IDS });
+            }
+            Request::Publish { .. } => unreachable!("handled above"),
+            Request::TakeEvents { count } => {
+                answer = Some(Answer::Events { records: Blob(self.engine.local.inboxes.take(session, count)) });
+            }
+            Request::View => answer = Some(Answer::View { view: self.membership.view(context) }),
+            Request::SendView { tag } => {
+                let view = self.membership.view(context);
+                self.tell(session, Event::View { tag: Some(tag), view }, context);
+            }
+            Request::TrackView { on } => self.membership.track(self.sessions.session(session)?.client, on),
+        }
+        Ok(Outcome::Done(answer))
+    }
+
+    fn tell(&self, session: u64, event: Event, context: &mut Context<'_>) {
+        if let Some(client) = self.sessions.client(session) {
+            context.tell(client, event);
+        }
+    }
+
+    fn complete(&mut self, call: u64, reply: Reply, context: &mut Context<'_>) {
+        let Some(pending) = self.calls.end(call) else { return };
+        match pending.recipient {
+            Recipient::Reply(client) => {
+                let Ok(connection) = self.sessions.connection(client) else { return };
+                connection.call = None;
+                let reply = if let Ok(Some(answer)) = reply { self.sessions.split(client, answer) } else { reply };
+                context.answer(client, reply.map(|answer| answer.map(ControlAnswer::from)));
+            }
+            Recipient::Event(tag) => {
+                let (status, lock) = match reply {
+                    Ok(Some(Answer::Lock { status })) => (Status::Ok.code(), Some(status)),
+                    Ok(Some(Answer::BadElement { status, .. })) => (status, None),
+                    other => (other.err().unwrap_or(Status::Ok).code(), None),
+                };
+                self.tell(pending.call.session, Event::Done { tag, status, lock }, context);
+            }
+            Recipient::Nobody => {}
+        }
+    }
+
+    /// Does some work at the context's time, and passes its effects on.
+    fn run<T>(&mut self, context: &mut Context<'_>, work: impl FnOnce(&mut Saf, &mut Context<'_>) -> T) -> T {
+        self.engine.local.now = context.now;
+        let result = work(self, context);
+        self.flush(context);
+        result
+    }
+
+    fn flush(&mut self, context: &mut Context<'_>) {
+        while let Some(session) = self.engine.local.inboxes.poll(context.now) {
+            self.tell(session, Event::EventsPending, context);
+        }
+        self.engine.report();
+        for effect in std::mem::take(&mut self.engine.local.effects) {
+            match effect {
+                Effect::Complete { call, reply } => self.complete(call, reply, context),
+                Effect::Event { session, event } => self.tell(session, event, context),
+            }
+        }
+        if let Some(text) = self.engine.notice.take() {
+            context.log(LogLevel::Notice, "MAIN", text);
+        }
+    }
+}
+
+impl ControlService for Saf {
+    fn capabilities(&self) -> u64 {
+        capability::SAF | if self.engine.replica.is_used() { capability::SAF_USED } else { 0 }
+    }
+
+    fn connect(&mut self, client: ClientId, _context: &mut Context<'_>) {
+        self.sessions.connect(client);
+    }
+
+    fn disconnect(&mut self, client: ClientId, context: &mut Context<'_>) {
+        let Some((connection, session)) = self.sessions.disconnect(client) else { return };
+        self.membership.track(client, false);
+        self.run(context, |saf, _| {
+            if let Some(call) = connection.call {
+                if let Some(record) = saf.calls.timeout(call) {
+                    saf.engine.submit(record, &[]);
+                }
+                saf.calls.end(call);
+            }
+            if session.is_some_and(|session| session.used) {
+                saf.submit(connection.session, Op::Finalize, Recipient::Nobody);
+            }
+        });
+    }
+
+    fn on_config(&mut self, change: &Arc<TotemConfchg>, context: &mut Context<'_>) {
+        self.engine.on_config(change);
+        if !change.transitional {
+            self.calls.on_ring(context.config.node, change.ring, context.config.seed);
+            self.membership.on_ring(change, context);
+        }
+    }
+
+    fn on_synchronized(&mut self, members: &[(NodeId, u64)], context: &mut Context<'_>) {
+        let capable = members.iter().filter(|(_, flags)| flags & capability::SAF != 0);
+        let participants: Vec<NodeId> = capable.clone().map(|(node, _)| *node).collect();
+        let used = capable.into_iter().any(|(_, flags)| flags & capability::SAF_USED != 0);
+        self.run(context, |saf, _| saf.engine.begin(&participants, used));
+    }
+
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        request: ControlRequest,
+        context: &mut Context<'_>,
+    ) -> Outcome<ControlAnswer> {
+        let ControlRequest::Saf(request) = request else { return Outcome::Refused(Status::InvalidParam) };
+        self.run(context, |saf, context| saf.request(client, request, context)).unwrap_or_else(Outcome::Refused).widen()
+    }
+
+    fn deliver(
+        &mut self,
+        origin: NodeId,
+        message: &Incoming<'_>,
+        context: &mut Context<'_>,
+    ) -> Result<(), DecodeError> {
+        self.run(context, |saf, _| saf.engine.deliver(origin, message))
+    }
+
+    fn demand(&self) -> Demand {
+        Demand { has_output: self.engine.has_output(), congested: self.engine.pauses_publishers() }
+    }
+
+    fn poll_message(&mut self, size: usize, now: Instant) -> Option<Outgoing> {
+        self.engine.local.now = now;
+        self.engine.poll_message(size)
+    }
+
+    fn on_verdict(&mut self, verdict: &Verdict, context: &mut Context<'_>) {
+        self.run(context, |saf, _| saf.engine.quorate = Some(verdict.quorate));
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        let local = &self.engine.local;
+        let batch = (!self.batch.events.is_empty()).then_some(local.now);
+        [batch, self.calls.deadline(), self.engine.deadline(), local.inboxes.deadline()].into_iter().flatten().min()
+    }
+
+    fn tick(&mut self, context: &mut Context<'_>) {
+        self.run(context, |saf, context| {
+            saf.send_batch();
+            while let Some(record) = saf.calls.poll_timeout(context.now) {
+                saf.engine.submit(record, &[]);
+            }
+            saf.engine.tick();
+        });
+    }
+}

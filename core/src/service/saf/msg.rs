@@ -1,0 +1,206 @@
+//! The message service: queues, and senders that wait for a reply.
+
+use std::collections::BTreeMap;
+
+use evensong_proto::saf::msg::{Attributes, Message, Op, QueueStatus, Thresholds, PRIORITIES};
+use evensong_proto::saf::{Answer, Blob, Event, Kind, DATA_MAX, FOREVER, NAME_MAX};
+use evensong_proto::{coded_struct, Status};
+
+use super::entries::{Entries, Entry, Info, Label};
+use super::group;
+use super::id::{Call, Id};
+use super::local::{require, Applied, Local, Progress};
+use super::object::{access, Body, Object};
+use super::store::Store;
+
+/// Most blocked receivers of a queue, and most senders in the cluster that wait for a reply.
+const RECEIVERS_MAX: usize = 256;
+const SENDERS_MAX: usize = 16_384;
+
+coded_struct! {
+    /// A call that waits for a message of at most `capacity` bytes.
+    pub struct Waiter { pub call: Call, pub capacity: u64 }
+}
+
+/// The senders that wait for a reply, by [`sender_id`].
+pub type Senders = BTreeMap<u64, Waiter>;
+
+pub fn sender_id(call: Id) -> u64 {
+    u64::from(call.node.0) << 32 | u64::from(call.incarnation.wrapping_add(call.number) as u32)
+}
+
+coded_struct! {
+    /// A queue without its messages.
+    pub struct Queue { pub persistent: bool, pub sizes: Vec<u64>, pub thresholds: Thresholds, pub receivers: Vec<Waiter> }
+}
+
+impl Queue {
+    /// Fails all blocked receivers.
+    pub fn interrupt(&mut self, status: Status, local: &mut Local) {
+        self.receivers.drain(..).for_each(|receiver| local.complete(receiver.call.id, Err(status)));
+    }
+
+    /// Gives messages to blocked receivers.
+    pub fn serve(&mut self, messages: &mut Entries, local: &mut Local) {
+        self.receivers.retain(|receiver| {
+            let Some(size) = messages.iter().next().map(|next| next.data.len() as u64) else { return true };
+            let answer = if size > receiver.capacity { Some(Answer::BufferTooSmall { size }) } else { pop(messages) };
+            local.complete(receiver.call.id, Ok(answer));
+            false
+        });
+    }
+
+    fn apply(&mut self, call: Call, op: Op, local: &mut Local) -> Applied {
+        match op {
+            Op::Get { capacity, .. } => {
+                require(self.receivers.len() < RECEIVERS_MAX, Status::NoResources)?;
+                self.receivers.push(Waiter { call, capacity });
+                return Ok(Progress::Blocked);
+            }
+            Op::Cancel { .. } => {
+                require(!self.receivers.is_empty(), Status::NotExist)?;
+                self.interrupt(Status::Interrupt, local);
+            }
+            Op::SetThresholds { thresholds, .. } => {
+                let below = |low: &[u64], high: &[u64]| {
+                    low.len() == high.len() && low.iter().zip(high).all(|(low, high)| low <= high)
+                };
+                let Thresholds { available, reached } = &thresholds;
+                require(below(available, reached) && below(reached, &self.sizes), Status::InvalidParam)?;
+                self.thresholds = thresholds;
+            }
+            Op::Thresholds { .. } => {
+                return Ok(Progress::Answer(Answer::Thresholds { thresholds: self.thresholds.clone() }))
+            }
+            _ => return Err(Status::BadOperation),
+        }
+        Ok(Progress::Done)
+    }
+}
+
+fn pop(messages: &mut Entries) -> Option<Answer> {
+    let (priority, Entry { label, data }) = messages.pop()?;
+    let Info::Message { kind, version, time, sender, sender_name } = label.info else { return None };
+    Some(Answer::Message { message: Message { kind, version, priority, time, sender_name, data: Blob(data) }, sender })
+}
+
+pub fn apply(store: &mut Store, senders: &mut Senders, call: Call, op: Op, local: &mut Local) -> Applied {
+    match op {
+        Op::Open { handle, name, create, notify, empty } => {
+            let new = create.map(|attributes| new_queue(call.id, attributes)).transpose()?;
+            let id = store.open((call.handle(handle), access(notify, false)), (Kind::Queue, name), new, local)?;
+            store.change(id, local, |queue, local| {
+                if empty {
+                    queue.entries = Entries::default();
+                }
+                announce(queue, queue.entries.len(), local);
+            });
+        }
+        Op::Status { name } => return status(store.named(Kind::Queue, &name)?, local),
+        Op::Send { to, message } => send(store, call.id, &to, message, 0, local)?,
+        Op::SendReceive { to, message, capacity, .. } => {
+            let sender = sender_id(call.id);
+            require(senders.len() < SENDERS_MAX && !senders.contains_key(&sender), Status::NoResources)?;
+            send(store, call.id, &to, message, sender, local)?;
+            senders.insert(sender, Waiter { call, capacity });
+            return Ok(Progress::Blocked);
+        }
+        Op::Reply { sender, message } => {
+            check(&message)?;
+            let waiter = senders.get(&sender).ok_or(Status::NotExist)?;
+            require(message.data.len() as u64 <= waiter.capacity, Status::NoSpace)?;
+            local.complete(waiter.call.id, Ok(Some(Answer::Message { message, sender: 0 })));
+            senders.remove(&sender);
+        }
+        Op::Get { handle, .. }
+        | Op::Cancel { handle }
+        | Op::SetThresholds { handle, .. }
+        | Op::Thresholds { handle } => {
+            let id = store.of_handle(call.handle(handle))?.header.id;
+            return store.change(id, local, |object, local| match &mut object.header.body {
+                Body::Queue { queue } => queue.apply(call, op, local),
+                _ => Err(Status::BadHandle),
+            });
+        }
+        Op::CreateGroup { name, policy } => group::create(store, call.id, name, policy)?,
+        Op::Insert { group, queue } => group::insert(store, call.id, &group, queue, local)?,
+        Op::Remove { group, queue } => group::remove(store, &group, &queue, local)?,
+        Op::Track { .. } | Op::StopTracking { .. } if call.id.node != local.node => {}
+        Op::Track { group: name, notify, changes } => {
+            let group = group::view(store, &name)?;
+            if changes {
+                local.trackers.start(call.session, &name, &group);
+            }
+            if notify {
+                local.notify(call.handle(0), Event::Group { name, group: Some(group.clone()) });
+            }
+            return Ok(Progress::Answer(Answer::Group { group }));
+        }
+        Op::StopTracking { group } => local.trackers.stop(call.session, &group)?,
+    }
+    Ok(Progress::Done)
+}
+
+fn new_queue(id: Id, Attributes { persistent, sizes, retention }: Attributes) -> Result<Object, Status> {
+    require(sizes.len() == PRIORITIES, Status::InvalidParam)?;
+    require(sizes.iter().all(|size| *size <= DATA_MAX as u64), Status::TooBig)?;
+    let thresholds = Thresholds { reached: sizes.clone(), available: sizes.clone() };
+    let queue = Queue { persistent, sizes, thresholds, receivers: Vec::new() };
+    Ok(Object::new(id, if persistent { FOREVER } else { retention }, Body::Queue { queue }))
+}
+
+fn status(Object { header, entries, .. }: &Object, local: &Local) -> Applied {
+    let Body::Queue { queue } = &header.body else { return Err(Status::NotExist) };
+    let status = QueueStatus {
+        attributes: Attributes {
+            persistent: queue.persistent,
+            sizes: queue.sizes.clone(),
+            retention: header.retention,
+        },
+        closed_for: header.closed_at.map(|at| local.now.0.wrapping_sub(at)),
+        used: entries.bytes().into(),
+        messages: entries.counts().into(),
+    };
+    Ok(Progress::Answer(Answer::Queue { status }))
+}
+
+/// Tells the queue's reader of `count` new messages.
+pub fn announce(queue: &Object, count: usize, local: &mut Local) {
+    for handle in queue.readers(local.node) {
+        (0..count).for_each(|_| local.notify(handle, Event::MessageReceived { handle: handle.number }));
+    }
+}
+
+/// The bytes that would be left in the message's priority area; `None` if it does not fit.
+pub fn room_after(object: &Object, message: &Message) -> Option<u64> {
+    let Body::Queue { queue } = &object.header.body else { return None };
+    let priority = usize::from(message.priority);
+    queue.sizes.get(priority)?.checked_sub(object.entries.bytes()[priority] + message.data.len() as u64)
+}
+
+fn check(message: &Message) -> Result<(), Status> {
+    require(usize::from(message.priority) < PRIORITIES && message.sender_name.len() <= NAME_MAX, Status::InvalidParam)?;
+    require(message.data.len() <= DATA_MAX, Status::TooBig)
+}
+
+fn send(store: &mut Store, id: Id, to: &Blob, message: Message, sender: u64, local: &mut Local) -> Result<(), Status> {
+    check(&message)?;
+    let (queues, turn) = match store.named(Kind::Queue, to) {
+        Ok(queue) => (room_after(queue, &message).map(|_| vec![queue.header.id]).ok_or(Status::QueueFull)?, None),
+        Err(_) => group::route(store, to, id.node, &message, sender != 0).map(|(queues, turn)| (queues, Some(turn)))?,
+    };
+    let Message { kind, version, priority, time, sender_name, data } = message;
+    let info = Info::Message { kind, version, time, sender, sender_name };
+    let entry = Entry { label: Label { id, key: None, timer: None, info }, data: data.0 };
+    require(entry.cost() * queues.len() as u64 <= store.room(Kind::Queue), Status::NoResources)?;
+    if let Some(turn) = turn {
+        turn.commit(store, local);
+    }
+    for (queue, entry) in queues.iter().zip(std::iter::repeat_n(entry, queues.len())) {
+        store.change(*queue, local, |queue, local| {
+            queue.entries.push(priority, entry);
+            announce(queue, 1, local);
+        });
+    }
+    Ok(())
+}

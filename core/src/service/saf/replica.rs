@@ -1,0 +1,164 @@
+//! The replicated state of all services, and the dispatch of calls to them.
+
+use std::collections::VecDeque;
+
+use evensong_proto::ids::NodeId;
+use evensong_proto::saf::{self, Op};
+use evensong_proto::{coded_struct, Status};
+
+use super::id::{chain, Call, Id, Seen};
+use super::local::{Applied, Local, Progress};
+use super::object::Body;
+use super::store::Store;
+use super::{ckpt, evt, lck, msg};
+
+/// Unlinks that are remembered for a merge.
+const UNLINKED_MAX: usize = 4096;
+
+coded_struct! {
+    /// What the members compare after a membership change.
+    #[derive(Copy)]
+    pub struct Version {
+        /// A hash of everything applied: replicas with the same history are equal. 0 before the first use.
+        pub history: u64,
+        /// The last ring on which a quorum provider reported quorum.
+        pub quorate_ring: u64,
+        /// The number of calls applied, without checkpoint reads.
+        pub calls: u64,
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Replica {
+    pub version: Version,
+    pub seen: Seen,
+    /// Oldest first.
+    pub unlinked: VecDeque<Id>,
+    pub senders: msg::Senders,
+    pub store: Store,
+}
+
+impl Replica {
+    pub fn is_used(&self) -> bool {
+        self.version.history != 0
+    }
+
+    /// Must precede each change, with values that identify it.
+    pub fn advance(&mut self, values: &[u64], local: &mut Local) {
+        self.version.history = chain(self.version.history, values);
+        local.stamp = self.version.history;
+    }
+
+    pub fn call(&mut self, call: Call, op: Op, local: &mut Local) {
+        use saf::ckpt::Op::{List, Read, Status};
+        self.seen.insert(call.id);
+        let reads = matches!(op, Op::Ckpt { op: Read { .. } | List { .. } | Status { .. } });
+        self.version.calls = self.version.calls.saturating_add(u64::from(!reads));
+        let applied = self.apply(call, op, local);
+        self.report_groups(local);
+        match applied {
+            Ok(Progress::Done) => local.complete(call.id, Ok(None)),
+            Ok(Progress::Answer(answer)) => local.complete(call.id, Ok(Some(answer))),
+            Ok(Progress::Blocked) => {}
+            Err(status) => local.complete(call.id, Err(status)),
+        }
+    }
+
+    pub fn report_groups(&mut self, local: &mut Local) {
+        if std::mem::take(&mut self.store.groups_changed) {
+            local.trackers.update(&self.store, &mut local.effects);
+        }
+    }
+
+    fn apply(&mut self, call: Call, op: Op, local: &mut Local) -> Applied {
+        let store = &mut self.store;
+        match op {
+            Op::Close { handle } => store.close(call.handle(handle), local)?,
+            Op::Unlink { kind, name } => {
+                let id = store.unlink(kind, &name, local)?;
+                self.remember_unlink(id);
+            }
+            Op::SetRetention { handle, retention } => store.set_retention(call.handle(handle), retention, local)?,
+            Op::Finalize => self.finalize(call, local),
+            Op::Ckpt { op } => return ckpt::apply(store, call, op, local),
+            Op::Evt { op } => return evt::apply(store, call, op, local),
+            Op::Lck { op } => return lck::apply(store, call, op, local),
+            Op::Msg { op } => return msg::apply(store, &mut self.senders, call, op, local),
+        }
+        Ok(Progress::Done)
+    }
+
+    pub fn remember_unlink(&mut self, id: Id) {
+        if self.unlinked.len() >= UNLINKED_MAX {
+            self.unlinked.pop_front();
+        }
+        self.unlinked.push_back(id);
+    }
+
+    fn finalize(&mut self, call: Call, local: &mut Local) {
+        if call.id.node == local.node {
+            local.inboxes.remove(call.session);
+            local.trackers.remove(call.session);
+        }
+        self.store.close_all(call, local);
+        self.senders.retain(|_, sender| {
+            let ends = sender.call.handle(0) == call.handle(0);
+            if ends {
+                local.complete(sender.call.id, Err(Status::BadHandle));
+            }
+            !ends
+        });
+    }
+
+    /// Fails a call if it is still blocked, on a handle or else for a reply.
+    pub fn time_out(&mut self, call: Call, handle: Option<u64>, local: &mut Local) {
+        match handle.map(|handle| self.store.of_handle(call.handle(handle))) {
+            None => drop(self.senders.remove(&msg::sender_id(call.id))),
+            Some(Ok(object)) => self.store.change(object.header.id, local, |object, _| match &mut object.header.body {
+                Body::Resource { locks } => locks.retain(|lock| lock.granted || lock.id != call.id),
+                Body::Queue { queue } => queue.receivers.retain(|receiver| receiver.call != call),
+                _ => {}
+            }),
+            Some(Err(_)) => {}
+        }
+        // Only the first result of a call counts.
+        local.complete(call.id, Err(Status::Timeout));
+    }
+
+    /// The ring ends. Messages may now be missing and quorum may be lost, so no lock is granted until the next one.
+    pub fn suspend_grants(&mut self, local: &mut Local) {
+        if !std::mem::take(&mut self.store.quorate).is_empty() {
+            self.advance(&[0], local);
+        }
+    }
+
+    /// Takes a node's report; `None` if it has no quorum provider.
+    pub fn set_quorum(&mut self, node: NodeId, quorate: Option<bool>, ring: u64, local: &mut Local) {
+        if quorate == Some(true) {
+            self.version.quorate_ring = ring;
+        }
+        self.store.set_quorate(node, quorate != Some(false), local);
+    }
+
+    /// A hash of the contents, without what depends on the local clock.
+    #[cfg(any(test, feature = "simulated"))]
+    pub fn digest(&self) -> u64 {
+        use std::hash::{DefaultHasher, Hasher};
+
+        use super::{entries::Label, local::Timer, object::Header};
+        let timeless = |timer: Option<Timer>| timer.map(|timer| Timer { at: 0, ..timer });
+        let mut hasher = DefaultHasher::new();
+        let Replica { version, seen, unlinked, senders, store } = self;
+        hasher.write(format!("{version:?}{seen:?}{unlinked:?}{senders:?}{:?}", store.quorate).as_bytes());
+        for object in store.iter() {
+            let header = Header { closed_at: None, timer: timeless(object.header.timer), ..object.header.clone() };
+            hasher.write(format!("{header:?}{:?}{:?}", object.handles, store.usage(object.kind())).as_bytes());
+            for (position, entry) in object.entries.from(0) {
+                hasher.write_u64(position);
+                hasher.write(&saf::encode(&Label { timer: timeless(entry.label.timer), ..entry.label.clone() }));
+                hasher.write(&entry.data);
+            }
+        }
+        hasher.finish()
+    }
+}

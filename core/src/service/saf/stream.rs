@@ -1,0 +1,95 @@
+//! Both ends of a stream of records: cutting it into ring messages, and reassembly.
+
+use std::borrow::Cow;
+use std::collections::VecDeque;
+
+use bytes::{Buf, Bytes};
+use evensong_proto::cursor::{DecodeError, Fault, Order};
+use evensong_proto::ids::RingId;
+
+use super::wire::{self, LENGTH, RECORD_MAX};
+use crate::service::context::Outgoing;
+
+/// A queue of encoded records.
+#[derive(Clone, Debug, Default)]
+pub struct Records {
+    queue: VecDeque<Bytes>,
+    bytes: usize,
+}
+
+impl Records {
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub fn push(&mut self, records: Bytes) {
+        self.bytes += records.len();
+        self.queue.push_back(records);
+    }
+
+    pub fn pop(&mut self) -> Option<Bytes> {
+        self.queue.pop_front().inspect(|records| self.bytes -= records.len())
+    }
+
+    pub fn reverse(&mut self) {
+        self.queue.make_contiguous().reverse();
+    }
+
+    /// Takes up to `most` bytes as a message.
+    pub fn cut(&mut self, ring: RingId, most: usize) -> Option<Outgoing> {
+        let mut left = self.queue.front()?.len().min(most);
+        // Whole records save the receivers a copy.
+        for next in self.queue.iter().skip(1) {
+            if left + next.len() > most {
+                break;
+            }
+            left += next.len();
+        }
+        self.bytes -= left;
+        Some(Outgoing::new(|out| {
+            wire::begin(ring, left, out);
+            while left > 0 {
+                let first = &mut self.queue[0];
+                let len = first.len().min(left);
+                out.extend_from_slice(&first[..len]);
+                first.advance(len);
+                left -= len;
+                if first.is_empty() {
+                    self.queue.pop_front();
+                }
+            }
+        }))
+    }
+}
+
+/// The incomplete record of one sender.
+#[derive(Debug, Default)]
+pub struct Reassembly(Vec<u8>);
+
+impl Reassembly {
+    /// Consumes `input` up to the end of the next record, which is returned with its length field.
+    pub fn next<'a>(&mut self, input: &mut &'a [u8], order: Order) -> Result<Option<Cow<'a, [u8]>>, DecodeError> {
+        let size = |bytes: &[u8]| bytes.first_chunk().map(|len| LENGTH.saturating_add(order.u32(*len) as usize));
+        if self.0.is_empty() {
+            if let Some((record, rest)) = size(input).and_then(|size| input.split_at_checked(size)) {
+                *input = rest;
+                return Ok(Some(record.into()));
+            }
+        }
+        while !input.is_empty() {
+            let wanted = size(&self.0).unwrap_or(LENGTH);
+            if wanted > RECORD_MAX {
+                self.0.clear();
+                return Err(DecodeError { field: "record length", offset: 0, fault: Fault::TooMany });
+            }
+            let (part, rest) = input.split_at(input.len().min(wanted - self.0.len()));
+            self.0.reserve_exact(wanted - self.0.len());
+            self.0.extend_from_slice(part);
+            *input = rest;
+            if size(&self.0) == Some(self.0.len()) {
+                return Ok(Some(std::mem::take(&mut self.0).into()));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,167 @@
+//! The state transfer after a membership change.
+//!
+//! The sides send their replicas in the order of their rank, each through its lowest node, encoding only as much as
+//! the ring takes. No replica changes before the end, so another membership change simply discards the transfer.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use evensong_proto::ids::NodeId;
+use evensong_proto::saf::{Kind, DATA_MAX};
+
+use super::entries::Entry;
+use super::id::Id;
+use super::local::{Local, Timer};
+use super::merge::Side;
+use super::msg::sender_id;
+use super::object::Object;
+use super::replica::{Replica, Version};
+use super::wire::{Record, Reference, State};
+use super::Rule;
+
+/// What the sender encodes next.
+#[derive(Clone, Copy, Debug)]
+enum Cursor {
+    /// The object after this one, or the first.
+    Object(Option<Id>),
+    /// The first entry from this position on, from this byte on.
+    Entry(Id, u64, usize),
+    Done,
+}
+
+#[derive(Debug)]
+pub struct Transfer {
+    /// By rank. The replica of this node's side stays with the caller.
+    sides: Vec<Side>,
+    /// The side that is sending.
+    turn: usize,
+    cursor: Cursor,
+    /// What is being received.
+    object: Option<Object>,
+    entry: Option<(u64, Entry)>,
+}
+
+impl Transfer {
+    pub fn new(versions: &BTreeMap<NodeId, Version>) -> Transfer {
+        let mut found: Vec<Side> = Vec::new();
+        for (&node, &version) in versions.iter().filter(|(_, version)| version.history != 0) {
+            match found.iter_mut().find(|side| side.replica.version == version) {
+                Some(side) => side.nodes.push(node),
+                None => found.push(Side { nodes: vec![node], replica: Replica { version, ..Replica::default() } }),
+            }
+        }
+        let rank = |Side { nodes, replica: Replica { version, .. } }: &Side| {
+            (version.quorate_ring, nodes.len(), version.calls, Reverse(nodes[0]))
+        };
+        let mut sides = Vec::new();
+        for side in found {
+            sides.insert(sides.partition_point(|other| rank(other) > rank(&side)), side);
+        }
+        let all_equal = sides.first().is_some_and(|side| side.nodes.len() == versions.len());
+        Transfer { sides, turn: all_equal.into(), cursor: Cursor::Object(None), object: None, entry: None }
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.turn == self.sides.len()
+    }
+
+    fn sender(&self) -> Option<NodeId> {
+        self.sides.get(self.turn).map(|side| side.nodes[0])
+    }
+
+    pub fn has_output(&self, node: NodeId) -> bool {
+        self.sender() == Some(node) && !matches!(self.cursor, Cursor::Done)
+    }
+
+    /// The sides by rank, including the replica of this node.
+    pub fn finish(mut self, node: NodeId, own: Replica) -> Vec<Side> {
+        if let Some(side) = self.sides.iter_mut().find(|side| side.nodes.contains(&node)) {
+            side.replica = own;
+        }
+        self.sides
+    }
+
+    /// Encodes about `size` more bytes of this node's replica.
+    pub fn encode(&mut self, own: &Replica, size: usize, now: u64) -> Vec<u8> {
+        let mut out = Vec::with_capacity(size + 512);
+        while out.len() < size {
+            let (state, tail) = match self.cursor {
+                Cursor::Done => break,
+                Cursor::Object(last) => (self.next_object(own, last, now), &[][..]),
+                Cursor::Entry(id, from, offset) => {
+                    self.cursor = Cursor::Object(Some(id));
+                    let next = own.store.get(id).and_then(|object| object.entries.from(from).next());
+                    let Some((position, Entry { label, data })) = next else { continue };
+                    let end = data.len().min(offset + size - out.len());
+                    if end < data.len() {
+                        self.cursor = Cursor::Entry(id, position, end);
+                    } else if let Some(next) = position.checked_add(1) {
+                        self.cursor = Cursor::Entry(id, next, 0);
+                    }
+                    let start = || State::Entry { now, position, label: label.clone(), size: data.len() as u32 };
+                    (if offset == 0 { start() } else { State::Data }, &data[offset..end])
+                }
+            };
+            Record::State { state }.encode(tail, &mut out);
+        }
+        out
+    }
+
+    fn next_object(&mut self, own: &Replica, last: Option<Id>, now: u64) -> State {
+        let Some(object) = own.store.from(last.unwrap_or_default()).find(|next| Some(next.header.id) != last) else {
+            self.cursor = Cursor::Done;
+            let (unlinked, senders) = (own.unlinked.clone().into(), own.senders.values().cloned().collect());
+            return State::End { seen: own.seen.clone(), unlinked, senders };
+        };
+        let id = object.header.id;
+        // The merge would discard these sections.
+        let is_superseded = object.kind() == Kind::Checkpoint && self.sides[0].replica.store.get(id).is_some();
+        self.cursor = if is_superseded { Cursor::Object(Some(id)) } else { Cursor::Entry(id, 0, 0) };
+        let references = object.handles.iter().map(|(&handle, &access)| Reference { handle, access }).collect();
+        State::Object { now, header: object.header.clone(), references }
+    }
+
+    pub fn receive(&mut self, origin: NodeId, state: State, tail: &[u8], local: &Local) {
+        if self.sender() != Some(origin) {
+            return;
+        }
+        let Side { nodes, replica } = &mut self.sides[self.turn];
+        self.turn += usize::from(matches!(state, State::End { .. }));
+        if nodes.contains(&local.node) {
+            return;
+        }
+        if let (Some((position, entry)), Some(object)) =
+            (self.entry.take_if(|_| !matches!(state, State::Data)), &mut self.object)
+        {
+            object.entries.insert(position, entry);
+        }
+        if let Some(object) = self.object.take_if(|_| matches!(state, State::Object { .. } | State::End { .. })) {
+            replica.store.insert(object);
+        }
+        let rebase = |timer: Option<Timer>, now: u64| {
+            timer.map(|timer| Timer { at: local.now.0.saturating_add(timer.at.saturating_sub(now)), ..timer })
+        };
+        match state {
+            State::Object { now, mut header, references } => {
+                header.timer = rebase(header.timer, now);
+                header.closed_at = header.closed_at.map(|at| at.wrapping_sub(now).wrapping_add(local.now.0));
+                let object = self.object.insert(Object { header, ..Object::default() });
+                object.handles.extend(references.iter().map(|reference| (reference.handle, reference.access)));
+            }
+            State::Entry { now, position, mut label, size } => {
+                label.timer = rebase(label.timer, now);
+                self.entry = Some((position, Entry { label, data: Vec::with_capacity(DATA_MAX.min(size as usize)) }));
+            }
+            State::Data if !local.obeys(Rule::Transfer) => return,
+            State::Data => {}
+            State::End { seen, unlinked, senders } => {
+                seen.last.into_iter().for_each(|id| replica.seen.insert(id));
+                unlinked.into_iter().for_each(|id| replica.remember_unlink(id));
+                replica.senders.extend(senders.into_iter().map(|sender| (sender_id(sender.call.id), sender)));
+            }
+        }
+        if let Some((_, entry)) = self.entry.as_mut().filter(|(_, entry)| entry.data.len() + tail.len() <= DATA_MAX) {
+            entry.data.extend_from_slice(tail);
+        }
+    }
+}
