@@ -27,6 +27,7 @@ use crate::links::Link;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::{Event, Ring, Vitals};
 use crate::run::Run;
+use crate::seq::Seq;
 use crate::service::context::{ControlService, Maps, Outgoing};
 use crate::service::cpg::{self, Cpg};
 use crate::service::evs::Evs;
@@ -58,6 +59,8 @@ pub struct Node {
     peers: changes::Peers,
     /// Service messages sent during synchronization and not yet delivered, except those resent in each one.
     unheard: Vec<Outgoing>,
+    /// The visit of the token after which bulk traffic was last queued.
+    paced_visit: Seq,
     frames: Frames,
     outputs: VecDeque<Output>,
     /// When the input that is being handled came.
@@ -107,6 +110,7 @@ impl Node {
             stuck_at: None,
             peers: changes::Peers::default(),
             unheard: Vec::new(),
+            paced_visit: Seq(0),
             frames: Frames::default(),
             outputs: VecDeque::new(),
             now: Instant(0),
@@ -139,7 +143,7 @@ impl Node {
 
     /// Lets frames and tokens of every ring be numbered from `start` on, for the simulator.
     #[cfg(feature = "simulated")]
-    pub fn number_from(&mut self, start: crate::seq::Seq) {
+    pub fn number_from(&mut self, start: Seq) {
         self.ring.number_from(start);
     }
 

@@ -67,17 +67,19 @@ impl Node {
     }
 
     /// Sends the services' bulk traffic as the ring takes it; true if there was any. A part of the queue in front of
-    /// the token stays free for cpg and evs.
+    /// the token stays free for cpg and evs, which in turn cannot keep out one message per visit.
     pub(super) fn send_paced(&mut self) -> bool {
         let mut any = false;
         loop {
             let (waiting, room) = self.ring.waiting();
-            if self.ring.is_changing() || waiting >= 3 * room {
+            let is_first = room > 0 && self.paced_visit != self.ring.last_visit();
+            if self.ring.is_changing() || !(is_first || waiting < 3 * room) {
                 return any;
             }
             let size = (self.ring.visit_bytes() / 8).clamp(512, 64 * 1024);
             let Some(message) = self.control.poll_message(size, self.now) else { return any };
             self.send(Message::Control(Box::new(message)), false);
+            self.paced_visit = self.ring.last_visit();
             any = true;
         }
     }
