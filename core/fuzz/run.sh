@@ -13,7 +13,7 @@ if ! cargo +nightly --version >/dev/null 2>&1; then
     echo 'a nightly compiler is needed: rustup toolchain install nightly --profile minimal' >&2
     exit 1
 fi
-for target in ipc_request knet_packet openais_request qb_request wire_frame; do
+for target in ipc_request knet_packet openais_request qb_request saf wire_frame; do
     echo "== $target, $seconds s"
     cargo +nightly fuzz run --fuzz-dir . "$target" -- -max_total_time="$seconds" -max_len=8192 -print_final_stats=1
 done

@@ -1,0 +1,160 @@
+//! The SA Forum services of several nodes on an ideal ring. Each node has one client to start with.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use evensong_core::config::NodeConfig;
+use evensong_core::output::Output;
+use evensong_core::service::context::{Context, ControlService, Maps, Outcome, Outgoing, Verdict};
+use evensong_core::service::saf::Saf;
+use evensong_core::time::{Instant, Span};
+use evensong_proto::control::{ControlAnswer, ControlEvent};
+use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::saf::{Answer, Event, Request};
+use evensong_proto::{ReplyBody, Status, TotemConfchg};
+
+pub type Reply = Result<Option<Answer>, Status>;
+pub const CLIENT: ClientId = ClientId(1);
+
+pub struct Member {
+    pub saf: Saf,
+    config: NodeConfig,
+    /// The members of its ring.
+    ring: Vec<usize>,
+    pub replies: VecDeque<Reply>,
+    pub events: Vec<Event>,
+}
+
+pub struct Rig {
+    pub nodes: Vec<Member>,
+    now: Instant,
+    seq: u64,
+    /// The size of ring messages, and the bytes of all so far.
+    pub message_size: usize,
+    pub traffic: usize,
+}
+
+fn id(at: usize) -> NodeId {
+    NodeId(at as u32 + 1)
+}
+
+impl Rig {
+    pub fn new(count: usize) -> Rig {
+        let member = |at| {
+            let config = NodeConfig { node: id(at), ..NodeConfig::default() };
+            Member { saf: Saf::new(&config), config, ring: Vec::new(), replies: VecDeque::new(), events: Vec::new() }
+        };
+        let nodes = (0..count).map(member).collect();
+        let mut rig = Rig { nodes, now: Instant(0), seq: 0, message_size: 60_000, traffic: 0 };
+        (0..count).for_each(|at| rig.with(at, |saf, context| saf.connect(CLIENT, context)));
+        rig.form(&Vec::from_iter(0..count), None);
+        rig
+    }
+
+    /// Calls a node's service and collects what it tells its clients.
+    pub fn with(&mut self, at: usize, work: impl FnOnce(&mut Saf, &mut Context<'_>)) {
+        let (node, mut outputs) = (&mut self.nodes[at], VecDeque::new());
+        let mut context = Context {
+            // The clocks differ.
+            now: self.now.after(Span(at as u64 * 1_000_000_000_000)),
+            config: &node.config,
+            members: &[],
+            all_ours: true,
+            links: &[],
+            maps: &mut Maps::default(),
+            outputs: &mut outputs,
+            sends: &mut Vec::new(),
+            verdicts: &mut Vec::new(),
+            adjusted: &mut None,
+        };
+        work(&mut node.saf, &mut context);
+        outputs.into_iter().for_each(|output| node.collect(output));
+    }
+
+    /// Forms a ring, with a quorum provider's verdict if there is one. Delivers nothing yet.
+    pub fn form(&mut self, ring: &[usize], quorate: Option<bool>) {
+        self.seq += 4;
+        let flags: Vec<_> = ring.iter().map(|at| (id(*at), self.nodes[*at].saf.capabilities())).collect();
+        for &at in ring {
+            let before = std::mem::replace(&mut self.nodes[at].ring, ring.to_vec());
+            let change = TotemConfchg {
+                transitional: false,
+                ring: RingId { rep: id(ring[0]), seq: self.seq },
+                members: ring.iter().copied().map(id).collect(),
+                left: Vec::new(),
+                joined: ring.iter().copied().filter(|at| !before.contains(at)).map(id).collect(),
+            };
+            self.with(at, |saf, context| {
+                saf.on_config(&Arc::new(change), context);
+                if let Some(quorate) = quorate {
+                    saf.on_verdict(&Verdict { quorate, ..Verdict::default() }, context);
+                }
+                saf.on_synchronized(&flags, context);
+            });
+        }
+    }
+
+    /// Delivers a message of each node, after `tamper` has seen it; false if there was none.
+    pub fn rotate(&mut self, tamper: &mut dyn FnMut(&mut Outgoing)) -> bool {
+        let (before, size) = (self.traffic, self.message_size);
+        for from in 0..self.nodes.len() {
+            let mut message = None;
+            self.with(from, |saf, context| {
+                if saf.deadline().is_some_and(|due| due <= context.now) {
+                    saf.tick(context);
+                }
+                message = saf.poll_message(size, context.now);
+            });
+            let Some(mut message) = message else { continue };
+            self.traffic += message.bytes.len();
+            tamper(&mut message);
+            let Some(incoming) = message.as_incoming() else { continue };
+            for to in self.nodes[from].ring.clone() {
+                self.with(to, |saf, context| saf.deliver(id(from), &incoming, context).unwrap_or(()));
+            }
+        }
+        self.traffic > before
+    }
+
+    /// Lets time pass, and delivers everything.
+    pub fn run(&mut self, ms: u64) {
+        self.now = self.now.after(Span::from_millis(ms));
+        while self.rotate(&mut |_| ()) {}
+    }
+
+    pub fn request(&mut self, at: usize, client: ClientId, request: Request) {
+        self.with(at, |saf, context| match saf.on_request(client, request.into(), context) {
+            Outcome::Done(answer) => context.answer(client, Ok(answer)),
+            Outcome::Refused(status) => context.answer(client, Err(status)),
+            Outcome::Later => {}
+        });
+    }
+
+    /// Replaces a node's client with a new one.
+    pub fn reconnect(&mut self, at: usize) {
+        self.with(at, |saf, context| {
+            saf.disconnect(CLIENT, context);
+            saf.connect(CLIENT, context);
+        });
+    }
+}
+
+impl Member {
+    fn collect(&mut self, output: Output) {
+        match output {
+            Output::Reply { reply, .. } => self.replies.push_back(match (Status::from_code(reply.error), reply.body) {
+                (_, ReplyBody::Control(answer)) => match *answer {
+                    ControlAnswer::Saf(answer) => Ok(Some(answer)),
+                    other => panic!("{other:?}"),
+                },
+                (Some(Status::Ok), _) => Ok(None),
+                (error, _) => Err(error.expect("a known status")),
+            }),
+            Output::ControlEvent { event, .. } => match *event {
+                ControlEvent::Saf(event) => self.events.push(event),
+                other => panic!("{other:?}"),
+            },
+            _ => {}
+        }
+    }
+}
