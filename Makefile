@@ -140,20 +140,23 @@ sim-check:
 	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --knet --seeds 8 --time 2 --keep-going || exit; \
 	done
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seeds 400 --time 10 --keep-going
+	$(CARGO) run -q --profile plain -p evensong-sim -- --profile saf --seeds 100 --time 4 --keep-going
 
 quorum-search:
 	QUORUM_DEPTHS='$(QUORUM_DEPTHS)' $(CARGO) test --profile plain -p evensong-core --lib deep_search -- --ignored --nocapture
 
 # daemons in labs first, restarts and partitions side by side; then the simulator: a quarter of the time each for
-# ordinary runs, knet links, flow control, and runs with half an hour of faults without a break
+# ordinary runs, knet links and SA Forum services, flow control, and runs with half an hour of faults without a break
 soak: need stage quorum-search
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
 	    $(CARGO) test -p c-tests --test storm -- --nocapture
 	EVENSONG_LAB_KNET=1 $(CARGO) test -p c-tests --test backpressure -- --skip over_knet
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(date +%s)000000" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seed "$$(date +%s)000000" --seeds 1000000000 \
-	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
+	for profile in links saf; do \
+	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seed "$$(date +%s)000000" \
+	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 8)) --keep-going || exit; \
+	done
 	for profile in $(LOAD_PROFILES) $(LOAD_PROFILES:%='% --knet'); do \
 	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seed "$$(date +%s)000000" \
 	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 24)) --keep-going || exit; \

@@ -7,6 +7,7 @@
 //! - [`knet`]: the knet transport, its links and their faults
 //! - [`clients`], [`payload`], [`quorum_device`]: programs and their messages
 //! - [`shaper`], [`workload`], [`measure`]: link bandwidth, programs with set rates, and what they achieve
+//! - [`saf`]: programs that use the SA Forum services, and their checks
 //! - [`check`]: what must hold, with references
 //! - [`run`]: a run from beginning to end, and what became of it
 //! - `selftest`: rules of the protocol switched off one by one (feature `mutation`)
@@ -32,6 +33,7 @@ pub mod quorum_device;
 pub mod quorum_options;
 pub mod rng;
 pub mod run;
+pub mod saf;
 pub mod scenario;
 #[cfg(feature = "mutation")]
 pub mod selftest;

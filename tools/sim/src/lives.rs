@@ -68,6 +68,7 @@ impl World {
         self.poll_knet(at);
         self.connect_clients(at);
         Device::start(self, at);
+        crate::saf::Programs::start(self, at);
     }
 
     fn open_knet(&mut self, at: usize, nonce: u64) -> Option<Endpoint> {

@@ -49,6 +49,8 @@ pub enum Profile {
     ReaderFaults,
     /// knet with 1 to 8 links that fail, flap, lose packets, change their MTU, and are added and removed.
     Links,
+    /// Checkpoints, events, locks and messages under all kinds of faults.
+    Saf,
 }
 
 /// Load of the clients.
@@ -189,6 +191,9 @@ impl Options {
     pub fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options {
         if matches!(profile, Profile::Congestion | Profile::Readers | Profile::ReaderFaults) {
             return crate::workload::draw(seed, profile, nodes);
+        }
+        if profile == Profile::Saf {
+            return crate::saf::draw(seed, nodes);
         }
         if profile == Profile::Links {
             return crate::knet::draw(seed, nodes);
@@ -431,7 +436,7 @@ fn draw_faults(rng: &mut Rng, profile: Profile) -> Vec<Kind> {
         Profile::Partition | Profile::Plain => &[Partition, OneWay, Pair, Isolate],
         Profile::Crash => &[Crash, Stop, Trap],
         Profile::Pause => &[Pause],
-        Profile::Mixed | Profile::Membership | Profile::Storm | Profile::Hostile | Profile::Links => {
+        Profile::Mixed | Profile::Membership | Profile::Storm | Profile::Hostile | Profile::Links | Profile::Saf => {
             &[Partition, OneWay, Pair, Isolate, Crash, Stop, Pause, Trap, Storm]
         }
     };

@@ -44,6 +44,11 @@ pub enum Event {
         /// Number of the client in the whole run.
         client: usize,
     },
+    /// An SA Forum program acts.
+    Saf {
+        /// Its number in the run.
+        program: usize,
+    },
     /// A host's quorum device acts.
     Device {
         /// Which host.

@@ -210,6 +210,7 @@ pub fn finish(world: &mut World) -> Outcome {
     }
     let quorum = world.checker.check_quorum(world.options.quorum);
     let checked = quorum.and_then(|()| world.checker.check_groups(&there)).and_then(|()| world.checker.at_end());
+    let checked = checked.and_then(|()| crate::saf::Programs::finish(world));
     match checked.and_then(|()| flow::check_released(world)).and_then(|()| links::check(world)) {
         Ok(()) => Outcome::Ok,
         Err(wrong) => Outcome::Wrong(wrong),

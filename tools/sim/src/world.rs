@@ -23,6 +23,7 @@ use crate::options::Options;
 use crate::queue::{Event, Queue};
 use crate::quorum_device::Device;
 use crate::rng::Rng;
+use crate::saf::Programs;
 use crate::shaper::{Queued, Side};
 use crate::trace::{hash, Trace};
 use crate::workload::{Server, Workload};
@@ -53,6 +54,8 @@ pub struct World {
     pub clients: Vec<Client>,
     /// Programs with set rates.
     pub workload: Workload,
+    /// Programs that use the SA Forum services.
+    pub saf: Programs,
     /// Chance of faults.
     pub faults_rng: Rng,
     /// Chance of clients.
@@ -126,6 +129,7 @@ impl World {
             checker: Checker::new(&options.ids, options.load.groups, options.honour_safe, options.wiped > 0),
             clients: Vec::new(),
             workload: Workload::new(&options),
+            saf: Programs::default(),
             auditor: Auditor::new(&options),
             faults_rng: Rng::new(seed, 4),
             clients_rng: Rng::new(seed, 5),
@@ -241,6 +245,7 @@ impl World {
                     Device::run(self, host);
                 }
             }
+            Event::Saf { program } => Programs::run(self, program),
             Event::Reread { host } => self.reread(host),
             Event::Client { client } => self.on_client(client),
             Event::Fault(fault) => self.on_fault(fault),
@@ -508,6 +513,12 @@ impl World {
     }
 
     fn carry_out(&mut self, at: usize, output: Output) {
+        if let Some(program) = Programs::recipient(&output) {
+            if let Err(wrong) = self.saf.deliver(program, output, &self.checker, self.options.quorum) {
+                self.wrong = Some(wrong);
+            }
+            return;
+        }
         let Some(mut trap) = self.hosts[at].trap else { return self.do_output(at, output) };
         let springs = trap.springs(&output);
         self.hosts[at].trap = Some(trap);
@@ -585,7 +596,9 @@ impl World {
                 host.votes = votes;
                 Ok(())
             }
-            Output::ControlEvent { to: OBSERVER, event } => checker.on_quorum(at, &event),
+            Output::ControlEvent { to: OBSERVER, event } => {
+                checker.on_quorum(at, &event).map(|()| self.saf.on_verdict(at, checker))
+            }
             Output::Reply { client: OBSERVER, .. } => Ok(()),
             _ if Device::receives(&output) => return Device::on_output(self, at, &output),
             Output::Reply { client, reply } => {

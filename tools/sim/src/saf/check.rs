@@ -1,0 +1,103 @@
+//! Checks what the SA Forum programs observe: equal replicas, lock exclusion, order and single delivery.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evensong_proto::ids::NodeId;
+
+use crate::check::{wrong, Checked, Property};
+
+/// An event or message: the program that sent it, and its number there.
+pub type Item = (u32, u32);
+
+/// A program believes that it holds the lock.
+#[derive(Clone, Copy, Debug)]
+pub struct Holder {
+    pub exclusive: bool,
+    /// The configuration in which a call has last confirmed that.
+    pub config: Option<usize>,
+}
+
+#[derive(Debug, Default)]
+struct Received {
+    all: BTreeSet<Item>,
+    last: BTreeMap<u32, u32>,
+    ordered: Vec<Item>,
+}
+
+impl Received {
+    fn add(&mut self, what: &str, item: Item, is_ordered: bool) -> Checked {
+        let (sender, number) = item;
+        if !self.all.insert(item) {
+            return wrong(Property::SingleDelivery, format!("{what} {number} of program {sender} came twice"));
+        }
+        if is_ordered {
+            self.ordered.push(item);
+            if let Some(last) = self.last.insert(sender, number).filter(|last| *last > number) {
+                return wrong(
+                    Property::DeliveryOrder,
+                    format!("{what} {number} of program {sender} came after {last}"),
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Observations {
+    /// The contents that go with each history.
+    replicas: BTreeMap<u64, u64>,
+    /// By program.
+    holders: BTreeMap<usize, Holder>,
+    events: BTreeMap<usize, Received>,
+    /// By host and life: a node that crashes in isolation forgets what it has consumed.
+    messages: BTreeMap<(usize, u32), Received>,
+}
+
+impl Observations {
+    pub fn replica(&mut self, node: NodeId, (history, contents): (u64, u64)) -> Checked {
+        if *self.replicas.entry(history).or_insert(contents) != contents {
+            let text = format!("the replica of node {} differs from another with the same history", node.0);
+            return wrong(Property::ReplicaEquality, text);
+        }
+        Ok(())
+    }
+
+    pub fn hold(&mut self, program: usize, new: Holder) -> Checked {
+        self.holders.insert(program, new);
+        for (other, old) in &self.holders {
+            if *other != program && old.config == new.config && (old.exclusive || new.exclusive) {
+                let text = format!("programs {other} and {program} hold conflicting locks: {old:?}, {new:?}");
+                return wrong(Property::LockExclusion, text);
+            }
+        }
+        Ok(())
+    }
+
+    pub fn release(&mut self, program: usize) {
+        self.holders.remove(&program);
+    }
+
+    /// Retained events may arrive late, at a subscription or a merge.
+    pub fn event(&mut self, program: usize, item: Item, is_retained: bool) -> Checked {
+        self.events.entry(program).or_default().add("event", item, !is_retained)
+    }
+
+    pub fn message(&mut self, reader: (usize, u32), item: Item) -> Checked {
+        self.messages.entry(reader).or_default().add("message", item, true)
+    }
+
+    /// Any two subscribers got their common events in the same order.
+    pub fn check_event_order(&self) -> Checked {
+        for (one, ours) in &self.events {
+            for (other, theirs) in self.events.range(..*one) {
+                let common = ours.ordered.iter().filter(|item| theirs.all.contains(*item));
+                if !common.eq(theirs.ordered.iter().filter(|item| ours.all.contains(*item))) {
+                    let text = format!("programs {one} and {other} got events in different orders");
+                    return wrong(Property::DeliveryOrder, text);
+                }
+            }
+        }
+        Ok(())
+    }
+}
