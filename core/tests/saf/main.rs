@@ -183,6 +183,29 @@ fn messages_and_retained_events_cross_a_merge_once() {
 }
 
 #[test]
+fn the_lower_side_cannot_empty_a_queue() {
+    let mut rig = Rig::new(3);
+    succeed(&mut rig, 1, &[open_queue(), send("q", "a")]);
+    part(&mut rig, Some(false));
+    let empty = saf::msg::Op::Open { handle: QUEUE, name: blob("q"), create: None, notify: false, empty: true };
+    succeed(&mut rig, 0, &[empty.into()]);
+    heal(&mut rig, Some(false));
+    assert_eq!([0, 1].map(|at| call(&mut rig, at, get(0))), [Err(Status::BadHandle), received("a")]);
+}
+
+#[test]
+fn a_subscriber_gets_all_retained_events_and_subscriptions_are_bounded() {
+    let mut rig = Rig::new(1);
+    let publish = |id| evt::Op::Publish { handle: CHANNEL, event: event(id, 0, FOREVER, &[0; evt::DATA_MAX]) }.into();
+    succeed(&mut rig, 0, &[open_channel()]);
+    (2000..2300).for_each(|id| succeed(&mut rig, 0, &[publish(id)]));
+    let subscribe = |subscription| evt::Op::Subscribe { handle: CHANNEL, subscription, filters: Vec::new() }.into();
+    let refused = (0..256).find_map(|id| call(&mut rig, 0, subscribe(id)).err().map(|status| (id, status)));
+    assert_eq!(refused, Some((55, Status::NoResources)));
+    assert_eq!(take_events(&mut rig, 0), Vec::from_iter(2000..2300));
+}
+
+#[test]
 fn a_receiver_that_disconnects_consumes_nothing() {
     let (mut rig, side) = (Rig::new(2), ClientId(2));
     succeed(&mut rig, 0, &[open_queue()]);

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 use evensong_proto::saf::evt::{self, Delivery, EventRef};
 use evensong_proto::saf::PART_MAX;
 
-pub const BYTES_MAX: usize = 16 << 20;
 /// A segment fits into one reply.
 const SEGMENT: usize = PART_MAX - 64;
 
@@ -38,10 +37,10 @@ impl Backlog {
         self.bytes == 0 && self.lost.is_empty()
     }
 
-    /// A full backlog drops the newest events of lower priorities, or else this one.
-    pub fn push(&mut self, priority: u8, delivery: Delivery<'_>) {
+    /// Beyond `limit` bytes it drops the newest events of lower priorities, or else this one.
+    pub fn push(&mut self, priority: u8, delivery: Delivery<'_>, limit: usize) {
         let priority = usize::from(priority);
-        while self.bytes + delivery.size() > BYTES_MAX {
+        while self.bytes + delivery.size() > limit {
             let Some(segment) = self.queues[priority + 1..].iter_mut().rev().find_map(VecDeque::pop_back) else {
                 self.lost.insert(delivery.handle, delivery.subscription);
                 return;
@@ -96,9 +95,9 @@ impl Backlog {
             for segment in queue {
                 for delivery in segment.deliveries() {
                     if delivery.handle != handle {
-                        self.push(priority, delivery);
+                        self.push(priority, delivery, usize::MAX);
                     } else if let Some(subscription) = EventRef::parse(delivery.event).as_ref().and_then(matching) {
-                        self.push(priority, Delivery { subscription, ..delivery });
+                        self.push(priority, Delivery { subscription, ..delivery }, usize::MAX);
                     }
                 }
             }

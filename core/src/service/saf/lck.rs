@@ -66,8 +66,9 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
         Op::Lock { handle, .. } | Op::Unlock { handle, .. } | Op::Purge { handle } => call.handle(handle),
     };
     let id = store.opened(handle, Kind::Resource, 0)?.header.id;
-    let inquorate = store.quorate.get(&handle.node) == Some(&false);
-    require(!inquorate || matches!(op, Op::Unlock { .. }), Status::TryAgain)?;
+    // A lock request can wait until its node's quorum is known.
+    let quorate = store.quorate.get(&handle.node).copied().unwrap_or(matches!(op, Op::Lock { .. }));
+    require(quorate || matches!(op, Op::Unlock { .. }), Status::TryAgain)?;
     let (owner, total) = (Some(handle), store.usage(Kind::Resource).locks);
     store.change(id, local, |object, local| {
         let Body::Resource { locks } = &mut object.header.body else { return Err(Status::BadHandle) };

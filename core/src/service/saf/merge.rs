@@ -149,7 +149,9 @@ fn merge_messages((winner, winner_saw): Branch<'_>, (loser, loser_saw): Branch<'
         loser.detach_if(&|_| true, local);
     }
     let is_new = |message: &Entry| !loser_saw.contains(message.label.id);
-    if winner.is_copy_of(loser) && local.obeys(Rule::MessagesOnce) {
+    let emptied = if let Body::Queue { queue } = &loser.header.body { queue.emptied } else { None };
+    let has_only_read = emptied.is_none_or(|call| winner_saw.contains(call));
+    if has_only_read && winner.is_copy_of(loser) && local.obeys(Rule::MessagesOnce) {
         let mut unread = BTreeSet::new();
         unread.extend(loser.entries.iter().map(|message| message.label.id));
         winner.entries.retain(&|message| is_new(message) || unread.contains(&message.label.id));

@@ -51,8 +51,8 @@ const CALLS_MAX: usize = 2 * saf::lck::LOCKS_MAX;
 const UNDELIVERED_MAX: usize = 64 << 20;
 /// A batch of events is sent at this size, or else in the event loop's next iteration.
 const BATCH_BYTES: usize = 32 * 1024;
-/// Event ids in one lease. The first block holds the reserved ids and is skipped.
-const EVENT_IDS: u32 = 16_384;
+/// Most event ids in one lease. Leases start small, so that short-lived publishers waste few of a node's ids.
+const LEASE_MAX: u32 = 1 << 18;
 
 /// A rule that the simulator's self-test can switch off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ pub struct Saf {
     calls: Calls,
     membership: clm::Membership,
     batch: Batch,
-    last_event_ids: u32,
+    next_event_id: u32,
 }
 
 impl Saf {
@@ -103,7 +103,7 @@ impl Saf {
             membership: clm::Membership::default(),
             batch: Batch::default(),
             // Retained events of an earlier daemon may still exist.
-            last_event_ids: (config.seed as u32).wrapping_mul(EVENT_IDS),
+            next_event_id: config.seed as u32,
         }
     }
 
@@ -203,9 +203,12 @@ impl Saf {
             }
             Request::More => answer = self.sessions.next_part(client)?,
             Request::EventIds => {
-                self.last_event_ids = self.last_event_ids.checked_add(EVENT_IDS).unwrap_or(EVENT_IDS);
-                let first = u64::from(context.config.node.0) << 32 | u64::from(self.last_event_ids);
-                answer = Some(Answer::EventIds { first, count: EVENT_IDS });
+                let connection = self.sessions.connection(client)?;
+                let count = (4 * connection.lease).clamp(4, LEASE_MAX);
+                connection.lease = count;
+                self.next_event_id = self.next_event_id.checked_add(count).unwrap_or(count);
+                let first = u64::from(context.config.node.0) << 32 | u64::from(self.next_event_id - count);
+                answer = Some(Answer::EventIds { first, count });
             }
             Request::Publish { .. } => unreachable!("handled above"),
             Request::TakeEvents { count } => {

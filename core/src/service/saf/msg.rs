@@ -31,7 +31,14 @@ pub fn sender_id(call: Id) -> u64 {
 
 coded_struct! {
     /// A queue without its messages.
-    pub struct Queue { pub persistent: bool, pub sizes: Vec<u64>, pub thresholds: Thresholds, pub receivers: Vec<Waiter> }
+    pub struct Queue {
+        pub persistent: bool,
+        pub sizes: Vec<u64>,
+        pub thresholds: Thresholds,
+        pub receivers: Vec<Waiter>,
+        /// The last call that discarded its messages.
+        pub emptied: Option<Id>,
+    }
 }
 
 impl Queue {
@@ -90,7 +97,9 @@ pub fn apply(store: &mut Store, senders: &mut Senders, call: Call, op: Op, local
             let new = create.map(|attributes| new_queue(call.id, attributes)).transpose()?;
             let id = store.open((call.handle(handle), access(notify, false)), (Kind::Queue, name), new, local)?;
             store.change(id, local, |queue, local| {
-                if empty {
+                if let (true, Body::Queue { queue: state }) = (empty && queue.entries.len() > 0, &mut queue.header.body)
+                {
+                    state.emptied = Some(call.id);
                     queue.entries = Entries::default();
                 }
                 announce(queue, queue.entries.len(), local);
@@ -145,7 +154,7 @@ fn new_queue(id: Id, Attributes { persistent, sizes, retention }: Attributes) ->
     require(sizes.len() == PRIORITIES, Status::InvalidParam)?;
     require(sizes.iter().all(|size| *size <= DATA_MAX as u64), Status::TooBig)?;
     let thresholds = Thresholds { reached: sizes.clone(), available: sizes.clone() };
-    let queue = Queue { persistent, sizes, thresholds, receivers: Vec::new() };
+    let queue = Queue { persistent, sizes, thresholds, receivers: Vec::new(), emptied: None };
     Ok(Object::new(id, if persistent { FOREVER } else { retention }, Body::Queue { queue }))
 }
 

@@ -18,6 +18,8 @@ pub struct Connection {
     pub session: u64,
     /// The call whose reply it waits for.
     pub call: Option<u64>,
+    /// The size of its last lease of event ids.
+    pub lease: u32,
     /// A request so far, or an answer.
     buffer: Vec<u8>,
     /// For an answer, the bytes that were sent.

@@ -2,6 +2,8 @@
 //!
 //! An event is encoded once by its publisher, in little-endian order, and read in place from then on.
 
+use std::ffi::CStr;
+
 use super::{Blob, NAME_MAX};
 use crate::{coded, coded_struct};
 
@@ -96,12 +98,12 @@ impl<'a> EventRef<'a> {
     /// Compares filters and patterns by position. As in openais, surplus ones are ignored and each ends at a NUL.
     pub fn matches(&self, filters: &[Filter]) -> bool {
         fn text(bytes: &[u8]) -> &[u8] {
-            bytes.split(|byte| *byte == 0).next().unwrap_or(bytes)
+            CStr::from_bytes_until_nul(bytes).map_or(bytes, CStr::to_bytes)
         }
         filters.iter().zip(items(self.patterns)).all(|(filter, pattern)| match filter.kind {
-            PREFIX => text(pattern).starts_with(text(&filter.pattern)),
+            PREFIX => pattern.starts_with(text(&filter.pattern)),
             SUFFIX => text(pattern).ends_with(text(&filter.pattern)),
-            EXACT => *filter.pattern == *pattern || text(pattern) == text(&filter.pattern),
+            EXACT => matches!(pattern.strip_prefix(text(&filter.pattern)), Some([] | [0, ..])),
             _ => true,
         })
     }
