@@ -12,6 +12,7 @@ use evensong_proto::ids::NodeId;
 use crate::faults::Trap;
 use crate::knet::Endpoint;
 use crate::network;
+use crate::options::{Options, Profile};
 use crate::quorum_device::Device;
 use crate::shaper::{Shaper, Side};
 
@@ -193,6 +194,15 @@ impl Host {
             (false, true) => network::without_capabilities(frame),
             (false, false) => frame,
         }
+    }
+
+    /// The same for a frame that it sends. The SA Forum services rely on all members reading the same announcements.
+    pub fn disguise_sent(&self, frame: Bytes, options: &Options) -> Bytes {
+        let frame = self.disguise(frame);
+        if !self.plain || options.profile != Profile::Saf {
+            return frame;
+        }
+        network::restored(frame, |id| options.corosync_hosts().iter().all(|at| options.ids[*at] != id))
     }
 
     /// One direction of its link.

@@ -202,6 +202,16 @@ pub fn disguised(frame: Bytes) -> Bytes {
     patch_announcement(frame, 4, &u32::MAX.to_ne_bytes())
 }
 
+/// Undoes [`disguised`] for a retransmitted frame of a node that `is_ours`: corosync passes it on unchanged.
+pub fn restored(frame: Bytes, is_ours: impl Fn(u32) -> bool) -> Bytes {
+    use evensong_core::wire::frame::{MCAST_HEADER, RECOVERY};
+    let header = |at: usize| FrameHeader::decode(frame.get(at..)?).ok().filter(|found| found.kind == FrameType::Mcast);
+    match header(0).and_then(|outer| header(if outer.encapsulated == RECOVERY { MCAST_HEADER } else { 0 })) {
+        Some(first) if is_ours(first.node.0) => patch_announcement(frame, 4, &1_u32.to_ne_bytes()),
+        _ => frame,
+    }
+}
+
 /// A frame whose announcement, if it has one, names no capability.
 pub fn without_capabilities(frame: Bytes) -> Bytes {
     patch_announcement(frame, 8, &0u64.to_ne_bytes())
@@ -210,7 +220,8 @@ pub fn without_capabilities(frame: Bytes) -> Bytes {
 fn patch_announcement(frame: Bytes, offset: usize, value: &[u8]) -> Bytes {
     let id = capability::SERVICE << 16 | capability::ANNOUNCE;
     let head = [&GROUP_HEADER[..], &id.to_ne_bytes()].concat();
-    let Some(at) = frame.windows(head.len()).position(|bytes| bytes[0] == head[0] && bytes == head) else {
+    // Earlier ones are left over from other rings.
+    let Some(at) = frame.windows(head.len()).rposition(|bytes| bytes[0] == head[0] && bytes == head) else {
         return frame;
     };
     let start = at + GROUP_HEADER.len() + SERVICE_HEADER + offset;

@@ -575,7 +575,7 @@ impl World {
             Output::Send { to, frames } => {
                 let frame = frames.bytes().clone();
                 trace.step(hash(&frame), u64::from(to.0));
-                let frame = host.disguise(frame);
+                let frame = host.disguise_sent(frame, &self.options);
                 let checked = checker.on_frame(at, to, &frame);
                 if host.busy_until > self.now {
                     host.outbox.push_back((to, frame));
