@@ -76,7 +76,9 @@ fn old_headers() -> Vec<(PathBuf, String)> {
         paths.sort();
         paths
     };
-    let mut headers = Vec::new();
+    let saf =
+        |path: &PathBuf| (stage::include(), format!("openais/{}", path.file_name().unwrap_or_default().display()));
+    let mut headers: Vec<_> = entries(&stage::include().join("openais")).iter().map(saf).collect();
     for generation in entries(&stage::include().join("evensong/legacy")) {
         let mut found = entries(&generation);
         let folders: Vec<PathBuf> = found.iter().filter(|path| path.is_dir()).cloned().collect();
@@ -129,7 +131,9 @@ const PREFIXES: [&str; 18] = [
     "MAR_",
 ];
 /// Names that the originals had, whatever they begin with.
-const PLAIN: [&str; 15] = [
+const PLAIN: [&str; 17] = [
+    "majorVersion",
+    "minorVersion",
     "_GNU_SOURCE",
     "DECLARE_HDB_DATABASE",
     "PROCESSOR_COUNT_MAX",

@@ -84,6 +84,7 @@ fn all_generations_or_only_today_s() {
     }
     let include = dir.path().join("opt/evensong/include");
     assert!(include.join("evensong/legacy/openais-0.80/openais/confdb.h").exists());
+    assert!(include.join("openais/saCkpt.h").exists() && lib.join("pkgconfig/libSaCkpt.pc").exists());
     for (program, package) in [("legacy/confdb.c", "libconfdb"), ("legacy/cfg.c", "libcfg")] {
         assert!(build_old(dir.path(), program, package).contains(&format!("[{package}.so.4]")), "{package}");
     }
@@ -96,7 +97,9 @@ fn all_generations_or_only_today_s() {
     let left: Vec<PathBuf> = files(dir.path());
     let is_old = |path: &&PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        path.components().any(|part| part.as_os_str() == "legacy") || old.contains(&*name)
+        path.components().any(|part| part.as_os_str() == "legacy" || part.as_os_str() == "openais")
+            || name.starts_with("libSa")
+            || old.contains(&*name)
     };
     assert_eq!(left.iter().find(is_old), None);
 

@@ -9,6 +9,12 @@ use std::path::Path;
 
 use c_tests::{original, stage};
 
+#[allow(dead_code, non_camel_case_types, non_snake_case)]
+#[path = "../../ffi/saf/shared/src/ckpt/types.rs"]
+mod ckpt;
+#[allow(dead_code, non_camel_case_types, non_snake_case)]
+#[path = "../../ffi/saf/shared/src/clm/types.rs"]
+mod clm;
 #[allow(dead_code, non_camel_case_types)]
 #[path = "../../ffi/cmap/so4/src/types.rs"]
 mod cmap;
@@ -18,6 +24,18 @@ mod cpg;
 #[allow(dead_code, non_camel_case_types)]
 #[path = "../../ffi/evs/so4/src/types.rs"]
 mod evs;
+#[allow(dead_code, non_camel_case_types, non_snake_case)]
+#[path = "../../ffi/saf/shared/src/evt/types.rs"]
+mod evt;
+#[allow(dead_code, non_camel_case_types, non_snake_case)]
+#[path = "../../ffi/saf/shared/src/lck/types.rs"]
+mod lck;
+#[allow(dead_code, non_camel_case_types, non_snake_case)]
+#[path = "../../ffi/saf/shared/src/msg/types.rs"]
+mod msg;
+#[allow(dead_code, non_camel_case_types, non_snake_case)]
+#[path = "../../ffi/saf/shared/src/tmr/types.rs"]
+mod tmr;
 mod quorum {
     pub use evensong_quorum::model::*;
     pub use evensong_quorum::types::*;
@@ -29,7 +47,7 @@ mod votequorum {
     pub use evensong_votequorum::types::*;
 }
 
-use evensong_types::{corodefs, corotypes};
+use evensong_types::{corodefs, corotypes, saais};
 
 /// `Size of X`, `Alignment of X`, `Offset of field: X::y`, and `const X`, to numbers.
 type Facts = BTreeMap<String, i64>;
@@ -162,13 +180,14 @@ fn ours() -> Facts {
 }
 
 /// What a C compiler makes of the headers of a folder.
-fn read_back(include: Option<&Path>, names: &[&str]) -> Facts {
-    let text: String = names.iter().map(|name| format!("#include <corosync/{name}>\n")).collect();
+fn read_back(include: Option<&Path>, directory: &str, names: &[&str]) -> Facts {
+    let text: String = names.iter().map(|name| format!("#include <{directory}/{name}>\n")).collect();
     let mut builder = bindgen::builder()
         .header_contents("all.h", &text)
         .allowlist_item(
             "(CS_|cs_|CPG_|cpg_|EVS_|evs_|CMAP_|cmap_|(VOTE)?QUORUM_|(vote)?quorum_|[A-Z]+_SERVICE|corosync_service).*",
         )
+        .allowlist_type("Sa(Ckpt|Clm|Evt|Lck|Msg|Tmr).*")
         .blocklist_type("iovec")
         .layout_tests(true)
         .prepend_enum_name(false)
@@ -208,7 +227,7 @@ fn is_literal(name: &str) -> bool {
 #[test]
 fn our_headers_are_as_our_types() {
     let names = ["corotypes.h", "corodefs.h", "cpg.h", "evs.h", "cmap.h", "quorum.h", "votequorum.h"];
-    let read = read_back(Some(&stage::include()), &names);
+    let read = read_back(Some(&stage::include()), "corosync", &names);
     let ours = ours();
     for (name, value) in &ours {
         assert_eq!(read.get(name), Some(value), "{name}");
@@ -219,12 +238,60 @@ fn our_headers_are_as_our_types() {
 }
 
 #[test]
+fn the_sa_forum_headers_match_our_structures() {
+    let mut ours = Facts::new();
+    structs! { ours:
+        saais::SaNameT { length, value }
+        ckpt::SaCkptCheckpointCreationAttributesT {
+            creationFlags, checkpointSize, retentionDuration, maxSections, maxSectionSize, maxSectionIdSize
+        }
+        ckpt::SaCkptSectionIdT { idLen, id }
+        ckpt::SaCkptSectionCreationAttributesT { sectionId, expirationTime }
+        ckpt::SaCkptSectionDescriptorT { sectionId, expirationTime, sectionSize, sectionState, lastUpdate }
+        ckpt::SaCkptIOVectorElementT { sectionId, dataBuffer, dataSize, dataOffset, readSize }
+        ckpt::SaCkptCheckpointDescriptorT { checkpointCreationAttributes, numberOfSections, memoryUsed }
+        ckpt::SaCkptCallbacksT { saCkptCheckpointOpenCallback, saCkptCheckpointSynchronizeCallback }
+        clm::SaClmNodeAddressT { family, length, value }
+        clm::SaClmClusterNodeT { nodeId, nodeAddress, nodeName, member, bootTimestamp, initialViewNumber }
+        clm::SaClmClusterNotificationT { clusterNode, clusterChange }
+        clm::SaClmClusterNotificationBufferT { viewNumber, numberOfItems, notification }
+        clm::SaClmCallbacksT { saClmClusterNodeGetCallback, saClmClusterTrackCallback }
+        evt::SaEvtCallbacksT { saEvtChannelOpenCallback, saEvtEventDeliverCallback }
+        evt::SaEvtEventPatternT { allocatedSize, patternSize, pattern }
+        evt::SaEvtEventPatternArrayT { allocatedNumber, patternsNumber, patterns }
+        evt::SaEvtEventFilterT { filterType, filter }
+        evt::SaEvtEventFilterArrayT { filtersNumber, filters }
+        lck::SaLckCallbacksT {
+            saLckResourceOpenCallback, saLckLockGrantCallback, saLckLockWaiterCallback, saLckResourceUnlockCallback
+        }
+        msg::SaMsgQueueCreationAttributesT { creationFlags, size, retentionTime }
+        msg::SaMsgQueueUsageT { queueSize, queueUsed, numberOfMessages }
+        msg::SaMsgQueueStatusT { creationFlags, retentionTime, closeTime, saMsgQueueUsage }
+        msg::SaMsgQueueGroupMemberT { queueName }
+        msg::SaMsgQueueGroupNotificationT { member, change }
+        msg::SaMsgQueueGroupNotificationBufferT { numberOfItems, notification, queueGroupPolicy }
+        msg::SaMsgMessageT { r#type, version, size, senderName, data, priority }
+        msg::SaMsgCallbacksT {
+            saMsgQueueOpenCallback, saMsgQueueGroupTrackCallback, saMsgMessageDeliveredCallback,
+            saMsgMessageReceivedCallback
+        }
+        msg::SaMsgQueueThresholdsT { capacityReached, capacityAvailable }
+        tmr::SaTmrTimerAttributesT { r#type, initialExpirationTime, timerPeriodDuration }
+        tmr::SaTmrCallbacksT { saTmrTimerExpiredCallback }
+    }
+    let names = ["saCkpt.h", "saClm.h", "saEvt.h", "saLck.h", "saMsg.h", "saTmr.h"];
+    let mut read = read_back(Some(&stage::include()), "openais", &names);
+    read.retain(|name, _| !name.starts_with("const "));
+    assert_eq!(read, ours);
+}
+
+#[test]
 fn the_original_s_headers_are_as_our_types() {
     if !Path::new("/usr/include/corosync/cpg.h").exists() {
         return original::not_here("corosync's headers are not installed");
     }
     let names = ["corotypes.h", "corodefs.h", "cpg.h", "cmap.h", "quorum.h", "votequorum.h"];
-    let (theirs, ours) = (read_back(None, &names), ours());
+    let (theirs, ours) = (read_back(None, "corosync", &names), ours());
     let mut compared = 0;
     for (name, value) in theirs.iter().filter(|(name, _)| !is_literal(name)) {
         if let Some(own) = ours.get(name) {

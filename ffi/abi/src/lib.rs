@@ -19,6 +19,8 @@ use std::path::{Path, PathBuf};
 
 pub use versions::{Node, Versions};
 
+const TABLE: &str = "ffi/abi/libraries.tsv";
+
 /// What a build script of a library package calls: `soname` as in `libcpg.so.4`, `list` is the
 /// name of the `.versions` file beside `Cargo.toml`.
 ///
@@ -28,13 +30,29 @@ pub use versions::{Node, Versions};
 /// way to say so.
 pub fn link(soname: &str, list: &str) {
     println!("cargo::rerun-if-changed={list}");
-    println!("cargo::rerun-if-changed=build.rs");
     if let Err(problem) = generate(list, &out_dir()) {
         panic!("{list}: {problem}");
     }
     println!("cargo::rustc-link-arg-cdylib=-Wl,-soname,{soname}");
     println!("cargo::rustc-link-arg-cdylib=-fuse-ld=lld");
     println!("cargo::rustc-link-arg-cdylib=-Wl,-z,defs");
+}
+
+/// [`link`] for packages that share a build script. The soname and the list's directory come from `libraries.tsv`.
+///
+/// # Panics
+///
+/// If the package has no row there.
+pub fn link_listed() {
+    let package = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
+    let manifest = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
+    let root = manifest.ancestors().find(|directory| directory.join(TABLE).exists()).expect("a source tree");
+    println!("cargo::rerun-if-changed={}", root.join(TABLE).display());
+    let table = std::fs::read_to_string(root.join(TABLE)).unwrap_or_else(|error| panic!("{TABLE}: {error}"));
+    let row = table.lines().map(|row| row.split('\t').collect::<Vec<_>>()).find(|row| row[0] == package);
+    let Some([_, _, _, soname, _, _, directory, ..]) = row.as_deref() else { panic!("{TABLE} lacks {package}") };
+    let stem = soname.split('.').next().unwrap_or(soname);
+    link(soname, &format!("{}/{directory}/{stem}.versions", root.display()));
 }
 
 fn out_dir() -> PathBuf {

@@ -195,7 +195,7 @@ extern "C-unwind" {
 }
 
 /// Waits until the descriptor is readable or a signal arrives. A cancellation point.
-fn wait(fd: RawFd) {
+pub fn wait(fd: RawFd) {
     let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
     // Link-time optimization may merge the declaration with one that cannot unwind, so the call must stay indirect.
     let poll =

@@ -1,4 +1,4 @@
-//! Types of `openais/saAis.h` of openais 0.80: what the interfaces of the SA Forum have in common.
+//! Types of `openais/saAis.h`: what the interfaces of the SA Forum have in common.
 
 #![allow(non_snake_case)]
 
@@ -74,6 +74,22 @@ pub struct SaVersionT {
     pub majorVersion: c_uchar,
     /// Minor number.
     pub minorVersion: c_uchar,
+}
+
+/// The value of an implementation limit.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub union SaLimitValueT {
+    /// A signed number.
+    pub int64Value: SaInt64T,
+    /// A count or size.
+    pub uint64Value: SaUint64T,
+    /// A duration.
+    pub timeValue: SaTimeT,
+    /// A single-precision number.
+    pub floatValue: SaFloatT,
+    /// A double-precision number.
+    pub doubleValue: SaDoubleT,
 }
 
 /// Dispatch mode: how many events a call delivers, and whether it blocks.
@@ -152,9 +168,12 @@ pub enum SaAisErrorT {
 
 impl SaAisErrorT {
     /// The code for a status: they are the same as far as a call of ours returns any of them.
+    #[inline(never)]
     pub fn from_status(status: Status) -> SaAisErrorT {
         match status.code() {
             1 => SaAisErrorT::SA_AIS_OK,
+            3 => SaAisErrorT::SA_AIS_ERR_VERSION,
+            4 => SaAisErrorT::SA_AIS_ERR_INIT,
             5 => SaAisErrorT::SA_AIS_ERR_TIMEOUT,
             6 => SaAisErrorT::SA_AIS_ERR_TRY_AGAIN,
             7 => SaAisErrorT::SA_AIS_ERR_INVALID_PARAM,
@@ -165,9 +184,19 @@ impl SaAisErrorT {
             12 => SaAisErrorT::SA_AIS_ERR_NOT_EXIST,
             13 => SaAisErrorT::SA_AIS_ERR_NAME_TOO_LONG,
             14 => SaAisErrorT::SA_AIS_ERR_EXIST,
+            15 => SaAisErrorT::SA_AIS_ERR_NO_SPACE,
+            16 => SaAisErrorT::SA_AIS_ERR_INTERRUPT,
+            17 => SaAisErrorT::SA_AIS_ERR_NAME_NOT_FOUND,
             18 => SaAisErrorT::SA_AIS_ERR_NO_RESOURCES,
             19 => SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED,
+            20 => SaAisErrorT::SA_AIS_ERR_BAD_OPERATION,
+            21 => SaAisErrorT::SA_AIS_ERR_FAILED_OPERATION,
+            22 => SaAisErrorT::SA_AIS_ERR_MESSAGE_ERROR,
+            23 => SaAisErrorT::SA_AIS_ERR_QUEUE_FULL,
+            24 => SaAisErrorT::SA_AIS_ERR_QUEUE_NOT_AVAILABLE,
+            25 => SaAisErrorT::SA_AIS_ERR_BAD_FLAGS,
             26 => SaAisErrorT::SA_AIS_ERR_TOO_BIG,
+            27 => SaAisErrorT::SA_AIS_ERR_NO_SECTIONS,
             100 => SaAisErrorT::SA_AIS_ERR_SECURITY,
             _ => SaAisErrorT::SA_AIS_ERR_LIBRARY,
         }

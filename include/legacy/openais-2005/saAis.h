@@ -10,6 +10,10 @@
 
 #include <stdint.h>
 
+/* The later names of the fields of SaVersionT. */
+#define majorVersion major
+#define minorVersion minor
+
 #define SA_TIME_END 0x7FFFFFFFFFFFFFFFLL
 #define SA_TIME_BEGIN 0x0ULL
 #define SA_TIME_UNKNOWN 0x8000000000000000ULL
@@ -285,16 +289,43 @@ struct SaVersionT {
   /**
    * Major number.
    */
-  unsigned char majorVersion;
+  unsigned char major;
   /**
    * Minor number.
    */
-  unsigned char minorVersion;
+  unsigned char minor;
+};
+
+/**
+ * The value of an implementation limit.
+ */
+union SaLimitValueT {
+  /**
+   * A signed number.
+   */
+  SaInt64T int64Value;
+  /**
+   * A count or size.
+   */
+  SaUint64T uint64Value;
+  /**
+   * A duration.
+   */
+  SaTimeT timeValue;
+  /**
+   * A single-precision number.
+   */
+  SaFloatT floatValue;
+  /**
+   * A double-precision number.
+   */
+  SaDoubleT doubleValue;
 };
 
 typedef enum SaBoolT SaBoolT;
 typedef struct SaNameT SaNameT;
 typedef struct SaVersionT SaVersionT;
+typedef union SaLimitValueT SaLimitValueT;
 typedef enum SaDispatchFlagsT SaDispatchFlagsT;
 typedef enum SaAisErrorT SaAisErrorT;
 

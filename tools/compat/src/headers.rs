@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 const HEAD: &str = "
 ## Headers
 
-The current headers are installed in `corosync`, and those of each older generation in a directory under
+The current headers are installed in `corosync` and `openais`, and those of each older generation in a directory under
 `evensong/legacy`. A corosync generation uses the current version of any header not listed here.
 
 | directory | headers |
@@ -16,8 +16,7 @@ The current headers are installed in `corosync`, and those of each older generat
 
 const ABSENT: &str = "
 Not provided: the daemon's internal headers (`engine`, `lcr`, `totem` and `service`, `aispoll.h`, the `totem*.h` of
-2005 and `cs_config.h`) and those of the SA Forum services (`ais_amf.h`, `saAmf.h`, `saCkpt.h`, `saClm.h`, `saEvt.h`,
-`saLck.h`, `saMsg.h`, `saTmr.h`). `ais_types.h` contains only the definitions that evs clients need.
+2005 and `cs_config.h`).
 `corosync/coroipcs.h` lets sources that include it compile, but no library implements its functions.
 ";
 

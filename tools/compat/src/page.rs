@@ -31,7 +31,10 @@ are exported so that programs load, and do not count as implemented.
 ";
 
 const ABSENT: &str = "
-Not provided: the SA Forum service libraries (`libais`, `libSa*`), the daemon's internal libraries (`libcoroipcs`,
+AMF is not served: its functions in `libSaAmf` and `libais` fail. The other SA Forum libraries are described in
+[SAF-CLIENTS.md](SAF-CLIENTS.md); their clients must be linked dynamically.
+
+Not provided: the daemon's internal libraries (`libcoroipcs`,
 `liblogsys`, `libtotem`, `libtotem_pg`), and `libOpenaisCfg.so.1`, the predecessor of `libcfg.so.2`.
 Keep corosync's `libtotem_pg.so.4` to run evsverify and cpgverify of 1.4, which take only SHA-1 from it.
 
@@ -39,7 +42,7 @@ Of the development releases, only libevs and libcpg are served; some need a [var
 
 | soname | libraries |
 |---|---|
-| `.so.2` | confdb, quorum, votequorum, pload, coroipc, coroutil, aisutil; cfg of openais 0.83 to corosync 0.94 |
+| `.so.2` | confdb, quorum, votequorum, pload, coroipc, coroutil, aisutil, SaTmr; cfg of openais 0.83 to corosync 0.94 |
 | `.so.3` | cfg, confdb, quorum, votequorum, pload, coroipcc |
 | `.so.5` | cfg |
 

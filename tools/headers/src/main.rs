@@ -6,6 +6,7 @@
 //! are inline C from end to end, as `hdb.h`, or declare what no library of ours has: they are written by hand.
 
 mod manual;
+mod saf;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -165,10 +166,6 @@ const HEADERS: &[Header] = &[
     header("legacy/corosync-2.4/corosync/cfg.h", "ffi/cfg/so6/cbindgen.toml", CFG6),
     header("legacy/openais-0.80/openais/evs.h", "ffi/evs/so2/cbindgen.toml", EVS2),
     header("legacy/openais-0.80/openais/cpg.h", "ffi/cpg/so2/cbindgen.toml", CPG2),
-    header("legacy/openais-0.80/openais/saAis.h", SAAIS_CONFIG, SAAIS),
-    header("legacy/openais-0.78/openais/saAis.h", SAAIS_CONFIG, SAAIS),
-    header("legacy/openais-0.74/openais/saAis.h", SAAIS_CONFIG, SAAIS),
-    header("legacy/openais-2005/saAis.h", SAAIS_CONFIG, SAAIS),
     header(
         "legacy/openais-0.80/openais/cfg.h",
         "ffi/cfg/so2/cbindgen.toml",
@@ -236,7 +233,7 @@ const HEADERS: &[Header] = &[
 fn main() -> ExitCode {
     let check = std::env::args().nth(1).is_some_and(|argument| argument == "--check");
     let root = root();
-    let mut failed = false;
+    let mut failed = saf::bring_up_to_date(&root, check).inspect_err(|problem| eprintln!("{problem}")).is_err();
     for header in HEADERS {
         if let Err(problem) = bring_up_to_date(&root, header, check) {
             eprintln!("{}: {problem}", header.file);
@@ -274,9 +271,12 @@ fn update_file(path: &Path, text: &str, check: bool) -> Result<(), String> {
 }
 
 fn generate(root: &Path, header: &Header) -> Result<String, String> {
-    let config = cbindgen::Config::from_file(root.join(header.config))?;
+    render(root, cbindgen::Config::from_file(root.join(header.config))?, header.sources)
+}
+
+fn render(root: &Path, config: cbindgen::Config, sources: &[impl AsRef<Path>]) -> Result<String, String> {
     let mut builder = cbindgen::Builder::new().with_config(config);
-    for source in header.sources {
+    for source in sources {
         builder = builder.with_src(root.join(source));
     }
     let bindings = builder.generate().map_err(|error| error.to_string())?;

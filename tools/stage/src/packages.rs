@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::plan::{files_below, read, Item, Library, Place, Source};
+use crate::plan::{files_below, read, Generations, Item, Library, Place, Source};
 
 /// Below the library directory; holds an empty `libqb.a` (see `pkgconfig/README`).
 const FALLBACK: &str = "evensong/fallback";
@@ -14,10 +14,13 @@ fn libqb(libdir: &str) -> String {
 }
 
 /// The files of the current libraries.
-pub fn current(root: &Path) -> Result<Vec<Item>, String> {
+pub fn current(root: &Path, generations: Generations) -> Result<Vec<Item>, String> {
     let empty_archive = Source::Template("!<arch>\n".to_owned());
     let mut items = vec![Item::new(Place::Lib, format!("{FALLBACK}/libqb.a"), 0o644, empty_archive)];
     for path in files_below(&root.join("pkgconfig"))? {
+        if generations == Generations::Current && path.starts_with(root.join("pkgconfig/openais")) {
+            continue;
+        }
         if let Some(name) = path.file_name().and_then(|name| name.to_str()).filter(|name| name.ends_with(".pc")) {
             let text = read(&path)?.replace("@LIBQB@", &libqb(".."));
             items.push(Item::new(Place::PkgConfig, name, 0o644, Source::Template(text)));

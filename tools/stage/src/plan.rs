@@ -189,7 +189,7 @@ pub fn library_directory(
         let archive = library.archive.as_deref().map(|name| file("a", name)).transpose()?;
         push_library(&mut items, library, file("so", &library.full_name)?, archive);
     }
-    items.extend(packages::current(root)?);
+    items.extend(packages::current(root, generations)?);
     if generations == Generations::All {
         items.extend(packages::legacy(root, libraries)?);
     }
@@ -221,6 +221,7 @@ fn push_tree_files(items: &mut Vec<Item>, root: &Path, generations: Generations)
         // `legacy/openais-0.80/openais/cpg.h`: a folder of ours keeps it apart from others' headers.
         let is_old = name.starts_with("legacy");
         let name = if is_old { Path::new("evensong").join(name) } else { name };
+        let is_old = is_old || name.starts_with("openais");
         if name.extension().is_some_and(|e| e == "h") && (generations == Generations::All || !is_old) {
             items.push(Item::new(Place::Include, name, 0o644, Source::File(path)));
         }

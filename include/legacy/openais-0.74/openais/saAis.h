@@ -292,9 +292,36 @@ struct SaVersionT {
   unsigned char minorVersion;
 };
 
+/**
+ * The value of an implementation limit.
+ */
+union SaLimitValueT {
+  /**
+   * A signed number.
+   */
+  SaInt64T int64Value;
+  /**
+   * A count or size.
+   */
+  SaUint64T uint64Value;
+  /**
+   * A duration.
+   */
+  SaTimeT timeValue;
+  /**
+   * A single-precision number.
+   */
+  SaFloatT floatValue;
+  /**
+   * A double-precision number.
+   */
+  SaDoubleT doubleValue;
+};
+
 typedef enum SaBoolT SaBoolT;
 typedef struct SaNameT SaNameT;
 typedef struct SaVersionT SaVersionT;
+typedef union SaLimitValueT SaLimitValueT;
 typedef enum SaDispatchFlagsT SaDispatchFlagsT;
 typedef enum SaAisErrorT SaAisErrorT;
 

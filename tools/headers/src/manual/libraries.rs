@@ -30,6 +30,11 @@ const CLIENT: &str = "`CS_OK` on success, otherwise an error code that cs_strerr
 const SAM: &str = "`CS_OK` on success, otherwise an error code that cs_strerror(3) names. Throughout this library, \
     a required pointer that is NULL gives `CS_ERR_INVALID_PARAM`, and an unreachable supervisor or daemon \
     `CS_ERR_LIBRARY`.";
+const SAF: &str = "`SA_AIS_OK` on success. Throughout this library, an invalid handle gives `SA_AIS_ERR_BAD_HANDLE`, \
+    an invalid pointer, length or value `SA_AIS_ERR_INVALID_PARAM`, and an unreachable daemon `SA_AIS_ERR_LIBRARY`. \
+    After `SA_AIS_ERR_TRY_AGAIN`, repeat the call.";
+const TMR: &str = "`SA_AIS_OK` on success. Throughout this library, an invalid handle gives `SA_AIS_ERR_BAD_HANDLE`, \
+    and an invalid pointer or value `SA_AIS_ERR_INVALID_PARAM`.";
 
 /// One row per library.
 pub const LIBRARIES: &[Library] = &[
@@ -41,4 +46,10 @@ pub const LIBRARIES: &[Library] = &[
     library("libvotequorum", "corosync/votequorum.h", "votequorum_overview", CLIENT, &["votequorum(5)"]),
     library("libsam", "corosync/sam.h", "sam_overview", SAM, &["cmap_keys(7)"]),
     library("libcorosync_common", "corosync/corotypes.h", "corosync_common_overview", "", &["corosync(8)"]),
+    library("libSaCkpt", "openais/saCkpt.h", "saCkpt_overview", SAF, &["evensongd(8)"]),
+    library("libSaClm", "openais/saClm.h", "saClm_overview", SAF, &["evensongd(8)"]),
+    library("libSaEvt", "openais/saEvt.h", "saEvt_overview", SAF, &["evensongd(8)"]),
+    library("libSaLck", "openais/saLck.h", "saLck_overview", SAF, &["evensongd(8)"]),
+    library("libSaMsg", "openais/saMsg.h", "saMsg_overview", SAF, &["evensongd(8)"]),
+    library("libSaTmr", "openais/saTmr.h", "saTmr_overview", TMR, &["time(7)"]),
 ];

@@ -1,0 +1,16 @@
+//! `libais.so.2`: AMF, CKPT, CLM and EVT in one library.
+
+#![allow(non_snake_case)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]
+
+use evensong_saf::prelude::*;
+
+include!("../../ckpt/entries.rs");
+include!("../../ckpt/synchronize.rs");
+include!("../../clm/entries.rs");
+include!("../../evt/entries.rs");
+include!("../../amf/entries.rs");
+not_supported! { SA_AIS_ERR_NOT_SUPPORTED: saAmfInitialize }
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

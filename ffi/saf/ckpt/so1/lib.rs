@@ -1,0 +1,12 @@
+//! `libSaCkpt.so.1`: checkpoints.
+
+#![allow(non_snake_case)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]
+
+use evensong_saf::prelude::*;
+
+include!("../entries.rs");
+include!("entries.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -1,0 +1,16 @@
+// The function of `saCkpt.h` that `.so.1` replaces.
+
+/// Synchronizes a checkpoint without waiting.
+///
+/// The synchronize callback receives `invocation` and the result of `saCkptCheckpointSynchronize`.
+///
+/// # Errors
+/// - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
+/// - `SA_AIS_ERR_INIT`: the handle has no synchronize callback.
+#[no_mangle]
+pub extern "C" fn saCkptCheckpointSynchronizeAsync(
+    checkpointHandle: SaCkptCheckpointHandleT,
+    invocation: SaInvocationT,
+) -> SaAisErrorT {
+    call(&|| ckpt::synchronize_async(checkpointHandle, invocation))
+}

@@ -1,0 +1,14 @@
+// What version B.03 adds to `saLck.h`.
+
+/// Gets a limit of the lock service.
+///
+/// The value is stored in `uint64Value`.
+#[no_mangle]
+pub unsafe extern "C" fn saLckLimitGet(
+    lckHandle: SaLckHandleT,
+    limitId: MaybeUninit<SaLckLimitIdT>,
+    limitValue: *mut SaLimitValueT,
+) -> SaAisErrorT {
+    // SAFETY: the C caller passes NULL or valid pointers.
+    call(&|| unsafe { answer(limitValue, || lck::limit(lckHandle, number(limitId))) })
+}

@@ -1,0 +1,13 @@
+//! `libSaLck.so.1`, `.so.2`: locks.
+
+#![allow(non_snake_case)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]
+
+use evensong_saf::prelude::*;
+
+const VERSION: Version = (b'B', 1, 1);
+
+include!("entries.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

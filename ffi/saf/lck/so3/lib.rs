@@ -1,0 +1,14 @@
+//! `libSaLck.so.3`: locks.
+
+#![allow(non_snake_case)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]
+
+use evensong_saf::prelude::*;
+
+const VERSION: Version = (b'B', 3, 1);
+
+include!("../entries.rs");
+include!("../b03.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -1,0 +1,15 @@
+//! `libSaMsg.so.4`: message queues.
+
+#![allow(non_snake_case)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]
+
+use evensong_saf::prelude::*;
+
+const VERSION: Version = (b'B', 3, 1);
+
+include!("../entries.rs");
+include!("../b03.rs");
+include!("entries.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

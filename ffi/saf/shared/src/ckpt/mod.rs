@@ -1,0 +1,139 @@
+//! The checkpoint service: checkpoints and their sections.
+
+pub mod iteration;
+pub mod types;
+pub mod vector;
+
+use std::any::TypeId;
+
+use evensong_proto::saf::ckpt::{Attributes, Expiry, Op};
+use evensong_proto::saf::{self, Answer, Blob, Kind, DATA_MAX, FOREVER};
+use evensong_proto::Status;
+use evensong_types::saais::*;
+
+use crate::arguments::{allocate, array, ensure, input, negotiate};
+use crate::object::Object;
+use crate::session::{Api, ApiId, Session};
+use crate::{time, Result};
+use types::*;
+
+pub const API: ApiId = TypeId::of::<SaCkptCallbacksT>;
+
+impl Api for SaCkptCallbacksT {
+    fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
+        iteration::release(is_closed);
+    }
+}
+
+pub fn initialize(callbacks: Option<&SaCkptCallbacksT>, version: Option<&mut SaVersionT>) -> Result<u64> {
+    negotiate(version, (b'B', 1, 1))?;
+    Session::open(Box::new(callbacks.copied().unwrap_or_default()))
+}
+
+fn call(handle: u64, op: Op) -> Result<Option<Answer>> {
+    Object::get(API, handle)?.session.call(op)
+}
+
+pub fn open(
+    session: u64,
+    name: &[u8],
+    attributes: Option<&SaCkptCheckpointCreationAttributesT>,
+    flags: u32,
+    invocation: Option<SaInvocationT>,
+) -> Result<u64> {
+    let known = SA_CKPT_CHECKPOINT_READ | SA_CKPT_CHECKPOINT_WRITE | SA_CKPT_CHECKPOINT_CREATE;
+    let object = Object::new(API, session, flags, known)?;
+    ensure(object.has(SA_CKPT_CHECKPOINT_CREATE) == attributes.is_some(), Status::InvalidParam)?;
+    let create = attributes.map(|attributes| {
+        time::duration(attributes.retentionDuration).map(|retention| Attributes {
+            flags: attributes.creationFlags,
+            size: attributes.checkpointSize,
+            retention,
+            max_sections: attributes.maxSections,
+            max_section_size: attributes.maxSectionSize,
+            max_id_size: attributes.maxSectionIdSize,
+        })
+    });
+    let (read, write) = (object.has(SA_CKPT_CHECKPOINT_READ), object.has(SA_CKPT_CHECKPOINT_WRITE));
+    let op = Op::Open { handle: object.handle, name: name.into(), read, write, create: create.transpose()? };
+    object.open(op.into(), invocation, object.session.state::<SaCkptCallbacksT>()?.saCkptCheckpointOpenCallback)
+}
+
+pub fn unlink(session: u64, name: &[u8]) -> Result {
+    Session::get(API, session)?.run(saf::Op::Unlink { kind: Kind::Checkpoint, name: name.into() })
+}
+
+pub fn set_active_replica(handle: u64) -> Result {
+    call(handle, Op::SetActiveReplica { handle }).map(drop)
+}
+
+pub fn status(handle: u64) -> Result<SaCkptCheckpointDescriptorT> {
+    let Some(Answer::Checkpoint { attributes, sections, bytes }) = call(handle, Op::Status { handle })? else {
+        return Err(Status::Library);
+    };
+    Ok(SaCkptCheckpointDescriptorT {
+        checkpointCreationAttributes: SaCkptCheckpointCreationAttributesT {
+            creationFlags: attributes.flags,
+            checkpointSize: attributes.size,
+            retentionDuration: attributes.retention as SaTimeT,
+            maxSections: attributes.max_sections,
+            maxSectionSize: attributes.max_section_size,
+            maxSectionIdSize: attributes.max_id_size,
+        },
+        numberOfSections: sections,
+        memoryUsed: bytes.try_into().unwrap_or(u32::MAX),
+    })
+}
+
+pub fn synchronize(handle: u64, timeout: SaTimeT) -> Result {
+    time::nonzero_timeout(timeout)?;
+    call(handle, Op::Synchronize { handle }).map(drop)
+}
+
+pub fn synchronize_async(handle: u64, invocation: SaInvocationT) -> Result {
+    let object = Object::get(API, handle)?;
+    ensure(object.has(SA_CKPT_CHECKPOINT_WRITE), Status::Access)?;
+    let callback = object.session.state::<SaCkptCallbacksT>()?.saCkptCheckpointSynchronizeCallback;
+    object.session.submit_for(Op::Synchronize { handle }.into(), callback, invocation)
+}
+
+pub unsafe fn section_id<'a>(id: *const SaCkptSectionIdT) -> Result<&'a [u8]> {
+    // SAFETY: the client's pointers.
+    unsafe { input(id).and_then(|id| array(id.id, id.idLen.into())) }
+}
+
+/// openais reads the time as unsigned, so a negative one never comes. Its benchmarks pass 0xffffffff for "never".
+fn expiry(time: SaTimeT) -> Expiry {
+    match time {
+        ..0 | 0xffff_ffff | SaTimeT::MAX => Expiry { time: SaTimeT::MAX, after: FOREVER },
+        _ => Expiry { time, after: (time - time::now()).max(0) as u64 },
+    }
+}
+
+fn payload(data: &[u8]) -> Result<Blob> {
+    ensure(data.len() <= DATA_MAX, Status::NoResources).map(|()| data.into())
+}
+
+pub unsafe fn create_section(handle: u64, attributes: &SaCkptSectionCreationAttributesT, data: &[u8]) -> Result {
+    // SAFETY: the client's pointers.
+    let (id, generate) = unsafe { (section_id(attributes.sectionId)?, input(attributes.sectionId)?.id.is_null()) };
+    let (id, expiry) = ((!generate).then(|| id.into()), expiry(attributes.expirationTime));
+    let answer = call(handle, Op::Create { handle, id, expiry, time: time::now(), data: payload(data)? })?;
+    if let (true, Some(Answer::SectionId { id })) = (generate, answer) {
+        // SAFETY: the client's structure, which was read above.
+        unsafe { attributes.sectionId.write(SaCkptSectionIdT { idLen: id.len() as u16, id: allocate(&id)? }) };
+    }
+    Ok(())
+}
+
+pub fn delete_section(handle: u64, id: &[u8]) -> Result {
+    call(handle, Op::Delete { handle, id: id.into() }).map(drop)
+}
+
+pub fn set_expiry(handle: u64, id: &[u8], time: SaTimeT) -> Result {
+    call(handle, Op::SetExpiry { handle, id: id.into(), expiry: expiry(time) }).map(drop)
+}
+
+pub fn overwrite(handle: u64, id: &[u8], data: &[u8]) -> Result {
+    call(handle, Op::Overwrite { handle, id: id.into(), time: time::now(), data: payload(data)? }).map(drop)
+}

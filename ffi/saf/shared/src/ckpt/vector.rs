@@ -1,0 +1,68 @@
+//! Vectored reads and writes. A vector is one operation, so it is atomic.
+
+use evensong_proto::saf::ckpt::{Op, Read, Write, ELEMENTS_MAX};
+use evensong_proto::saf::{Answer, DATA_MAX};
+use evensong_proto::Status;
+use evensong_runtime::arguments::store;
+
+use super::section_id;
+use super::types::SaCkptIOVectorElementT as Element;
+use crate::arguments::{array, bytes, ensure, fill};
+use crate::{time, Result};
+
+/// Converts the elements and calls `op`. The index of an element that fails, here or in the daemon, goes to `failed`.
+unsafe fn call<T>(
+    handle: u64,
+    (vector, count): (*const Element, u32),
+    failed: *mut u32,
+    mut convert: impl FnMut(&Element) -> Result<T>,
+    op: impl FnOnce(Vec<T>) -> Op,
+) -> Result<Option<Answer>> {
+    ensure(!vector.is_null(), Status::InvalidParam)?;
+    ensure(count as usize <= ELEMENTS_MAX, Status::NoResources)?;
+    // SAFETY: the client's pointers.
+    let (vector, report) = unsafe { (array(vector, count.into())?, |index| store(failed, index)) };
+    let mut elements = Vec::with_capacity(vector.len());
+    for (index, element) in (0..).zip(vector) {
+        elements.push(convert(element).inspect_err(|_| report(index))?);
+    }
+    match super::call(handle, op(elements))? {
+        Some(Answer::BadElement { index, status }) => {
+            report(index);
+            Err(Status::from_code(status).unwrap_or(Status::Library))
+        }
+        answer => Ok(answer),
+    }
+}
+
+pub unsafe fn write(handle: u64, vector: *const Element, count: u32, failed: *mut u32) -> Result {
+    let mut room = DATA_MAX;
+    let convert = |element: &Element| {
+        // SAFETY: the client's pointers.
+        let (id, data) = unsafe { (section_id(&element.sectionId)?, bytes(element.dataBuffer, element.dataSize)?) };
+        room = room.checked_sub(data.len()).ok_or(Status::NoResources)?;
+        Ok(Write { id: id.into(), offset: element.dataOffset, data: data.into() })
+    };
+    let op = |elements| Op::Write { handle, time: time::now(), elements };
+    // SAFETY: the client's pointers.
+    unsafe { call(handle, (vector, count), failed, convert, op) }.map(drop)
+}
+
+pub unsafe fn read(handle: u64, vector: *mut Element, count: u32, failed: *mut u32) -> Result {
+    let capacity = |element: &Element| if element.dataBuffer.is_null() { u64::MAX } else { element.dataSize };
+    let convert = |element: &Element| {
+        // SAFETY: the client's pointers.
+        let id = unsafe { section_id(&element.sectionId) }?;
+        Ok(Read { id: id.into(), offset: element.dataOffset, size: capacity(element) })
+    };
+    // SAFETY: the client's pointers.
+    let answer = unsafe { call(handle, (vector, count), failed, convert, |elements| Op::Read { handle, elements }) }?;
+    let Some(Answer::Data { elements }) = answer else { return Err(Status::Library) };
+    // SAFETY: `call` has checked the array.
+    for (element, data) in unsafe { std::slice::from_raw_parts_mut(vector, count as usize) }.iter_mut().zip(&elements) {
+        // SAFETY: the client's buffer has the stated size.
+        element.dataBuffer = unsafe { fill(element.dataBuffer.cast::<u8>(), capacity(element), data) }?.cast();
+        element.readSize = data.len() as u64;
+    }
+    Ok(())
+}

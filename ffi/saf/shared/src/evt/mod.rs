@@ -1,0 +1,141 @@
+//! The event service: channels and subscriptions.
+
+pub mod event;
+mod inbox;
+mod publisher;
+pub mod types;
+
+use std::any::TypeId;
+
+use evensong_client::Extent;
+use evensong_proto::saf::evt::{Filter, Op, PATTERNS_MAX};
+use evensong_proto::saf::{self, Answer, Event, Kind, Request};
+use evensong_proto::Status;
+use evensong_runtime::arguments::status;
+use evensong_runtime::guard_quick;
+use evensong_types::saais::*;
+use parking_lot::Mutex;
+
+use crate::arguments::{array, ensure, negotiate};
+use crate::object::Object;
+use crate::session::{Api, ApiId, Callback, Session};
+use crate::{time, Result};
+use inbox::Inbox;
+use publisher::Publisher;
+use types::*;
+
+pub const API: ApiId = TypeId::of::<Events>;
+
+/// Event ids up to this one are reserved by the specification.
+const RESERVED_IDS: u64 = 1000;
+
+#[derive(Default)]
+struct Events {
+    callbacks: SaEvtCallbacksT,
+    publisher: Publisher,
+    inbox: Mutex<Inbox>,
+}
+
+impl Api for Events {
+    fn notify(&self, event: Event) -> Option<Callback> {
+        matches!(event, Event::EventsPending).then(|| Box::new(deliver) as Callback)
+    }
+
+    fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
+        // A signal handler that finalizes may have interrupted the holder of the lock.
+        if let Some(mut inbox) = evensong_client::lock_shortly(&self.inbox) {
+            inbox.release(is_closed);
+        }
+        event::release(is_closed);
+    }
+}
+
+/// Fetches a batch of events, and runs the callback for each.
+fn deliver(session: &Session, extent: Extent) {
+    let Ok(state) = session.state::<Events>() else { return };
+    let Some(callback) = state.callbacks.saEvtEventDeliverCallback else { return };
+    // This fails only with the connection, which the dispatch loop reports.
+    status(|| fetch(session, state, if extent == Extent::One { 1 } else { u32::MAX }));
+    loop {
+        let mut next = None;
+        guard_quick(|| {
+            next = state.inbox.lock().pop();
+            Status::Ok
+        });
+        let Some((subscription, event, size)) = next else { return };
+        // SAFETY: the client's function.
+        unsafe { callback(subscription, event, size) };
+    }
+}
+
+fn fetch(session: &Session, state: &Events, count: u32) -> Result {
+    let request = Request::TakeEvents { count };
+    // On the main connection, the request would queue behind the session's own events.
+    let answer = if state.publisher.is_active() { session.ask_aside(&request) } else { session.ask(&request) };
+    let Some(Answer::Events { records }) = answer? else {
+        return Err(Status::Library);
+    };
+    state.inbox.lock().push(records.0);
+    Ok(())
+}
+
+pub fn initialize(callbacks: Option<&SaEvtCallbacksT>, version: Option<&mut SaVersionT>) -> Result<u64> {
+    negotiate(version, (b'B', 1, 1))?;
+    Session::open(Box::new(Events { callbacks: callbacks.copied().unwrap_or_default(), ..Events::default() }))
+}
+
+pub fn open(session: u64, name: &[u8], flags: u8, timeout: SaTimeT, invocation: Option<SaInvocationT>) -> Result<u64> {
+    let known = SA_EVT_CHANNEL_PUBLISHER | SA_EVT_CHANNEL_SUBSCRIBER | SA_EVT_CHANNEL_CREATE;
+    let channel = Object::new(API, session, flags.into(), known.into())?;
+    time::nonzero_timeout(timeout)?;
+    let op = Op::Open {
+        handle: channel.handle,
+        name: name.into(),
+        publish: channel.has(SA_EVT_CHANNEL_PUBLISHER),
+        subscribe: channel.has(SA_EVT_CHANNEL_SUBSCRIBER),
+        create: channel.has(SA_EVT_CHANNEL_CREATE),
+    };
+    channel.open(op.into(), invocation, channel.session.state::<Events>()?.callbacks.saEvtChannelOpenCallback)
+}
+
+pub fn unlink(session: u64, name: &[u8]) -> Result {
+    Session::get(API, session)?.run(saf::Op::Unlink { kind: Kind::Channel, name: name.into() })
+}
+
+/// The bytes of a pattern, whose encoded size is taken from `room`.
+unsafe fn pattern<'a>(pattern: &SaEvtEventPatternT, room: &mut usize) -> Result<&'a [u8]> {
+    // SAFETY: the client's pointer.
+    let bytes = unsafe { array(pattern.pattern, pattern.patternSize) }?;
+    *room = room.checked_sub(size_of::<u32>() + bytes.len()).ok_or(Status::TooBig)?;
+    Ok(bytes)
+}
+
+pub unsafe fn subscribe(handle: u64, given: &SaEvtEventFilterArrayT, subscription: u32) -> Result {
+    let channel = Object::get(API, handle)?;
+    let state = channel.session.state::<Events>()?;
+    ensure(state.callbacks.saEvtEventDeliverCallback.is_some(), Status::Init)?;
+    let (mut filters, mut room) = (Vec::new(), PATTERNS_MAX);
+    // SAFETY: the client's array, with the types set.
+    unsafe {
+        for filter in array(given.filters, given.filtersNumber)? {
+            let kind = evensong_types::number(filter.filterType);
+            filters.push(Filter { kind, pattern: pattern(&filter.filter, &mut room)?.into() });
+        }
+    }
+    // Another thread may dispatch a retained event before the call returns.
+    state.inbox.lock().subscribe(&channel, subscription, filters.clone())?;
+    let result = channel.session.run(Op::Subscribe { handle, subscription, filters });
+    result.inspect_err(|_| state.inbox.lock().unsubscribe(handle, subscription))
+}
+
+pub fn unsubscribe(handle: u64, subscription: u32) -> Result {
+    let session = Object::get(API, handle)?.session;
+    session.run(Op::Unsubscribe { handle, subscription })?;
+    session.state::<Events>()?.inbox.lock().unsubscribe(handle, subscription);
+    Ok(())
+}
+
+pub fn clear_retention(handle: u64, event: SaEvtEventIdT) -> Result {
+    ensure(event > RESERVED_IDS, Status::InvalidParam)?;
+    Object::get(API, handle)?.session.run(Op::ClearRetention { handle, event })
+}

@@ -1,0 +1,143 @@
+//! The lock service.
+
+pub mod types;
+
+use std::any::TypeId;
+
+use evensong_proto::saf::lck::{LockStatus, Op, LOCKS_MAX};
+use evensong_proto::saf::{Answer, Event, FOREVER};
+use evensong_proto::Status;
+use evensong_runtime::arguments::answer;
+use evensong_types::saais::*;
+
+use crate::arguments::{ensure, negotiate, Version};
+use crate::object::Object;
+use crate::session::{self, outcome, Api, ApiId, Callback, Completion, Session};
+use crate::table::{unique, Table};
+use crate::{time, Result};
+use types::{SaLckLockModeT::*, SaLckLockStatusT::*, *};
+
+pub const API: ApiId = TypeId::of::<SaLckCallbacksT>;
+
+/// The resource of each held or pending lock.
+static LOCKS: Table<Object> = Table::new();
+
+fn resource_of(lock: SaLckLockIdT) -> Result<Object> {
+    LOCKS.with(lock, |resource| Ok(resource.clone()))
+}
+
+impl Api for SaLckCallbacksT {
+    fn notify(&self, event: Event) -> Option<Callback> {
+        let Event::LockWaiter { lock, signal, held_exclusive, wants_exclusive } = event else { return None };
+        let callback = self.saLckLockWaiterCallback.filter(|_| resource_of(lock).is_ok())?;
+        let mode = |exclusive| if exclusive { SA_LCK_EX_LOCK_MODE } else { SA_LCK_PR_LOCK_MODE };
+        // SAFETY: the client's function.
+        Some(Box::new(move |_, _| unsafe { callback(signal, lock, mode(held_exclusive), mode(wants_exclusive)) }))
+    }
+
+    fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
+        LOCKS.discard_if(is_closed);
+    }
+}
+
+pub fn initialize(callbacks: Option<&SaLckCallbacksT>, version: Option<&mut SaVersionT>, own: Version) -> Result<u64> {
+    negotiate(version, own)?;
+    Session::open(Box::new(callbacks.copied().unwrap_or_default()))
+}
+
+pub fn open(session: u64, name: &[u8], flags: u32, invocation: Option<SaInvocationT>) -> Result<u64> {
+    let resource = Object::new(API, session, flags, SA_LCK_RESOURCE_CREATE)?;
+    let op = Op::Open { handle: resource.handle, name: name.into(), create: resource.has(SA_LCK_RESOURCE_CREATE) };
+    resource.open(op.into(), invocation, resource.session.state::<SaLckCallbacksT>()?.saLckResourceOpenCallback)
+}
+
+/// The arguments of a lock call.
+pub struct LockRequest {
+    pub resource: SaLckResourceHandleT,
+    pub id: *mut SaLckLockIdT,
+    pub mode: u32,
+    pub flags: SaLckLockFlagsT,
+    pub signal: SaLckWaiterSignalT,
+}
+
+impl LockRequest {
+    /// Stores the lock's id before the request is sent, because another thread may run its callbacks at once.
+    unsafe fn register(&self, resource: &Object, timeout: u64) -> Result<(SaLckLockIdT, Op)> {
+        let exclusive = self.mode == SA_LCK_EX_LOCK_MODE as u32;
+        ensure(exclusive || self.mode == SA_LCK_PR_LOCK_MODE as u32, Status::InvalidParam)?;
+        ensure(self.flags & !(SA_LCK_LOCK_NO_QUEUE | SA_LCK_LOCK_ORPHAN) == 0, Status::BadFlags)?;
+        let lock = unique();
+        // SAFETY: the client's pointer.
+        unsafe { answer(self.id, || LOCKS.insert(lock, resource.clone())) }?;
+        let (no_queue, orphan) = (self.flags & SA_LCK_LOCK_NO_QUEUE != 0, self.flags & SA_LCK_LOCK_ORPHAN != 0);
+        Ok((lock, Op::Lock { handle: self.resource, lock, exclusive, no_queue, orphan, signal: self.signal, timeout }))
+    }
+
+    pub unsafe fn wait(&self, timeout: SaTimeT) -> Result<SaLckLockStatusT> {
+        let resource = Object::get(API, self.resource)?;
+        // SAFETY: the client's pointer.
+        let (lock, op) = unsafe { self.register(&resource, time::duration(timeout)?) }?;
+        match resource.session.call_waiting(op.into(), timeout != 0 && self.flags & SA_LCK_LOCK_NO_QUEUE == 0) {
+            Ok(Some(Answer::Lock { status })) => Ok(settle(lock, status)),
+            failure => {
+                LOCKS.discard(lock);
+                failure.and(Err(Status::Library))
+            }
+        }
+    }
+
+    pub unsafe fn submit(&self, invocation: SaInvocationT) -> Result {
+        let resource = Object::get(API, self.resource)?;
+        let callback = resource.session.state::<SaLckCallbacksT>()?.saLckLockGrantCallback.ok_or(Status::Init)?;
+        // SAFETY: the client's pointer.
+        let (lock, op) = unsafe { self.register(&resource, FOREVER) }?;
+        let completion: Completion = Box::new(move |_, event| {
+            let error = outcome(&event);
+            let Event::Done { lock: status, .. } = event else { return None };
+            // The client has cancelled the request.
+            if error == SaAisErrorT::SA_AIS_ERR_INTERRUPT || resource_of(lock).is_err() {
+                return None;
+            }
+            let status = settle(lock, status.unwrap_or(LockStatus::NotQueued));
+            // SAFETY: the client's function.
+            Some(Box::new(move |_, _| unsafe { callback(invocation, status, error) }))
+        });
+        resource.session.submit(op.into(), completion).inspect_err(|_| LOCKS.discard(lock))
+    }
+}
+
+/// Releases the id of a lock that was not granted.
+fn settle(lock: SaLckLockIdT, status: LockStatus) -> SaLckLockStatusT {
+    let refusal = match status {
+        LockStatus::Granted => return SA_LCK_LOCK_GRANTED,
+        LockStatus::NotQueued => SA_LCK_LOCK_NOT_QUEUED,
+        LockStatus::Orphaned => SA_LCK_LOCK_ORPHANED,
+        LockStatus::DuplicateExclusive => SA_LCK_LOCK_DUPLICATE_EX,
+    };
+    LOCKS.discard(lock);
+    refusal
+}
+
+pub fn unlock(lock: SaLckLockIdT, invocation: Option<SaInvocationT>) -> Result {
+    let Object { session, handle, .. } = resource_of(lock)?;
+    let (op, callback) = (Op::Unlock { handle, lock }, session.state::<SaLckCallbacksT>()?.saLckResourceUnlockCallback);
+    let result = match invocation {
+        Some(invocation) => session.submit_for(op.into(), callback, invocation),
+        None => session.run(op),
+    };
+    // NotExist: this call has overtaken another thread's request, which may still be granted.
+    if !matches!(result, Err(Status::TryAgain | Status::Init | Status::NotExist)) {
+        LOCKS.discard(lock);
+    }
+    result
+}
+
+pub fn purge(handle: u64) -> Result {
+    Object::get(API, handle)?.session.run(Op::Purge { handle })
+}
+
+pub fn limit(session: u64, id: u32) -> Result<SaLimitValueT> {
+    session::check(API, session)?;
+    ensure(id == SaLckLimitIdT::SA_LCK_MAX_NUM_LOCKS_ID as u32, Status::InvalidParam)?;
+    Ok(SaLimitValueT { uint64Value: LOCKS_MAX as u64 })
+}

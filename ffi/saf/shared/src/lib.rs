@@ -1,0 +1,40 @@
+//! The SA Forum client APIs: one implementation for every soname of `libSa*` and `libais`.
+//!
+//! Each soname's crate includes `entries.rs` of its services, which holds the C functions and their documentation.
+//! The linker drops the services that a library does not export.
+//!
+//! # Pointers
+//! Every pointer that a client passes, also inside a structure, is NULL or valid for the stated size during the
+//! call. That is the contract of each `unsafe` function here. Memory that the client must release comes from `malloc`.
+
+#![allow(non_camel_case_types, non_snake_case)]
+#![allow(missing_docs, clippy::missing_safety_doc, reason = "the C functions that call these are documented")]
+
+mod arguments;
+pub mod ckpt;
+pub mod clm;
+pub mod evt;
+pub mod lck;
+mod link;
+pub mod msg;
+pub mod object;
+pub mod session;
+mod table;
+mod time;
+pub mod tmr;
+mod tracking;
+
+pub type Result<T = ()> = std::result::Result<T, evensong_proto::Status>;
+
+/// What the entry points use.
+pub mod prelude {
+    pub use std::ffi::c_void;
+    pub use std::mem::MaybeUninit;
+
+    pub use evensong_runtime::arguments::{answer, needed, store};
+    pub use evensong_types::number;
+    pub use evensong_types::saais::*;
+
+    pub use crate::arguments::{bytes, call, input, name, Version};
+    pub use crate::{object, session};
+}

@@ -1,0 +1,86 @@
+//! Open checkpoints, channels, lock resources and queues.
+
+use std::sync::Arc;
+
+use evensong_proto::saf::Op;
+use evensong_proto::Status;
+use evensong_types::saais::*;
+
+use crate::arguments::ensure;
+use crate::session::{outcome, ApiId, Completion, Session};
+use crate::table::{unique, Table};
+use crate::{time, Result};
+
+static OBJECTS: Table<Object> = Table::new();
+
+type OpenCallback = Option<unsafe extern "C-unwind" fn(SaInvocationT, u64, SaAisErrorT)>;
+
+#[derive(Clone)]
+pub(crate) struct Object {
+    pub session: Arc<Session>,
+    /// The same for the client and the daemon.
+    pub handle: u64,
+    flags: u32,
+}
+
+impl Object {
+    /// One that is not open yet.
+    pub fn new(api: ApiId, session: u64, flags: u32, known_flags: u32) -> Result<Object> {
+        ensure(flags & !known_flags == 0, Status::BadFlags)?;
+        Ok(Object { session: Session::get(api, session)?, handle: unique(), flags })
+    }
+
+    pub fn get(api: ApiId, handle: u64) -> Result<Object> {
+        OBJECTS.with(handle, |object| object.session.is(api).then(|| object.clone()).ok_or(Status::BadHandle))
+    }
+
+    /// Whether it was opened with this flag.
+    pub fn has(&self, flag: impl Into<u32>) -> bool {
+        self.flags & flag.into() != 0
+    }
+
+    /// Opens it with `op`: asynchronously if there is an invocation. The handle is registered first, because another
+    /// thread may dispatch an event for it before the call returns.
+    pub fn open(&self, op: Op, invocation: Option<SaInvocationT>, callback: OpenCallback) -> Result<u64> {
+        ensure(invocation.is_none() || callback.is_some(), Status::Init)?;
+        let handle = OBJECTS.insert(self.handle, self.clone())?;
+        let result = if let Some((invocation, callback)) = invocation.zip(callback) {
+            let completion: Completion = Box::new(move |_, event| {
+                let error = outcome(&event);
+                let opened = if error == SaAisErrorT::SA_AIS_OK {
+                    handle
+                } else {
+                    OBJECTS.discard(handle);
+                    0
+                };
+                // SAFETY: the client's function.
+                Some(Box::new(move |_, _| unsafe { callback(invocation, opened, error) }))
+            });
+            self.session.submit(op, completion)
+        } else {
+            self.session.run(op)
+        };
+        result.map(|()| handle).inspect_err(|_| OBJECTS.discard(handle))
+    }
+}
+
+/// Releases the handle even if the daemon no longer knows it.
+pub fn close(api: ApiId, handle: u64) -> Result {
+    let session = Object::get(api, handle)?.session;
+    let result = session.run(Op::Close { handle });
+    if result != Err(Status::TryAgain) {
+        OBJECTS.discard(handle);
+        session.api.release(&|object| object.handle == handle);
+    }
+    result
+}
+
+pub fn set_retention(api: ApiId, handle: u64, retention: SaTimeT) -> Result {
+    Object::get(api, handle)?.session.run(Op::SetRetention { handle, retention: time::duration(retention)? })
+}
+
+pub(crate) fn release_all(session: &Arc<Session>) {
+    let is_closed = |object: &Object| Arc::ptr_eq(&object.session, session);
+    OBJECTS.discard_if(is_closed);
+    session.api.release(&is_closed);
+}

@@ -1,0 +1,229 @@
+//! What the handle of `sa*Initialize` stands for: connections, pending asynchronous calls, and dispatch.
+
+use std::any::{Any, TypeId};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::thread::LocalKey;
+
+use evensong_client::{lock_shortly, Connection, Extent};
+use evensong_proto::control::ControlEvent;
+use evensong_proto::saf::{Answer, Event, Op, Request};
+use evensong_proto::Status;
+use evensong_runtime::arguments::status;
+use evensong_runtime::dispatch::{Decoded, Dispatch, Finalized, Source};
+use evensong_runtime::{Handles, Turns};
+use evensong_types::saais::*;
+use parking_lot::Mutex;
+
+use crate::arguments::extent;
+use crate::link::Link;
+use crate::object::{self, Object};
+use crate::table::{unique, Table};
+use crate::Result;
+
+/// Side connections that are kept for reuse.
+const IDLE_MAX: usize = 4;
+
+static HANDLES: Handles<Session> = Handles::new();
+
+thread_local! {
+    static TURNS: Turns<Dispatch<Session>> = const { Turns::new() };
+}
+
+/// Runs client code. It owns the arguments, and its frame must have no destructor (see the runtime's dispatch loop).
+pub(crate) type Callback = Box<Invoke>;
+type Invoke = dyn Fn(&Session, Extent);
+/// Handles the event that completes an asynchronous call.
+pub(crate) type Completion = Box<dyn FnOnce(&Session, Event) -> Option<Callback> + Send>;
+/// A callback that takes only the result.
+pub(crate) type DoneCallback = unsafe extern "C-unwind" fn(SaInvocationT, SaAisErrorT);
+/// Identifies an [`Api`], so that one service of `libais` rejects the handles of another.
+pub type ApiId = fn() -> TypeId;
+
+/// The part of a session that is specific to a service.
+pub(crate) trait Api: Any + Send + Sync {
+    /// Handles an event that completes no call.
+    fn notify(&self, _event: Event) -> Option<Callback> {
+        None
+    }
+
+    /// Releases the handles that depend on closed objects.
+    fn release(&self, _is_closed: &dyn Fn(&Object) -> bool) {}
+}
+
+pub(crate) struct Session {
+    pub api: Box<dyn Api>,
+    main: Link,
+    /// The daemon's name for the session.
+    key: u64,
+    idle: Mutex<Vec<Link>>,
+    pending: Table<Completion>,
+    /// Whether the replicated state may refer to the session.
+    replicated: AtomicBool,
+    finalized: AtomicBool,
+}
+
+impl Session {
+    pub fn open(api: Box<dyn Api>) -> Result<u64> {
+        let main = Link::connect()?;
+        let Some(Answer::Session { session: key }) = main.ask(&Request::Session)? else { return Err(Status::Library) };
+        let (idle, replicated, finalized) = Default::default();
+        HANDLES.insert(Session { api, main, key, idle, pending: Table::new(), replicated, finalized })
+    }
+
+    pub fn get(api: ApiId, handle: u64) -> Result<Arc<Session>> {
+        HANDLES.get(handle).filter(|session| session.is(api)).ok_or(Status::BadHandle)
+    }
+
+    pub fn is(&self, api: ApiId) -> bool {
+        <dyn Any>::type_id(&*self.api) == api()
+    }
+
+    pub fn state<A: Api>(&self) -> Result<&A> {
+        <dyn Any>::downcast_ref(&*self.api).ok_or(Status::BadHandle)
+    }
+
+    pub fn ask(&self, request: &Request) -> Result<Option<Answer>> {
+        self.ask_on(&self.main, request)
+    }
+
+    fn ask_on(&self, link: &Link, request: &Request) -> Result<Option<Answer>> {
+        if matches!(request, Request::Call { .. } | Request::Submit { .. }) {
+            self.replicated.store(true, Ordering::Relaxed);
+        }
+        link.ask(request).map_err(|error| if self.is_finalized() { Status::BadHandle } else { error })
+    }
+
+    /// Asks on a side connection if possible, which leaves the main one to other threads.
+    pub fn ask_aside(&self, request: &Request) -> Result<Option<Answer>> {
+        let idle = lock_shortly(&self.idle).and_then(|mut idle| idle.pop());
+        // The process may be out of descriptors, or have dropped its privileges.
+        let Some(link) = idle.or_else(|| self.attach()) else { return self.ask(request) };
+        let answer = self.ask_on(&link, request);
+        if let Some(mut idle) =
+            lock_shortly(&self.idle).filter(|idle| idle.len() < IDLE_MAX && !link.connection.is_gone())
+        {
+            idle.push(link);
+        }
+        answer
+    }
+
+    fn attach(&self) -> Option<Link> {
+        // A restarted daemon could have given the key to another session.
+        let link = Link::connect().ok().filter(|_| self.main.connection.look_alive())?;
+        link.ask(&Request::Attach { session: self.key }).is_ok().then_some(link)
+    }
+
+    pub fn call(&self, op: impl Into<Op>) -> Result<Option<Answer>> {
+        self.ask(&Request::Call { op: op.into() })
+    }
+
+    /// Calls an operation that has no answer.
+    pub fn run(&self, op: impl Into<Op>) -> Result {
+        self.call(op).map(drop)
+    }
+
+    /// Calls an operation that may wait for another client.
+    pub fn call_waiting(&self, op: Op, may_wait: bool) -> Result<Option<Answer>> {
+        if may_wait {
+            self.ask_aside(&Request::Call { op })
+        } else {
+            self.call(op)
+        }
+    }
+
+    /// Sends a request whose tag comes back in an event.
+    pub fn start(&self, request: impl FnOnce(u64) -> Request, completion: Completion) -> Result {
+        let tag = self.pending.insert(unique(), completion)?;
+        self.ask(&request(tag)).map(drop).inspect_err(|_| self.pending.discard(tag))
+    }
+
+    pub fn submit(&self, op: Op, completion: Completion) -> Result {
+        self.start(|tag| Request::Submit { tag: Some(tag), op }, completion)
+    }
+
+    /// Submits an operation whose result goes to `callback`.
+    pub fn submit_for(&self, op: Op, callback: Option<DoneCallback>, invocation: SaInvocationT) -> Result {
+        let callback = callback.ok_or(Status::Init)?;
+        let completion: Completion = Box::new(move |_, event| {
+            let error = outcome(&event);
+            // SAFETY: the client's function.
+            Some(Box::new(move |_, _| unsafe { callback(invocation, error) }))
+        });
+        self.submit(op, completion)
+    }
+}
+
+/// The result of a submitted operation.
+pub(crate) fn outcome(event: &Event) -> SaAisErrorT {
+    let status = if let Event::Done { status, .. } = event { Status::from_code(*status) } else { None };
+    SaAisErrorT::from_status(status.unwrap_or(Status::Library))
+}
+
+impl Source for Session {
+    type Call = *const Invoke;
+    type Held = Callback;
+
+    fn handles() -> &'static Handles<Session> {
+        &HANDLES
+    }
+
+    fn turns() -> &'static LocalKey<Turns<Dispatch<Session>>> {
+        &TURNS
+    }
+
+    fn connection(&self) -> &Connection {
+        &self.main.connection
+    }
+
+    fn is_finalized(&self) -> bool {
+        self.finalized.load(Ordering::Acquire)
+    }
+
+    unsafe fn decode(&self, event: &evensong_client::Event, held: &mut Option<Callback>) -> Decoded<Self::Call> {
+        // SAFETY: the daemon does not write to an event until it is released.
+        let body = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) };
+        let Ok(ControlEvent::Saf(event)) = ControlEvent::decode(event.kind, body) else {
+            return Decoded::Fatal(Status::Library);
+        };
+        *held = match event {
+            Event::Done { tag, .. } | Event::View { tag: Some(tag), .. } => {
+                self.pending.remove(tag).ok().and_then(|completion| completion(self, event))
+            }
+            event => self.api.notify(event),
+        };
+        held.as_deref().map_or(Decoded::Skip, |callback| Decoded::Call(std::ptr::from_ref(callback)))
+    }
+}
+
+/// Fails unless the handle is a session of this service.
+pub fn check(api: ApiId, handle: u64) -> Result {
+    Session::get(api, handle).map(drop)
+}
+
+pub fn selection_object(api: ApiId, handle: u64) -> Result<SaSelectionObjectT> {
+    Ok(Session::get(api, handle)?.connection().fd() as u64)
+}
+
+pub fn dispatch(api: ApiId, handle: u64, flags: u32) -> SaAisErrorT {
+    let Some(extent) = extent(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
+    // SAFETY: the dispatch loop holds the callback until it has returned.
+    let invoke = |session: &Session, callback: *const Invoke| unsafe { (*callback)(session, extent) };
+    SaAisErrorT::from_status(match status(|| check(api, handle)) {
+        Status::Ok => evensong_runtime::dispatch::dispatch(handle, extent, Finalized::always(Status::Ok), invoke),
+        error => error,
+    })
+}
+
+pub fn finalize(api: ApiId, handle: u64) -> Result {
+    check(api, handle)?;
+    let session = HANDLES.remove(handle).ok_or(Status::BadHandle)?;
+    session.finalized.store(true, Ordering::Release);
+    object::release_all(&session);
+    if session.replicated.load(Ordering::Relaxed) {
+        // Makes the effects visible on return. If it fails, the disconnect has the same effects later.
+        let _ = session.run(Op::Finalize);
+    }
+    session.connection().shut_down();
+    Ok(())
+}

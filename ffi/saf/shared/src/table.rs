@@ -1,0 +1,54 @@
+//! Tables of handles that are numerous, and are released together with their parent.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::LazyLock;
+
+use evensong_proto::Status;
+use parking_lot::{Mutex, MutexGuard};
+
+use crate::Result;
+
+/// A number that is never reused. Starting from the time keeps the numbers of two libraries in one process apart.
+pub fn unique() -> u64 {
+    static NEXT: LazyLock<AtomicU64> = LazyLock::new(|| AtomicU64::new(crate::time::now() as u64 | 1 << 62));
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
+pub struct Table<T>(Mutex<BTreeMap<u64, T>>);
+
+impl<T> Table<T> {
+    pub const fn new() -> Table<T> {
+        Table(Mutex::new(BTreeMap::new()))
+    }
+
+    /// Fails in a forked child that inherited the lock.
+    fn lock(&self) -> Result<MutexGuard<'_, BTreeMap<u64, T>>> {
+        evensong_client::lock_shortly(&self.0).ok_or(Status::TryAgain)
+    }
+
+    pub fn insert(&self, handle: u64, item: T) -> Result<u64> {
+        self.lock()?.insert(handle, item);
+        Ok(handle)
+    }
+
+    /// `body` runs with the table locked, so it must not wait for the daemon.
+    pub fn with<R>(&self, handle: u64, body: impl FnOnce(&mut T) -> Result<R>) -> Result<R> {
+        body(self.lock()?.get_mut(&handle).ok_or(Status::BadHandle)?)
+    }
+
+    pub fn remove(&self, handle: u64) -> Result<T> {
+        self.lock()?.remove(&handle).ok_or(Status::BadHandle)
+    }
+
+    /// Removes a handle that another thread may have removed already.
+    pub fn discard(&self, handle: u64) {
+        drop(self.remove(handle));
+    }
+
+    pub fn discard_if(&self, condition: impl Fn(&T) -> bool) {
+        if let Ok(mut items) = self.lock() {
+            items.retain(|_, item| !condition(item));
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The timer service. Timers live in the client's process and need neither the daemon nor a thread.
+
+mod clock;
+mod schedule;
+pub mod types;
+
+use std::cell::Cell;
+use std::ffi::c_void;
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::sync::Arc;
+
+use evensong_client::{lock_shortly, Extent};
+use evensong_proto::Status;
+use evensong_runtime::arguments::status;
+use evensong_runtime::Handles;
+use evensong_types::saais::*;
+use parking_lot::Mutex;
+
+use crate::arguments::{ensure, extent, negotiate};
+use crate::Result;
+use schedule::{Schedule, Timer};
+use types::*;
+
+static HANDLES: Handles<Timers> = Handles::new();
+
+thread_local! {
+    /// Keeps the descriptor open while this thread polls it. The frame cannot, because the thread may be cancelled.
+    static POLLED: Cell<Option<Arc<Timers>>> = const { Cell::new(None) };
+}
+
+struct Timers {
+    callback: SaTmrTimerExpiredCallbackT,
+    selection_object: OwnedFd,
+    schedule: Mutex<Schedule>,
+}
+
+fn get(handle: SaTmrHandleT) -> Result<Arc<Timers>> {
+    HANDLES.get(handle).ok_or(Status::BadHandle)
+}
+
+fn with<T>(handle: SaTmrHandleT, body: impl FnOnce(&mut Schedule) -> Result<T>) -> Result<T> {
+    body(&mut *lock_shortly(&get(handle)?.schedule).ok_or(Status::TryAgain)?)
+}
+
+pub fn initialize(callbacks: Option<&SaTmrCallbacksT>, version: Option<&mut SaVersionT>) -> Result<SaTmrHandleT> {
+    negotiate(version, (b'A', 1, 1))?;
+    let callback = callbacks.and_then(|callbacks| callbacks.saTmrTimerExpiredCallback);
+    let selection_object = clock::selection_object()?;
+    HANDLES.insert(Timers { callback, schedule: Mutex::new(Schedule::new(&selection_object)?), selection_object })
+}
+
+pub fn selection_object(handle: SaTmrHandleT) -> Result<SaSelectionObjectT> {
+    Ok(get(handle)?.selection_object.as_raw_fd() as u64)
+}
+
+pub fn finalize(handle: SaTmrHandleT) -> Result {
+    let timers = HANDLES.remove(handle).ok_or(Status::BadHandle)?;
+    if let Some(mut schedule) = lock_shortly(&timers.schedule) {
+        schedule.wake();
+    }
+    Ok(())
+}
+
+pub fn start(handle: SaTmrHandleT, attributes: &SaTmrTimerAttributesT, data: *const c_void) -> Result<SaTmrTimerIdT> {
+    ensure(get(handle)?.callback.is_some(), Status::Init)?;
+    with(handle, |schedule| schedule.start(*attributes, data as usize))
+}
+
+pub fn reschedule(handle: SaTmrHandleT, id: SaTmrTimerIdT, attributes: &SaTmrTimerAttributesT) -> Result {
+    with(handle, |schedule| schedule.reschedule(id, *attributes))
+}
+
+pub fn cancel(handle: SaTmrHandleT, id: SaTmrTimerIdT) -> Result<*mut c_void> {
+    with(handle, |schedule| Ok(schedule.cancel(id)? as *mut c_void))
+}
+
+pub fn skip(handle: SaTmrHandleT, id: SaTmrTimerIdT) -> Result {
+    with(handle, |schedule| schedule.skip(id))
+}
+
+pub fn remaining(handle: SaTmrHandleT, id: SaTmrTimerIdT) -> Result<SaTimeT> {
+    with(handle, |schedule| schedule.remaining(id))
+}
+
+pub fn attributes(handle: SaTmrHandleT, id: SaTmrTimerIdT) -> Result<SaTmrTimerAttributesT> {
+    with(handle, |schedule| Ok(schedule.get(id)?.attributes))
+}
+
+pub fn now(handle: SaTmrHandleT) -> Result<SaTimeT> {
+    with(handle, |schedule| Ok(schedule.wall_clock().now()))
+}
+
+pub fn tick(handle: SaTmrHandleT) -> Result<SaTimeT> {
+    with(handle, |schedule| Ok(schedule.wall_clock().resolution()))
+}
+
+#[derive(Clone, Copy)]
+enum Step {
+    Call(SaTmrTimerExpiredCallbackT, SaTmrTimerIdT, Timer),
+    Wait(RawFd),
+    Return,
+}
+
+/// Runs callbacks. Like the runtime's dispatch loop, this frame has no destructor and holds no lock.
+pub fn dispatch(handle: SaTmrHandleT, flags: u32) -> SaAisErrorT {
+    let Some(extent) = extent(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
+    let mut began = None;
+    loop {
+        let mut step = Step::Return;
+        let status = status(|| next_step(handle, extent, &mut began).map(|next| step = next));
+        match step {
+            Step::Call(Some(callback), id, timer) => {
+                // SAFETY: the client's function, with the client's pointer.
+                unsafe { callback(id, timer.data as *const c_void, timer.expirations) };
+                if extent == Extent::One {
+                    return SaAisErrorT::SA_AIS_OK;
+                }
+            }
+            Step::Wait(fd) => evensong_runtime::dispatch::wait(fd),
+            Step::Call(None, ..) | Step::Return => return SaAisErrorT::from_status(status),
+        }
+    }
+}
+
+fn next_step(handle: SaTmrHandleT, extent: Extent, began: &mut Option<[i64; 2]>) -> Result<Step> {
+    POLLED.set(None);
+    let timers = match get(handle) {
+        Err(_) if began.is_some() => return Ok(Step::Return),
+        timers => timers?,
+    };
+    let mut schedule = lock_shortly(&timers.schedule).ok_or(Status::TryAgain)?;
+    let now = schedule.now();
+    let began = *began.get_or_insert(now);
+    // Without the cutoff, a period shorter than its callback would keep SA_DISPATCH_ALL from returning.
+    Ok(match schedule.expire(if extent == Extent::All { began } else { now }) {
+        Some((id, timer)) => Step::Call(timers.callback, id, timer),
+        None if extent == Extent::All => Step::Return,
+        None => {
+            POLLED.set(Some(timers.clone()));
+            Step::Wait(timers.selection_object.as_raw_fd())
+        }
+    })
+}

@@ -1,0 +1,150 @@
+//! The timers of one handle.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::os::fd::OwnedFd;
+
+use evensong_proto::Status;
+
+use super::clock::Clock;
+use super::types::*;
+use crate::arguments::ensure;
+use crate::Result;
+
+const WALL: usize = 0;
+const MONOTONIC: usize = 1;
+const FIRED_MAX: usize = 1024;
+
+#[derive(Clone, Copy)]
+pub struct Timer {
+    pub attributes: SaTmrTimerAttributesT,
+    /// The client's pointer.
+    pub data: usize,
+    pub expirations: u64,
+    clock: usize,
+    deadline: i64,
+    /// Expirations that are not to be reported.
+    skips: u64,
+}
+
+pub struct Schedule {
+    clocks: [Clock; 2],
+    timers: BTreeMap<SaTmrTimerIdT, Timer>,
+    /// The latest single-event timers that fired, with their data. Clients of openais may still cancel them.
+    fired: VecDeque<(SaTmrTimerIdT, usize)>,
+    last_id: SaTmrTimerIdT,
+}
+
+impl Schedule {
+    pub fn new(selection_object: &OwnedFd) -> Result<Schedule> {
+        let clock = |id| Clock::new(id, selection_object);
+        Ok(Schedule {
+            clocks: [clock(libc::CLOCK_REALTIME)?, clock(libc::CLOCK_MONOTONIC)?],
+            timers: BTreeMap::new(),
+            fired: VecDeque::new(),
+            last_id: 0,
+        })
+    }
+
+    pub fn wall_clock(&self) -> &Clock {
+        &self.clocks[WALL]
+    }
+
+    pub fn now(&self) -> [i64; 2] {
+        self.clocks.each_ref().map(Clock::now)
+    }
+
+    pub fn get(&self, id: SaTmrTimerIdT) -> Result<Timer> {
+        self.timers.get(&id).copied().ok_or(Status::NotExist)
+    }
+
+    pub fn start(&mut self, attributes: SaTmrTimerAttributesT, data: usize) -> Result<SaTmrTimerIdT> {
+        let (clock, deadline) = self.first_expiration(&attributes)?;
+        self.last_id += 1;
+        self.insert(self.last_id, Timer { attributes, data, expirations: 0, clock, deadline, skips: 0 });
+        Ok(self.last_id)
+    }
+
+    pub fn reschedule(&mut self, id: SaTmrTimerIdT, attributes: SaTmrTimerAttributesT) -> Result {
+        let (clock, deadline) = self.first_expiration(&attributes)?;
+        let was_periodic = self.get(id)?.attributes.timerPeriodDuration != 0;
+        ensure(was_periodic == (attributes.timerPeriodDuration != 0), Status::InvalidParam)?;
+        let timer = self.remove(id)?;
+        self.insert(id, Timer { attributes, clock, deadline, skips: 0, ..timer });
+        Ok(())
+    }
+
+    /// Returns the timer's data.
+    pub fn cancel(&mut self, id: SaTmrTimerIdT) -> Result<usize> {
+        self.remove(id).map(|timer| timer.data).or_else(|error| {
+            let index = self.fired.iter().position(|(fired, _)| *fired == id);
+            index.and_then(|index| self.fired.remove(index)).map(|(_, data)| data).ok_or(error)
+        })
+    }
+
+    fn remove(&mut self, id: SaTmrTimerIdT) -> Result<Timer> {
+        let timer = self.timers.remove(&id).ok_or(Status::NotExist)?;
+        self.clocks[timer.clock].remove(timer.deadline, id);
+        Ok(timer)
+    }
+
+    pub fn skip(&mut self, id: SaTmrTimerIdT) -> Result {
+        let periodic = self.timers.get_mut(&id).filter(|timer| timer.attributes.timerPeriodDuration != 0);
+        periodic.ok_or(Status::NotExist)?.skips += 1;
+        Ok(())
+    }
+
+    pub fn remaining(&self, id: SaTmrTimerIdT) -> Result<i64> {
+        self.get(id).map(|timer| (timer.deadline - self.clocks[timer.clock].now()).max(0))
+    }
+
+    /// Takes the oldest expiration up to `now`. All missed periods of a timer are reported as one.
+    pub fn expire(&mut self, now: [i64; 2]) -> Option<(SaTmrTimerIdT, Timer)> {
+        loop {
+            let overdue = |clock: usize| self.clocks[clock].first().map(|(deadline, id)| (now[clock] - deadline, id));
+            let Some((late, id)) = overdue(WALL).max(overdue(MONOTONIC)).filter(|(late, _)| *late >= 0) else {
+                // If the clock was set back after an expiration, the descriptor would stay readable.
+                self.clocks[WALL].arm();
+                return None;
+            };
+            let mut timer = self.remove(id).ok()?;
+            let period = timer.attributes.timerPeriodDuration;
+            let count = late.checked_div(period).unwrap_or(0) + 1;
+            let skipped = timer.skips.min(count as u64);
+            timer.expirations += count as u64;
+            timer.skips -= skipped;
+            if period != 0 {
+                timer.deadline = timer.deadline.saturating_add(period.saturating_mul(count));
+                self.insert(id, timer);
+            } else {
+                self.fired.truncate(FIRED_MAX - 1);
+                self.fired.push_front((id, timer.data));
+            }
+            if skipped < count as u64 {
+                return Some((id, timer));
+            }
+        }
+    }
+
+    /// Makes the selection object readable for good, so that waiting threads see that the handle is gone.
+    pub fn wake(&mut self) {
+        self.clocks[MONOTONIC].insert(0, 0);
+    }
+
+    fn insert(&mut self, id: SaTmrTimerIdT, timer: Timer) {
+        self.clocks[timer.clock].insert(timer.deadline, id);
+        self.timers.insert(id, timer);
+    }
+
+    fn first_expiration(&self, attributes: &SaTmrTimerAttributesT) -> Result<(usize, i64)> {
+        let time = attributes.initialExpirationTime;
+        ensure(time >= 0 && attributes.timerPeriodDuration >= 0, Status::InvalidParam)?;
+        // SAFETY: the client has set the field.
+        match unsafe { evensong_types::number(attributes.r#type) } {
+            kind if kind == SaTmrTimeTypeT::SA_TIME_ABSOLUTE as u32 => Ok((WALL, time)),
+            kind if kind == SaTmrTimeTypeT::SA_TIME_DURATION as u32 => {
+                Ok((MONOTONIC, self.clocks[MONOTONIC].now().saturating_add(time)))
+            }
+            _ => Err(Status::InvalidParam),
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! The `SA_TRACK_*` flags and notification buffers, which membership and queue groups share.
+
+use evensong_proto::saf::clm::NO_CHANGE;
+use evensong_proto::Status;
+
+use crate::arguments::{ensure, fill};
+use crate::Result;
+
+/// Which entries a notification lists.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Listing {
+    All,
+    Changed,
+}
+
+impl Listing {
+    pub fn includes(self, change: u8) -> bool {
+        self == Listing::All || change != NO_CHANGE
+    }
+}
+
+pub struct Flags {
+    pub current_in_buffer: bool,
+    pub current_by_callback: bool,
+    pub changes: Option<Listing>,
+}
+
+impl Flags {
+    pub fn parse(flags: u8, has_buffer: bool, has_callback: bool) -> Result<Flags> {
+        let current = flags & 1 != 0;
+        let changes = match flags & !1 {
+            0 if current => None,
+            2 => Some(Listing::All),
+            4 => Some(Listing::Changed),
+            _ => return Err(Status::BadFlags),
+        };
+        ensure(has_callback || (has_buffer && changes.is_none()), Status::Init)?;
+        Ok(Flags { current_in_buffer: current && has_buffer, current_by_callback: current && !has_buffer, changes })
+    }
+}
+
+/// Fills the array and count of a notification buffer. The count is also set if the array is too small.
+pub unsafe fn report<T: Copy>(array: &mut *mut T, count: &mut u32, entries: &[T]) -> Result {
+    let capacity = if array.is_null() { u32::MAX } else { *count };
+    ensure(capacity != 0, Status::InvalidParam)?;
+    *count = entries.len() as u32;
+    // SAFETY: the client's array has the stated capacity.
+    *array = unsafe { fill(*array, capacity.into(), entries) }?;
+    Ok(())
+}

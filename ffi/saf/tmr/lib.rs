@@ -1,0 +1,11 @@
+//! `libSaTmr.so.3`: timers.
+
+#![allow(non_snake_case)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]
+
+use evensong_saf::prelude::*;
+
+include!("entries.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));

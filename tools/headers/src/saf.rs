@@ -1,0 +1,137 @@
+//! The SA Forum headers of each openais generation. They share their sources, and differ by a few edits.
+
+use std::path::Path;
+
+use crate::{render, update_file, SAAIS, SAAIS_CONFIG};
+
+/// Text, and its replacement.
+type Edit = (&'static str, &'static str);
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Generation {
+    June2005,
+    V0_7,
+    V0_80,
+    V1,
+}
+use Generation::{June2005, V0_7, V0_80, V1};
+
+const DIRECTORIES: [(&str, Generation); 5] = [
+    ("legacy/openais-2005", June2005),
+    ("legacy/openais-0.74/openais", V0_7),
+    ("legacy/openais-0.78/openais", V0_7),
+    ("legacy/openais-0.80/openais", V0_80),
+    ("openais", V1),
+];
+
+/// Name, title and first generation.
+const SERVICES: [(&str, &str, Generation); 6] = [
+    ("Ckpt", "Replicated checkpoints", June2005),
+    ("Clm", "Cluster membership", June2005),
+    ("Evt", "Event channels", June2005),
+    ("Lck", "Cluster-wide locks", V0_7),
+    ("Msg", "Message queues", V0_7),
+    ("Tmr", "Timers", V1),
+];
+
+const SECTION_IDS: &str = "
+/**
+ * Initializer for the id of the default section.
+ */
+#define SA_CKPT_DEFAULT_SECTION_ID { 0, 0 }
+
+/**
+ * Initializer for an id that `saCkptSectionCreate` is to generate.
+ */
+#define SA_CKPT_GENERATED_SECTION_ID { 0, 0 }";
+
+const LOST_EVENT: &str = "
+/**
+ * The pattern of the event with the id `SA_EVT_EVENTID_LOST`.
+ */
+#define SA_EVT_LOST_EVENT \"SA_EVT_LOST_EVENT_PATTERN\"";
+
+const AIS_2005: &[Edit] = &[
+    ("char majorVersion;", "char major;"),
+    ("char minorVersion;", "char minor;"),
+    ("#define SA_TIME_END", "/* The later names of the fields of SaVersionT. */\n#define majorVersion major\n#define minorVersion minor\n\n#define SA_TIME_END"),
+];
+
+const AMF_0_7: &[Edit] = &[
+    (" saAmfExternalComponent", " saAmfProxiedComponent"),
+    ("SaAmfProtectionGroupNotificationBufferT *,", "SaAmfProtectionGroupNotificationT *,"),
+    ("SaAmfProtectionGroupNotificationBufferT *)", "const SaAmfProtectionGroupNotificationT *)"),
+];
+
+/// Writes the headers; with `check`, fails if one differs.
+pub fn bring_up_to_date(root: &Path, check: bool) -> Result<(), String> {
+    let ais = render(root, cbindgen::Config::from_file(root.join(SAAIS_CONFIG))?, SAAIS)?;
+    // No Rust code uses the types of AMF, so its newest header is a source file.
+    let amf = std::fs::read_to_string(root.join("include/openais/saAmf.h")).map_err(|e| format!("saAmf.h: {e}"))?;
+    let amf = amf
+        .replace(" * SPDX", " * Generated from include/openais/saAmf.h by `cargo run -p evensong-headers`.\n * SPDX");
+    for (directory, generation) in DIRECTORIES {
+        let mut headers = vec![("Ais", ais.clone())];
+        if matches!(generation, V0_7 | V0_80) {
+            headers.push(("Amf", amf.clone()));
+        }
+        for (name, title, _) in SERVICES.into_iter().filter(|(.., first)| generation >= *first) {
+            headers.push((name, service(root, name, title, generation)?));
+        }
+        for (name, text) in headers {
+            let file = format!("include/{directory}/sa{name}.h");
+            let edited = edits(name, generation).iter().try_fold(text, |text, (from, to)| {
+                text.contains(from).then(|| text.replace(from, to)).ok_or(format!("{from:?} not found"))
+            });
+            edited
+                .and_then(|text| update_file(&root.join(&file), &text, check))
+                .map_err(|problem| format!("{file}: {problem}"))?;
+        }
+    }
+    Ok(())
+}
+
+fn edits(name: &str, generation: Generation) -> &'static [Edit] {
+    match (name, generation) {
+        ("Ais", June2005) => AIS_2005,
+        ("Ais", V1) => &[("SA_AIS_ERR_SECURITY = 29", "SA_AIS_ERR_SECURITY = 100")],
+        (_, June2005) => &[("\"saAis.h\"", "\"ais_types.h\"")],
+        ("Amf", V0_7) => AMF_0_7,
+        ("Ckpt", V0_80) => &[("SaUint32T initialDataSize", "SaSizeT initialDataSize")],
+        _ => &[],
+    }
+}
+
+fn service(root: &Path, name: &str, title: &str, generation: Generation) -> Result<String, String> {
+    let entries: &[&str] = match (name, generation) {
+        ("Ckpt", June2005) => &["entries", "so1/entries"],
+        ("Ckpt", _) => &["entries", "synchronize"],
+        ("Lck", V1) => &["entries", "b03"],
+        ("Msg", V1) => &["entries", "b03", "so4/entries"],
+        _ => &["entries"],
+    };
+    let directory = name.to_lowercase();
+    let mut sources = vec![format!("ffi/saf/shared/src/{directory}/types.rs")];
+    sources.extend(entries.iter().map(|file| format!("ffi/saf/{directory}/{file}.rs")));
+
+    let mut config = cbindgen::Config::from_file(root.join("ffi/saf/cbindgen.toml"))?;
+    let daemon = if name == "Tmr" { "" } else { " They return\n * SA_AIS_ERR_LIBRARY if the daemon is unreachable." };
+    let title = format!("{title}: libSa{name}");
+    config.header = config.header.map(|text| text.replace("@TITLE@", &title).replace("@DAEMON@", daemon));
+    config.include_guard = Some(format!("EVENSONG_SA{}_H", name.to_uppercase()));
+    match (name, generation) {
+        ("Ckpt", _) => config.after_includes = Some(SECTION_IDS.to_owned()),
+        ("Evt", _) => config.after_includes = Some(LOST_EVENT.to_owned()),
+        ("Msg", V1) => config.export.include = vec!["SaMsgMessageCapacityStatusT".into(), "SaMsgStateT".into()],
+        _ => {}
+    }
+    Ok(render(root, config, &sources)?.replace(" _timeout", " timeout"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn committed_headers_are_current() {
+        assert_eq!(super::bring_up_to_date(&crate::root(), true), Ok(()));
+    }
+}
