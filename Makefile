@@ -93,7 +93,7 @@ lib32:
 
 # --workspace reuses what make test compiled
 test-lib32: need stage lib32
-	$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS) --test linking -- --ignored
+	$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS) --test linking --test saf -- --ignored
 
 bench: need stage
 	$(CARGO) run -q -p evensong-bench -- $(BENCH_ARGS)
