@@ -22,6 +22,9 @@ pub enum Headers<'a> {
 pub const OLD_EVS: [(&str, u32, &str, &str); 2] =
     [("evsbench-2005", 2005, "openais-2005", "libevs.so.1"), ("evsbench-0.80", 80, "openais-0.80", "libevs.so.2")];
 
+/// Programs that need the SA Forum libraries, which a baseline build may lack.
+pub const SAF: [&str; 2] = ["ckptbench", "evtbench"];
+
 /// Compiles `<sources>/<name>.c` into `<into>/<name>`.
 pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Result<PathBuf, String> {
     let target = env!("EVENSONG_TARGET");
@@ -50,6 +53,9 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
         (Headers::Staged(usr), None) => {
             command.arg("-I").arg(usr.join("include")).arg("-L").arg(usr.join("lib"));
             command.args(["-lcpg", "-levs", "-lcorosync_common"]);
+            if SAF.contains(&name) {
+                command.args(["-lSaCkpt", "-lSaClm", "-lSaEvt"]);
+            }
         }
         (Headers::None(options), _) => {
             command.args(options);

@@ -24,6 +24,7 @@ mod process;
 mod report;
 mod resources;
 mod ring;
+mod saf;
 mod scale;
 mod screen;
 mod section;
@@ -304,6 +305,9 @@ fn compile_programs(root: &Path, session: &Session, build: Build, names: &[&str]
     let Some(usr) = session.side(build).ok().and_then(Side::usr) else { return Ok(()) };
     let programs = &session.programs_of(build);
     for name in ["cpgbench"].iter().chain(names).filter(|name| !programs.join(name).exists()) {
+        if build == Build::Baseline && compile::SAF.contains(name) {
+            continue;
+        }
         let headers = if *name == "plainloop" { Headers::System } else { Headers::Staged(usr) };
         compile::program(&root.join("c-tests/c/bench"), name, programs, headers)?;
     }

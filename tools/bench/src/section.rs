@@ -43,6 +43,8 @@ pub enum Section {
     Knet,
     /// send workers (totem.threads), on a ring and for a lone sender
     Workers,
+    /// SA Forum checkpoints and events beside cpg, and state transfer
+    Saf,
     /// 4 to 64 daemons on encrypted knet (part of --full and --publish only)
     Scale,
 }
@@ -66,6 +68,7 @@ impl Section {
             Section::Network => &crate::network::SPEC,
             Section::Knet => &crate::knet::SPEC,
             Section::Workers => &crate::workers::SPEC,
+            Section::Saf => &crate::saf::SPEC,
             Section::Scale => &crate::scale::SPEC,
         }
     }
