@@ -204,7 +204,9 @@ impl Frames {
             let start = part.start as usize + skip;
             return self.memory[part.memory as usize].slice(start..start + len);
         }
-        let all = Bytes::copy_from_slice(self.bytes(payload).unwrap_or_default());
+        let mut all = Vec::with_capacity(len);
+        self.pieces(payload).for_each(|piece| all.extend_from_slice(piece));
+        let all = Bytes::from(all);
         let first = self.parts.len() as u32;
         self.add_part(&all, &(0..len));
         let slot = &mut self.slots[index];

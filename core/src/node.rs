@@ -61,6 +61,8 @@ pub struct Node {
     unheard: Vec<Outgoing>,
     /// The visit of the token after which bulk traffic was last queued.
     paced_visit: Seq,
+    /// Whether more of it must be queued at the next tick.
+    refill_due: bool,
     frames: Frames,
     outputs: VecDeque<Output>,
     /// When the input that is being handled came.
@@ -111,6 +113,7 @@ impl Node {
             peers: changes::Peers::default(),
             unheard: Vec::new(),
             paced_visit: Seq(0),
+            refill_due: false,
             frames: Frames::default(),
             outputs: VecDeque::new(),
             now: Instant(0),
@@ -166,6 +169,7 @@ impl Node {
                 self.ring.start(now, &mut self.outputs);
             }
             Input::Tick => {
+                self.refill_due = false;
                 self.monitor().check();
                 self.flow(now).announce();
                 if let Some(token) = self.flow.poll_token(now) {
@@ -327,7 +331,8 @@ impl Node {
 
     /// When [`Input::Tick`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        [self.ring.next_deadline(), self.control.deadline(), self.stuck_at, self.flow.deadline(self.now)]
+        let refill = self.refill_due.then_some(self.now);
+        [self.ring.next_deadline(), self.control.deadline(), self.stuck_at, refill, self.flow.deadline(self.now)]
             .into_iter()
             .flatten()
             .min()

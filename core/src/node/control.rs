@@ -69,6 +69,12 @@ impl Node {
     /// Sends the services' bulk traffic as the ring takes it; true if there was any. A part of the queue in front of
     /// the token stays free for cpg and evs, which in turn cannot keep out one message per visit.
     pub(super) fn send_paced(&mut self) -> bool {
+        // Frames and token leave first, so that this node encodes while the others receive.
+        let sends = |output: &Output| matches!(output, Output::Send { .. });
+        self.refill_due = self.ring.awaits_token() && self.outputs.iter().any(sends);
+        if self.refill_due {
+            return false;
+        }
         let mut any = false;
         loop {
             let (waiting, room) = self.ring.waiting();
@@ -78,7 +84,7 @@ impl Node {
             }
             let size = (self.ring.visit_bytes() / 8).clamp(512, 64 * 1024);
             let Some(message) = self.control.poll_message(size, self.now) else { return any };
-            self.send(Message::Control(Box::new(message)), false);
+            self.ring.mcast(&[&message.bytes], false, self.now, &mut self.outputs);
             self.paced_visit = self.ring.last_visit();
             any = true;
         }
