@@ -13,6 +13,7 @@ use evensong_proto::{ReplyBody, Request, Service, Status};
 use self::check::Observations;
 use self::program::{Program, Situation};
 use crate::check::{wrong, Checked, Checker, Property};
+use crate::faults::Kind;
 use crate::options::{Options, Profile};
 use crate::queue::Event;
 use crate::quorum_options::Rule;
@@ -30,6 +31,14 @@ pub fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let mut options = Options::draw(seed, rng.pick(&[Profile::Membership, Profile::Mixed]), nodes);
     options.profile = Profile::Saf;
     options.events_max = 60_000;
+    // Most outages last long enough for each side to form a ring and work on it.
+    (options.totem.token, options.totem.token_coefficient) = (Some(200), Some(0));
+    (options.fault_every, options.outage) = (rng.pick(&[400, 1200]) * MILLI, 2000 * MILLI);
+    options.faults.extend([Kind::Partition, Kind::Partition, Kind::Isolate, Kind::Isolate, Kind::Crash]);
+    (options.late_start, options.store) = (0, options.store.min(20 * MILLI));
+    // A slower token leaves more of the run's events to the programs.
+    options.link.delay = options.link.delay.max(MILLI);
+    options.totem.seqno_unchanged_const = Some(3);
     (options.load.think, options.load.burst) = (200 * MILLI, 2);
     if rng.one_in(3) {
         options.quorum = Rule::None;
@@ -68,7 +77,7 @@ impl Programs {
         let host = &mut world.hosts[at];
         let Some(daemon) = host.daemon.as_mut().filter(|_| host.life == life) else { return };
         let is_running = host.busy_until <= world.now;
-        if is_running && !world.quiet && program.rng.one_in(300) {
+        if is_running && !world.quiet && program.rng.one_in(600) {
             program.exited = true;
             world.saf.seen.release(index);
             world.feed(at, Input::Disconnect { client: client(index) });
