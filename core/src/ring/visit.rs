@@ -129,7 +129,13 @@ impl<M> Ring<M> {
         let visits = self.flow.unchanged.saturating_add(u32::from(!represents));
         let quiet = visits > self.config.seqno_unchanged_const && self.is_operational();
         self.flow.idle = quiet && complete && !urgent;
-        let hold_until = if self.flow.idle && represents {
+        self.hold_or_pass(token, now, outputs);
+        late.into_iter().for_each(|frames| Self::send(outputs, NodeId(0), frames));
+    }
+
+    /// Ends a visit. The token stays with the representative of an idle ring, or rests with the only sender.
+    fn hold_or_pass(&mut self, token: Token, now: Instant, outputs: &mut Outputs) {
+        let hold_until = if self.flow.idle && self.ring.rep == self.me {
             self.flow.rest.end();
             Some(now.after(self.config.hold))
         } else {
@@ -142,7 +148,6 @@ impl<M> Ring<M> {
         } else {
             self.pass_token(token, now, outputs);
         }
-        late.into_iter().for_each(|frames| Self::send(outputs, NodeId(0), frames));
     }
 
     /// The recovery's part of a visit.

@@ -609,10 +609,8 @@ impl World {
                 }
                 Ok(())
             }
-            Output::CpgDeliver { to, node, pid, payload } => {
-                checker.on_cpg(at, number(to), (node, pid), bytes(payload))
-            }
-            Output::CpgPartialDeliver { to, node, pid, payload, .. } => {
+            Output::CpgDeliver { to, node, pid, payload }
+            | Output::CpgPartialDeliver { to, node, pid, payload, .. } => {
                 checker.on_cpg(at, number(to), (node, pid), bytes(payload))
             }
             Output::EvsDeliver { to, node, payload } => checker.on_evs(at, number(to), node, bytes(payload)),
