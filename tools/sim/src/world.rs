@@ -596,9 +596,7 @@ impl World {
                 host.votes = votes;
                 Ok(())
             }
-            Output::ControlEvent { to: OBSERVER, event } => {
-                checker.on_quorum(at, &event).map(|()| self.saf.on_verdict(at, checker))
-            }
+            Output::ControlEvent { to: OBSERVER, event } => self.saf.on_verdict(at, &event, checker),
             Output::Reply { client: OBSERVER, .. } => Ok(()),
             _ if Device::receives(&output) => return Device::on_output(self, at, &output),
             Output::Reply { client, reply } => {

@@ -21,7 +21,7 @@ use crate::rng::Rng;
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
-/// The client id of the first program, above those of all other clients.
+/// The client id of the first program, above those of cpg and evs clients and far below the quorum device's.
 const FIRST: u32 = 1 << 24;
 
 /// The faults of the profile `membership` or `mixed`, with little other traffic.
@@ -96,17 +96,19 @@ impl Programs {
         }
     }
 
-    /// Notes a quorum verdict of a host.
-    pub fn on_verdict(&mut self, host: usize, checker: &Checker) {
+    /// Checks and notes a quorum verdict of a host.
+    pub fn on_verdict(&mut self, host: usize, event: &ControlEvent, checker: &mut Checker) -> Checked {
+        checker.on_quorum(host, event)?;
         if !self.all.is_empty() && checker.is_quorate(host) {
             self.quorate.push((host, checker.views[host].config));
         }
+        Ok(())
     }
 
     /// The program that an output is for.
     pub fn recipient(output: &Output) -> Option<usize> {
         let (Output::Reply { client, .. } | Output::ControlEvent { to: client, .. }) = output else { return None };
-        client.0.checked_sub(FIRST).map(|index| index as usize)
+        (FIRST..2 * FIRST).contains(&client.0).then(|| (client.0 - FIRST) as usize)
     }
 
     /// Gives a program its reply or event.
