@@ -140,6 +140,65 @@ static void asynchronous(void)
 	OK(saCkptFinalize(service));
 }
 
+/* What .so.1 accepts and later sonames reject. */
+static void lax_rules(void)
+{
+	const char *long_id = "an id that is longer than maxSectionIdSize";
+	SaCkptIOVectorElementT vector[] = { { SA_CKPT_DEFAULT_SECTION_ID, "default", 7, 0, 0 },
+					    { *ID("a"), patterned(99), 99, 0, 0 } };
+	SaCkptCheckpointCreationAttributesT excessive = *ATTRIBUTES(0, 3, 16);
+
+	service = 0;
+	excessive.checkpointSize++;
+	FAILS(INVALID_PARAM, open_checkpoint(NAME("lax"), &excessive, CREATE));
+	OK(open_checkpoint(NAME("lax"), ATTRIBUTES(0, 3, 16), CREATE & ~WRITE));
+	FAILS(ACCESS, saCkptCheckpointWrite(checkpoint, vector, 1, NULL));
+	CHECK(GENERATION >= 80 || contains("", "", 0));
+	OK(open_checkpoint(NAME("lax"), NULL, READ | WRITE));
+	OK(create("a", "", 0));
+	OK(saCkptSectionCreate(checkpoint, &(SaCkptSectionCreationAttributesT){ ID("past"), now() - MS }, "", 0));
+	FAILS(INVALID_PARAM, saCkptSectionOverwrite(checkpoint, ID("a"), vector[1].dataBuffer, 17));
+	FAILS(INVALID_PARAM, saCkptSectionDelete(checkpoint, ID("")));
+#if GENERATION < 80
+	OK(create(long_id, "long", 4));
+	OK(saCkptCheckpointWrite(checkpoint, vector, 2, NULL));
+	OK(open_checkpoint(NAME("lax"), NULL, READ | WRITE));
+	CHECK(contains("", "default", 7) && contains("a", vector[1].dataBuffer, 99) && contains(long_id, "long", 4));
+	OK(saCkptSectionOverwrite(checkpoint, ID(""), "new", 3));
+	CHECK(contains("", "new", 3));
+	EQUAL(count(0, 0), 3);
+	EQUAL(count(SA_CKPT_SECTIONS_FOREVER, 0), 3);
+#else
+	FAILS(INVALID_PARAM, create(long_id, "long", 4));
+	FAILS(NOT_EXIST, saCkptCheckpointWrite(checkpoint, vector, 1, NULL));
+	FAILS(INVALID_PARAM, saCkptCheckpointWrite(checkpoint, vector + 1, 1, NULL));
+	EVENTUALLY(status().numberOfSections == 1);
+#endif
+	OK(saCkptCheckpointUnlink(service, NAME("lax")));
+	OK(saCkptFinalize(service));
+}
+
+/* Adds a section to a checkpoint that has n, and that another soname may have created. */
+STEP(share)
+{
+	OK(saCkptInitialize(&service, &(SaCkptCallbacksT){ on_open, on_done }, VERSION('B', 1)));
+	OK(open_checkpoint(NAME("mixed"), ATTRIBUTES(0, 2, 16), CREATE));
+	FAILS(EXIST, open_checkpoint(NAME("mixed"), ATTRIBUTES(0, 3, 16), CREATE));
+	OK(saCkptCheckpointOpenAsync(service, 1, NAME("mixed"), ATTRIBUTES(0, 2, 16), CREATE));
+	OK(saCkptDispatch(service, SA_DISPATCH_ONE));
+	OK(completed.error);
+	checkpoint = completed.value;
+	SaCkptCheckpointCreationAttributesT reported = status().checkpointCreationAttributes;
+	CHECK(reported.creationFlags == SA_CKPT_WR_ALL_REPLICAS && reported.maxSections == 2);
+	CHECK(reported.maxSectionSize == 16 && reported.maxSectionIdSize == 32);
+	EQUAL(status().numberOfSections, n);
+	EQUAL(count(SA_CKPT_SECTIONS_ANY, 0), n);
+	OK(create(n ? "b" : "a", "one", 3));
+	CHECK(contains("a", "one", 3));
+	if (n)
+		OK(saCkptCheckpointUnlink(service, NAME("mixed")));
+}
+
 STEP(calls)
 {
 	opening();
@@ -147,6 +206,7 @@ STEP(calls)
 	vectors();
 	closing();
 	asynchronous();
+	lax_rules();
 }
 
 STEP(open)

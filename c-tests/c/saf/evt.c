@@ -71,6 +71,15 @@ static void bad_input(void)
 	SaSizeT size = sizeof(id);
 	FAILS(BAD_HANDLE, saEvtEventDataGet(event, &id, &size));
 	FAILS(NO_SPACE, saEvtEventDataGet(event, NULL, &size));
+#if GENERATION < 80
+	/* Omitting the size selects the rules of June 2005. */
+	OK(saEvtEventDataGet(event, NULL, NULL));
+	OK(saEvtEventDataGet(event, NULL, &size));
+	OK(saEvtEventDataGet(event, &id, &size));
+	EQUAL(size, 0);
+#else
+	FAILS(INVALID_PARAM, saEvtEventDataGet(event, NULL, NULL));
+#endif
 	FAILS(INVALID_PARAM, saEvtEventAttributesSet(event, NULL, 4, 0, NULL));
 	FAILS(INVALID_PARAM, saEvtEventAttributesSet(event, &(SaEvtEventPatternArrayT){ 1, 1, NULL }, 0, 0, NULL));
 	FAILS(INVALID_PARAM, saEvtEventPublish(event, "", 0, NULL));

@@ -125,6 +125,51 @@ STEP(calls)
 	FAILS(BAD_HANDLE, join(thread));
 }
 
+static void *(*before_connect)(void *);
+
+/* A handle's first wait connects after it has stored the lock id, and before it sends the request. */
+int interposed_connect(int fd, const void *address, unsigned size) __asm__("connect");
+int interposed_connect(int fd, const void *address, unsigned size)
+{
+	int (*next)(int, const void *, unsigned) = dlsym(RTLD_NEXT, "connect");
+
+	if (before_connect)
+		join(spawn(before_connect, NULL));
+	before_connect = NULL;
+	return next(fd, address, size);
+}
+
+static void *unlock_early(void *unused)
+{
+	FAILS(NOT_EXIST, saLckResourceUnlock(held, LONG));
+	OK(saLckResourceUnlockAsync(5, held));
+	DISPATCH_UNTIL(Lck, service, completed.invocation == 5);
+	FAILS(NOT_EXIST, completed.error);
+	return unused;
+}
+
+STEP(overtake)
+{
+	OK(saLckInitialize(&service, &(SaLckCallbacksT){ on_open, on_grant, on_waiter, on_done }, VERSION('B', 1)));
+	OK(saLckResourceOpen(service, NAME("overtaken"), SA_LCK_RESOURCE_CREATE, LONG, &resource));
+	/* Waits for quorum on the main connection. */
+	EQUAL(lock(EX, SA_LCK_LOCK_NO_QUEUE), SA_LCK_LOCK_GRANTED);
+	OK(saLckResourceUnlock(held, LONG));
+	before_connect = unlock_early;
+	EQUAL(lock(EX, 0), SA_LCK_LOCK_GRANTED);
+	EQUAL(completed.invocation, 5);
+	OK(saLckResourceUnlock(held, LONG));
+
+	/* A grant that is unlocked before its dispatch has no callback. */
+	OK(saLckResourceLockAsync(resource, 6, &held, EX, 0, 0));
+	OK(saLckResourceUnlockAsync(7, held));
+	while (completed.invocation == 5)
+		OK(saLckDispatch(service, SA_DISPATCH_ONE));
+	EQUAL(completed.invocation, 7);
+	OK(completed.error);
+	FAILS(BAD_HANDLE, saLckResourceUnlock(held, LONG));
+}
+
 STEP(exhaust_descriptors)
 {
 	EQUAL(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 3, 3 }), 0);

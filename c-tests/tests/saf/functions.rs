@@ -76,6 +76,22 @@ fn every_function_with_32_bit_clients() {
 }
 
 #[test]
+fn sonames_share_checkpoints() {
+    let Some(lab) = crate::stable_cluster() else { return };
+    let [mut old, mut new] = [(1, 5), (2, 114)]
+        .map(|(node, generation)| Client::spawn(lab.node(node).client(build("lib", "ckpt", generation, "libSaCkpt"))));
+    old.run("share 0");
+    new.run("share 1, share 0");
+    old.run("share 1");
+}
+
+#[test]
+fn an_unlock_that_overtakes_its_lock_keeps_the_id() {
+    let Some(lab) = crate::stable_cluster() else { return };
+    Client::on(&lab, 1, "lck", "overtake");
+}
+
+#[test]
 fn timers_need_no_daemon() {
     let empty = tempfile::tempdir().expect("a temporary directory");
     let program = Program::new(build("lib", "tmr", 114, "libSaTmr")).env("EVENSONG_RUN_DIR", empty.path());

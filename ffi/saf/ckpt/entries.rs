@@ -74,7 +74,7 @@ pub unsafe extern "C" fn saCkptCheckpointOpen(
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
         let (name, attributes) = (name(checkpointName)?, checkpointCreationAttributes.as_ref());
-        answer(checkpointHandle, || ckpt::open(ckptHandle, name, attributes, checkpointOpenFlags, None))
+        answer(checkpointHandle, || ckpt::open(ckptHandle, name, attributes, checkpointOpenFlags, None, RULES))
     })
 }
 
@@ -96,7 +96,7 @@ pub unsafe extern "C" fn saCkptCheckpointOpenAsync(
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
         let (name, attributes) = (name(checkpointName)?, checkpointCreationAttributes.as_ref());
-        ckpt::open(ckptHandle, name, attributes, checkpointOpenFlags, Some(invocation)).map(drop)
+        ckpt::open(ckptHandle, name, attributes, checkpointOpenFlags, Some(invocation), RULES).map(drop)
     })
 }
 

@@ -5,6 +5,8 @@
 
 use evensong_saf::prelude::*;
 
+const RULES: Rules = Rules::Strict;
+
 include!("entries.rs");
 include!("synchronize.rs");
 

@@ -196,7 +196,7 @@ pub unsafe extern "C" fn saEvtEventDataGet(
     eventDataSize: *mut SaSizeT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { evt::event::data(eventHandle, eventData, &mut *needed(eventDataSize)?) })
+    call(&|| unsafe { evt::event::data(eventHandle, eventData, eventDataSize.as_mut(), RULES) })
 }
 
 /// Publishes an event.

@@ -1,9 +1,11 @@
-//! `libSaEvt.so.1`, `.so.2`, `.so.3`: events.
+//! `libSaEvt.so.2`, `.so.3`: events.
 
 #![allow(non_snake_case)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]
 
 use evensong_saf::prelude::*;
+
+const RULES: Rules = Rules::Strict;
 
 include!("entries.rs");
 

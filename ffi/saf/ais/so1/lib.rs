@@ -5,6 +5,8 @@
 
 use evensong_saf::prelude::*;
 
+const RULES: Rules = Rules::Lax;
+
 include!("../../ckpt/entries.rs");
 include!("../../ckpt/so1/entries.rs");
 include!("../../clm/entries.rs");

@@ -5,6 +5,8 @@
 
 use evensong_saf::prelude::*;
 
+const RULES: Rules = Rules::Strict;
+
 include!("../../ckpt/entries.rs");
 include!("../../ckpt/synchronize.rs");
 include!("../../clm/entries.rs");

@@ -5,6 +5,8 @@
 
 use evensong_saf::prelude::*;
 
+const RULES: Rules = Rules::Lax;
+
 include!("../entries.rs");
 include!("entries.rs");
 

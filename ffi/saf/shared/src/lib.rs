@@ -26,6 +26,14 @@ mod tracking;
 
 pub type Result<T = ()> = std::result::Result<T, evensong_proto::Status>;
 
+/// Which checkpoint and event calls a soname accepts.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Rules {
+    /// `.so.1`: openais up to 0.78.
+    Lax,
+    Strict,
+}
+
 /// What the entry points use.
 pub mod prelude {
     pub use std::ffi::c_void;
@@ -36,5 +44,5 @@ pub mod prelude {
     pub use evensong_types::saais::*;
 
     pub use crate::arguments::{bytes, call, input, name, Version};
-    pub use crate::{object, session};
+    pub use crate::{object, session, Rules};
 }

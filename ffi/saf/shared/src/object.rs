@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use evensong_proto::saf::Op;
 use evensong_proto::Status;
+use evensong_runtime::arguments::{done, status};
 use evensong_types::saais::*;
 
 use crate::arguments::ensure;
-use crate::session::{outcome, ApiId, Completion, Session};
+use crate::session::{status_of, ApiId, Completion, Session};
 use crate::table::{unique, Table};
 use crate::{time, Result};
 
@@ -42,23 +43,35 @@ impl Object {
     /// Opens it with `op`: asynchronously if there is an invocation. The handle is registered first, because another
     /// thread may dispatch an event for it before the call returns.
     pub fn open(&self, op: Op, invocation: Option<SaInvocationT>, callback: OpenCallback) -> Result<u64> {
+        self.open_then(op, invocation, callback, |_, result| result)
+    }
+
+    /// The same, but `finish` may make further calls and replace the result before the client sees it.
+    pub fn open_then(
+        &self,
+        op: Op,
+        invocation: Option<SaInvocationT>,
+        callback: OpenCallback,
+        finish: impl Fn(&Object, Result) -> Result + Send + 'static,
+    ) -> Result<u64> {
         ensure(invocation.is_none() || callback.is_some(), Status::Init)?;
         let handle = OBJECTS.insert(self.handle, self.clone())?;
         let result = if let Some((invocation, callback)) = invocation.zip(callback) {
             let completion: Completion = Box::new(move |_, event| {
-                let error = outcome(&event);
-                let opened = if error == SaAisErrorT::SA_AIS_OK {
-                    handle
-                } else {
-                    OBJECTS.discard(handle);
-                    0
-                };
-                // SAFETY: the client's function.
-                Some(Box::new(move |_, _| unsafe { callback(invocation, opened, error) }))
+                let result = done(status_of(&event));
+                Some(Box::new(move |_, _| {
+                    let error = status(|| {
+                        let object = OBJECTS.with(handle, |object| Ok(object.clone()))?;
+                        finish(&object, result).inspect_err(|_| OBJECTS.discard(handle))
+                    });
+                    let opened = if error == Status::Ok { handle } else { 0 };
+                    // SAFETY: the client's function.
+                    unsafe { callback(invocation, opened, SaAisErrorT::from_status(error)) }
+                }))
             });
             self.session.submit(op, completion)
         } else {
-            self.session.run(op)
+            finish(self, self.session.run(op))
         };
         result.map(|()| handle).inspect_err(|_| OBJECTS.discard(handle))
     }

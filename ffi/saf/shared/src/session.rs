@@ -156,8 +156,12 @@ impl Session {
 
 /// The result of a submitted operation.
 pub(crate) fn outcome(event: &Event) -> SaAisErrorT {
+    SaAisErrorT::from_status(status_of(event))
+}
+
+pub(crate) fn status_of(event: &Event) -> Status {
     let status = if let Event::Done { status, .. } = event { Status::from_code(*status) } else { None };
-    SaAisErrorT::from_status(status.unwrap_or(Status::Library))
+    status.unwrap_or(Status::Library)
 }
 
 impl Source for Session {

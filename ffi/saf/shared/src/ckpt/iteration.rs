@@ -5,6 +5,7 @@ use evensong_proto::saf::Answer;
 use evensong_proto::Status;
 use evensong_types::saais::SaTimeT;
 
+use super::lax;
 use super::types::{SaCkptSectionsChosenT::*, *};
 use crate::object::Object;
 use crate::table::{unique, Table};
@@ -26,12 +27,15 @@ pub fn begin(handle: u64, chosen: u32, time: SaTimeT) -> Result<u64> {
         _ if chosen == SA_CKPT_SECTIONS_GEQ_EXPIRATION_TIME as u32 => Some(time..=SaTimeT::MAX),
         _ if chosen == SA_CKPT_SECTIONS_CORRUPTED as u32 => None,
         _ if chosen == SA_CKPT_SECTIONS_ANY as u32 => Some(SaTimeT::MIN..=SaTimeT::MAX),
+        // June 2005 ignores the choice, and its testckpt passes 0.
+        0 if lax::attributes(handle).is_some() => Some(SaTimeT::MIN..=SaTimeT::MAX),
         _ => return Err(Status::InvalidParam),
     };
     let checkpoint = Object::get(super::API, handle)?;
     let Some(Answer::Sections { mut sections }) = checkpoint.session.call(Op::List { handle })? else {
         return Err(Status::Library);
     };
+    sections.retain(|section| section.id.0 != lax::DEFAULT_ID);
     sections.retain(|section| expirations.as_ref().is_some_and(|range| range.contains(&section.expires)));
     ITERATIONS.insert(unique(), Iteration { checkpoint, sections, next: 0 })
 }

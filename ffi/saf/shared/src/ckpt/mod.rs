@@ -1,6 +1,7 @@
 //! The checkpoint service: checkpoints and their sections.
 
 pub mod iteration;
+mod lax;
 pub mod types;
 pub mod vector;
 
@@ -14,7 +15,7 @@ use evensong_types::saais::*;
 use crate::arguments::{allocate, array, ensure, input, negotiate};
 use crate::object::Object;
 use crate::session::{Api, ApiId, Session};
-use crate::{time, Result};
+use crate::{time, Result, Rules};
 use types::*;
 
 pub const API: ApiId = TypeId::of::<SaCkptCallbacksT>;
@@ -22,6 +23,7 @@ pub const API: ApiId = TypeId::of::<SaCkptCallbacksT>;
 impl Api for SaCkptCallbacksT {
     fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
         iteration::release(is_closed);
+        lax::release(is_closed);
     }
 }
 
@@ -30,8 +32,16 @@ pub fn initialize(callbacks: Option<&SaCkptCallbacksT>, version: Option<&mut SaV
     Session::open(Box::new(callbacks.copied().unwrap_or_default()))
 }
 
-fn call(handle: u64, op: Op) -> Result<Option<Answer>> {
-    Object::get(API, handle)?.session.call(op)
+fn call(handle: u64, mut op: Op) -> Result<Option<Answer>> {
+    let checkpoint = Object::get(API, handle)?;
+    ensure(
+        checkpoint.has(SA_CKPT_CHECKPOINT_WRITE) || matches!(op, Op::Status { .. } | Op::Read { .. }),
+        Status::Access,
+    )?;
+    if let Some(attributes) = lax::attributes(handle) {
+        lax::adapt(&mut op, &attributes)?;
+    }
+    checkpoint.session.call(op)
 }
 
 pub fn open(
@@ -40,6 +50,7 @@ pub fn open(
     attributes: Option<&SaCkptCheckpointCreationAttributesT>,
     flags: u32,
     invocation: Option<SaInvocationT>,
+    rules: Rules,
 ) -> Result<u64> {
     let known = SA_CKPT_CHECKPOINT_READ | SA_CKPT_CHECKPOINT_WRITE | SA_CKPT_CHECKPOINT_CREATE;
     let object = Object::new(API, session, flags, known)?;
@@ -54,9 +65,25 @@ pub fn open(
             max_id_size: attributes.maxSectionIdSize,
         })
     });
-    let (read, write) = (object.has(SA_CKPT_CHECKPOINT_READ), object.has(SA_CKPT_CHECKPOINT_WRITE));
-    let op = Op::Open { handle: object.handle, name: name.into(), read, write, create: create.transpose()? };
-    object.open(op.into(), invocation, object.session.state::<SaCkptCallbacksT>()?.saCkptCheckpointOpenCallback)
+    let (handle, is_lax, plain) = (object.handle, rules == Rules::Lax, create.transpose()?);
+    let widened = plain.as_ref().map(lax::widen).transpose()?;
+    let (own, other) = if is_lax { (widened, plain) } else { (plain, widened) };
+    // Even a reader may have to create the default section. `call` checks the client's access.
+    let (read, write) = (object.has(SA_CKPT_CHECKPOINT_READ), object.has(SA_CKPT_CHECKPOINT_WRITE) || is_lax);
+    let name = Blob::from(name);
+    let op = move |create| Op::Open { handle, name: name.clone(), read, write, create };
+    let callback = object.session.state::<SaCkptCallbacksT>()?.saCkptCheckpointOpenCallback;
+    object.open_then(op(own).into(), invocation, callback, move |object, result| {
+        match result {
+            // Another soname may have created it with the same attributes.
+            Err(Status::Exist) => object.session.run(op(other.clone()))?,
+            result => result?,
+        }
+        if is_lax {
+            lax::register(object).or_else(|error| object.session.run(saf::Op::Close { handle }).and(Err(error)))?;
+        }
+        Ok(())
+    })
 }
 
 pub fn unlink(session: u64, name: &[u8]) -> Result {
@@ -71,6 +98,9 @@ pub fn status(handle: u64) -> Result<SaCkptCheckpointDescriptorT> {
     let Some(Answer::Checkpoint { attributes, sections, bytes }) = call(handle, Op::Status { handle })? else {
         return Err(Status::Library);
     };
+    let restored = lax::restore(&attributes);
+    let sections = sections.saturating_sub(restored.as_ref().is_some_and(lax::has_reserved_section).into());
+    let attributes = restored.unwrap_or(attributes);
     Ok(SaCkptCheckpointDescriptorT {
         checkpointCreationAttributes: SaCkptCheckpointCreationAttributesT {
             creationFlags: attributes.flags,

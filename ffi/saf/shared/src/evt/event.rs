@@ -14,7 +14,7 @@ use super::{Events, API};
 use crate::arguments::{self, array, bytes, c_name, ensure, name};
 use crate::object::Object;
 use crate::table::{unique, Table};
-use crate::{time, Result};
+use crate::{time, Result, Rules};
 
 const SA_TIME_UNKNOWN: SaTimeT = SaTimeT::MIN;
 
@@ -28,6 +28,8 @@ struct Event {
     channel: Object,
     encoded: Encoded,
     is_delivered: bool,
+    /// Whether the client has made a call on it that only the library of June 2005 accepts.
+    is_2005: bool,
 }
 
 impl Event {
@@ -45,7 +47,7 @@ fn encode(event: &EventRef<'_>) -> Encoded {
 }
 
 pub(super) fn delivered(channel: &Object, encoded: Encoded) -> Result<u64> {
-    EVENTS.insert(unique(), Event { channel: channel.clone(), encoded, is_delivered: true })
+    EVENTS.insert(unique(), Event { channel: channel.clone(), encoded, is_delivered: true, is_2005: false })
 }
 
 pub(super) fn release(is_closed: &dyn Fn(&Object) -> bool) {
@@ -54,7 +56,7 @@ pub(super) fn release(is_closed: &dyn Fn(&Object) -> bool) {
 
 pub fn allocate(channel: u64) -> Result<u64> {
     let encoded = encode(&EventRef { time: SA_TIME_UNKNOWN, priority: SA_EVT_LOWEST_PRIORITY, ..EventRef::default() });
-    EVENTS.insert(unique(), Event { channel: Object::get(API, channel)?, encoded, is_delivered: false })
+    EVENTS.insert(unique(), Event { channel: Object::get(API, channel)?, encoded, is_delivered: false, is_2005: false })
 }
 
 pub fn free(handle: u64) -> Result {
@@ -157,8 +159,19 @@ unsafe fn copy_prefix(buffer: *mut u8, capacity: u64, bytes: &[u8]) -> Result {
     ensure(count == bytes.len(), Status::NoSpace)
 }
 
-pub unsafe fn data(handle: u64, buffer: *mut c_void, size: &mut SaSizeT) -> Result {
+/// Reading an allocated event succeeds in June 2005 and fails from 0.70, under one soname. Only the earlier clients
+/// may omit the size, which tells them apart.
+pub unsafe fn data(handle: u64, buffer: *mut c_void, size: Option<&mut SaSizeT>, rules: Rules) -> Result {
+    ensure(size.is_some() || rules == Rules::Lax, Status::InvalidParam)?;
     EVENTS.with(handle, |event| {
+        event.is_2005 |= size.is_none() && !event.is_delivered;
+        if event.is_2005 {
+            if let Some(size) = size.filter(|_| !buffer.is_null()) {
+                *size = 0;
+            }
+            return Ok(());
+        }
+        let size = size.ok_or(Status::InvalidParam)?;
         ensure(event.is_delivered, if buffer.is_null() { Status::NoSpace } else { Status::BadHandle })?;
         let data = event.parse()?.data;
         // SAFETY: the client's buffer.

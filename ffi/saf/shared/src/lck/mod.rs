@@ -7,36 +7,43 @@ use std::any::TypeId;
 use evensong_proto::saf::lck::{LockStatus, Op, LOCKS_MAX};
 use evensong_proto::saf::{Answer, Event, FOREVER};
 use evensong_proto::Status;
-use evensong_runtime::arguments::answer;
+use evensong_runtime::arguments::{answer, done};
 use evensong_types::saais::*;
 
 use crate::arguments::{ensure, negotiate, Version};
 use crate::object::Object;
-use crate::session::{self, outcome, Api, ApiId, Callback, Completion, Session};
+use crate::session::{self, outcome, status_of, Api, ApiId, Callback, Completion, Session};
 use crate::table::{unique, Table};
 use crate::{time, Result};
 use types::{SaLckLockModeT::*, SaLckLockStatusT::*, *};
 
 pub const API: ApiId = TypeId::of::<SaLckCallbacksT>;
 
-/// The resource of each held or pending lock.
-static LOCKS: Table<Object> = Table::new();
+/// Held and pending locks.
+static LOCKS: Table<Lock> = Table::new();
 
-fn resource_of(lock: SaLckLockIdT) -> Result<Object> {
-    LOCKS.with(lock, |resource| Ok(resource.clone()))
+struct Lock {
+    resource: Object,
+    /// Asynchronous unlocks whose result is not known yet.
+    unlocks: usize,
+}
+
+/// Whether the client still expects callbacks for the lock.
+fn is_wanted(lock: SaLckLockIdT) -> bool {
+    LOCKS.with(lock, |lock| Ok(lock.unlocks == 0)).unwrap_or(false)
 }
 
 impl Api for SaLckCallbacksT {
     fn notify(&self, event: Event) -> Option<Callback> {
         let Event::LockWaiter { lock, signal, held_exclusive, wants_exclusive } = event else { return None };
-        let callback = self.saLckLockWaiterCallback.filter(|_| resource_of(lock).is_ok())?;
+        let callback = self.saLckLockWaiterCallback.filter(|_| is_wanted(lock))?;
         let mode = |exclusive| if exclusive { SA_LCK_EX_LOCK_MODE } else { SA_LCK_PR_LOCK_MODE };
         // SAFETY: the client's function.
         Some(Box::new(move |_, _| unsafe { callback(signal, lock, mode(held_exclusive), mode(wants_exclusive)) }))
     }
 
     fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
-        LOCKS.discard_if(is_closed);
+        LOCKS.discard_if(|lock| is_closed(&lock.resource));
     }
 }
 
@@ -68,7 +75,7 @@ impl LockRequest {
         ensure(self.flags & !(SA_LCK_LOCK_NO_QUEUE | SA_LCK_LOCK_ORPHAN) == 0, Status::BadFlags)?;
         let lock = unique();
         // SAFETY: the client's pointer.
-        unsafe { answer(self.id, || LOCKS.insert(lock, resource.clone())) }?;
+        unsafe { answer(self.id, || LOCKS.insert(lock, Lock { resource: resource.clone(), unlocks: 0 })) }?;
         let (no_queue, orphan) = (self.flags & SA_LCK_LOCK_NO_QUEUE != 0, self.flags & SA_LCK_LOCK_ORPHAN != 0);
         Ok((lock, Op::Lock { handle: self.resource, lock, exclusive, no_queue, orphan, signal: self.signal, timeout }))
     }
@@ -94,11 +101,11 @@ impl LockRequest {
         let completion: Completion = Box::new(move |_, event| {
             let error = outcome(&event);
             let Event::Done { lock: status, .. } = event else { return None };
-            // The client has cancelled the request.
-            if error == SaAisErrorT::SA_AIS_ERR_INTERRUPT || resource_of(lock).is_err() {
+            let is_cancelled = error == SaAisErrorT::SA_AIS_ERR_INTERRUPT || !is_wanted(lock);
+            let status = settle(lock, status.unwrap_or(LockStatus::NotQueued));
+            if is_cancelled {
                 return None;
             }
-            let status = settle(lock, status.unwrap_or(LockStatus::NotQueued));
             // SAFETY: the client's function.
             Some(Box::new(move |_, _| unsafe { callback(invocation, status, error) }))
         });
@@ -119,17 +126,41 @@ fn settle(lock: SaLckLockIdT, status: LockStatus) -> SaLckLockStatusT {
 }
 
 pub fn unlock(lock: SaLckLockIdT, invocation: Option<SaInvocationT>) -> Result {
-    let Object { session, handle, .. } = resource_of(lock)?;
-    let (op, callback) = (Op::Unlock { handle, lock }, session.state::<SaLckCallbacksT>()?.saLckResourceUnlockCallback);
-    let result = match invocation {
-        Some(invocation) => session.submit_for(op.into(), callback, invocation),
-        None => session.run(op),
+    let Object { session, handle, .. } = LOCKS.with(lock, |lock| Ok(lock.resource.clone()))?;
+    let op = Op::Unlock { handle, lock };
+    let Some(invocation) = invocation else {
+        let result = session.run(op);
+        settle_unlock(lock, result);
+        return result;
     };
-    // NotExist: this call has overtaken another thread's request, which may still be granted.
-    if !matches!(result, Err(Status::TryAgain | Status::Init | Status::NotExist)) {
+    let callback = session.state::<SaLckCallbacksT>()?.saLckResourceUnlockCallback.ok_or(Status::Init)?;
+    let count = move |change| {
+        LOCKS.with(lock, |lock| {
+            lock.unlocks = lock.unlocks.saturating_add_signed(change);
+            Ok(())
+        })
+    };
+    let finish = move |result| {
+        if count(-1).is_ok() {
+            settle_unlock(lock, result);
+        }
+    };
+    let completion: Completion = Box::new(move |_, event| {
+        finish(done(status_of(&event)));
+        let error = outcome(&event);
+        // SAFETY: the client's function.
+        Some(Box::new(move |_, _| unsafe { callback(invocation, error) }))
+    });
+    count(1)?;
+    session.submit(op.into(), completion).inspect_err(|error| finish(Err(*error)))
+}
+
+/// Releases the id unless the lock may still need unlocking.
+fn settle_unlock(lock: SaLckLockIdT, result: Result) {
+    // NotExist: the unlock has overtaken another thread's request, which may still be granted.
+    if !matches!(result, Err(Status::TryAgain | Status::NotExist)) {
         LOCKS.discard(lock);
     }
-    result
 }
 
 pub fn purge(handle: u64) -> Result {

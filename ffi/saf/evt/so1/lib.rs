@@ -1,0 +1,13 @@
+//! `libSaEvt.so.1`: events.
+
+#![allow(non_snake_case)]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]
+
+use evensong_saf::prelude::*;
+
+const RULES: Rules = Rules::Lax;
+
+include!("../entries.rs");
+
+#[cfg(not(test))]
+include!(concat!(env!("OUT_DIR"), "/symver.rs"));
