@@ -1,6 +1,9 @@
 //! Release 0.1.0 together with this build: the clients of each on the daemon of the other, and both
 //! daemons in one ring. `make test-upgrade` builds the release and runs these tests.
 
+#[path = "saf/client.rs"]
+mod saf;
+
 use std::fs;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
@@ -253,4 +256,22 @@ fn the_state_directory_is_carried_over_both_ways() {
             lab.node(1).shell("cd /var/lib/corosync && cp expected_votes ev_tracking");
         }
     }
+}
+
+#[test]
+#[ignore = "needs release 0.1.0: make test-upgrade"]
+fn the_release_ignores_the_sa_forum_services() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config());
+    (1..).zip([Release, Current]).for_each(|(number, daemon)| start(&lab, number, daemon));
+    lab.wait_for_ring(&[1, 2]);
+    saf::Client::on(&lab, 2, "ckpt", "open, write 2000000");
+    start(&lab, 3, Current);
+    lab.wait_for_ring(&[1, 2, 3]);
+    saf::Client::on(&lab, 3, "ckpt", "open, read 2000000");
+    let mut traffic = Traffic::new(&lab);
+    (1..=3).for_each(|number| traffic.join(&lab, number, Release));
+    traffic.exchange(&[0, 1, 2]);
+    traffic.check();
+    assert!(lab.node(1).log().lines().count() < 200, "{}", lab.log_tails());
 }
