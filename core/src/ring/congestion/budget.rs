@@ -168,8 +168,11 @@ impl Budget {
         let Sample { took, own, other, lossless } = sample;
         let (largest, timeout) = (own.max(other), bounds.timeout.0);
         let delay = took.0.saturating_sub(base.0).max(1);
+        // Retransmit requests come several rotations after a loss, which may be an overflow.
+        let grown = |bytes: u64| bytes + bytes / if lossless { 2 } else { 16 };
         // Less than the other visit, so that two evensong nodes do not keep each other's budget up.
-        self.matching = (other / 4 * 3).min(scale(largest, (timeout / 3).saturating_sub(delay), delay));
+        let matching = (other / 4 * 3).min(scale(largest, (timeout / 3).saturating_sub(delay), delay));
+        self.matching = matching.min(grown(self.bytes()));
         if largest == 0 {
             self.bytes = self.bytes.max(BYTES_INITIAL);
         }
@@ -186,8 +189,7 @@ impl Budget {
         self.fitting.rotate_right(1);
         self.fitting[0] = fitting;
         let bytes = if fitting >= self.bytes {
-            // Retransmit requests come several rotations after a loss, which may be an overflow.
-            fitting.min(self.bytes + self.bytes / if lossless { 2 } else { 16 })
+            fitting.min(grown(self.bytes))
         } else if delay > (timeout / 4).min(8 * DELAY_TARGET.0.max(base.0)) {
             fitting
         } else {
@@ -231,6 +233,14 @@ mod tests {
     #[test]
     fn a_corosync_flood_is_matched_unless_the_token_timeout_is_at_risk() {
         assert_eq!([100, 10].map(|mbit| flooded(mbit, Span(0), 1_000_000).bytes()), [750_000, BYTES_MIN]);
+    }
+
+    #[test]
+    fn a_flood_that_loses_frames_is_matched_gradually() {
+        let mut budget = Budget::default();
+        let sample = Sample { took: Span::from_millis(20), own: BYTES_INITIAL, other: 1_000_000, lossless: false };
+        budget.on_rotation(sample, Span(0), &BOUNDS, Instant(0));
+        assert_eq!(budget.bytes(), BYTES_INITIAL + BYTES_INITIAL / 16);
     }
 
     #[test]
