@@ -220,12 +220,21 @@ impl Running {
         let deadline = Instant::now() + patience;
         loop {
             if let Some(status) = self.ended() {
+                self.await_output();
                 return Some(status);
             }
             if Instant::now() >= deadline {
                 return None;
             }
             std::thread::sleep(Duration::from_millis(2));
+        }
+    }
+
+    /// Lets the reader threads collect the last output. A surviving child may keep the pipes open, so this is bounded.
+    fn await_output(&self) {
+        let deadline = Instant::now() + Duration::from_millis(250);
+        while !self.readers.iter().all(JoinHandle::is_finished) && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(1));
         }
     }
 
