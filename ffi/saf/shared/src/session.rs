@@ -37,7 +37,7 @@ type Invoke = dyn Fn(&Session, Extent);
 pub(crate) type Completion = Box<dyn FnOnce(&Session, Event) -> Option<Callback> + Send>;
 /// A callback that takes only the result.
 pub(crate) type DoneCallback = unsafe extern "C-unwind" fn(SaInvocationT, SaAisErrorT);
-/// Identifies an [`Api`], so that one service of `libais` rejects the handles of another.
+/// Identifies an API, so that one service of `libais` rejects the handles of another.
 pub type ApiId = fn() -> TypeId;
 
 /// The part of a session that is specific to a service.
