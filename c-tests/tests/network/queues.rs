@@ -33,12 +33,13 @@ fn case_p2_four_senders_on_slower_ports() {
 
 #[test]
 fn case_p2_with_corosync() {
-    behind_a_switch(&[Corosync, Evensong, Evensong], (100, SHALLOW_QUEUE), &[1, 2], 80, 60_000);
+    // Long enough that finding the queue size, which costs a few hundred packets over knet, does not decide it.
+    behind_a_switch(&[Corosync, Evensong, Evensong], (100, SHALLOW_QUEUE), &[1, 2], 240, 60_000);
 }
 
 #[test]
 fn case_p2_beside_corosync() {
-    behind_a_switch(&[Corosync, Evensong, Evensong], (100, SHALLOW_QUEUE), &[2, 3], 80, 60_000);
+    behind_a_switch(&[Corosync, Evensong, Evensong], (100, SHALLOW_QUEUE), &[2, 3], 240, 60_000);
 }
 
 #[test]
