@@ -207,6 +207,8 @@ fn smoothed(rotation: Span, took: Span) -> Span {
     let (old, took) = (rotation.0, took.0);
     Span(match old {
         0 => took,
+        // The first sample may have been an outage, which must be forgotten before the ring goes idle.
+        _ if took < old / 64 => old / 4,
         _ if took < old => old - (old - took) / 4,
         _ => old + (took.min(old.saturating_mul(2)) - old) / 16,
     })
@@ -284,6 +286,12 @@ mod tests {
             flow.visited(now);
         }
         assert!(flow.resend_after(full) < Span::from_millis(4 * 72), "{:?}", flow.resend_after(full));
+    }
+
+    #[test]
+    fn an_outage_in_the_first_rotation_is_soon_forgotten() {
+        let estimate = (0..25).fold(Span::from_millis(5000), |estimate, _| smoothed(estimate, Span(300_000)));
+        assert!(estimate < Span(400_000), "{estimate:?}");
     }
 
     #[test]
