@@ -411,12 +411,12 @@ impl<M> Ring<M> {
 
     /// Whether the token is here, and stays for the moment.
     pub fn has_token(&self) -> bool {
-        self.is_alone() || self.flow.held.is_some()
+        self.is_alone() || self.flow.held.is_some() && !self.flow.rest.lingers()
     }
 
-    /// Whether others have the token, and it comes around soon.
+    /// Whether new messages cannot leave at once but soon: the token is on its way, or waits here for a burst.
     pub fn awaits_token(&self) -> bool {
-        self.is_operational() && self.members.len() > 1 && self.flow.held.is_none() && !self.flow.idle
+        self.is_operational() && self.members.len() > 1 && !self.has_token() && !self.flow.idle
     }
 
     /// Whether messages have to be put into frames.

@@ -296,16 +296,10 @@ impl Queue {
         self.target = payloads as usize;
     }
 
-    /// Complete payloads, including those of the batch that is being filled.
-    #[inline]
-    pub fn complete(&self) -> usize {
-        self.count + self.packer.complete()
-    }
-
     /// How many more full payloads clients may add.
     #[inline]
     pub fn room(&self) -> usize {
-        self.target.saturating_sub(self.complete())
+        self.target.saturating_sub(self.count + self.packer.complete())
     }
 
     /// Whether clients may add to it.

@@ -592,9 +592,10 @@ impl<M> Ring<M> {
 
     /// Something waits: whoever keeps the token of the idle ring must let it go.
     pub(super) fn wake_holder(&mut self, now: Instant, outputs: &mut Outputs) {
+        self.flow.rest.on_message();
         let may_rest = self.flow.rests_elsewhere && self.all_ours && self.flow.waited == 0;
         if self.flow.held.is_some() {
-            match self.flow.rest.send_at(self.regular.complete() as u32, now) {
+            match self.flow.rest.send_at(now).filter(|_| self.regular.has_room()) {
                 Some(at) => self.timers.set(Timer::Hold, at),
                 None => {
                     self.flow.idle = false;
