@@ -46,6 +46,8 @@ fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
         let mut cluster = Cluster::new(&[1, 2]);
         flood(&mut cluster);
         cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
+        // A resting token leaves with a timer.
+        cluster.run_for(Span(50_000));
         let decode = |bytes: &Bytes| {
             let header = FrameHeader::decode(bytes).ok().filter(|header| header.kind == FrameType::Token)?;
             Token::decode(bytes, header.order).ok().map(|token| (token, header.order))
@@ -67,6 +69,8 @@ fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
         cluster.feed(1, Input::Packet { bytes: bytes.into() });
         assert_eq!(cluster.nodes[&1].stats().window.bytes == 30_000, node == NodeId(2), "only members set limits");
         cluster.run(2);
+        cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
+        cluster.run_for(Span(50_000));
         let (token, _) = cluster.wire.iter().find_map(|(_, _, bytes)| decode(bytes)).expect("the token circulates");
         assert_eq!((token.limit, token.light), (None, NodeId(0)));
     }
