@@ -130,6 +130,7 @@ impl Frames {
     }
 
     /// The pieces of a slot that is in parts.
+    #[inline]
     fn slices(&self, first: u32, count: u32, skip: u32, len: u32) -> impl Iterator<Item = &[u8]> {
         let parts = &self.parts[first as usize..(first + count) as usize];
         let (mut skip, mut left) = (skip, len);

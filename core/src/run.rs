@@ -32,15 +32,18 @@ impl Run {
 
     /// How many frames there are.
     #[allow(clippy::len_without_is_empty)]
+    #[inline]
     pub fn len(&self) -> usize {
         self.bytes.len().div_ceil(self.stride).max(1)
     }
 
+    #[inline]
     fn range(&self, frames: Range<usize>) -> Range<usize> {
         (frames.start * self.stride).min(self.bytes.len())..(frames.end * self.stride).min(self.bytes.len())
     }
 
     /// One of them.
+    #[inline]
     pub fn frame(&self, at: usize) -> &[u8] {
         &self.bytes[self.range(at..at + 1)]
     }

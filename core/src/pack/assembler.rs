@@ -75,6 +75,7 @@ pub struct Assembler {
 impl Assembler {
     /// Begins with the next frame, of which the payload lies at this place. After an error nothing
     /// has changed.
+    #[inline]
     pub fn open(&mut self, memory: &[u8], payload: Range<usize>, order: Order) -> Result<(), DecodeError> {
         let start = payload.start;
         let packed = Packed::decode(&memory[payload], order)?;

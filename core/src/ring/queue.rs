@@ -183,10 +183,12 @@ impl Queue {
     }
 
     /// Adds a message of which `fill` writes the `len` bytes behind its head, see [`Packer::push_filled`].
+    #[inline]
     pub fn push_filled(&mut self, head: &[u8], len: usize, fill: &mut dyn FnMut(&mut [u8]), safe: bool) {
         self.add_with(safe, |packer, emit| packer.push_filled(head, len, fill, emit));
     }
 
+    #[inline]
     fn add_with(&mut self, safe: bool, pack: impl FnOnce(&mut Packer, &mut dyn FnMut(Batch))) {
         if self.staged_safe != safe {
             self.flush();

@@ -9,9 +9,6 @@
 //!   rustc passes one of its own, whose entries win;
 //! - the file `nodes.map`, the version script with the nodes alone;
 //! - the linker's arguments.
-//!
-//! Archives are built with the package's feature `unversioned`, which leaves the include out:
-//! in a statically linked program there is nobody to ask for a version.
 
 mod versions;
 

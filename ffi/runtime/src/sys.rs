@@ -11,6 +11,7 @@ pub struct CancelHeld(libc::c_int);
 
 impl CancelHeld {
     /// Holds cancellation off.
+    #[inline]
     pub fn new() -> CancelHeld {
         let mut old = 0;
         // SAFETY: sets a flag of this thread and writes the old one to our stack.
@@ -20,6 +21,7 @@ impl CancelHeld {
 }
 
 impl Drop for CancelHeld {
+    #[inline]
     fn drop(&mut self) {
         let mut old = 0;
         // SAFETY: restores the flag of this thread.

@@ -122,11 +122,13 @@ pub enum cs_error_t {
 
 impl cs_error_t {
     /// The C code for a status.
+    #[inline]
     pub fn from_status(status: Status) -> cs_error_t {
         cs_error_t::from_number(status.code())
     }
 
     /// The code with this number; numbers that no code has become `CS_ERR_LIBRARY`.
+    #[inline]
     pub fn from_number(number: u32) -> cs_error_t {
         match number {
             1 => cs_error_t::CS_OK,

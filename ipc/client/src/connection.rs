@@ -102,10 +102,12 @@ impl Connection {
     }
 
     /// Whether senders of this connection's group are held back for a member that lags.
+    #[inline]
     pub fn flow_control(&self) -> bool {
         self.control().flow_state().load(Ordering::Relaxed) != 0
     }
 
+    #[inline]
     pub(crate) fn control(&self) -> Control<'_> {
         Control(&self.memory)
     }
@@ -131,6 +133,7 @@ impl Connection {
     }
 
     /// Whether the daemon was found gone; stays so.
+    #[inline]
     pub fn is_gone(&self) -> bool {
         self.gone.load(Ordering::Relaxed)
     }
@@ -171,6 +174,7 @@ impl Connection {
     ///
     /// # Safety
     /// Every entry of `iov` describes readable memory, or has length 0.
+    #[inline]
     pub unsafe fn send(&self, kind: u16, flags: u16, a: u32, head: &[u8], iov: &[libc::iovec]) -> Result<(), Status> {
         // SAFETY: the caller's promise is passed on.
         let header = RecordHeader { len: unsafe { body_length(head, iov) }?, kind, flags, a, b: 0 };
@@ -180,6 +184,7 @@ impl Connection {
 
     /// # Safety
     /// As [`Connection::send`].
+    #[inline]
     pub(crate) unsafe fn send_record(
         &self,
         header: RecordHeader,
@@ -188,12 +193,21 @@ impl Connection {
     ) -> Result<(), Status> {
         self.may_send()?;
         // Other threads that send all the time would leave a call none of the room that comes up.
-        let stands_back = || self.call_wants_room.load(Ordering::Relaxed);
         // SAFETY: the caller's promise is passed on.
-        if !stands_back() && unsafe { self.try_send(header, head, iov) }? {
+        if !self.call_wants_room.load(Ordering::Relaxed) && unsafe { self.try_send(header, head, iov) }? {
             self.sent_one();
             return Ok(());
         }
+        // SAFETY: as above.
+        unsafe { self.retry_send(header, head, iov) }
+    }
+
+    /// The slow path of [`Connection::send_record`]: waits briefly for space.
+    ///
+    /// # Safety
+    /// As [`Connection::send`].
+    #[cold]
+    unsafe fn retry_send(&self, header: RecordHeader, head: &[u8], iov: &[libc::iovec]) -> Result<(), Status> {
         if self.holds_itself_up() {
             // Whether the daemon lives, `try_send` looks now and then; a look each time would
             // cost programs that dispatch one message and try again more than the message.
@@ -206,8 +220,8 @@ impl Connection {
                 return if self.look_alive() { Err(Status::TryAgain) } else { Err(Status::Library) };
             }
             self.wait_for_room(left);
-            // SAFETY: as above.
-            if !stands_back() && unsafe { self.try_send(header, head, iov) }? {
+            // SAFETY: this function's contract.
+            if !self.call_wants_room.load(Ordering::Relaxed) && unsafe { self.try_send(header, head, iov) }? {
                 self.sent_one();
                 return Ok(());
             }
@@ -215,6 +229,7 @@ impl Connection {
     }
 
     /// Whether the program may send at all; not while it has left so much unread that it has to read first.
+    #[inline]
     pub fn may_send(&self) -> Result<(), Status> {
         if !self.has_to_read_first() {
             return Ok(());
@@ -225,6 +240,7 @@ impl Connection {
         Err(if self.is_gone() { Status::Library } else { Status::TryAgain })
     }
 
+    #[inline]
     fn look_now_and_then(&self, sender: &mut Sender) {
         let now = sys::coarse_now();
         if now != sender.looked && now - sender.looked >= LIVENESS_EVERY {
@@ -234,6 +250,7 @@ impl Connection {
     }
 
     /// Remembers who dispatches.
+    #[inline]
     pub(crate) fn note_dispatcher(&self) {
         let mark = sys::thread_mark();
         if self.dispatcher.load(Ordering::Relaxed) != mark {
@@ -261,6 +278,7 @@ impl Connection {
         due >= self.memory.events().size / 4
     }
 
+    #[inline]
     fn sent_one(&self) {
         // Not atomic on purpose: a lost count only spoils a guess.
         let before = self.sent_since_quiet.load(Ordering::Relaxed);
@@ -444,6 +462,7 @@ fn is_answered(last: u32, number: u32) -> bool {
 ///
 /// # Safety
 /// `iov` is an array that can be read; the memory it describes is not touched.
+#[inline]
 unsafe fn body_length(head: &[u8], iov: &[libc::iovec]) -> Result<u32, Status> {
     let total = iov.iter().try_fold(head.len(), |sum, part| sum.checked_add(part.iov_len));
     total.and_then(|total| u32::try_from(total).ok()).filter(|total| *total <= MAX_BODY).ok_or(Status::TooBig)
@@ -453,6 +472,7 @@ unsafe fn body_length(head: &[u8], iov: &[libc::iovec]) -> Result<u32, Status> {
 ///
 /// # Safety
 /// The entry describes readable memory, or has length 0.
+#[inline]
 pub(crate) unsafe fn bytes(part: &libc::iovec) -> &[u8] {
     if part.iov_len == 0 {
         return &[];

@@ -91,6 +91,7 @@ impl Course {
 
     /// Whether this goes on though the ring is empty, as the daemon has more for which there was no room: the
     /// rest of a message, or all that is due is asked for. Who may wait does that as for any event.
+    #[inline]
     fn has_more(&self, connection: &Connection) -> bool {
         let more = match self.extent {
             Extent::All => self.begun || connection.more_follows(),
@@ -121,6 +122,7 @@ impl Course {
     }
 
     /// The dispatch returns to the program.
+    #[inline]
     pub fn end(&mut self, connection: &Connection) {
         self.abandon(connection);
         if !self.end.tidy {
@@ -129,6 +131,7 @@ impl Course {
     }
 
     /// The thread ends in a callback: what it had is given back.
+    #[inline]
     pub fn abandon(&mut self, connection: &Connection) {
         if let Some(ticket) = self.done.take() {
             connection.release(ticket);

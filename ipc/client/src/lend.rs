@@ -18,6 +18,7 @@ impl Connection {
     ///
     /// # Safety
     /// Every entry of `iov` describes readable memory, or has length 0; together they have `len` bytes.
+    #[inline]
     pub(crate) unsafe fn lend(
         &self,
         kind: u16,

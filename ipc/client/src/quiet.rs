@@ -51,6 +51,7 @@ impl Connection {
     }
 
     /// Whether the daemon has events for which the ring had no room.
+    #[inline]
     pub(crate) fn more_follows(&self) -> bool {
         self.control().event_follows().load(Ordering::Relaxed) != 0
     }
@@ -76,6 +77,7 @@ impl Connection {
 
     /// A dispatch of all that is due found nothing more and returns. False: something came while the
     /// descriptor was made quiet; take it, rather than have the daemon make it readable again.
+    #[inline]
     pub(crate) fn settle_down(&self, taker: &mut Taker) -> bool {
         self.note_dispatcher();
         self.give_back(taker);
@@ -89,6 +91,7 @@ impl Connection {
     /// Whether a dispatch of all that is due can return at once: nothing came since the last one, and
     /// the program has sent meanwhile (which tells whether the daemon lives). Programs that send and
     /// dispatch in turn get their messages several at a time, and hardly pay for the rest.
+    #[inline]
     pub(crate) fn is_still_quiet(&self) -> bool {
         let control = self.control();
         // All taken and given back, by whichever thread or process, and the descriptor says so.
@@ -120,6 +123,7 @@ impl Connection {
     }
 
     /// Notes whether exactly one message was sent since the last time that all was taken.
+    #[inline]
     fn count_rounds(&self, taker: &mut Taker) {
         let sent = self.sent_since_quiet.load(Ordering::Relaxed);
         if sent != 0 {
@@ -137,6 +141,7 @@ impl Connection {
     /// After a send in a program that goes send, poll, dispatch, send, ...: waits a few
     /// microseconds for the answer, which would otherwise come just after the program has
     /// gone to sleep; waking it again costs many times as much.
+    #[inline]
     pub(crate) fn await_answer(&self) {
         let control = self.control();
         for _ in 0..ANSWER_TURNS {

@@ -87,6 +87,7 @@ pub fn hung_up(fd: RawFd) -> bool {
 }
 
 /// A clock that is cheap and coarse (a few milliseconds): for deciding when to look again.
+#[inline]
 pub fn coarse_now() -> Duration {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: writes to our stack.

@@ -110,6 +110,7 @@ impl Taker {
         }
     }
 
+    #[inline]
     pub(crate) fn claim(&mut self, end: u32, loan: Option<Loan>) -> Ticket {
         self.claims.push_back(Claim { end, done: false, loan });
         Ticket(self.first + self.claims.len() as u64 - 1)
@@ -232,6 +233,7 @@ impl Connection {
     }
 
     /// The event that a record is.
+    #[inline]
     fn event(&self, taker: &mut Taker, record: &Record) -> Event {
         let RecordHeader { len, kind, flags, a, b } = record.header;
         if event::is_lent(&record.header) {
@@ -261,6 +263,7 @@ impl Connection {
 
     /// Nothing is in the ring: is the daemon still there? Programs that send between two
     /// looks (a flood) pay for the look only when the coarse clock has moved.
+    #[inline]
     fn nothing_due(&self, taker: &mut Taker) -> Take {
         if self.is_gone() {
             return Take::Gone;
@@ -311,6 +314,7 @@ impl Connection {
         }
     }
 
+    #[inline]
     pub(crate) fn give_back(&self, taker: &mut Taker) {
         if taker.told == taker.free {
             return;

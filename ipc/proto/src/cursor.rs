@@ -95,6 +95,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The next `len` bytes.
+    #[inline]
     pub fn take(&mut self, len: usize, field: &'static str) -> Result<&'a [u8], DecodeError> {
         let end = self.at.checked_add(len).filter(|end| *end <= self.bytes.len());
         let Some(end) = end else { return Err(self.error(field, Fault::Short)) };
@@ -111,27 +112,32 @@ impl<'a> Reader<'a> {
     }
 
     /// The next byte.
+    #[inline]
     pub fn u8(&mut self, field: &'static str) -> Result<u8, DecodeError> {
         Ok(self.array::<1>(field)?[0])
     }
 
     /// The next 16-bit number.
+    #[inline]
     pub fn u16(&mut self, field: &'static str) -> Result<u16, DecodeError> {
         Ok(self.order.u16(self.array(field)?))
     }
 
     /// The next 32-bit number.
+    #[inline]
     pub fn u32(&mut self, field: &'static str) -> Result<u32, DecodeError> {
         Ok(self.order.u32(self.array(field)?))
     }
 
     /// The next 64-bit number.
+    #[inline]
     pub fn u64(&mut self, field: &'static str) -> Result<u64, DecodeError> {
         let bytes = self.array(field)?;
         Ok(if self.order == Order::Little { u64::from_le_bytes(bytes) } else { u64::from_be_bytes(bytes) })
     }
 
     /// Steps over `len` bytes of no meaning.
+    #[inline]
     pub fn skip(&mut self, len: usize, field: &'static str) -> Result<(), DecodeError> {
         self.take(len, field).map(|_| ())
     }
@@ -174,28 +180,33 @@ impl<'a> Writer<'a> {
     }
 
     /// Appends bytes as they are.
+    #[inline]
     pub fn bytes(&mut self, bytes: &[u8]) {
         self.out.extend_from_slice(bytes);
     }
 
     /// Appends one byte.
+    #[inline]
     pub fn u8(&mut self, value: u8) {
         self.out.push(value);
     }
 
     /// Appends a 16-bit number.
+    #[inline]
     pub fn u16(&mut self, value: u16) {
         let bytes = if self.order == Order::Little { value.to_le_bytes() } else { value.to_be_bytes() };
         self.bytes(&bytes);
     }
 
     /// Appends a 32-bit number.
+    #[inline]
     pub fn u32(&mut self, value: u32) {
         let bytes = if self.order == Order::Little { value.to_le_bytes() } else { value.to_be_bytes() };
         self.bytes(&bytes);
     }
 
     /// Appends a 64-bit number.
+    #[inline]
     pub fn u64(&mut self, value: u64) {
         let bytes = if self.order == Order::Little { value.to_le_bytes() } else { value.to_be_bytes() };
         self.bytes(&bytes);

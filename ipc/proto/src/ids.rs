@@ -46,6 +46,7 @@ impl GroupName {
     }
 
     /// The name's bytes.
+    #[inline]
     pub fn bytes(&self) -> &[u8] {
         &self.value[..usize::from(self.len)]
     }
@@ -69,6 +70,7 @@ impl Ord for GroupName {
 }
 /// Ordered as their bytes are.
 impl std::borrow::Borrow<[u8]> for GroupName {
+    #[inline]
     fn borrow(&self) -> &[u8] {
         self.bytes()
     }

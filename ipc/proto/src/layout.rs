@@ -141,6 +141,7 @@ pub struct RecordHeader {
 
 impl RecordHeader {
     /// The header as it stands in memory.
+    #[inline]
     pub fn to_bytes(self) -> [u8; RECORD_HEADER as usize] {
         let mut out = [0; RECORD_HEADER as usize];
         out[0..4].copy_from_slice(&self.len.to_ne_bytes());
@@ -152,6 +153,7 @@ impl RecordHeader {
     }
 
     /// Reads a header from its bytes.
+    #[inline]
     pub fn from_bytes(bytes: &[u8; RECORD_HEADER as usize]) -> RecordHeader {
         let word = |at: usize| u32::from_ne_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]]);
         let half = |at: usize| u16::from_ne_bytes([bytes[at], bytes[at + 1]]);
@@ -189,6 +191,7 @@ pub const HELLO_SIZE: usize = 64;
 
 impl Hello {
     /// The message as it goes over the socket.
+    #[inline]
     pub fn to_bytes(self) -> [u8; HELLO_SIZE] {
         let mut out = [0; HELLO_SIZE];
         for (at, word) in [MAGIC, self.version_min, self.version_max, self.service, self.pid].into_iter().enumerate() {
@@ -198,6 +201,7 @@ impl Hello {
     }
 
     /// Reads the message; `None` when the magic is not ours.
+    #[inline]
     pub fn from_bytes(bytes: &[u8; HELLO_SIZE]) -> Option<Hello> {
         let word = |n: usize| u32::from_ne_bytes([bytes[n * 4], bytes[n * 4 + 1], bytes[n * 4 + 2], bytes[n * 4 + 3]]);
         (word(0) == MAGIC).then(|| Hello { version_min: word(1), version_max: word(2), service: word(3), pid: word(4) })
@@ -297,6 +301,7 @@ impl Welcome {
     }
 
     /// The message as it goes over the socket.
+    #[inline]
     pub fn to_bytes(self) -> [u8; WELCOME_SIZE] {
         let mut out = [0; WELCOME_SIZE];
         let words = [
@@ -321,6 +326,7 @@ impl Welcome {
     }
 
     /// Reads the message; `None` when the magic is not ours or an area lies outside the memory.
+    #[inline]
     pub fn from_bytes(bytes: &[u8; WELCOME_SIZE]) -> Option<Welcome> {
         let word = |n: usize| u32::from_ne_bytes([bytes[n * 4], bytes[n * 4 + 1], bytes[n * 4 + 2], bytes[n * 4 + 3]]);
         let welcome = Welcome {
@@ -395,6 +401,7 @@ impl Service {
 
 /// How much of an event ring of `size` bytes is filled for a client that may use `share` bytes of its request ring;
 /// 0: all of it. That is more than it may send at a time: members of a group hear all of its senders.
+#[inline]
 pub fn event_share(share: u32, size: u32) -> u32 {
     const HEARD: u32 = 16;
     if share == 0 {

@@ -135,6 +135,7 @@ pub fn is_synchronous(kind: u16) -> bool {
 
 /// Where in the body the message starts: `None` when the whole body is arguments, else the
 /// bytes before it are arguments. Checks everything that the header alone can tell.
+#[inline]
 pub fn payload_offset(header: &RecordHeader) -> Result<Option<u32>, BadRequest> {
     let Some(service) = service(header.kind) else { return Err(BadRequest::Kind(header.kind)) };
     if is_synchronous(header.kind) && header.b == 0 {

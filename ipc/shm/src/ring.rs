@@ -55,6 +55,7 @@ impl<'a> Body<'a> {
     }
 
     /// Whether there are none.
+    #[inline]
     pub fn is_empty(self) -> bool {
         self.len == 0
     }
@@ -141,6 +142,7 @@ impl Producer {
     }
 
     /// Goes on where another process that has this end, too, left off: a fork shares it.
+    #[inline]
     pub fn follow(&mut self, tail: u32, head: &AtomicU32) -> Result<(), Corrupt> {
         if tail == self.tail {
             return Ok(());
@@ -159,6 +161,7 @@ impl Producer {
     }
 
     /// How much of the ring is used from now on where [`Reach::Share`] is asked for; 0: all of it.
+    #[inline]
     pub fn set_share(&mut self, share: u32) {
         self.share = if share == 0 { self.area.size } else { share.min(self.area.size) };
     }
@@ -184,6 +187,7 @@ impl Producer {
 
     /// Whether a record with a body of `len` bytes fits now; reads the consumer's position
     /// only when the one known is not good enough.
+    #[inline]
     pub fn has_room(&mut self, head: &AtomicU32, len: u32, reach: Reach) -> Result<bool, Corrupt> {
         let need = record_size(len);
         if self.place(need, reach).is_some() {
@@ -217,6 +221,7 @@ impl Producer {
 
     /// Bytes that are unread, as of now. There may be no room though they are few: this end may have gone back to the
     /// start early.
+    #[inline]
     pub fn unread(&mut self, head: &AtomicU32) -> Result<u32, Corrupt> {
         self.refresh(head)?;
         let before = if self.tail >= self.head { 0 } else { self.end };
@@ -303,6 +308,7 @@ impl Producer {
         Ok((fits || self.find_space(memory, head, need, reach)?).then(|| memory.pointer(self.area, self.tail, need)))
     }
 
+    #[inline]
     fn find_space(&mut self, memory: &Memory, head: &AtomicU32, need: u32, reach: Reach) -> Result<bool, Corrupt> {
         self.refresh(head)?;
         let chosen = self.place(need, reach);
@@ -332,6 +338,7 @@ impl Consumer {
     }
 
     /// Goes on where another process that has this end, too, left off: a fork shares it.
+    #[inline]
     pub fn follow(&mut self, head: u32) -> Result<(), Corrupt> {
         if !is_position(head, self.area) {
             return Err(Corrupt);
@@ -352,6 +359,7 @@ impl Consumer {
     }
 
     /// Whether nothing is left, looking at the producer's position if needed.
+    #[inline]
     pub fn is_empty(&mut self, tail: &AtomicU32) -> bool {
         if self.head == self.tail {
             self.tail = tail.load(Ordering::Acquire);
@@ -407,6 +415,7 @@ impl Consumer {
         Some(Record { header, at: self.head + RECORD_HEADER, end: self.head + size })
     }
 
+    #[inline]
     fn header_here(&self, memory: &Memory) -> Result<RecordHeader, Corrupt> {
         if self.head + RECORD_HEADER > self.area.size {
             return Err(Corrupt);

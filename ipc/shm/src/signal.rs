@@ -12,6 +12,7 @@ use std::sync::atomic::{fence, AtomicU32, Ordering};
 
 /// Waker: makes `value` visible in `position`, then says whether the sleeper must be woken
 /// (true once per announcement).
+#[inline]
 pub fn publish(position: &AtomicU32, value: u32, flag: &AtomicU32) -> bool {
     position.store(value, Ordering::Release);
     must_wake(flag)
@@ -19,6 +20,7 @@ pub fn publish(position: &AtomicU32, value: u32, flag: &AtomicU32) -> bool {
 
 /// Waker: whether the sleeper must be woken for what was published before (true once per
 /// announcement).
+#[inline]
 pub fn must_wake(flag: &AtomicU32) -> bool {
     fence(Ordering::SeqCst);
     flag.load(Ordering::Relaxed) != 0 && flag.swap(0, Ordering::AcqRel) != 0
@@ -28,6 +30,7 @@ pub fn must_wake(flag: &AtomicU32) -> bool {
 /// program has taken those up to `head` (true once per announcement). Who took them all by itself
 /// has gone back to its poll by now and must not be woken for nothing: many programs then wait for
 /// an event. The announcement is given back in that case.
+#[inline]
 pub fn must_ring(flag: &AtomicU32, head: &AtomicU32, shown: u32) -> bool {
     if !must_wake(flag) {
         return false;

@@ -4,6 +4,7 @@
 //! user would have. `install` copies from there to the real place, so that it needs neither cargo
 //! nor a build directory of root's. What goes where is one list, made in `plan`.
 
+mod archive;
 mod build;
 mod defaults;
 mod dist;

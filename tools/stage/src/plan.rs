@@ -27,13 +27,6 @@ pub struct Library {
     pub is_old: bool,
 }
 
-impl Library {
-    /// Whether programs send and receive through it, millions of messages a second.
-    pub fn is_busy(&self) -> bool {
-        self.soname.starts_with("libcpg.") || self.soname.starts_with("libevs.")
-    }
-}
-
 /// Which libraries, and with them which headers, are built and installed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Generations {

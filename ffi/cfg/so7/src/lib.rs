@@ -108,5 +108,5 @@ pub extern "C" fn corosync_cfg_reopen_log_files(handle: corosync_cfg_handle_t) -
     status(|| tell(handle, Request::ReopenLogs))
 }
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

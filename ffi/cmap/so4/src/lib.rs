@@ -773,5 +773,5 @@ pub extern "C" fn cmap_track_delete(handle: cmap_handle_t, track_handle: cmap_tr
     status(|| done(notice::untrack(handle, track_handle)))
 }
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

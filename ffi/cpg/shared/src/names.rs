@@ -35,6 +35,7 @@ impl Names {
     }
 
     /// The name in force.
+    #[inline]
     pub fn current(&self) -> *const cpg_name {
         self.current.load(Ordering::Relaxed)
     }

@@ -110,5 +110,5 @@ pub unsafe extern "C" fn cpg_membership_get(
 
 evensong_types::abi_alias!(cpg_initialize_so1 = cpg_initialize);
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

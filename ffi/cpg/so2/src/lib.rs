@@ -143,7 +143,6 @@ pub extern "C" fn cpg_groups_get(_handle: cpg_handle_t, _num_groups: *mut c_uint
     cpg_error_t::CPG_ERR_NOT_SUPPORTED
 }
 
-#[cfg(not(feature = "unversioned"))]
 evensong_runtime::forward! { c"libcpg.so.4":
     cpg_context_get(handle: u64, context);
     cpg_context_set(handle: u64, context);
@@ -159,5 +158,5 @@ evensong_runtime::forward! { c"libcpg.so.4":
 
 evensong_types::abi_alias!(cpg_initialize_so2 = cpg_initialize);
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

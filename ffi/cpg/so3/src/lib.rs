@@ -173,5 +173,5 @@ pub extern "C" fn cpg_zcb_mcast_joined(
 
 evensong_types::abi_alias!(cpg_initialize_so3 = cpg_initialize);
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -410,5 +410,5 @@ pub extern "C" fn cpg_iteration_finalize(handle: cpg_iteration_handle_t) -> cs_e
     status(|| iteration::end(handle))
 }
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

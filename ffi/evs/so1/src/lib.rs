@@ -172,5 +172,5 @@ evensong_types::abi_alias!(evs_initialize_so1 = evs_initialize);
 evensong_types::abi_alias!(evs_initialize_0_74 = initialize, Naming::Address);
 evensong_types::abi_alias!(evs_initialize_0_78 = initialize, Naming::NodeId);
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -128,7 +128,6 @@ pub unsafe extern "C" fn evs_membership_get(
     })
 }
 
-#[cfg(not(feature = "unversioned"))]
 evensong_runtime::forward! { c"libevs.so.4":
     evs_dispatch(handle: u64, flag);
     evs_fd_get(handle: u64, fd);
@@ -143,5 +142,5 @@ evensong_runtime::forward! { c"libevs.so.4":
 
 evensong_types::abi_alias!(evs_initialize_so2 = evs_initialize);
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -132,5 +132,5 @@ pub unsafe extern "C" fn evs_membership_get(
 evensong_types::abi_alias!(evs_initialize_0_95 = evs_initialize);
 evensong_types::abi_alias!(evs_initialize_2009_04 = evs_initialize);
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -107,5 +107,5 @@ unsafe fn initialize(
 
 include!("../../shared/src/entries.rs");
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -243,5 +243,5 @@ pub extern "C" fn sam_mark_failed() -> cs_error_t {
     status(state::mark_failed)
 }
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -47,5 +47,5 @@ include!("../../shared/src/entries.rs");
 include!("../../shared/src/devices.rs");
 include!("../../shared/src/poll.rs");
 
-#[cfg(not(any(test, feature = "unversioned")))]
+#[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));
