@@ -63,8 +63,9 @@ destroy_all() {
 }
 
 # on NAME SCRIPT: stops at the first command that fails. Unlike `!`, `fails COMMAND` counts as such a command.
+# The script may take $limit seconds.
 on() {
-	timeout --foreground 300 nsenter --target "${leader[$1]}" --all env -i LC_ALL=C.UTF-8 HOME=/root \
+	timeout --foreground "${limit:-300}" nsenter --target "${leader[$1]}" --all env -i LC_ALL=C.UTF-8 HOME=/root \
 		DEBIAN_FRONTEND=noninteractive PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin \
 		bash -ec "PS4=+$1\\ ; set -x; fails() { ! \"\$@\"; }; $2" </dev/null
 }

@@ -15,6 +15,7 @@ for scenario; do
 done
 if [ -z "${IN_NAMESPACE:-}" ]; then
 	bash "$here/image.sh" "$images"
+	cargo vendor --quiet --locked --respect-source-config target/containers/crates >/dev/null
 	IN_NAMESPACE=1 exec unshare --mount --net bash "$here/run.sh" "$@"
 fi
 
@@ -38,10 +39,13 @@ prepare_host
 trap finish EXIT
 trap 'exit 130' INT TERM
 cp target/deb/*.deb "$scratch/share"
-# The containers have no Rust, so the clone comes with the host's build.
+# The clone comes with the host's build, for the steps that only install.
 git clone --quiet --no-hardlinks . "$scratch/share/clone"
 mkdir "$scratch/share/clone/target"
 cp -rH target/stage "$scratch/share/clone/target"
+# Debian 12's Rust is too old, and the containers have no network: they get the host's toolchain and the crates' sources.
+mount --mkdir --bind "$(rustc --print sysroot)" "$scratch/share/rust"
+mount --mkdir --bind target/containers/crates "$scratch/share/crates"
 
 for scenario; do
 	{

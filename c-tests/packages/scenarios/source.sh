@@ -1,14 +1,17 @@
 # make install from a git clone: on a host without corosync, beside Debian's, and over the unit of release 0.1.0.
 
-step 'without corosync; chat.c'
+step 'a first build without corosync; chat.c'
 create node1 base
 boot node1
-on node1 'make -C /mnt/clone install
+limit=1800 on node1 'mkdir ~/.cargo
+	printf "%s\n" "source.crates-io.replace-with = \"local\"" "source.local.directory = \"/mnt/crates\"" >~/.cargo/config.toml
+	git clone /mnt/clone /root/evensong
+	PATH=/mnt/rust/bin:$PATH make -C /root/evensong install
 	cp /usr/local/share/doc/evensong/examples/corosync.conf /etc/corosync
 	systemctl enable --now corosync'
 runs node1 /usr/local/sbin/evensongd
 chat node1
-on node1 'systemctl stop corosync; make -C /mnt/clone uninstall
+on node1 'systemctl stop corosync; make -C /root/evensong uninstall
 	test -z "$(find /usr/local -type f; find /etc/systemd -name corosync.service)"; ls /etc/corosync/corosync.conf'
 destroy_all
 
