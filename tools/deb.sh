@@ -1,5 +1,6 @@
 #!/bin/sh
-# deb.sh - package target/stage into target/deb. DEB_VERSION overrides the version.
+# deb.sh - package target/stage into target/deb. DEB_VERSION overrides the version, and DEBEMAIL and
+# DEBFULLNAME the maintainer.
 #
 # dpkg-buildpackage writes into its source directory and the parent, so it runs on a copy of debian/.
 set -eu
@@ -17,6 +18,13 @@ mkdir -p target/deb/source
 cp -r debian target/deb/source
 cd target/deb/source
 sed -i "1s/(.*)/(${DEB_VERSION:-$release$snapshot})/; s/>  .*/>  $date/" debian/changelog
+if [ -n "${DEBEMAIL:-}" ]; then
+	case $DEBEMAIL in
+	*'<'*) maintainer=$DEBEMAIL ;;
+	*) maintainer="${DEBFULLNAME:-evensong developers} <$DEBEMAIL>" ;;
+	esac
+	MAINTAINER=$maintainer perl -pi -e 's/^(Maintainer: | -- )[^>]*>/$1$ENV{MAINTAINER}/' debian/control debian/changelog
+fi
 env -u MAKEFLAGS dpkg-buildpackage --build=binary --no-sign --no-pre-clean --check-builddeps
 cd "$EVENSONG_TREE"
 rm -rf target/deb/source
