@@ -1,9 +1,10 @@
 /*
- * cpgflood -m send|receive [-t SECONDS] [-s SIZE] - steady-state throughput of a cpg group.
+ * cpgflood -m send|receive [-t SECONDS] [-s SIZE] [-w MESSAGES] - steady-state throughput of a cpg group.
  *
  * The sender floods until it is killed. Every member prints "joined", then "warm" once messages have
- * arrived for a while, then the delivery rate of the next SECONDS as JSON, and keeps reading. Unlike
- * ringbench it does not wait for queued messages, which takes many seconds on a slow link.
+ * arrived for a while and number at least MESSAGES, then the delivery rate of the next SECONDS as JSON,
+ * and keeps reading. Unlike ringbench it does not wait for queued messages, which takes many seconds
+ * on a slow link.
  */
 #include "bench.h"
 #include <corosync/cpg.h>
@@ -14,6 +15,7 @@
 static struct bench_options options;
 static cpg_handle_t handle;
 static int sends;
+static uint64_t warm_up_messages;
 
 static void deliver(cpg_handle_t from, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
 {
@@ -27,7 +29,7 @@ static void deliver(cpg_handle_t from, const struct cpg_name *group, uint32_t no
 		bench_fail(&options, "message %llu is missing or damaged", (unsigned long long)next);
 	if (next++ == 0)
 		start = now;
-	if (phase == WARMING && now - start >= WARM_UP_SECONDS) {
+	if (phase == WARMING && now - start >= WARM_UP_SECONDS && next >= warm_up_messages) {
 		phase = MEASURING, start = now, first = next;
 		puts("warm");
 	} else if (phase == MEASURING && now - start >= options.seconds) {
@@ -64,7 +66,10 @@ static void *flood(void *buffer)
 
 static int own_option(const struct bench_options *parsed, int option, const char *value)
 {
-	(void)parsed;
+	if (option == 'w') {
+		warm_up_messages = (uint64_t)bench_number(parsed, option, value, 0, 1e9);
+		return 1;
+	}
 	if (option != 'm')
 		return 0;
 	sends = strcmp(value, "send") == 0;
@@ -81,7 +86,7 @@ int main(int argc, char **argv)
 	cs_error_t code;
 
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	bench_options(&options, argc, argv, "", "m:", own_option);
+	bench_options(&options, argc, argv, "", "m:w:", own_option);
 	if (options.size_count != 1 || options.sizes[0] < sizeof(uint64_t))
 		bench_fail(&options, "-s takes one size of at least 8 bytes");
 	bench_check(&options, "cpg_initialize", cpg_initialize(&handle, &callbacks));

@@ -1,7 +1,7 @@
 //! The `chat` section: the chat-room benchmark of 2001 over cpg on both daemons, and over a TCP relay.
 //!
 //! Evensong always runs to completion. The references are much slower, so their runs are cut short after
-//! `Extent::seconds`, and only `--full` repeats them.
+//! `Extent::seconds`; with `--publish` and `--full`, that is long enough for them to complete.
 
 use std::cell::Cell;
 
@@ -20,7 +20,7 @@ pub const SPEC: Spec = Spec {
     title: "Chat rooms of 20 users",
     programs: &["chatbench"],
     needs: &[],
-    paces: [Pace(1, 0.2, 5.0), Pace(5, 1.0, 140.0), Pace(5, 5.0, 900.0)],
+    paces: [Pace(1, 0.2, 5.0), Pace(1, 1.0, 28.0), Pace(5, 120.0, 1800.0), Pace(5, 120.0, 1800.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "messages per user", logarithmic: false }),
     measure,
@@ -36,8 +36,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     if !may_boost {
         report.skip("chat with a priority boost", "it needs CAP_SYS_NICE");
     }
-    let chat =
-        Chat { session, extent, reference_runs: if extent.full { extent.runs } else { 1 }, cut_short: Cell::new(0) };
+    let chat = Chat { session, extent, cut_short: Cell::new(0) };
     let steps = if extent.quick { 1 } else { 3 };
     for rooms in [10, 20, 30].into_iter().take(steps) {
         for boost in [0, BOOST].into_iter().filter(|boost| *boost == 0 || may_boost) {
@@ -46,21 +45,17 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             }
         }
     }
-    report.method = Some(format!(
-        "Runs per result: {} on evensong, to completion, and {} on each reference. Results are means. \
-         {} runs of the references were cut short after {} s",
-        extent.runs,
-        chat.reference_runs,
-        chat.cut_short.get(),
-        extent.seconds
-    ));
+    let cut_short = match chat.cut_short.get() {
+        0 => "each to completion".to_owned(),
+        count => format!("of which {count} on the references were cut short after {} s", extent.seconds),
+    };
+    report.method = Some(format!("Means; alternating runs per result: {}, {cut_short}", extent.runs));
     Ok(())
 }
 
 struct Chat<'a> {
     session: &'a Session,
     extent: Extent,
-    reference_runs: usize,
     cut_short: Cell<usize>,
 }
 
@@ -79,16 +74,13 @@ impl Chat<'_> {
         let (mut cpg, mut tcp) = (row(&case, "corosync"), row(&format!("{case}, beside TCP"), "TCP relay"));
         let start = |build| Target::form(session, &[build], 1, &Config::default()).map(|mut one| one.remove(0));
         let ours = start(Build::Evensong)?;
-        for run in 0..self.extent.runs {
+        for _ in 0..self.extent.runs {
             session.sample(&mut cpg, Column::Ours, report, || {
                 match run_once(&ours, "evensong", &line, COMPLETION_SECONDS)? {
                     (rate, true) => Ok(vec![rate]),
                     (_, false) => Err(format!("not every message was delivered within {COMPLETION_SECONDS} s")),
                 }
             })?;
-            if run >= self.reference_runs {
-                continue;
-            }
             session.sample(&mut tcp, Column::Reference, report, || {
                 self.bounded(&ours, "TCP", &format!("{line} -m tcp"))
             })?;

@@ -19,7 +19,7 @@ pub const SPEC: Spec = Spec {
     title: "Copy routines beside libc's memcpy",
     programs: &["evsbench", "ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.02, 2.0), Pace(3, 0.06, 22.0), Pace(3, 0.06, 22.0)],
+    paces: [Pace(1, 0.02, 2.0), Pace(1, 0.06, 4.0), Pace(3, 0.06, 22.0), Pace(3, 0.06, 22.0)],
     all_cases_by_default: false,
     axis: Some(Axis::BYTES),
     measure,

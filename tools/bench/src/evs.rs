@@ -18,7 +18,7 @@ pub const SPEC: Spec = Spec {
     title: "evsbench",
     programs: &["evsbench", "evsbench-2005", "evsbench-0.80"],
     needs: &[],
-    paces: [Pace(1, 0.03, 8.0), Pace(3, 0.04, 52.0), Pace(5, 0.25, 340.0)],
+    paces: [Pace(1, 0.03, 8.0), Pace(1, 0.04, 17.0), Pace(5, 0.1, 175.0), Pace(5, 0.25, 340.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "bytes per write", logarithmic: false }),
     measure,

@@ -14,7 +14,7 @@ pub const SPEC: Spec = Spec {
     title: "Three nodes over knet, one sender",
     programs: &["ringbench", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.08, 6.0), Pace(3, 0.25, 35.0), Pace(5, 1.5, 210.0)],
+    paces: [Pace(1, 0.08, 6.0), Pace(1, 0.25, 12.0), Pace(3, 0.25, 35.0), Pace(5, 1.5, 210.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

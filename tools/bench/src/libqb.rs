@@ -16,7 +16,7 @@ pub const SPEC: Spec = Spec {
     title: "cpgbench with corosync's libcpg",
     programs: &[],
     needs: &[Need::Namespaces, Need::File(crate::side::ORIGINAL)],
-    paces: [Pace(1, 0.08, 3.0), Pace(3, 0.4, 14.0), Pace(5, 3.0, 130.0)],
+    paces: [Pace(1, 0.08, 3.0), Pace(1, 0.4, 9.0), Pace(3, 0.4, 14.0), Pace(5, 3.0, 130.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

@@ -74,10 +74,10 @@ struct Cli {
     /// A smoke test with few cases and very short runs: about 90 seconds
     #[arg(long, overrides_with = "full")]
     quick: bool,
-    /// Up to five long runs of each test, with all cases: about an hour
+    /// Up to five long runs of each test, with all cases: about 90 minutes
     #[arg(long)]
     full: bool,
-    /// Measure all cases in about 13 minutes, and update docs/performance and the pages generated from it
+    /// Measure all cases in about 50 minutes, and update docs/performance and the pages generated from it
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
     /// Keep the other sections of the report in the output directory

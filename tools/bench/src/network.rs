@@ -19,7 +19,7 @@ pub const SPEC: Spec = Spec {
     title: "Three nodes under a flood: shaped links and a light group",
     programs: &["cpgflood", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.3, 7.0), Pace(1, 1.0, 26.0), Pace(3, 3.0, 190.0)],
+    paces: [Pace(1, 0.3, 7.0), Pace(1, 1.0, 15.0), Pace(1, 1.0, 26.0), Pace(3, 3.0, 190.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

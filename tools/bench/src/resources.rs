@@ -18,7 +18,7 @@ pub const SPEC: Spec = Spec {
     title: "Resources",
     programs: &[],
     needs: &[],
-    paces: [Pace(1, 0.2, 4.0), Pace(3, 1.5, 16.0), Pace(5, 3.0, 90.0)],
+    paces: [Pace(1, 0.2, 4.0), Pace(1, 1.5, 17.0), Pace(3, 1.5, 16.0), Pace(5, 3.0, 90.0)],
     all_cases_by_default: false,
     axis: None,
     measure,
@@ -121,7 +121,7 @@ fn one_side(session: &Session, side: &Side, extent: Extent) -> Result<Figures, S
     drop(clients);
 
     let call = extent.seconds;
-    let enough = if extent.full { MANY_MESSAGES } else { 1.0 };
+    let enough = if extent.is_full() { MANY_MESSAGES } else { 1.0 };
     let arguments = ["-t", &call.to_string(), "-s", "64", "-j"].map(str::to_owned);
     for round in 0..20 {
         session.screen.now(&format!("{} memory after {:.1} million messages", side.name, figures.messages / 1e6));

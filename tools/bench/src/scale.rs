@@ -19,28 +19,33 @@ pub const SPEC: Spec = Spec {
     title: "4 to 64 daemons on encrypted knet",
     programs: &["cpgflood"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 180.0), Pace(3, 3.0, 480.0)],
+    paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 180.0), Pace(1, 2.0, 240.0), Pace(3, 3.0, 480.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "nodes", logarithmic: true }),
     measure,
 };
 
 const TOKEN_MS: u32 = 1000;
-/// A tenth of the default, with which recovery at 64 nodes would wait 90 s for timers.
-const COEFFICIENT_MS: u32 = 65;
+/// `token_coefficient` until the ring has recovered. With the default, 64 nodes would wait 90 s for timers.
+const SHORT_COEFFICIENT_MS: u32 = 65;
+/// The default, for throughput: the token timeout bounds a visit, so a short one would shrink visits as the ring grows.
+const COEFFICIENT_MS: u32 = 650;
+/// Messages before the throughput counts. They pass once through each member's ring buffer, whose pages fault in.
+const WARM_UP_MESSAGES: usize = 6000;
 /// In the order of measurement.
-const FIGURES: [(&str, &str); 5] = [
+const FIGURES: [(&str, &str); 6] = [
     ("cold start", "ms"),
     ("idle CPU per daemon", "ms/s"),
     ("idle RSS per daemon", "KiB"),
     ("recovery after a kill", "ms"),
     ("throughput at 1400 B", "msg/s"),
+    ("deliveries on all nodes", "msg/s"),
 ];
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let mut builds = session.builds();
     builds.retain(|build| *build != Build::Baseline);
-    let limit = Duration::from_secs(if extent.full { 60 } else { 25 });
+    let limit = Duration::from_secs(if extent.is_full() { 60 } else { 25 });
     for nodes in [4, 8, 16, 32, 64].into_iter().take(if extent.quick { 1 } else { 5 }) {
         let case = format!("ring of {nodes}");
         if !session.begin_case(&case, nodes, report) {
@@ -66,6 +71,11 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     Ok(())
 }
 
+fn config(coefficient_ms: u32) -> Config {
+    let config = Config::default().transport("knet").crypto("aes256", "sha256");
+    config.token(TOKEN_MS).totem(&format!("token_coefficient: {coefficient_ms}"))
+}
+
 /// The life of one ring.
 struct Run<'a> {
     session: &'a Session,
@@ -82,8 +92,7 @@ impl Run<'_> {
         self.session.screen.now(&format!("{} on {nodes} nodes", build.name()));
         let lab = Lab::build(nodes, 1500)?;
         lab.pin_neighbours();
-        let config = Config::default().transport("knet").crypto("aes256", "sha256");
-        lab.configure(config.token(TOKEN_MS).totem(&format!("token_coefficient: {COEFFICIENT_MS}")));
+        lab.configure(config(SHORT_COEFFICIENT_MS));
         let start = Instant::now();
         let target = Target::launch(self.session, build, lab)?;
         let outcome = self.steps(&target, nodes, start);
@@ -102,6 +111,7 @@ impl Run<'_> {
         let start = Instant::now();
         lab.node(nodes).kill();
         self.time_ring(lab, nodes - 1, start)?;
+        lab.reload(config(COEFFICIENT_MS));
         target.launch_node(lab.node(nodes));
         self.wait_for_ring(lab, nodes)?;
         self.wait_for_mtu(lab)?;
@@ -155,8 +165,8 @@ impl Run<'_> {
     /// The slowest member's rate. It comes last because a large ring takes long to drain the sender's queue.
     fn flood(&mut self, target: &Target, nodes: usize) -> Result<(), String> {
         let deadline = Instant::now() + self.limit + Duration::from_secs_f64(self.seconds);
-        let spawn =
-            |node, mode| target.client(node, &format!("cpgflood -m {mode} -s 1400 -t {}", self.seconds)).spawn();
+        let options = format!("-s 1400 -w {WARM_UP_MESSAGES} -t {}", self.seconds);
+        let spawn = |node, mode| target.client(node, &format!("cpgflood -m {mode} {options}")).spawn();
         let line = |member: &mut c_tests::Running| {
             let line = member.line_within(deadline.saturating_duration_since(Instant::now()));
             line.ok_or_else(|| format!("no result within {:?} {}", self.limit, member.complaints().trim()))
@@ -177,7 +187,7 @@ impl Run<'_> {
             self.seconds,
             slowest * 1400.0 / 1e6
         ));
-        self.figures.push(slowest);
+        self.figures.extend([slowest, slowest * nodes as f64]);
         Ok(())
     }
 }

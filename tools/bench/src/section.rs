@@ -91,8 +91,8 @@ pub struct Spec {
     pub programs: &'static [&'static str],
     /// Without these, the section is skipped.
     pub needs: &'static [Need],
-    /// For `--quick`, `--publish` and `--full`.
-    pub paces: [Pace; 3],
+    /// For each [`Level`].
+    pub paces: [Pace; 4],
     /// Whether the default level runs all cases, or only those of `--quick`.
     pub all_cases_by_default: bool,
     /// The x axis of its plot, if it has one.
@@ -117,7 +117,6 @@ pub struct Pace(pub usize, pub f64, pub f64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     Quick,
-    /// One run, as long as those of `Publish`.
     Default,
     Publish,
     Full,
@@ -125,19 +124,14 @@ pub enum Level {
 
 impl Spec {
     pub fn extent(&self, level: Level) -> Extent {
-        let [quick, publish, full] = self.paces;
-        let (runs, seconds, quick) = match level {
-            Level::Quick => (quick.0, quick.1, true),
-            Level::Default => (1, publish.1, !self.all_cases_by_default),
-            Level::Publish => (publish.0, publish.1, false),
-            Level::Full => (full.0, full.1, false),
-        };
-        Extent { runs, seconds, quick, full: level == Level::Full }
+        let Pace(runs, seconds, _) = self.paces[level as usize];
+        let quick = level == Level::Quick || level == Level::Default && !self.all_cases_by_default;
+        Extent { runs, seconds, level, quick }
     }
 
     /// A rough duration in seconds. It assumes that half of a run is setup.
     pub fn estimate(&self, extent: Extent) -> f64 {
-        let Pace(runs, seconds, total) = self.paces[usize::from(!extent.quick) + usize::from(extent.full)];
+        let Pace(runs, seconds, total) = self.paces[extent.level as usize];
         total * extent.runs as f64 / runs as f64 * (1.0 + extent.seconds / seconds) / 2.0
     }
 }

@@ -15,7 +15,7 @@ pub const SPEC: Spec = Spec {
     title: "One sender: more members, more nodes, no offload, encryption",
     programs: &["ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.05, 7.0), Pace(3, 0.3, 62.0), Pace(5, 1.5, 300.0)],
+    paces: [Pace(1, 0.05, 7.0), Pace(1, 0.3, 21.0), Pace(5, 0.5, 150.0), Pace(5, 1.5, 300.0)],
     all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,

@@ -14,7 +14,7 @@ pub const SPEC: Spec = Spec {
     title: "cpgbenchzc: zero-copy buffers",
     programs: &["cpgbenchzc", "ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.05, 2.0), Pace(5, 0.1, 34.0), Pace(5, 0.7, 180.0)],
+    paces: [Pace(1, 0.05, 2.0), Pace(1, 0.1, 7.0), Pace(9, 0.15, 75.0), Pace(9, 0.7, 320.0)],
     all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,

@@ -8,6 +8,7 @@ use nix::sys::signal::Signal;
 use super::{Bench, Cluster, Samples, NODES, SPEC};
 use crate::plan::{Extent, Goal};
 use crate::report::Row;
+use crate::section::Level;
 
 /// Seconds in which the processor time of a ring at rest is counted.
 const REST: f64 = 10.0;
@@ -42,7 +43,7 @@ impl Bench<'_> {
     }
 
     fn rest(&mut self) -> Result<(), String> {
-        let seconds = if self.extent.full { REST } else { (self.extent.seconds * 10.0).min(REST) };
+        let seconds = if self.extent.is_full() { REST } else { (self.extent.seconds * 10.0).min(REST) };
         self.session.screen.now("idle ring");
         self.session.interrupt.sleep(seconds.min(1.0))?;
         let before: Vec<f64> = self.sides.iter().map(Cluster::processor_time).collect();
@@ -59,7 +60,7 @@ impl Bench<'_> {
     /// Only ours: the original would need an hour.
     fn memory(&mut self) -> Result<(), String> {
         let changes = match self.extent {
-            Extent { full: true, .. } => CHANGES,
+            Extent { level: Level::Full, .. } => CHANGES,
             Extent { quick: true, .. } => 6,
             _ => CHANGES / 3,
         };

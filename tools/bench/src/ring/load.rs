@@ -22,7 +22,7 @@ const QUICK: [usize; 3] = [64, 1400, 200_000];
 const ROUNDS: usize = 10;
 
 fn rounds(extent: Extent) -> usize {
-    if extent.full {
+    if extent.is_full() {
         ROUNDS
     } else {
         extent.runs
