@@ -113,9 +113,7 @@ fn each_library_exports_exactly_what_is_listed() {
 
 #[test]
 fn each_function_of_a_library_with_a_development_link_has_a_manual_page() {
-    // AMF is not served: its library exists only so that programs load.
-    for library in libraries().iter().filter(|library| library.link.as_ref().is_some_and(|link| link != "libSaAmf.so"))
-    {
+    for library in libraries().iter().filter(|library| library.link.is_some()) {
         for function in read(&stage::lib().join(&library.full_name)).exported.keys() {
             // Legacy headers map the documented name to this symbol.
             let function = function.replace("evs_initialize_2009_04", "evs_initialize");

@@ -2,8 +2,10 @@
 
 #![allow(non_snake_case)]
 
+use evensong_saf::prelude::*;
+
 include!("entries.rs");
-not_supported! { SA_AIS_ERR_NOT_SUPPORTED: saAmfInitialize }
+include!("initialize.rs");
 
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

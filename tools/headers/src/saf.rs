@@ -25,7 +25,8 @@ const DIRECTORIES: [(&str, Generation); 5] = [
 ];
 
 /// Name, title and first generation.
-const SERVICES: [(&str, &str, Generation); 6] = [
+const SERVICES: [(&str, &str, Generation); 7] = [
+    ("Amf", "Availability management", V0_7),
     ("Ckpt", "Replicated checkpoints", June2005),
     ("Clm", "Cluster membership", June2005),
     ("Evt", "Event channels", June2005),
@@ -59,22 +60,36 @@ const AIS_2005: &[Edit] = &[
 
 const AMF_0_7: &[Edit] = &[
     (" saAmfExternalComponent", " saAmfProxiedComponent"),
-    ("SaAmfProtectionGroupNotificationBufferT *,", "SaAmfProtectionGroupNotificationT *,"),
-    ("SaAmfProtectionGroupNotificationBufferT *)", "const SaAmfProtectionGroupNotificationT *)"),
+    ("BufferT *notificationBuffer,", "T *notificationBuffer,"),
+    (
+        "SaAmfProtectionGroupNotificationBufferT *notificationBuffer)",
+        "const SaAmfProtectionGroupNotificationT *notificationBuffer)",
+    ),
 ];
+
+/// The types of `saAmf.h` that no function uses.
+const AMF_TYPES: &[&str] = &[
+    "SaAmfReadinessStateT",
+    "SaAmfPresenceStateT",
+    "SaAmfOperationalStateT",
+    "SaAmfAdminStateT",
+    "SaAmfAssignmentStateT",
+    "SaAmfProxyStatusT",
+    "SaAmfStateT",
+    "saAmfCompCategoryT",
+    "saAmfRedundancyModelT",
+    "saAmfCompCapabilityModelT",
+    "SaAmfAdditionalInfoIdT",
+];
+
+const RESULTS: &str = "Unless noted otherwise, functions return SA_AIS_OK on success, SA_AIS_ERR_BAD_HANDLE for an
+ * invalid handle, and SA_AIS_ERR_INVALID_PARAM for an invalid argument.";
 
 /// Writes the headers; with `check`, fails if one differs.
 pub fn bring_up_to_date(root: &Path, check: bool) -> Result<(), String> {
     let ais = render(root, cbindgen::Config::from_file(root.join(SAAIS_CONFIG))?, SAAIS)?;
-    // No Rust code uses the types of AMF, so its newest header is a source file.
-    let amf = std::fs::read_to_string(root.join("include/openais/saAmf.h")).map_err(|e| format!("saAmf.h: {e}"))?;
-    let amf = amf
-        .replace(" * SPDX", " * Generated from include/openais/saAmf.h by `cargo run -p evensong-headers`.\n * SPDX");
     for (directory, generation) in DIRECTORIES {
         let mut headers = vec![("Ais", ais.clone())];
-        if matches!(generation, V0_7 | V0_80) {
-            headers.push(("Amf", amf.clone()));
-        }
         for (name, title, _) in SERVICES.into_iter().filter(|(.., first)| generation >= *first) {
             headers.push((name, service(root, name, title, generation)?));
         }
@@ -104,6 +119,7 @@ fn edits(name: &str, generation: Generation) -> &'static [Edit] {
 
 fn service(root: &Path, name: &str, title: &str, generation: Generation) -> Result<String, String> {
     let entries: &[&str] = match (name, generation) {
+        ("Amf", _) => &["initialize", "entries"],
         ("Ckpt", June2005) => &["entries", "so1/entries"],
         ("Ckpt", _) => &["entries", "synchronize"],
         ("Lck", V1) => &["entries", "b03"],
@@ -115,17 +131,25 @@ fn service(root: &Path, name: &str, title: &str, generation: Generation) -> Resu
     sources.extend(entries.iter().map(|file| format!("ffi/saf/{directory}/{file}.rs")));
 
     let mut config = cbindgen::Config::from_file(root.join("ffi/saf/cbindgen.toml"))?;
-    let daemon = if name == "Tmr" { "" } else { " They return\n * SA_AIS_ERR_LIBRARY if the daemon is unreachable." };
+    let results = match name {
+        "Amf" => "AMF is not served: every function returns SA_AIS_ERR_NOT_SUPPORTED.".to_owned(),
+        "Tmr" => RESULTS.to_owned(),
+        _ => format!("{RESULTS} They return\n * SA_AIS_ERR_LIBRARY if the daemon is unreachable."),
+    };
     let title = format!("{title}: libSa{name}");
-    config.header = config.header.map(|text| text.replace("@TITLE@", &title).replace("@DAEMON@", daemon));
+    config.header = config.header.map(|text| text.replace("@TITLE@", &title).replace("@RESULTS@", &results));
     config.include_guard = Some(format!("EVENSONG_SA{}_H", name.to_uppercase()));
     match (name, generation) {
+        ("Amf", _) => config.export.include = AMF_TYPES.iter().map(ToString::to_string).collect(),
         ("Ckpt", _) => config.after_includes = Some(SECTION_IDS.to_owned()),
         ("Evt", _) => config.after_includes = Some(LOST_EVENT.to_owned()),
         ("Msg", V1) => config.export.include = vec!["SaMsgMessageCapacityStatusT".into(), "SaMsgStateT".into()],
         _ => {}
     }
-    Ok(render(root, config, &sources)?.replace(" _timeout", " timeout"))
+    let text = render(root, config, &sources)?;
+    // Parameters that a function ignores start with an underscore in Rust.
+    let marks_unused = |at: usize| text[..at].ends_with([' ', '*']) && text[at + 1..].starts_with(char::is_lowercase);
+    Ok(text.char_indices().filter(|&(at, c)| c != '_' || !marks_unused(at)).map(|(_, c)| c).collect())
 }
 
 #[cfg(test)]

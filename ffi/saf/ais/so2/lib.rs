@@ -12,7 +12,7 @@ include!("../../ckpt/synchronize.rs");
 include!("../../clm/entries.rs");
 include!("../../evt/entries.rs");
 include!("../../amf/entries.rs");
-not_supported! { SA_AIS_ERR_NOT_SUPPORTED: saAmfInitialize }
+include!("../../amf/initialize.rs");
 
 #[cfg(not(test))]
 include!(concat!(env!("OUT_DIR"), "/symver.rs"));

@@ -2,7 +2,16 @@
 
 const SA_ERR_NOT_SUPPORTED: u32 = 20;
 
-not_supported! { SA_ERR_NOT_SUPPORTED:
+macro_rules! not_supported {
+    ($($function:ident)*) => {$(
+        #[no_mangle]
+        extern "C" fn $function() -> u32 {
+            SA_ERR_NOT_SUPPORTED
+        }
+    )*};
+}
+
+not_supported! {
     saAmfCompNameGet saAmfComponentCapabilityModelGet saAmfErrorCancelAll saAmfErrorReport saAmfPendingOperationGet
     saAmfProtectionGroupTrackStart saAmfReadinessStateGet saAmfStoppingComplete
 }
@@ -11,6 +20,6 @@ not_supported! { SA_ERR_NOT_SUPPORTED:
 extern "C" fn saAmfInitialize(_handle: usize, _callbacks: usize, release_code: Option<&u8>) -> u32 {
     match release_code {
         Some(b'A') => SA_ERR_NOT_SUPPORTED,
-        _ => SA_AIS_ERR_NOT_SUPPORTED,
+        _ => SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED as u32,
     }
 }

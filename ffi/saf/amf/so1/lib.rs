@@ -2,6 +2,8 @@
 
 #![allow(non_snake_case)]
 
+use evensong_saf::prelude::*;
+
 include!("../entries.rs");
 include!("entries.rs");
 

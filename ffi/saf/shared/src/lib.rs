@@ -10,6 +10,7 @@
 #![allow(non_camel_case_types, non_snake_case)]
 #![allow(missing_docs, clippy::missing_safety_doc, reason = "the C functions that call these are documented")]
 
+pub mod amf;
 mod arguments;
 pub mod ckpt;
 pub mod clm;

@@ -46,6 +46,7 @@ pub const LIBRARIES: &[Library] = &[
     library("libvotequorum", "corosync/votequorum.h", "votequorum_overview", CLIENT, &["votequorum(5)"]),
     library("libsam", "corosync/sam.h", "sam_overview", SAM, &["cmap_keys(7)"]),
     library("libcorosync_common", "corosync/corotypes.h", "corosync_common_overview", "", &["corosync(8)"]),
+    library("libSaAmf", "openais/saAmf.h", "saAmf_overview", "Always `SA_AIS_ERR_NOT_SUPPORTED`.", &["evensongd(8)"]),
     library("libSaCkpt", "openais/saCkpt.h", "saCkpt_overview", SAF, &["evensongd(8)"]),
     library("libSaClm", "openais/saClm.h", "saClm_overview", SAF, &["evensongd(8)"]),
     library("libSaEvt", "openais/saEvt.h", "saEvt_overview", SAF, &["evensongd(8)"]),
