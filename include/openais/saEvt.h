@@ -386,6 +386,7 @@ SaAisErrorT saEvtEventPublish(SaEvtEventHandleT eventHandle,
  * - `SA_AIS_ERR_ACCESS`: the channel is not open for subscribing.
  * - `SA_AIS_ERR_EXIST`: the id is in use on this channel handle.
  * - `SA_AIS_ERR_INIT`: the handle has no deliver callback.
+ * - `SA_AIS_ERR_NO_RESOURCES`: the node or the handle has too many or too large subscriptions.
  * - `SA_AIS_ERR_TOO_BIG`: the filters exceed 64 KiB, counting 4 more bytes for each.
  */
 SaAisErrorT saEvtEventSubscribe(SaEvtChannelHandleT channelHandle,
@@ -395,7 +396,8 @@ SaAisErrorT saEvtEventSubscribe(SaEvtChannelHandleT channelHandle,
 /**
  * Cancels a subscription.
  *
- * Queued events that match no other subscription are discarded.
+ * Queued events that match no other subscription are discarded. If there are too many to compare, the remainder is
+ * reported as lost.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such subscription.

@@ -1,5 +1,6 @@
 //! The SA Forum services: the merge rule, limits, timers, state transfer and the decoders.
 
+mod event_limits;
 #[path = "../../fuzz/entries/saf.rs"]
 mod fuzz;
 
@@ -165,6 +166,42 @@ fn an_orphan_lock_stays_until_its_owner_returns_or_a_purge() {
     assert_eq!(call(&mut rig, 1, lock(false, None)), locked(LockStatus::Granted));
 }
 
+/// The purge is submitted on the old ring, or at each step of the reconciliation.
+#[test]
+fn a_purge_during_a_membership_change_takes_effect_only_with_quorum() {
+    for (purger, quorate, rotations) in
+        [(1, true), (0, false)].into_iter().flat_map(|(at, has)| (0..4).map(move |n| (at, has, n)))
+    {
+        let mut rig = Rig::new(3);
+        heal(&mut rig, Some(true));
+        (0..3).for_each(|at| succeed(&mut rig, at, &[open_resource()]));
+        assert_eq!(call(&mut rig, 2, lock(true, None)), locked(LockStatus::Granted));
+        rig.reconnect(2);
+        succeed(&mut rig, 2, &[open_resource()]);
+        rig.request(2, CLIENT, Request::Call { op: lock(false, Some(FOREVER)) });
+        rig.run(0);
+
+        let purge = |rig: &mut Rig| {
+            rig.request(purger, CLIENT, Request::Call { op: lck::Op::Purge { handle: RESOURCE }.into() })
+        };
+        if rotations == 0 {
+            purge(&mut rig);
+        }
+        rig.form(&[1, 2], Some(true));
+        rig.form(&[0], Some(false));
+        if rotations > 0 {
+            (1..rotations).for_each(|_| _ = rig.rotate(&mut |_| ()));
+            purge(&mut rig);
+        }
+        rig.run(0);
+        assert_eq!(rig.nodes[purger].replies, [if quorate { Ok(None) } else { Err(Status::TryAgain) }]);
+        heal(&mut rig, Some(true));
+        assert_eq!(rig.nodes[2].replies, Vec::from_iter(quorate.then(|| locked(LockStatus::Granted))));
+        let status = if quorate { LockStatus::NotQueued } else { LockStatus::Orphaned };
+        assert_eq!(call(&mut rig, 0, lock(false, None)), locked(status), "node {purger}, {rotations} rotations");
+    }
+}
+
 #[test]
 fn messages_and_retained_events_cross_a_merge_once() {
     let mut rig = Rig::new(3);
@@ -194,14 +231,12 @@ fn the_lower_side_cannot_empty_a_queue() {
 }
 
 #[test]
-fn a_subscriber_gets_all_retained_events_and_subscriptions_are_bounded() {
+fn a_subscriber_gets_all_retained_events() {
     let mut rig = Rig::new(1);
     let publish = |id| evt::Op::Publish { handle: CHANNEL, event: event(id, 0, FOREVER, &[0; evt::DATA_MAX]) }.into();
     succeed(&mut rig, 0, &[open_channel()]);
     (2000..2300).for_each(|id| succeed(&mut rig, 0, &[publish(id)]));
-    let subscribe = |subscription| evt::Op::Subscribe { handle: CHANNEL, subscription, filters: Vec::new() }.into();
-    let refused = (0..256).find_map(|id| call(&mut rig, 0, subscribe(id)).err().map(|status| (id, status)));
-    assert_eq!(refused, Some((55, Status::NoResources)));
+    succeed(&mut rig, 0, &[subscribe()]);
     assert_eq!(take_events(&mut rig, 0), Vec::from_iter(2000..2300));
 }
 

@@ -20,6 +20,16 @@ impl Segment {
     }
 }
 
+/// What becomes of an unread event when the subscriptions change.
+#[derive(Clone, Copy, Debug)]
+pub enum Fate {
+    /// It stays, for this subscription.
+    Keep(u32),
+    Drop,
+    /// It is dropped, and the subscriber is told.
+    Lose,
+}
+
 #[derive(Debug, Default)]
 pub struct Backlog {
     queues: [VecDeque<Segment>; evt::LOWEST_PRIORITY as usize + 1],
@@ -84,23 +94,23 @@ impl Backlog {
         records
     }
 
-    /// Gives the events of a handle the subscription that `matching` finds, or drops them. A loss is reported to
-    /// `fallback` instead.
-    pub fn reassign(&mut self, handle: u64, fallback: Option<u32>, matching: &dyn Fn(&EventRef<'_>) -> Option<u32>) {
-        if let (Some(_), Some(subscription)) = (self.lost.remove(&handle), fallback) {
-            self.lost.insert(handle, subscription);
-        }
+    /// Decides again on each event of a handle. A loss is reported to the subscription `fallback`.
+    pub fn reassign(&mut self, handle: u64, fallback: Option<u32>, fate: &mut dyn FnMut(&Delivery<'_>) -> Fate) {
+        let mut lost = self.lost.remove(&handle).is_some();
         self.bytes = 0;
         for (priority, queue) in (0..).zip(std::mem::take(&mut self.queues)) {
             for segment in queue {
                 for delivery in segment.deliveries() {
-                    if delivery.handle != handle {
-                        self.push(priority, delivery, usize::MAX);
-                    } else if let Some(subscription) = EventRef::parse(delivery.event).as_ref().and_then(matching) {
-                        self.push(priority, Delivery { subscription, ..delivery }, usize::MAX);
+                    match if delivery.handle == handle { fate(&delivery) } else { Fate::Keep(delivery.subscription) } {
+                        Fate::Keep(subscription) => {
+                            self.push(priority, Delivery { subscription, ..delivery }, usize::MAX)
+                        }
+                        Fate::Drop => {}
+                        Fate::Lose => lost = true,
                     }
                 }
             }
         }
+        self.lost.extend(fallback.filter(|_| lost).map(|subscription| (handle, subscription)));
     }
 }

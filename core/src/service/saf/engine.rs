@@ -10,6 +10,7 @@ use bytes::Bytes;
 use evensong_proto::coded::Coded;
 use evensong_proto::cursor::{DecodeError, Order};
 use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::saf::evt::items;
 use evensong_proto::TotemConfchg;
 
 use super::id::Handle;
@@ -25,8 +26,9 @@ use crate::wire::service::Incoming;
 
 /// Timers in one record.
 const EXPIRED_MAX: usize = 1024;
-/// Publishers wait while this many bytes are undelivered.
+/// Publishers wait while this many bytes are undelivered, or this many events, which every node has to match.
 const PUBLISH_WINDOW: usize = 2 << 20;
+const PUBLISH_EVENTS: usize = 4096;
 
 #[derive(Debug, Default)]
 enum Phase {
@@ -66,6 +68,8 @@ pub struct Engine {
     epoch: Epoch,
     /// The durable records of this node that it has not delivered yet.
     undelivered: Records,
+    /// The number of batched events in those.
+    undelivered_events: usize,
 }
 
 impl Engine {
@@ -78,7 +82,8 @@ impl Engine {
     }
 
     pub fn pauses_publishers(&self) -> bool {
-        self.undelivered.bytes() >= PUBLISH_WINDOW || self.epoch.reported_pause || !self.epoch.pausing.is_empty()
+        let window_full = self.undelivered.bytes() >= PUBLISH_WINDOW || self.undelivered_events >= PUBLISH_EVENTS;
+        window_full || self.epoch.reported_pause || !self.epoch.pausing.is_empty()
     }
 
     pub fn on_config(&mut self, change: &TotemConfchg) {
@@ -118,6 +123,7 @@ impl Engine {
             if !self.is_alone() {
                 self.enqueue(bytes);
             } else if let Ok((record, tail)) = Record::decode(&bytes[LENGTH..], Order::NATIVE) {
+                self.undelivered_events -= batched_events(&record, tail);
                 self.apply(self.local.node, record, tail);
             }
         }
@@ -157,6 +163,7 @@ impl Engine {
                 return self.apply(self.local.node, record, tail);
             }
         }
+        self.undelivered_events += batched_events(&record, tail);
         self.enqueue(encode(&record, tail));
     }
 
@@ -208,6 +215,7 @@ impl Engine {
             (Phase::Serving, record) => {
                 if origin == self.local.node && record.is_durable() {
                     self.undelivered.pop();
+                    self.undelivered_events = self.undelivered_events.saturating_sub(batched_events(&record, tail));
                 }
                 return self.apply(origin, record, tail);
             }
@@ -278,6 +286,13 @@ impl Engine {
             self.epoch.expiring = true;
             self.send(Record::Expire { timers: self.replica.store.expired(now.0, EXPIRED_MAX) });
         }
+    }
+}
+
+fn batched_events(record: &Record, tail: &[u8]) -> usize {
+    match record {
+        Record::Events { .. } => items(tail).count(),
+        _ => 0,
     }
 }
 

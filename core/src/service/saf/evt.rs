@@ -51,15 +51,11 @@ fn key(event: u64) -> Blob {
 
 /// Offers an event to the channel's local subscribers.
 pub fn deliver(channel: &Object, event: &[u8], local: &mut Local) {
-    for handle in channel.readers(local.node) {
-        local.inboxes.offer(handle, &mut std::iter::once(event));
-    }
+    local.inboxes.offer(channel.readers(local.node), [event]);
 }
 
 /// The same for a batch of events without retention.
 pub fn deliver_batch(store: &Store, publisher: Handle, events: &[u8], local: &mut Local) {
     let Ok(channel) = store.opened(publisher, Kind::Channel, WRITE) else { return };
-    for handle in channel.readers(local.node) {
-        local.inboxes.offer(handle, &mut evt::items(events));
-    }
+    local.inboxes.offer(channel.readers(local.node), evt::items(events));
 }

@@ -3,15 +3,17 @@
 //! A backlog above [`HIGH`] pauses all publishers until it is below [`LOW`]. If that takes longer than [`PATIENCE`],
 //! the subscriber is too slow to wait for: it pauses nobody until it has caught up, and may lose events.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use evensong_proto::saf::evt::{self, Delivery, EventRef, Filter};
+use evensong_proto::saf::evt::{self, Delivery, Filter};
 use evensong_proto::Status;
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, Fate};
 use super::entries::Entries;
 use super::id::Handle;
 use super::local::require;
+use super::matching::{self, first_match, Candidates, Subscription};
 use crate::time::{Instant, Span};
 
 /// Most bytes of a backlog: usually, with retained events, and while all backlogs exceed [`TOTAL_MAX`].
@@ -19,38 +21,21 @@ const BACKLOG_MAX: usize = 16 << 20;
 const REPLAY_MAX: usize = 80 << 20;
 const SCARCE_MAX: usize = 256 << 10;
 const TOTAL_MAX: usize = 256 << 20;
-/// Matching runs in the event loop. These bound the subscriptions, and the retained bytes compared for a new one.
+/// Matching runs in the event loop. These bound the number of subscriptions and their [`Subscription::cost`], and with
+/// that the time for each event.
 const PER_HANDLE_MAX: usize = 256;
 const PER_NODE_MAX: usize = 4096;
-const COMPARED_MAX: u64 = 1 << 30;
+const COST_MAX: usize = 1 << 20;
+/// Most stored events times the cost of the subscriptions that one call compares them with.
+const COMPARED_MAX: usize = 1 << 29;
 const HIGH: usize = 2 << 20;
 const LOW: usize = 1 << 20;
 const PATIENCE: Span = Span::from_millis(200);
-/// Most memory for the subscriptions of a session, where each subscription and filter counts [`OVERHEAD`] more.
-const SUBSCRIPTIONS_MAX: usize = 1 << 20;
-const OVERHEAD: usize = 64;
-
-#[derive(Debug)]
-struct Subscription {
-    id: u32,
-    filters: Vec<Filter>,
-}
-
-impl Subscription {
-    fn cost(&self) -> usize {
-        OVERHEAD + self.filters.iter().map(|filter| OVERHEAD + filter.pattern.len()).sum::<usize>()
-    }
-}
-
-fn first_match(subscriptions: &[Subscription], event: &EventRef<'_>) -> Option<u32> {
-    subscriptions.iter().find(|subscription| event.matches(&subscription.filters)).map(|found| found.id)
-}
 
 #[derive(Debug, Default)]
 struct Inbox {
     /// By handle.
     subscriptions: BTreeMap<u64, Vec<Subscription>>,
-    cost: usize,
     backlog: Backlog,
     /// Whether the client was told of pending events and has not asked for them yet.
     notified: bool,
@@ -79,9 +64,10 @@ impl Inbox {
 #[derive(Debug, Default)]
 pub struct Inboxes {
     sessions: BTreeMap<u64, Inbox>,
-    /// The bytes of all backlogs, and the number of subscriptions.
+    /// The bytes of all backlogs, and the number and cost of all subscriptions.
     total: usize,
     subscriptions: usize,
+    cost: usize,
     /// Sessions whose backlog has changed.
     changed: Vec<u64>,
     /// The sessions that pause publishers, and until when.
@@ -107,21 +93,21 @@ impl Inboxes {
         inbox.replaying |= retained.len() > 0;
         let limit = inbox.limit(self.total);
         let subscriptions = inbox.subscriptions.entry(handle.number).or_default();
-        let new = Subscription { id, filters };
+        let new = Subscription::new(id, &filters);
         require(subscriptions.iter().all(|old| old.id != id), Status::Exist)?;
-        require(inbox.cost + new.cost() <= SUBSCRIPTIONS_MAX, Status::NoResources)?;
+        require(self.cost + new.cost() <= COST_MAX, Status::NoResources)?;
         require(subscriptions.len() < PER_HANDLE_MAX && self.subscriptions < PER_NODE_MAX, Status::NoResources)?;
-        require(subscriptions.len() as u64 * retained.cost() <= COMPARED_MAX, Status::NoResources)?;
+        let compared = retained.len().saturating_mul(matching::cost(subscriptions) + new.cost());
+        require(compared <= COMPARED_MAX, Status::NoResources)?;
         for entry in retained.iter() {
-            let Some(event) = EventRef::parse(&entry.data).filter(|event| event.matches(&new.filters)) else {
-                continue;
-            };
-            if first_match(subscriptions, &event).is_none() {
-                let delivery = Delivery { handle: handle.number, subscription: id, event: &entry.data };
+            let parsed = Candidates::parse([&entry.data[..]]);
+            for event in parsed.iter().filter(|event| new.matches(event) && first_match(subscriptions, event).is_none())
+            {
+                let delivery = Delivery { handle: handle.number, subscription: id, event: event.encoded };
                 inbox.backlog.push(event.priority, delivery, limit);
             }
         }
-        inbox.cost += new.cost();
+        self.cost += new.cost();
         subscriptions.push(new);
         self.subscriptions += 1;
         inbox.recount(&mut self.total);
@@ -129,14 +115,25 @@ impl Inboxes {
         Ok(())
     }
 
+    /// Unread events of the subscription pass to the next one that matches. Beyond [`COMPARED_MAX`] they are lost.
     pub fn unsubscribe(&mut self, handle: Handle, id: u32) -> Result<(), Status> {
         let inbox = self.sessions.get_mut(&handle.session).ok_or(Status::NotExist)?;
         let subscriptions = inbox.subscriptions.get_mut(&handle.number).ok_or(Status::NotExist)?;
         let at = subscriptions.iter().position(|subscription| subscription.id == id).ok_or(Status::NotExist)?;
-        inbox.cost -= subscriptions.remove(at).cost();
+        self.cost -= subscriptions.remove(at).cost();
         self.subscriptions -= 1;
         let fallback = subscriptions.first().map(|first| first.id);
-        inbox.backlog.reassign(handle.number, fallback, &|event| first_match(subscriptions, event));
+        let mut budget = COMPARED_MAX / matching::cost(subscriptions).max(1);
+        inbox.backlog.reassign(handle.number, fallback, &mut |delivery| {
+            if delivery.subscription != id {
+                return Fate::Keep(delivery.subscription);
+            }
+            let Some(left) = budget.checked_sub(1) else { return Fate::Lose };
+            budget = left;
+            let parsed = Candidates::parse([delivery.event]);
+            let next = parsed.iter().find_map(|event| first_match(subscriptions, &event));
+            next.map_or(Fate::Drop, Fate::Keep)
+        });
         self.changed.push(handle.session);
         Ok(())
     }
@@ -144,36 +141,38 @@ impl Inboxes {
     pub fn close(&mut self, handle: Handle) {
         let Some(inbox) = self.sessions.get_mut(&handle.session) else { return };
         let Some(subscriptions) = inbox.subscriptions.remove(&handle.number) else { return };
-        inbox.cost -= subscriptions.iter().map(Subscription::cost).sum::<usize>();
+        self.cost -= matching::cost(&subscriptions);
         self.subscriptions -= subscriptions.len();
-        inbox.backlog.reassign(handle.number, None, &|_| None);
+        inbox.backlog.reassign(handle.number, None, &mut |_| Fate::Drop);
         self.changed.push(handle.session);
     }
 
     pub fn remove(&mut self, session: u64) {
         let Some(inbox) = self.sessions.remove(&session) else { return };
         self.total -= inbox.counted;
-        self.subscriptions -= inbox.subscriptions.values().map(Vec::len).sum::<usize>();
+        for subscriptions in inbox.subscriptions.values() {
+            self.subscriptions -= subscriptions.len();
+            self.cost -= matching::cost(subscriptions);
+        }
         self.pausing.remove(&session);
     }
 
-    /// Queues the events that a subscription of the handle matches.
-    pub fn offer(&mut self, handle: Handle, events: &mut dyn Iterator<Item = &[u8]>) {
-        let Some(inbox) = self.sessions.get_mut(&handle.session) else { return };
-        let Some(subscriptions) = inbox.subscriptions.get(&handle.number) else { return };
-        let limit = inbox.limit(self.total);
-        for bytes in events {
-            let Some(event) = EventRef::parse(bytes) else { continue };
-            if let Some(subscription) = first_match(subscriptions, &event) {
-                inbox.backlog.push(
-                    event.priority,
-                    Delivery { handle: handle.number, subscription, event: bytes },
-                    limit,
-                );
+    /// Queues the events for each of the handles that has a matching subscription.
+    pub fn offer<'a>(&mut self, handles: impl Iterator<Item = Handle>, events: impl IntoIterator<Item = &'a [u8]>) {
+        let parsed = LazyCell::new(|| Candidates::parse(events));
+        for handle in handles {
+            let Some(inbox) = self.sessions.get_mut(&handle.session) else { continue };
+            let Some(subscriptions) = inbox.subscriptions.get(&handle.number) else { continue };
+            let limit = inbox.limit(self.total);
+            for event in parsed.iter() {
+                if let Some(subscription) = first_match(subscriptions, &event) {
+                    let delivery = Delivery { handle: handle.number, subscription, event: event.encoded };
+                    inbox.backlog.push(event.priority, delivery, limit);
+                }
             }
+            inbox.recount(&mut self.total);
+            self.changed.push(handle.session);
         }
-        inbox.recount(&mut self.total);
-        self.changed.push(handle.session);
     }
 
     pub fn take(&mut self, session: u64, count: u32) -> Vec<u8> {

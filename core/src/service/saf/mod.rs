@@ -16,6 +16,7 @@ mod id;
 mod inbox;
 mod lck;
 mod local;
+mod matching;
 mod merge;
 mod msg;
 mod object;

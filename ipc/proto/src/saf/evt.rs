@@ -28,6 +28,30 @@ coded_struct! {
     pub struct Filter { pub kind: u32, pub pattern: Blob }
 }
 
+/// A filter or pattern without its first NUL and what follows, which openais ignores too.
+#[inline]
+pub fn text(bytes: &[u8]) -> &[u8] {
+    CStr::from_bytes_until_nul(bytes).map_or(bytes, CStr::to_bytes)
+}
+
+/// Compares filters and patterns by position, after [`text`]. As in openais, surplus ones are ignored.
+#[inline]
+pub fn matches<'a>(filters: &[Filter], patterns: impl Iterator<Item = &'a [u8]>) -> bool {
+    filters.iter().zip(patterns).all(|(filter, pattern)| match filter.kind {
+        PREFIX => pattern.starts_with(&filter.pattern),
+        SUFFIX => pattern.ends_with(&filter.pattern),
+        EXACT => *pattern == *filter.pattern,
+        _ => true,
+    })
+}
+
+impl Filter {
+    /// The form that [`matches()`] takes.
+    pub fn trimmed(&self) -> Filter {
+        Filter { kind: self.kind, pattern: text(&self.pattern).into() }
+    }
+}
+
 coded! {
     /// An operation.
     pub enum Op {
@@ -93,19 +117,6 @@ impl<'a> EventRef<'a> {
         push_item(out, self.publisher);
         push_item(out, self.patterns);
         out.extend_from_slice(self.data);
-    }
-
-    /// Compares filters and patterns by position. As in openais, surplus ones are ignored and each ends at a NUL.
-    pub fn matches(&self, filters: &[Filter]) -> bool {
-        fn text(bytes: &[u8]) -> &[u8] {
-            CStr::from_bytes_until_nul(bytes).map_or(bytes, CStr::to_bytes)
-        }
-        filters.iter().zip(items(self.patterns)).all(|(filter, pattern)| match filter.kind {
-            PREFIX => pattern.starts_with(text(&filter.pattern)),
-            SUFFIX => text(pattern).ends_with(text(&filter.pattern)),
-            EXACT => matches!(pattern.strip_prefix(text(&filter.pattern)), Some([] | [0, ..])),
-            _ => true,
-        })
     }
 
     /// `None` if the event is malformed or exceeds a limit.

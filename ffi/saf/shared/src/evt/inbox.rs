@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use evensong_proto::saf::evt::{Delivery, EventRef, Filter, LOST_ID};
+use evensong_proto::saf::evt::{self, Delivery, EventRef, Filter, LOST_ID};
 use evensong_proto::Status;
 
 use super::event;
@@ -20,9 +20,10 @@ pub struct Inbox {
 }
 
 impl Inbox {
-    pub fn subscribe(&mut self, channel: &Object, id: u32, filters: Vec<Filter>) -> Result {
+    pub fn subscribe(&mut self, channel: &Object, id: u32, filters: &[Filter]) -> Result {
         ensure(!self.subscriptions.contains_key(&(channel.handle, id)), Status::Exist)?;
-        self.subscriptions.insert((channel.handle, id), (channel.clone(), filters));
+        self.subscriptions
+            .insert((channel.handle, id), (channel.clone(), filters.iter().map(Filter::trimmed).collect()));
         Ok(())
     }
 
@@ -48,7 +49,8 @@ impl Inbox {
             let subscription =
                 self.subscriptions.get_key_value(&(delivery.handle, delivery.subscription)).or_else(|| {
                     let mut others = self.subscriptions.range((delivery.handle, 0)..=(delivery.handle, u32::MAX));
-                    others.find(|(_, (_, filters))| event.id == LOST_ID || event.matches(filters))
+                    let patterns = || evt::items(event.patterns).map(evt::text);
+                    others.find(|(_, (_, filters))| event.id == LOST_ID || evt::matches(filters, patterns()))
                 });
             if let Some(((_, id), (channel, _))) = subscription {
                 let encoded = (self.records.clone(), self.next - delivery.event.len()..self.next);

@@ -123,7 +123,7 @@ pub unsafe fn subscribe(handle: u64, given: &SaEvtEventFilterArrayT, subscriptio
         }
     }
     // Another thread may dispatch a retained event before the call returns.
-    state.inbox.lock().subscribe(&channel, subscription, filters.clone())?;
+    state.inbox.lock().subscribe(&channel, subscription, &filters)?;
     let result = channel.session.run(Op::Subscribe { handle, subscription, filters });
     result.inspect_err(|_| state.inbox.lock().unsubscribe(handle, subscription))
 }
