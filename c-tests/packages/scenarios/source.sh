@@ -5,13 +5,13 @@ create node1 base
 boot node1
 limit=1800 on node1 'mkdir ~/.cargo
 	printf "%s\n" "source.crates-io.replace-with = \"local\"" "source.local.directory = \"/mnt/crates\"" >~/.cargo/config.toml
-	git clone /mnt/clone /root/evensong
-	PATH=/mnt/rust/bin:$PATH make -C /root/evensong install
+	git clone /mnt/clone ~/evensong
+	PATH=/mnt/rust/bin:$PATH make -C ~/evensong install
 	cp /usr/local/share/doc/evensong/examples/corosync.conf /etc/corosync
 	systemctl enable --now corosync'
 runs node1 /usr/local/sbin/evensongd
 chat node1
-on node1 'systemctl stop corosync; make -C /root/evensong uninstall
+on node1 'systemctl stop corosync; make -C ~/evensong uninstall
 	test -z "$(find /usr/local -type f; find /etc/systemd -name corosync.service)"; ls /etc/corosync/corosync.conf'
 destroy_all
 
