@@ -16,7 +16,7 @@ use evensong_proto::TotemConfchg;
 use super::id::Handle;
 use super::local::Local;
 use super::replica::{Replica, Version};
-use super::stream::{Reassembly, Records};
+use super::stream::{Reassembly, Records, Undelivered};
 use super::transfer::Transfer;
 use super::wire::{self, Record, LENGTH};
 use super::{evt, merge, Rule};
@@ -66,10 +66,7 @@ pub struct Engine {
     /// A line for the log.
     pub notice: Option<String>,
     epoch: Epoch,
-    /// The durable records of this node that it has not delivered yet.
-    undelivered: Records,
-    /// The number of batched events in those.
-    undelivered_events: usize,
+    undelivered: Undelivered,
 }
 
 impl Engine {
@@ -82,7 +79,7 @@ impl Engine {
     }
 
     pub fn pauses_publishers(&self) -> bool {
-        let window_full = self.undelivered.bytes() >= PUBLISH_WINDOW || self.undelivered_events >= PUBLISH_EVENTS;
+        let window_full = self.undelivered.bytes() >= PUBLISH_WINDOW || self.undelivered.events() >= PUBLISH_EVENTS;
         window_full || self.epoch.reported_pause || !self.epoch.pausing.is_empty()
     }
 
@@ -119,11 +116,10 @@ impl Engine {
         if !self.local.obeys(Rule::ResendOrder) {
             waiting.reverse();
         }
-        while let Some(bytes) = waiting.pop() {
+        while let Some((bytes, events)) = waiting.pop() {
             if !self.is_alone() {
-                self.enqueue(bytes);
+                self.enqueue(bytes, events);
             } else if let Ok((record, tail)) = Record::decode(&bytes[LENGTH..], Order::NATIVE) {
-                self.undelivered_events -= batched_events(&record, tail);
                 self.apply(self.local.node, record, tail);
             }
         }
@@ -163,15 +159,15 @@ impl Engine {
                 return self.apply(self.local.node, record, tail);
             }
         }
-        self.undelivered_events += batched_events(&record, tail);
-        self.enqueue(encode(&record, tail));
+        let events = if matches!(record, Record::Events { .. }) { items(tail).count() } else { 0 };
+        self.enqueue(encode(&record, tail), events);
     }
 
-    fn enqueue(&mut self, record: Bytes) {
+    fn enqueue(&mut self, record: Bytes, events: usize) {
         if self.is_serving() {
             self.epoch.unsent.push(record.clone());
         }
-        self.undelivered.push(record);
+        self.undelivered.push(record, events);
     }
 
     pub fn has_output(&self) -> bool {
@@ -215,7 +211,6 @@ impl Engine {
             (Phase::Serving, record) => {
                 if origin == self.local.node && record.is_durable() {
                     self.undelivered.pop();
-                    self.undelivered_events = self.undelivered_events.saturating_sub(batched_events(&record, tail));
                 }
                 return self.apply(origin, record, tail);
             }
@@ -286,13 +281,6 @@ impl Engine {
             self.epoch.expiring = true;
             self.send(Record::Expire { timers: self.replica.store.expired(now.0, EXPIRED_MAX) });
         }
-    }
-}
-
-fn batched_events(record: &Record, tail: &[u8]) -> usize {
-    match record {
-        Record::Events { .. } => items(tail).count(),
-        _ => 0,
     }
 }
 

@@ -27,14 +27,6 @@ impl Records {
         self.queue.push_back(records);
     }
 
-    pub fn pop(&mut self) -> Option<Bytes> {
-        self.queue.pop_front().inspect(|records| self.bytes -= records.len())
-    }
-
-    pub fn reverse(&mut self) {
-        self.queue.make_contiguous().reverse();
-    }
-
     /// Takes up to `most` bytes as a message.
     pub fn cut(&mut self, ring: RingId, most: usize) -> Option<Outgoing> {
         let mut left = self.queue.front()?.len().min(most);
@@ -59,6 +51,41 @@ impl Records {
                 }
             }
         }))
+    }
+}
+
+/// The durable records that a node has not delivered yet, each with the number of its batched events.
+#[derive(Debug, Default)]
+pub struct Undelivered {
+    queue: VecDeque<(Bytes, usize)>,
+    bytes: usize,
+    events: usize,
+}
+
+impl Undelivered {
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub fn events(&self) -> usize {
+        self.events
+    }
+
+    pub fn push(&mut self, record: Bytes, events: usize) {
+        self.bytes += record.len();
+        self.events += events;
+        self.queue.push_back((record, events));
+    }
+
+    pub fn pop(&mut self) -> Option<(Bytes, usize)> {
+        let (record, events) = self.queue.pop_front()?;
+        self.bytes -= record.len();
+        self.events -= events;
+        Some((record, events))
+    }
+
+    pub fn reverse(&mut self) {
+        self.queue.make_contiguous().reverse();
     }
 }
 
