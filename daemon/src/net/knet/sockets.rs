@@ -14,11 +14,12 @@ use evensong_proto::ids::{LinkId, NodeId};
 use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 
 use super::transmit::Transmitter;
+use crate::net::interface::Interfaces;
 use crate::net::peers::{Listed, Peers};
 use crate::net::plan::{LinkConfig, NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Port};
 use crate::net::reports::Reports;
-use crate::net::{interface, links, way};
+use crate::net::{links, way};
 use crate::sys::socket::set_option;
 
 /// The epoll token of all sockets.
@@ -46,7 +47,7 @@ impl Endpoint {
     /// Binds the socket if necessary, and checks the local address.
     fn check(&mut self, around: &mut Binding<'_>) -> Result<(), String> {
         let Some(own) = self.peers.own() else { return self.peers.own_fault().map_or(Ok(()), Err) };
-        let found = interface::find(own);
+        let found = around.interfaces.find(own);
         self.index = found.ok().flatten().unwrap_or(self.index);
         let (address, port) = (socket_address(own, self.port, self.index), self.port);
         if self.bound.as_ref().is_none_or(|(bound, _)| *bound != address) {
@@ -59,7 +60,7 @@ impl Endpoint {
     }
 
     fn bind(&mut self, address: SocketAddr, around: &mut Binding<'_>) -> io::Result<()> {
-        let Binding { config, epoll, transmitter, reports } = around;
+        let Binding { config, epoll, transmitter, reports, .. } = around;
         self.bound = None;
         transmitter.set_port(self.number, None);
         let socket = Port::unbound(address.ip())?;
@@ -89,6 +90,7 @@ impl Endpoint {
 pub struct Binding<'a> {
     pub config: &'a NetConfig,
     pub epoll: &'a Epoll,
+    pub interfaces: &'a mut Interfaces,
     pub transmitter: &'a mut Transmitter,
     pub reports: &'a mut Reports,
 }

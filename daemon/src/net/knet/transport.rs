@@ -26,7 +26,7 @@ use super::settings;
 use super::sockets::{Binding, Sockets, SOCKET};
 use super::transmit::{Counters, Failure, Transmitter};
 use crate::net::buffers::Buffers;
-use crate::net::interface::Watch;
+use crate::net::interface::Interfaces;
 use crate::net::names::Names;
 use crate::net::reports::Reports;
 use crate::net::{Event, LinkConfig, NetConfig, Outbox, SocketBuffers, Stats, Transport};
@@ -63,7 +63,7 @@ pub struct Knet {
     receiver: Receiver,
     counters: Counters,
     epoll: Epoll,
-    watch: Option<Watch>,
+    interfaces: Interfaces,
     names: Option<Names>,
     check_at: Option<Instant>,
     resolve_at: Option<Instant>,
@@ -87,9 +87,8 @@ impl Knet {
             Transmitter::new(keys.sealer().clone(), config.knet.threads)?,
         );
         epoll.add(&transmitter, EpollEvent::new(EpollFlags::EPOLLIN, WRITABLE))?;
-        // Without the watch, pings and probes notice the same changes a little later.
-        let watch = Watch::new().ok();
-        watch.iter().try_for_each(|watch| epoll.add(watch, EpollEvent::new(EpollFlags::EPOLLIN, WATCH)))?;
+        let interfaces = Interfaces::new()?;
+        epoll.add(&interfaces, EpollEvent::new(EpollFlags::EPOLLIN, WATCH))?;
         let nonce = getrandom::u64().map_err(io::Error::other)?;
         let mut knet = Knet {
             node,
@@ -111,7 +110,7 @@ impl Knet {
             receiver: Receiver::new(node),
             counters: Counters::default(),
             epoll,
-            watch,
+            interfaces,
             names: None,
             check_at: None,
             resolve_at: None,
@@ -136,8 +135,8 @@ impl Knet {
     }
 
     fn check_sockets(&mut self, now: Instant) {
-        let Knet { config, epoll, transmitter, reports, .. } = self;
-        let in_order = self.sockets.check(Binding { config, epoll, transmitter, reports });
+        let Knet { config, epoll, interfaces, transmitter, reports, .. } = self;
+        let in_order = self.sockets.check(Binding { config, epoll, interfaces, transmitter, reports });
         self.check_at = (!in_order).then(|| now + self.config.downcheck);
         self.configure_engine(now);
     }
@@ -305,14 +304,13 @@ impl Transport for Knet {
         let mut events = [EpollEvent::empty(); knet::LINKS_MAX + 3];
         let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
         for event in &events[..count] {
-            match (event.data(), &self.watch, &mut self.names) {
-                (WATCH, Some(watch), _) => {
-                    watch.drain();
+            match (event.data(), &mut self.names) {
+                (WATCH, _) if self.interfaces.update() => {
                     self.transmitter.retry_offload();
                     self.engine.recheck(self.clock(now));
                     self.check_sockets(now);
                 }
-                (NAMES, _, Some(names)) => {
+                (NAMES, Some(names)) => {
                     self.sockets.resolved(&names.take(), &mut self.reports);
                     self.check_sockets(now);
                 }

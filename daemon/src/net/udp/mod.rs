@@ -24,7 +24,7 @@ use self::discovery::Discovery;
 use self::identity::Identities;
 use self::ports::Ports;
 use crate::net::buffers::Buffers;
-use crate::net::interface::{self, Watch};
+use crate::net::interface::Interfaces;
 use crate::net::names::Names;
 use crate::net::outbox::{count, Outbox};
 use crate::net::peers::Peers;
@@ -60,7 +60,7 @@ pub struct Udp {
     /// The interface that `ports` are bound on.
     index: u32,
     epoll: Epoll,
-    watch: Option<Watch>,
+    interfaces: Interfaces,
     names: Option<Names>,
     buffers: Buffers,
     held: Vec<Run>,
@@ -82,19 +82,8 @@ impl Udp {
         let mut reports = Reports::default();
         let kind = if config.transport == TransportKind::Udp { "Multicast" } else { "Unicast" };
         reports.log(LogLevel::Notice, format!("Initializing transport (UDP/IP {kind})."));
-        let watch = match Watch::new() {
-            Ok(watch) => {
-                epoll.add(&watch, EpollEvent::new(EpollFlags::EPOLLIN, WATCH))?;
-                Some(watch)
-            }
-            Err(error) => {
-                reports.log(
-                    LogLevel::Warning,
-                    format!("Cannot monitor network interfaces: {error}; polling them instead"),
-                );
-                None
-            }
-        };
+        let interfaces = Interfaces::new()?;
+        epoll.add(&interfaces, EpollEvent::new(EpollFlags::EPOLLIN, WATCH))?;
         let peers = Peers::new(&config);
         let mut names = None;
         if peers.names(true).next().is_some() {
@@ -111,7 +100,7 @@ impl Udp {
             ports: None,
             index: 0,
             epoll,
-            watch,
+            interfaces,
             names,
             buffers: Buffers::new(),
             held: Vec::new(),
@@ -268,7 +257,7 @@ impl Udp {
 
     /// Looks whether the own address is there, and makes or gives up the sockets.
     fn look(&mut self, now: Instant) {
-        let found = match self.peers.own().map(|own| (own, interface::find(own))) {
+        let found = match self.peers.own().map(|own| (own, self.interfaces.find(own))) {
             Some((own, Ok(index))) => index.map(|index| (own, index)),
             Some((_, Err(error))) => {
                 // Sockets that are there stay: others must not take this node for dead because of it.
@@ -298,8 +287,7 @@ impl Udp {
             }
         }
         // While there are sockets, the kernel tells when that may have changed.
-        let wait = self.ports.is_none() || self.watch.is_none();
-        self.look_at = wait.then(|| now + self.config.downcheck);
+        self.look_at = self.ports.is_none().then(|| now + self.config.downcheck);
     }
 
     fn open(&mut self, own: IpAddr, index: u32) {
@@ -391,12 +379,7 @@ impl Transport for Udp {
         let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
         for event in &events[..count] {
             match event.data() {
-                WATCH => {
-                    if let Some(watch) = &self.watch {
-                        watch.drain();
-                    }
-                    self.look(now);
-                }
+                WATCH if self.interfaces.update() => self.look(now),
                 NAMES => self.hear(now),
                 ROOM => self.send_waiting(),
                 _ => {}
