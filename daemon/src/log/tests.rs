@@ -164,3 +164,24 @@ fn before_the_start_info_is_on_and_debug_off() {
     assert!(enabled(Level::Info, Subsystem::Main));
     assert!(!enabled(Level::Debug, Subsystem::Main));
 }
+
+/// The panic hook belongs to the process, so the test runs itself as a child.
+#[test]
+fn only_a_contained_panic_is_survived() {
+    use std::os::unix::process::ExitStatusExt;
+    if std::env::var_os("EVENSONG_TEST_PANIC").is_some() {
+        nix::sys::resource::setrlimit(nix::sys::resource::Resource::RLIMIT_CORE, 0, 0).expect("a lower limit");
+        abort_on_panic();
+        assert_eq!(contain_panic(|| panic!("in a decoder")), None::<()>);
+        println!("survived");
+        panic!("elsewhere");
+    }
+    let child = std::process::Command::new(std::env::current_exe().expect("the test binary"))
+        .args(["only_a_contained_panic_is_survived", "--nocapture"])
+        .env("EVENSONG_TEST_PANIC", "1")
+        .output()
+        .expect("it starts");
+    assert!(String::from_utf8_lossy(&child.stdout).contains("survived\n"), "{child:?}");
+    assert!(String::from_utf8_lossy(&child.stderr).contains("elsewhere"), "{child:?}");
+    assert_eq!(child.status.signal(), Some(libc::SIGABRT));
+}

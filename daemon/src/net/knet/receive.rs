@@ -1,7 +1,8 @@
 //! Turns datagrams into runs of Totem frames.
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use evensong_core::knet::{Engine, Rejected};
 use evensong_core::pack::Blocks;
@@ -18,6 +19,8 @@ use crate::net::foreign;
 
 /// Most datagrams, and most bytes, kept during a reload: more than one token rotation of corosync.
 const DEFERRED_MAX: (usize, usize) = (4096, 4 << 20);
+/// Time for decompression in one read. A datagram of 100 bytes can cost a millisecond, and a read has thousands.
+const DECOMPRESSION_BUDGET: Duration = Duration::from_millis(5);
 
 /// Where a datagram came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +95,10 @@ pub struct Receiver {
     pub reloading: bool,
     deferred: Vec<(Origin, Vec<u8>)>,
     deferred_bytes: usize,
+    /// Time spent on decompression in this read.
+    decompressing: Duration,
+    /// Datagrams left for the next read. No socket is read while there are any, which bounds them.
+    backlog: VecDeque<(Origin, Vec<u8>)>,
     /// Drops that the engine does not see.
     pub dropped: DropCounters,
     /// At most one for each read; the caller drains them.
@@ -105,15 +112,23 @@ impl Receiver {
         Receiver { node, ..Receiver::default() }
     }
 
-    /// Processes the datagrams that waited for a reload, if it has ended. Returns whether there were any.
+    /// Starts a read with the datagrams that waited for it or for the end of a reload. Returns whether there were any.
     pub fn process_deferred(&mut self, context: &mut Context<'_>) -> bool {
-        if self.reloading || std::mem::take(&mut self.deferred_bytes) == 0 {
-            return false;
+        self.decompressing = Duration::ZERO;
+        if !self.reloading && std::mem::take(&mut self.deferred_bytes) > 0 {
+            self.backlog = self.deferred.drain(..).chain(self.backlog.drain(..)).collect();
         }
-        for (origin, datagram) in std::mem::take(&mut self.deferred) {
+        let any = self.has_backlog();
+        while self.decompressing < DECOMPRESSION_BUDGET {
+            let Some((origin, datagram)) = self.backlog.pop_front() else { break };
             self.process(origin, &datagram, datagram.len(), context);
         }
-        true
+        any
+    }
+
+    /// Whether datagrams wait for the next read.
+    pub fn has_backlog(&self) -> bool {
+        !self.backlog.is_empty()
     }
 
     /// Processes one read: datagrams of `stride` bytes each.
@@ -142,6 +157,9 @@ impl Receiver {
         packet: Result<&[u8], OpenError>,
         context: &mut Context<'_>,
     ) {
+        if self.decompressing >= DECOMPRESSION_BUDGET {
+            return self.backlog.push_back((origin, datagram.to_vec()));
+        }
         match packet.map_err(Cause::Crypto).and_then(|packet| self.accept(origin, packet, context)) {
             Ok(()) => self.saw_next_key |= context.keys.is_sealed_with_next(datagram),
             Err(cause) => self.reject(origin, datagram, cause),
@@ -155,8 +173,11 @@ impl Receiver {
         let mut bytes = frame.bytes;
         if frame.compression != 0 {
             let start = Instant::now();
-            bytes = self.decompressor.decompress(frame.compression, bytes).map_err(Cause::Compression)?;
-            handle.rx_compressed.record(bytes.len(), frame.bytes.len(), start.elapsed().as_nanos() as u64);
+            let result = self.decompressor.decompress(frame.compression, bytes);
+            let elapsed = start.elapsed();
+            self.decompressing += elapsed;
+            bytes = result.map_err(Cause::Compression)?;
+            handle.rx_compressed.record(bytes.len(), frame.bytes.len(), elapsed.as_nanos() as u64);
         }
         // A captured token is authentic for every node, so a replay could otherwise duplicate it.
         if is_addressed_to(bytes, self.node) {

@@ -240,7 +240,8 @@ impl Knet {
         let Knet { engine, keys, counters, .. } = self;
         let mut context = Context { engine, keys, counters, frames, now: clock };
         let (mut any, mut more) = (self.receiver.process_deferred(&mut context), false);
-        for (link, port) in self.sockets.ports() {
+        let behind = self.receiver.has_backlog();
+        for (link, port) in self.sockets.ports().filter(|_| !behind) {
             let read = port.read(&mut self.buffers, |from, bytes, stride| {
                 any = true;
                 context.counters.stats.merged += u64::from(bytes.len() > stride);
@@ -260,7 +261,7 @@ impl Knet {
             }
             self.drain_engine(now);
         }
-        more
+        more || self.receiver.has_backlog()
     }
 }
 
@@ -322,7 +323,7 @@ impl Transport for Knet {
 
     fn deadline(&self) -> Option<Instant> {
         // Received packets cause events too, and the loop must not sleep on those.
-        let events = (!self.reports.is_empty()).then_some(self.epoch);
+        let events = (!self.reports.is_empty() || self.receiver.has_backlog()).then_some(self.epoch);
         let engine = self.engine.deadline().map(|due| self.epoch + Duration::from_nanos(due.0));
         [events, engine, self.rotation.deadline(), self.check_at, self.resolve_at].into_iter().flatten().min()
     }

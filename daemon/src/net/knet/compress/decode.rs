@@ -5,6 +5,7 @@ use std::io::Read;
 use ruzstd::decoding::FrameDecoder;
 
 use super::{Model, FRAME_MAX};
+use crate::log::contain_panic;
 
 /// The decoder buffers a whole window before it yields output. libknet's windows are no larger than the frame, and
 /// ours are 128 KiB.
@@ -33,7 +34,8 @@ impl Decompressor {
         let model = Model::from_id(model_id).ok_or(DecompressError::UnknownModel(model_id))?;
         // The extra byte distinguishes a full frame from a longer stream.
         self.buffer.resize(FRAME_MAX + 1, 0);
-        match decode(model, data, &mut self.buffer) {
+        // The decoders are third-party code that parses a peer's bytes.
+        match contain_panic(|| decode(model, data, &mut self.buffer)).flatten() {
             Some(len @ 1..=FRAME_MAX) => Ok(&self.buffer[..len]),
             _ => Err(DecompressError::Invalid(model)),
         }
