@@ -63,6 +63,8 @@ const RETRY: Duration = Duration::from_millis(25);
 /// Longest sleep in which busy clients need not ring, as others have the token: it comes before, as a rule, and
 /// nothing of theirs can go out until then. A bell for each message would cost both sides more than the message.
 const TOKEN_SOON: Duration = Duration::from_micros(500);
+/// Longest sleep while frames wait for the ring sequence number to be stored.
+const STORE_POLL: Duration = Duration::from_millis(1);
 /// Most events taken from one look at the descriptors.
 const EVENTS_MAX: usize = 64;
 /// How often a spinning loop looks at its descriptors.
@@ -86,8 +88,10 @@ pub trait Surroundings {
     fn log(&mut self, level: LogLevel, subsystem: &'static str, text: &str);
     /// Clients can connect now.
     fn ready(&mut self) -> io::Result<()>;
-    /// Stores the number of the ring, before anybody learns of the ring.
+    /// Starts to store a ring sequence number.
     fn store_ring_seq(&mut self, seq: u64);
+    /// Whether frames must still wait for that.
+    fn ring_seq_is_pending(&mut self) -> bool;
     /// Stores the most votes that were ever expected.
     fn store_expected_votes(&mut self, votes: u32);
     /// Opens the log's files again.
@@ -185,6 +189,10 @@ impl<S: Surroundings> EventLoop<S> {
     pub fn run(&mut self) -> io::Result<u8> {
         self.network_clock();
         self.input(Input::Start);
+        // Clients learn of the first ring without any frame.
+        while self.around.ring_seq_is_pending() {
+            std::thread::sleep(STORE_POLL);
+        }
         self.around.ready()?;
         self.watchdog = Watchdog::begin(self.node.map(), self.errands.bell());
         let mut turns = 0;
@@ -423,6 +431,7 @@ impl<S: Surroundings> EventLoop<S> {
             self.network.as_ref().and_then(|network| network.wait(now.system)),
             self.longest_sleep(),
             retry.then_some(RETRY),
+            (!self.outputs.effects.outbox.is_empty()).then_some(STORE_POLL),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
         ];
         self.look(waits.into_iter().chain(timers).flatten().min())?;
@@ -506,6 +515,7 @@ fn ship<S: Surroundings>(effects: &mut Effects, network: &mut Option<Network>, a
         around.store_ring_seq(seq);
     }
     match network {
+        Some(_) if around.ring_seq_is_pending() => {}
         Some(network) => network.send(&mut effects.outbox),
         None => effects.outbox.clear(),
     }

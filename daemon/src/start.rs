@@ -195,6 +195,10 @@ impl Surroundings for Process {
         self.writer.store_ring_seq(seq);
     }
 
+    fn ring_seq_is_pending(&mut self) -> bool {
+        self.writer.is_pending()
+    }
+
     fn store_expected_votes(&mut self, votes: u32) {
         self.writer.store_expected_votes(votes);
     }

@@ -1,20 +1,19 @@
 //! Writes the numbers of [`State`] beside the event loop: a disk may stall for seconds, and the token must not.
 //!
-//! A thread has the files. No other node may learn of a ring whose number could come again after a restart, so numbers
-//! are stored before they are used: [`AHEAD`] in advance, and the next ones when half of these are used up. A new ring
-//! therefore finds its number stored. Where it does not, the loop waits, but no longer than [`PATIENCE`]. Then the log
-//! says what may come of it, and the ring goes on, as it does after a write that failed. Until the disk has caught up
-//! the loop does not wait again; numbers that come meanwhile have one place for each kind, where the latest replaces the
-//! one before. Votes are never waited for: nothing that goes out depends on them. At the end of the daemon the last
-//! numbers get as much time again.
+//! No other node may learn of a ring sequence number that could repeat after a restart, so numbers are stored before
+//! they are used: [`AHEAD`] in advance, and the next ones when half of these are used up. If a ring's number is not yet
+//! stored, the loop keeps running but holds its frames, for at most [`PATIENCE`]. Then the consequence is logged and the
+//! ring continues, as after a failed write. No frames are held again until the disk has caught up; meanwhile the latest
+//! number of each kind replaces the one before. No frame depends on the votes. At shutdown the last numbers get as much
+//! time again.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::State;
 use crate::log::{self, Subsystem};
 
-/// How long the loop waits for a disk: less than the token may be away by default.
+/// How long frames wait for a disk: less than the token may be away by default.
 const PATIENCE: Duration = Duration::from_millis(500);
 /// How far stored numbers are ahead of used ones: 64 rings.
 const AHEAD: u64 = 256;
@@ -26,6 +25,8 @@ pub struct Writer {
     desk: Arc<Desk>,
     /// The thread was started.
     runs: bool,
+    /// The ring sequence number that frames wait for, and until when.
+    awaited: Option<(u64, Instant)>,
 }
 
 /// What both see.
@@ -62,22 +63,36 @@ impl Papers {
 impl Writer {
     /// For these files, in which `last` was the number of the last ring. Stores the next ones already.
     pub fn new(state: State, last: u64) -> Writer {
-        let mut writer = Writer { state, desk: Arc::default(), runs: false };
+        let mut writer = Writer { state, desk: Arc::default(), runs: false, awaited: None };
         writer.hand_over(|papers| papers.ring_seq = Some(last + AHEAD));
         writer
     }
 
-    /// Makes sure that the number of a ring is stored, and waits for it within reason.
+    /// Starts to store a ring sequence number unless that is done; see [`Writer::is_pending`].
     pub fn store_ring_seq(&mut self, seq: u64) {
         let stored = self.desk.papers().stored;
         if stored < seq + AHEAD / 2 {
             self.hand_over(|papers| papers.ring_seq = Some(seq + AHEAD));
         }
         if stored < seq && self.runs && !self.desk.papers().stalls {
-            // Numbers that were on their way before may be enough.
-            let is_missing = |papers: &mut Papers| papers.stored < seq && papers.are_unfinished();
-            self.wait(is_missing, "is not responding; the ring continues, but after a restart ring ids may repeat");
+            let deadline = self.awaited.map_or_else(|| Instant::now() + PATIENCE, |(_, deadline)| deadline);
+            self.awaited = Some((seq, deadline));
         }
+    }
+
+    /// Whether frames must still wait for the last ring sequence number.
+    pub fn is_pending(&mut self) -> bool {
+        let Some((seq, deadline)) = self.awaited else { return false };
+        let mut papers = self.desk.papers();
+        if papers.stored < seq && papers.are_unfinished() {
+            if Instant::now() < deadline {
+                return true;
+            }
+            papers.stalls = true;
+            self.complain("is not responding; the ring continues, but after a restart ring ids may repeat");
+        }
+        self.awaited = None;
+        false
     }
 
     /// Stores the most votes that were ever expected, soon.
@@ -104,14 +119,8 @@ impl Writer {
         }
     }
 
-    /// Waits for the thread; where that takes too long, the log says so.
-    fn wait(&self, is_missing: impl FnMut(&mut Papers) -> bool, complaint: &str) {
-        let waited = self.desk.changed.wait_timeout_while(self.desk.papers(), PATIENCE, is_missing);
-        let (mut papers, time) = waited.unwrap_or_else(PoisonError::into_inner);
-        if time.timed_out() {
-            papers.stalls = true;
-            log::error!(Subsystem::Totem, "The state directory {} {complaint}", self.state.dir().display());
-        }
+    fn complain(&self, complaint: &str) {
+        log::error!(Subsystem::Totem, "The state directory {} {complaint}", self.state.dir().display());
     }
 }
 
@@ -120,8 +129,11 @@ impl Drop for Writer {
         self.desk.papers().closed = true;
         self.desk.changed.notify_all();
         if self.runs {
-            let complaint = "is not responding at shutdown; after a restart ring ids may repeat";
-            self.wait(|papers| papers.are_unfinished(), complaint);
+            let waited =
+                self.desk.changed.wait_timeout_while(self.desk.papers(), PATIENCE, |papers| papers.are_unfinished());
+            if waited.unwrap_or_else(PoisonError::into_inner).1.timed_out() {
+                self.complain("is not responding at shutdown; after a restart ring ids may repeat");
+            }
         }
     }
 }
@@ -137,7 +149,6 @@ impl Desk {
         while let Some((ring_seq, votes)) = self.next(state) {
             if let Some(seq) = ring_seq.filter(|seq| state.store_ring_seq(*seq)) {
                 self.papers().stored = seq;
-                self.changed.notify_all();
             }
             if let Some(votes) = votes {
                 state.store_expected_votes(votes);
@@ -165,7 +176,6 @@ impl Desk {
 mod tests {
     use std::fs::OpenOptions;
     use std::path::Path;
-    use std::time::Instant;
 
     use evensong_proto::ids::NodeId;
     use nix::sys::stat::Mode;
@@ -185,6 +195,13 @@ mod tests {
         OpenOptions::new().read(true).write(true).open(&pipe).expect("it opens at once");
     }
 
+    fn store(writer: &mut Writer, seq: u64) {
+        writer.store_ring_seq(seq);
+        while writer.is_pending() {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+
     fn wait_for(what: &str, done: impl Fn() -> bool) {
         let until = Instant::now() + Duration::from_secs(30);
         while !done() {
@@ -200,7 +217,7 @@ mod tests {
             let state = State::new(dir.path(), NodeId(7), alone);
             let mut writer = Writer::new(state.clone(), 8);
             for seq in (12..2000).step_by(4).chain([5000, 1 << 40]) {
-                writer.store_ring_seq(seq);
+                store(&mut writer, seq);
                 let stored = state.ring_seq();
                 assert!((seq..=seq + AHEAD).contains(&stored), "{stored} at {seq}");
             }
@@ -215,17 +232,19 @@ mod tests {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let state = State::new(dir.path(), NodeId(7), false);
         let mut writer = Writer::new(state.clone(), 0);
-        writer.store_ring_seq(4);
+        store(&mut writer, 4);
         let first = writer.desk.papers().stored;
         assert!(first >= AHEAD);
         block(dir.path());
-        (8..=first).for_each(|seq| writer.store_ring_seq(seq));
+        (8..=first).for_each(|seq| store(&mut writer, seq));
         assert!(!writer.desk.papers().stalls, "these numbers were stored before");
         writer.store_ring_seq(first + 4);
+        assert!(!writer.desk.papers().stalls, "the call itself does not wait");
+        store(&mut writer, first + 4);
         assert!(writer.desk.papers().stalls);
         let began = Instant::now();
         for seq in first + 5..=1000 {
-            writer.store_ring_seq(seq);
+            store(&mut writer, seq);
             writer.store_expected_votes(seq as u32);
         }
         assert!(began.elapsed() < PATIENCE * 100, "it waits each time");
@@ -234,7 +253,7 @@ mod tests {
         wait_for("it never recovers", || !writer.desk.papers().stalls);
         // They are files of their own.
         wait_for("something is missing", || (state.ring_seq(), state.expected_votes()) == (1000 + AHEAD, 1000));
-        writer.store_ring_seq(5000);
+        store(&mut writer, 5000);
         assert_eq!(state.ring_seq(), 5000 + AHEAD, "it is waited for again");
     }
 
@@ -242,7 +261,8 @@ mod tests {
     #[test]
     fn a_ring_does_not_wait_for_more_than_its_number() {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let mut writer = Writer { state: State::new(dir.path(), NodeId(7), false), desk: Arc::default(), runs: true };
+        let mut writer =
+            Writer { state: State::new(dir.path(), NodeId(7), false), desk: Arc::default(), runs: true, awaited: None };
         writer.desk.papers().writing = true;
         let desk = Arc::clone(&writer.desk);
         let disk = std::thread::spawn(move || {
@@ -250,7 +270,7 @@ mod tests {
             desk.papers().stored = AHEAD;
             desk.changed.notify_all();
         });
-        writer.store_ring_seq(4);
+        store(&mut writer, 4);
         assert!(!writer.desk.papers().stalls);
         disk.join().expect("it ends");
         *writer.desk.papers() = Papers::default();
@@ -262,7 +282,7 @@ mod tests {
         let state = State::new(dir.path(), NodeId(7), false);
         block(dir.path());
         let mut writer = Writer::new(state.clone(), 4);
-        writer.store_ring_seq(8);
+        store(&mut writer, 8);
         let desk = Arc::downgrade(&writer.desk);
         drop(writer);
         release(dir.path());
