@@ -14,6 +14,7 @@ mod arrivals;
 mod delays;
 mod duty_cycle;
 mod errands;
+mod iteration;
 mod leaving;
 mod neighbour;
 mod network;
@@ -65,6 +66,8 @@ const RETRY: Duration = Duration::from_millis(25);
 const TOKEN_SOON: Duration = Duration::from_micros(500);
 /// Longest sleep while frames wait for the ring sequence number to be stored.
 const STORE_POLL: Duration = Duration::from_millis(1);
+/// Time for serving clients before the network and the timers get their turn, however many clients there are.
+const SERVE_BUDGET: Duration = Duration::from_millis(5);
 /// Most events taken from one look at the descriptors.
 const EVENTS_MAX: usize = 64;
 /// How often a spinning loop looks at its descriptors.
@@ -112,6 +115,8 @@ pub struct EventLoop<S: Surroundings> {
     signals: SignalFd,
     epoll: Epoll,
     active: Vec<(ClientId, u32)>,
+    /// Where in `active` the next iteration continues a pass that exceeded [`SERVE_BUDGET`].
+    resume_at: Option<usize>,
     /// Clients have sent something since the loop last slept.
     fed: bool,
     leaving: Vec<Leaving>,
@@ -167,6 +172,7 @@ impl<S: Surroundings> EventLoop<S> {
             signals,
             epoll,
             active: Vec::new(),
+            resume_at: None,
             fed: false,
             leaving: Vec::new(),
             network: net.map(Network::new),
@@ -220,10 +226,11 @@ impl<S: Surroundings> EventLoop<S> {
     /// One turn, and what is to be waited for after it. `turns` counts those that did something.
     fn step(&mut self, turns: &mut u32) -> io::Result<()> {
         let now = self.now();
+        self.outputs.iterations.start(now.system);
         let worked = self.turn(now);
         self.pause(now.system);
         *turns += 1;
-        if worked && *turns < TURNS_PER_LOOK {
+        if worked && *turns < TURNS_PER_LOOK && self.resume_at.is_none() {
             return Ok(());
         }
         *turns = 0;
@@ -293,7 +300,8 @@ impl<S: Surroundings> EventLoop<S> {
         let due = self.tick_is_due(now);
         self.ipc.tick(now);
         self.route();
-        let mut worked = self.serve_active(now);
+        let first = self.resume_at.take().unwrap_or(0);
+        let mut worked = self.serve_from(first, now);
         // Frames that requests brought about: a token that is being held goes on at once.
         self.settle();
         worked |= self.hear();
@@ -305,14 +313,18 @@ impl<S: Surroundings> EventLoop<S> {
             self.ipc.clients.flush();
         }
         self.close_marked();
-        worked
+        worked || self.resume_at.is_some()
     }
 
-    /// Serves every active client once; whether any had sent something.
+    /// Serves every active client once more, if the budget allows; whether any had sent something.
     fn serve_active(&mut self, now: Now) -> bool {
+        self.resume_at.is_none() && self.serve_from(0, now)
+    }
+
+    /// Continues a pass over the active clients at index `at`; whether any had sent something.
+    fn serve_from(&mut self, mut at: usize, now: Now) -> bool {
         let (mut worked, mut paced) = (false, false);
         self.ipc.set_load(self.active.len(), self.node.placement() == Placement::Frame);
-        let mut at = 0;
         while at < self.active.len() {
             let (id, idle) = self.active[at];
             let mut router = self.outputs.router(&mut self.network);
@@ -333,6 +345,10 @@ impl<S: Surroundings> EventLoop<S> {
                 self.active.swap_remove(at);
             } else {
                 at += 1;
+            }
+            if took && now.system.elapsed() > SERVE_BUDGET {
+                (self.resume_at, self.fed) = (Some(at), true);
+                return true;
             }
         }
         self.serve_leaving();
@@ -450,11 +466,18 @@ impl<S: Surroundings> EventLoop<S> {
     /// Waits for descriptors, at most `wait` (`None`: for ever), and handles what they tell.
     fn look(&mut self, wait: Option<Duration>) -> io::Result<()> {
         let mut events = [EpollEvent::empty(); EVENTS_MAX];
+        let sleeps = wait != Some(Duration::ZERO);
+        if sleeps {
+            self.outputs.iterations.stop(Instant::now());
+        }
         let count = match epoll_wait(&self.epoll, &mut events, wait) {
             Ok(count) => count,
             Err(nix::errno::Errno::EINTR) => 0,
             Err(error) => return Err(error.into()),
         };
+        if sleeps {
+            self.outputs.iterations.start(Instant::now());
+        }
         for event in &events[..count] {
             let token = event.data();
             match token {

@@ -17,8 +17,8 @@ pub fn tidy(shown: &str) -> String {
         let line = line.split(" = ").next().filter(|_| counted).unwrap_or(line);
         let parts = line.split('.').enumerate();
         let connection = line.starts_with("stats.ipcs.service");
-        // corosync has no congestion window and no health checks.
-        if line.starts_with("stats.token.") || line.starts_with("stats.window.") || line.starts_with("stats.health.") {
+        // corosync lacks these keys.
+        if ["stats.token.", "stats.window.", "stats.health.", "stats.loop."].iter().any(|own| line.starts_with(own)) {
             continue;
         }
         let kept: Vec<&str> =

@@ -7,10 +7,11 @@ use evensong_core::stats::refresh_knet;
 use evensong_proto::Payload;
 use evensong_shm::Body;
 
+use super::iteration::IterationTimer;
 use super::network::Network;
 use crate::effects::Effects;
 use crate::ipc::{Event, Fault, Fragment, Router, Server};
-use crate::stats::IpcKeys;
+use crate::stats::{longest_iteration, IpcKeys};
 
 /// The destination of all outputs.
 #[derive(Debug, Default)]
@@ -19,6 +20,8 @@ pub struct Outputs {
     pub effects: Effects,
     /// The statistics keys of the connections.
     pub ipc_keys: IpcKeys,
+    /// The source of the loop's own statistic.
+    pub iterations: IterationTimer,
 }
 
 impl Outputs {
@@ -75,6 +78,9 @@ impl Outputs {
                 Output::ReadFigure { key } => effects.figures.push(key),
                 Output::ClearFigures(cleared) => {
                     effects.forget_delays |= cleared.schedmiss;
+                    if cleared.schedmiss {
+                        self.iterations.clear();
+                    }
                     effects.clear_knet |= cleared.knet;
                     if cleared.ipc {
                         server.clients.clear_stats();
@@ -127,6 +133,7 @@ impl Router for RequestRouter<'_> {
         self.apply_clear();
         let mut edits = self.outputs.ipc_keys.refresh(prefix, server);
         edits.extend(refresh_knet(prefix, || self.network.as_ref()?.net.knet_stats()));
+        edits.extend(longest_iteration(prefix, self.outputs.iterations.longest()));
         Input::Map(edits)
     }
 }

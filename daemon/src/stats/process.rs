@@ -1,4 +1,4 @@
-//! Keys about the daemon's process: scheduling pauses and the configuration file.
+//! Keys about the daemon's process: scheduling pauses, the event loop and the configuration file.
 
 use std::time::Duration;
 
@@ -7,6 +7,13 @@ use evensong_proto::Value;
 
 /// The path of the configuration file; absent for the default path.
 pub const CONFIG_FILE: &str = "stats.config.file";
+
+/// The edit that updates the longest loop iteration, if its key starts with `prefix`.
+pub fn longest_iteration(prefix: &str, length: Duration) -> Option<MapEdit> {
+    const KEY: &str = "stats.loop.longest_iteration_us";
+    let value = Value::U64(length.as_micros() as u64);
+    KEY.starts_with(prefix).then(|| MapEdit::SetFigure { key: KEY.to_owned(), value })
+}
 
 /// A period in which the event loop did not run.
 #[derive(Clone, Copy, Debug)]
