@@ -37,6 +37,11 @@ pub enum Input {
         /// Its process id.
         pid: u32,
     },
+    /// A connected client runs as root or as the daemon's user, so it may read the secret key.
+    Privileged {
+        /// Its number.
+        client: ClientId,
+    },
     /// A client is gone: its process died, or its connection was closed.
     Disconnect {
         /// Its number.

@@ -18,6 +18,8 @@ pub const NAME_MAX: usize = 255;
 pub const RELOADING: &str = "config.totemconfig_reload_in_progress";
 /// Key that holds the result of the last reload.
 pub const RELOAD_STATUS: &str = "config.reload_status";
+/// Key that holds the cluster's secret. Only privileged clients can see it.
+pub const SECRET_KEY: &str = "totem.key";
 /// Most bytes that names and values take together; each entry counts a little more.
 const BYTES_MAX: usize = 64 << 20;
 /// What an entry costs besides its name and value, roughly.

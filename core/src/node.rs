@@ -193,6 +193,7 @@ impl Node {
                     _ => self.control(|control, context| control.connect(client, service, context)),
                 }
             }
+            Input::Privileged { client } => self.control(|control, _| control.cmap_mut().privilege(client)),
             Input::Disconnect { client } => {
                 self.flow.disconnect(client);
                 self.evs.disconnect(client);

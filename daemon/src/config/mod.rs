@@ -316,6 +316,7 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
         frame_size(root, transport, &mut problems);
         let facts = map::Facts { ids: &ids, local: at, net: net.as_ref(), access: &access };
         keys = map::keys(root, &facts, &mut problems);
+        keys.extend(secret::cmap_entry(root, text));
         if let Some((id, net)) = local.zip(net.as_ref()).filter(|_| is_legacy) {
             keys.extend(legacy::keys(id, net));
         }

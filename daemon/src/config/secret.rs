@@ -1,9 +1,13 @@
 //! Recognizes lines that hold the cluster key, so that the parser neither copies nor quotes them.
 //!
-//! The key exists only in the file's text, which is zeroized, and in the transport's `Key`. Its entry in the
-//! tree has an empty value, so it cannot reach cmap, a message or a report.
+//! The key's entry in the tree has an empty value, so it cannot reach a message. The transport and cmap take the
+//! value from the file's text.
+
+use evensong_core::map::SECRET_KEY;
+use evensong_proto::Value;
 
 use super::keys::kind;
+use super::parse::{raw_value, Section};
 use crate::net::knet::crypto::Key;
 
 /// The setting's name if `line`, trimmed and found in `section`, may hold the key. That includes a key in the
@@ -19,4 +23,10 @@ pub fn name<'a>(section: &str, line: &'a [u8]) -> Option<&'a str> {
         false => is_long && in_totem && kind(section, name).is_none(),
     };
     is_secret.then_some(name)
+}
+
+/// `totem.key` for cmap, if the file with this `text` sets it.
+pub fn cmap_entry(root: &Section, text: &[u8]) -> Option<(String, Value)> {
+    let value = raw_value(text, root.last("totem", "key")?);
+    (!value.is_empty()).then(|| (SECRET_KEY.to_owned(), Value::Text(value.to_vec())))
 }

@@ -4,7 +4,9 @@ use std::time::Instant;
 
 use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
+use evensong_proto::Service;
 use nix::sys::epoll::{EpollEvent, EpollFlags};
+use nix::unistd::geteuid;
 
 use super::{EventLoop, Surroundings, TOKEN_CLIENT};
 use crate::ipc::{Accepted, Gate, Progress};
@@ -26,7 +28,7 @@ impl<S: Surroundings> EventLoop<S> {
     }
 
     fn admit(&mut self, accepted: Accepted) {
-        let Accepted { service, pid, peer_pid, .. } = accepted;
+        let Accepted { service, pid, peer_pid, uid, .. } = accepted;
         let id = self.ipc.add(accepted);
         let Some(client) = self.ipc.clients.get(id) else { return };
         let stats = client.stats();
@@ -36,6 +38,9 @@ impl<S: Surroundings> EventLoop<S> {
             return self.refused(&format!("Cannot watch the connection of process {peer_pid}: {error}"));
         }
         self.input(Input::Connect { client: id, service, pid });
+        if service == Service::Cmap && (uid == 0 || uid == geteuid().as_raw()) {
+            self.input(Input::Privileged { client: id });
+        }
         if self.node.tracks_figures() {
             let edits = self.outputs.ipc_keys.connected(id, &stats, &self.ipc);
             self.input(Input::Map(edits));

@@ -75,6 +75,8 @@ pub struct Accepted {
     pub pid: u32,
     /// Its process id according to the kernel.
     pub peer_pid: i32,
+    /// Its user id.
+    pub uid: u32,
 }
 
 /// Why a peer is not accepted.

@@ -163,7 +163,7 @@ impl Rig {
         for (pid, group) in (1..).zip(groups) {
             let (wire, service) = (Rc::new(RefCell::new(Wire::default())), Service::Cpg);
             let connection = Box::new(InMemory(Rc::clone(&wire)));
-            let client = rig.server.add(Accepted { connection, service, pid, peer_pid: pid as i32 });
+            let client = rig.server.add(Accepted { connection, service, pid, peer_pid: pid as i32, uid: 0 });
             rig.node.handle(Input::Connect { client, service, pid }, rig.now.core);
             let group = Box::new(GroupName::new(group.as_bytes()).expect("short"));
             wire.borrow_mut().requests.push_back((Request::CpgJoin { pid, group, flags: 0 }, Rc::default()));

@@ -9,15 +9,14 @@ use evensong_command::output::report::{Difference, File, Report};
 use evensong_command::output::status::Picture;
 use evensong_command::{print, print_json, printable, value, Failure};
 use evensong_core::input::MapEdit;
-use evensong_core::map::Map;
+use evensong_core::map::{Map, SECRET_KEY as SECRET};
 use evensong_daemon::compare::{compare, Comparison, FILE_FIGURE};
 use evensong_proto::Value;
 
 use crate::source::Source;
 use crate::{exit_status, report, SAMPLE};
 
-/// The cluster's secret key, and what a report shows in its place.
-const SECRET: &str = "totem.key";
+/// What a report shows in place of the cluster's secret key.
 const MASK: &str = "(hidden)";
 
 /// Asks and prints; the exit status is that of `status`.
@@ -44,7 +43,7 @@ pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
     Ok(exit_status(&picture))
 }
 
-/// A daemon of release 0.1.0 has the secret key in its map.
+/// Replaces the secret key in the active configuration and in the changes from the file.
 fn hide_secret(config: &mut [(String, Value)], map: &mut Map, changes: &mut [MapEdit]) {
     map.refresh(SECRET, Value::text(MASK));
     let in_file = changes.iter_mut().filter_map(|change| match change {

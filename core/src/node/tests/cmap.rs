@@ -185,3 +185,20 @@ fn an_operator_can_have_the_ring_formed_anew() {
     assert_eq!((bench.set("runtime.force_gather", Value::text("yes")).0, rings(&bench)), (1, 2));
     bench.has("runtime.force_gather", Value::text("no"));
 }
+
+#[test]
+fn only_privileged_clients_see_the_secret_key() {
+    for privileged in [false, true] {
+        let mut bench = Bench::new(&[("totem.key", Value::text("old"))]);
+        if privileged {
+            bench.feed(Input::Privileged { client: ClientId(0) });
+        }
+        let found = |(code, _): (u32, _)| code == Status::Ok as u32;
+        assert_eq!(found(bench.ask(Request::Get { key: "totem.key".to_owned() })), privileged);
+        bench.ask(Request::IterationStart { prefix: "totem.key".to_owned() });
+        assert_eq!(found(bench.ask(Request::IterationNext { iteration: 1 })), privileged);
+        bench.ask(Request::TrackAdd { key: "totem.key".to_owned(), events: 7, mark: 1 });
+        let outputs = bench.feed(Input::Map(vec![edit("totem.key", Value::text("new"))]));
+        assert_eq!(outputs.iter().any(|output| matches!(output, Output::ControlEvent { .. })), privileged);
+    }
+}

@@ -6,7 +6,7 @@ use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::Status;
 
 use super::guarded::is_guarded;
-use crate::map::{Map, Refused};
+use crate::map::{Map, Refused, SECRET_KEY};
 use crate::service::context::Maps;
 use crate::stats::{cleared_by, CLEAR};
 
@@ -75,6 +75,8 @@ pub struct Client {
     /// key those for it alone before those for all that begin with it, as the original has it.
     pub trackers: Vec<Tracker>,
     iterations: BTreeMap<u64, Iteration>,
+    /// Whether it may read [`SECRET_KEY`].
+    pub privileged: bool,
 }
 
 fn status(refused: Refused) -> Status {
@@ -87,6 +89,11 @@ fn status(refused: Refused) -> Status {
 }
 
 impl Client {
+    /// Whether a key exists for this client.
+    pub fn can_see(&self, key: &str) -> bool {
+        self.privileged || key != SECRET_KEY
+    }
+
     /// Carries a request out.
     pub fn request(
         &mut self,
@@ -111,7 +118,7 @@ impl Client {
                 Ok(Some(Answer::Value { value }))
             }
             Request::Get { key } => {
-                let value = map.get(&key).ok_or(Status::NotExist)?.clone();
+                let value = map.get(&key).filter(|_| self.can_see(&key)).ok_or(Status::NotExist)?.clone();
                 Ok(Some(Answer::Value { value }))
             }
             Request::IterationStart { prefix } => {
@@ -160,6 +167,9 @@ impl Client {
         let at = self.iterations.get_mut(&iteration).ok_or(Status::BadHandle)?;
         let (key, value) = map.next(&at.prefix, at.last.as_deref()).ok_or(Status::NoSections)?;
         at.last = Some(key.to_owned());
+        if !self.can_see(key) {
+            return self.next(iteration, map);
+        }
         Ok(Answer::Item { key: key.to_owned(), value: value.clone() })
     }
 

@@ -122,6 +122,13 @@ impl Cmap {
         std::mem::take(&mut self.form_anew)
     }
 
+    /// Lets a client read the secret key.
+    pub fn privilege(&mut self, client: ClientId) {
+        if let Some(state) = self.clients.get_mut(client) {
+            state.privileged = true;
+        }
+    }
+
     /// Whether a client reads the statistics.
     pub fn reads_figures(&self, client: ClientId) -> bool {
         self.clients.get(client).is_some_and(|state| state.map == STATS)
@@ -158,7 +165,7 @@ impl Cmap {
     pub fn notify(&self, change: &Change, context: &mut Context<'_>) {
         let event = event_of(change);
         let wants = |tracker: &&Tracker| tracker.map == CONFIG && tracker.wants(event, &change.key);
-        for (client, state) in self.clients.iter() {
+        for (client, state) in self.clients.iter().filter(|(_, state)| state.can_see(&change.key)) {
             for tracker in state.trackers.iter().filter(wants) {
                 let Tracker { mark, .. } = *tracker;
                 let Change { key, old, new } = change.clone();

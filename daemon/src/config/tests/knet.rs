@@ -154,7 +154,7 @@ fn an_inline_key_is_used_byte_for_byte() {
 }
 
 #[test]
-fn the_key_appears_in_no_message_and_no_cmap_value() {
+fn the_key_appears_in_no_message_and_no_other_cmap_value() {
     let forms =
         ["key: @", "key: \"@\"", "key: @ # new", "key = @", "key @", "key: @{@", "key: @}", "key:\n@", "Key: @"];
     let misplaced = ["kye: @", "interface {\nkey: @\n}", "}\nkey: @\ntotem {", "}\ntotem.key: @\ntotem {"];
@@ -162,7 +162,8 @@ fn the_key_appears_in_no_message_and_no_cmap_value() {
     for form in forms.into_iter().chain(misplaced).chain(malformed) {
         let text = file(&format!("secauth: on\nkey: @\n{form}").replace('@', &"S3CRET".repeat(30)), &[0]);
         for outcome in [load_here(&text), reloaded(&file("", &[0]), &text)] {
-            let values = outcome.config.iter().flat_map(|config| config.keys.values().filter_map(Value::as_text));
+            let others = outcome.config.iter().flat_map(|config| &config.keys).filter(|(key, _)| *key != "totem.key");
+            let values = others.filter_map(|(_, value)| value.as_text());
             let shown = format!("{outcome:?} {:?}", values.collect::<Vec<_>>());
             assert!(!shown.contains("S3CRET"), "{form}: {shown}");
         }

@@ -95,7 +95,13 @@ fn answer(hello: &[u8; HELLO_SIZE], peer: &Peer, gate: &Gate<'_>) -> Result<Prog
         let status = if exhausted { Status::NoResources } else { Status::Library };
         refusal(status, format!("cannot set up shared memory: {error}"))
     })?;
-    Ok(Progress::Accepted(Accepted { connection: Box::new(connection), service, pid, peer_pid }))
+    Ok(Progress::Accepted(Accepted {
+        connection: Box::new(connection),
+        service,
+        pid,
+        peer_pid,
+        uid: peer.credentials.uid(),
+    }))
 }
 
 fn welcome(stream: &UnixStream, layout: Welcome, service: Service) -> io::Result<NativeConnection> {

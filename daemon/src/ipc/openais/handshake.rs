@@ -122,7 +122,13 @@ impl Pending {
                 let connection = Box::new(Pair::new([first, stream], unread, session, capacity).map_err(failed)?);
                 send(&peer.stream, &setup::attached(half.headers)).map_err(failed)?;
                 let peer_pid = peer.credentials.pid();
-                Ok(Progress::Accepted(Accepted { connection, service: half.service, pid: peer_pid as u32, peer_pid }))
+                Ok(Progress::Accepted(Accepted {
+                    connection,
+                    service: half.service,
+                    pid: peer_pid as u32,
+                    peer_pid,
+                    uid: peer.credentials.uid(),
+                }))
             }
         }
     }

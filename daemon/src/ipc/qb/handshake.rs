@@ -37,7 +37,13 @@ impl QbHandshake {
             let kib = QbConnection::memory() / 1024;
             refusal(Status::NoResources, &format!("cannot set up {kib} KiB of shared memory in /dev/shm: {error}"))
         })?);
-        Ok(Progress::Accepted(Accepted { connection, service, pid: peer_pid as u32, peer_pid }))
+        Ok(Progress::Accepted(Accepted {
+            connection,
+            service,
+            pid: peer_pid as u32,
+            peer_pid,
+            uid: peer.credentials.uid(),
+        }))
     }
 
     fn accept(&self, peer: &Peer, buffer: u32) -> io::Result<QbConnection> {

@@ -124,7 +124,13 @@ fn accept(
     let connection = Box::new(SharedMemory::new(peer, service, library, resources).map_err(failed)?);
     send(&peer.stream, &setup::mapped()).map_err(failed)?;
     let peer_pid = peer.credentials.pid();
-    Ok(Progress::Accepted(Accepted { connection, service, pid: peer_pid as u32, peer_pid }))
+    Ok(Progress::Accepted(Accepted {
+        connection,
+        service,
+        pid: peer_pid as u32,
+        peer_pid,
+        uid: peer.credentials.uid(),
+    }))
 }
 
 fn unusable(peer: &Peer) -> impl Fn(io::Error) -> Refusal + '_ {
