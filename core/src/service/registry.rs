@@ -239,7 +239,7 @@ impl Registry {
             self.iter_mut().for_each(|service| service.on_verdict(&verdict, context));
         }
         for change in context.maps.stats.take_changes() {
-            self.cmap().notify_figure(&change, context);
+            self.cmap_mut().notify_figure(change, context);
         }
         self.propagate_changes(context);
         self.deadline = self.iter().filter_map(ControlService::deadline).min();
@@ -256,7 +256,7 @@ impl Registry {
                 return;
             }
             for change in &changes {
-                self.cmap().notify(change, context);
+                self.cmap_mut().notify(change, context);
                 self.iter_mut().for_each(|service| service.on_change(change, context));
             }
             self.cmap_mut().follow(context);

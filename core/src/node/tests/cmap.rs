@@ -202,3 +202,24 @@ fn only_privileged_clients_see_the_secret_key() {
         assert_eq!(outputs.iter().any(|output| matches!(output, Output::ControlEvent { .. })), privileged);
     }
 }
+
+#[test]
+fn notifications_of_many_trackers_are_sent_in_portions() {
+    let mut bench = Bench::new(&[]);
+    for mark in 0..1000 {
+        bench.ask(Request::TrackAdd { key: "large".to_owned(), events: 7, mark });
+    }
+    let (code, first) = bench.set("large", Value::text("x".repeat(16_000)));
+    assert!(code == Status::Ok as u32 && (1..100).contains(&first.len()), "{}", first.len());
+    assert_eq!(bench.set("large", Value::U8(1)).0, Status::TryAgain as u32);
+    let mut marks = Vec::new();
+    while bench.node.next_deadline().is_some_and(|due| due <= Instant(1)) {
+        for output in bench.feed(Input::Tick) {
+            let Output::ControlEvent { event, .. } = output else { continue };
+            let ControlEvent::Cmap(Event::Changed { mark, .. }) = *event else { continue };
+            marks.push(mark);
+        }
+    }
+    assert!(marks.into_iter().eq((0..1000 - first.len() as u64).rev()));
+    assert_eq!(bench.set("large", Value::U8(1)).0, Status::Ok as u32);
+}

@@ -7,13 +7,14 @@
 mod clients;
 mod guarded;
 mod members;
+mod notifications;
 mod settings;
 pub mod wire;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use evensong_proto::cmap::{Answer, Event, Request};
+use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlRequest};
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
@@ -21,6 +22,7 @@ use evensong_proto::{Reply, ReplyBody, Status, TotemConfchg, Value};
 
 use self::clients::{Client, Tracker};
 pub use self::clients::{CONFIG, STATS};
+use self::notifications::{Notification, Notifications};
 use self::wire::{ConfigVersion, Reason};
 use super::clients::Clients;
 use super::context::{Context, ControlService, Outcome, Outgoing};
@@ -33,6 +35,8 @@ use crate::wire::service::Incoming;
 const VERSION: &str = "totem.config_version";
 /// How often figures are read that programs track, as in the original.
 const READ_EVERY: Span = Span::from_millis(1500);
+/// Most tracked statistics that are read in one loop iteration.
+const READS_MAX: usize = 16;
 /// Keys that are written to have something done.
 const TRIGGERS: [&str; 3] = [DUMP, TELL, FORM_ANEW];
 /// Writes the flight recorder to its file.
@@ -65,7 +69,8 @@ pub struct Cmap {
     form_anew: bool,
     /// When figures that programs track are read again, and those that are due.
     read_at: Option<Instant>,
-    due: Vec<String>,
+    due: VecDeque<String>,
+    notifications: Notifications,
 }
 
 fn send(message: ConfigVersion, context: &mut Context<'_>) {
@@ -84,6 +89,10 @@ impl Cmap {
     /// A request of a client.
     fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
         let Some(state) = self.clients.get_mut(client) else { return Outcome::Refused(Status::BadHandle) };
+        let writes = matches!(request, Request::Set { .. } | Request::Delete { .. } | Request::Adjust { .. });
+        if writes && !self.notifications.is_empty() {
+            return Outcome::Refused(Status::TryAgain);
+        }
         let set = match &request {
             Request::Set { key, .. } if state.map == CONFIG => key.clone(),
             _ => String::new(),
@@ -141,37 +150,39 @@ impl Cmap {
 
     /// Figures that programs track and that are due to be read.
     pub fn take_due(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.due)
+        let count = if self.notifications.is_empty() { self.due.len().min(READS_MAX) } else { 0 };
+        self.due.drain(..count).collect()
     }
 
     /// Tells those who track it that a figure has come, gone, or is another. Both values are what it
     /// is or was last, as in the original.
-    pub fn notify_figure(&self, change: &Change, context: &mut Context<'_>) {
-        let event = event_of(change);
-        let value = change.new.as_ref().or(change.old.as_ref());
-        let wants = |tracker: &&Tracker| {
-            let its = tracker.map == STATS && tracker.wants(event, &change.key);
-            its && (event != clients::MODIFY || tracker.wants_values())
-        };
-        for (client, state) in self.clients.iter() {
-            for Tracker { mark, .. } in state.trackers.iter().filter(wants) {
-                let (key, old, new) = (change.key.clone(), value.cloned(), value.cloned());
-                context.tell(client, Event::Changed { mark: *mark, event, key, old, new });
-            }
-        }
+    pub fn notify_figure(&mut self, change: Change, context: &mut Context<'_>) {
+        let event = event_of(&change);
+        let value = change.new.or(change.old);
+        let change = Change { key: change.key, old: value.clone(), new: value };
+        let wants = |tracker: &Tracker| tracker.map == STATS && (event != clients::MODIFY || tracker.wants_values());
+        self.notify_trackers(event, change, wants, context);
     }
 
     /// Tells those who track it that a key of the configuration has changed.
-    pub fn notify(&self, change: &Change, context: &mut Context<'_>) {
-        let event = event_of(change);
-        let wants = |tracker: &&Tracker| tracker.map == CONFIG && tracker.wants(event, &change.key);
-        for (client, state) in self.clients.iter().filter(|(_, state)| state.can_see(&change.key)) {
-            for tracker in state.trackers.iter().filter(wants) {
-                let Tracker { mark, .. } = *tracker;
-                let Change { key, old, new } = change.clone();
-                context.tell(client, Event::Changed { mark, event, key, old, new });
-            }
-        }
+    pub fn notify(&mut self, change: &Change, context: &mut Context<'_>) {
+        self.notify_trackers(event_of(change), change.clone(), |tracker| tracker.map == CONFIG, context);
+    }
+
+    fn notify_trackers(
+        &mut self,
+        event: u32,
+        change: Change,
+        wants: impl Fn(&Tracker) -> bool,
+        context: &mut Context<'_>,
+    ) {
+        let change = Arc::new(change);
+        let clients = self.clients.iter().filter(|(_, state)| state.can_see(&change.key));
+        let due = clients
+            .flat_map(|(client, state)| state.trackers.iter().map(move |tracker| (client, tracker)))
+            .filter(|(_, tracker)| wants(tracker) && tracker.wants(event, &change.key))
+            .map(|(client, tracker)| Notification { client, mark: tracker.mark, event, change: Arc::clone(&change) });
+        self.notifications.add(due, context);
     }
 
     /// Has what follows from the map take effect, after all changes that came together.
@@ -241,10 +252,19 @@ impl ControlService for Cmap {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.read_at
+        let idle = self.notifications.is_empty() && self.due.is_empty();
+        if idle {
+            self.read_at
+        } else {
+            Some(Instant(0))
+        }
     }
 
     fn tick(&mut self, context: &mut Context<'_>) {
+        self.notifications.send_portion(context);
+        if !self.due.is_empty() || self.read_at.is_none_or(|at| at > context.now) {
+            return;
+        }
         let watched = self.clients.iter().flat_map(|(_, state)| state.watched());
         // Each once, however many programs track it.
         self.due = watched.collect::<BTreeSet<&str>>().into_iter().map(str::to_owned).collect();
@@ -257,6 +277,7 @@ impl ControlService for Cmap {
 
     fn disconnect(&mut self, client: ClientId, _: &mut Context<'_>) {
         self.dumps.retain(|(_, waiting)| *waiting != client);
+        self.notifications.disconnect(client);
         self.clients.remove(client);
     }
 

@@ -1,0 +1,60 @@
+//! Sends the notifications of trackers in bounded portions. One change can be due to thousands of trackers, and each
+//! notification copies two values of up to 16 KiB.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use evensong_proto::cmap::Event;
+use evensong_proto::ids::ClientId;
+
+use crate::map::Change;
+use crate::service::context::Context;
+
+/// Bytes sent in one portion.
+const PORTION: usize = 1 << 20;
+/// What a notification costs besides its values.
+const OVERHEAD: usize = 512;
+
+/// A change that one tracker has yet to be told.
+#[derive(Debug)]
+pub struct Notification {
+    pub client: ClientId,
+    pub mark: u64,
+    pub event: u32,
+    pub change: Arc<Change>,
+}
+
+/// Pending notifications, in order.
+#[derive(Debug, Default)]
+pub struct Notifications(VecDeque<Notification>);
+
+impl Notifications {
+    /// Queues notifications, and sends a portion unless earlier ones are still pending.
+    pub fn add(&mut self, new: impl Iterator<Item = Notification>, context: &mut Context<'_>) {
+        let was_empty = self.is_empty();
+        self.0.extend(new);
+        if was_empty {
+            self.send_portion(context);
+        }
+    }
+
+    pub fn send_portion(&mut self, context: &mut Context<'_>) {
+        let mut sent = 0;
+        while sent < PORTION {
+            let Some(Notification { client, mark, event, change }) = self.0.pop_front() else {
+                return self.0.shrink_to(64);
+            };
+            let Change { key, old, new } = Arc::unwrap_or_clone(change);
+            sent += OVERHEAD + old.iter().chain(&new).map(|value| value.bytes().len()).sum::<usize>();
+            context.tell(client, Event::Changed { mark, event, key, old, new });
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn disconnect(&mut self, client: ClientId) {
+        self.0.retain(|notification| notification.client != client);
+    }
+}
