@@ -205,3 +205,26 @@ impl Receiver {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use evensong_core::knet::Settings;
+
+    use super::*;
+
+    #[test]
+    fn datagrams_beyond_the_decompression_budget_wait_for_the_next_read() {
+        let mut engine = Engine::new(NodeId(1), Settings::default(), 0, CoreInstant(0));
+        let (keys, mut counters, mut frames) = (Keyring::new(None), Counters::default(), Vec::new());
+        let (engine, counters, frames) = (&mut engine, &mut counters, &mut frames);
+        let mut context = Context { engine, keys: &keys, counters, frames, now: CoreInstant(0) };
+        let mut receiver = Receiver { decompressing: DECOMPRESSION_BUDGET, ..Receiver::new(NodeId(1)) };
+        // Invalid datagrams from three ports: the rejections show when they are processed, and in which order.
+        for port in 1..=3 {
+            receiver.process(Origin { link: LinkId(0), from: ([127, 0, 0, 1], port).into() }, &[9], 1, &mut context);
+        }
+        assert!(receiver.has_backlog() && receiver.rejections.is_empty());
+        assert!(receiver.process_deferred(&mut context) && !receiver.has_backlog());
+        assert!(receiver.rejections.iter().map(|rejection| rejection.origin.from.port()).eq(1..=3));
+    }
+}
