@@ -1,0 +1,274 @@
+/* heavy USE: one of the heaviest uses of a service that its limits permit. Exits with 0 if every call succeeded. */
+#include <corosync/cmap.h>
+#include <corosync/cpg.h>
+#include <corosync/evs.h>
+#include <corosync/votequorum.h>
+#include <openais/saCkpt.h>
+#include <openais/saEvt.h>
+#include <openais/saLck.h>
+#include <openais/saMsg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define LARGE 60000000
+#define TRANSFER (128 << 20)
+#define MEMBERS 4
+#define VERSION (&(SaVersionT){ 'B', 1, 1 })
+#define NAME (&(SaNameT){ 5, "heavy" })
+#define REQUIRE(condition) do { if (!(condition)) { printf("line %d failed\n", __LINE__); exit(1); } } while (0)
+/* Success and TRY_AGAIN have the same codes in all of the libraries. */
+#define CALL(call) do { \
+	int code; \
+	while ((code = (call)) == CS_ERR_TRY_AGAIN) \
+		usleep(1000); \
+	if (code != CS_OK) { printf("line %d: error %d\n", __LINE__, code); exit(1); } \
+} while (0)
+
+static long received;
+
+static void in_parallel(int count, void (*work)(void))
+{
+	int status;
+
+	for (int i = 0; i < count; i++)
+		if (fork() == 0) {
+			work();
+			exit(0);
+		}
+	while (wait(&status) > 0)
+		REQUIRE(status == 0);
+}
+
+static SaCkptCheckpointHandleT open_checkpoint(void)
+{
+	SaCkptCheckpointCreationAttributesT limits = { SA_CKPT_WR_ALL_REPLICAS, LARGE, 600000000000LL, 8, LARGE, 8 };
+	SaCkptCheckpointHandleT checkpoint;
+	SaCkptHandleT service;
+
+	CALL(saCkptInitialize(&service, NULL, VERSION));
+	CALL(saCkptCheckpointOpen(service, NAME, &limits, 7, SA_TIME_END, &checkpoint));
+	return checkpoint;
+}
+
+static void create_section(void)
+{
+	SaCkptSectionCreationAttributesT section = { &(SaCkptSectionIdT){ 1, (SaUint8T *)"s" }, SA_TIME_END };
+	SaCkptCheckpointHandleT checkpoint = open_checkpoint();
+	void *data = calloc(1, LARGE);
+
+	CALL(saCkptSectionCreate(checkpoint, &section, data, LARGE));
+}
+
+static void read_section(void)
+{
+	SaCkptIOVectorElementT element = { { 1, (SaUint8T *)"s" }, malloc(LARGE), LARGE, 0, 0 };
+	SaCkptCheckpointHandleT checkpoint = open_checkpoint();
+
+	CALL(saCkptCheckpointRead(checkpoint, &element, 1, NULL));
+	REQUIRE(element.readSize == LARGE);
+}
+
+static void use_ckpt(void)
+{
+	in_parallel(1, create_section);
+	in_parallel(12, read_section);
+}
+
+static void use_msg(void)
+{
+	SaMsgQueueCreationAttributesT limits = { 0, { LARGE, 1, 1, 1 }, 0 };
+	SaMsgMessageT message = { .size = LARGE, .data = calloc(1, LARGE) };
+	SaMsgQueueHandleT queue;
+	SaMsgSenderIdT sender;
+	SaMsgHandleT service;
+	SaTimeT sent;
+
+	CALL(saMsgInitialize(&service, NULL, VERSION));
+	CALL(saMsgQueueOpen(service, NAME, &limits, SA_MSG_QUEUE_CREATE, SA_TIME_END, &queue));
+	CALL(saMsgMessageSend(service, NAME, &message, SA_TIME_END));
+	CALL(saMsgMessageGet(queue, &message, &sent, &sender, SA_TIME_END));
+	REQUIRE(message.size == LARGE);
+}
+
+static void on_event(SaEvtSubscriptionIdT subscription, SaEvtEventHandleT event, SaSizeT size)
+{
+	(void)subscription, (void)size;
+	received++;
+	saEvtEventFree(event);
+}
+
+static void use_evt(void)
+{
+	SaEvtChannelHandleT channel;
+	SaEvtEventHandleT event;
+	SaEvtHandleT service;
+	SaEvtEventIdT id;
+
+	CALL(saEvtInitialize(&service, &(SaEvtCallbacksT){ NULL, on_event }, VERSION));
+	for (int i = 0; i < 4096; i++) {
+		/* Only the last filter matches, so that the client has little to read. */
+		SaEvtEventFilterT filter = { SA_EVT_EXACT_FILTER, { 1, 1, (SaUint8T *)(i == 4095 ? "y" : "n") } };
+
+		CALL(saEvtChannelOpen(service, NAME, 7, SA_TIME_END, &channel));
+		CALL(saEvtEventSubscribe(channel, &(SaEvtEventFilterArrayT){ 1, &filter }, 1));
+	}
+	CALL(saEvtEventAllocate(channel, &event));
+	CALL(saEvtEventAttributesSet(event, &(SaEvtEventPatternArrayT){ 1, 1, &(SaEvtEventPatternT){ 1, 1, (SaUint8T *)"y" } },
+				     SA_EVT_LOWEST_PRIORITY, 0, NAME));
+	for (int i = 0; i < 10000; i++)
+		CALL(saEvtEventPublish(event, "x", 1, &id));
+	while (received < 10000)
+		CALL(saEvtDispatch(service, SA_DISPATCH_ALL));
+}
+
+static void on_grant(SaInvocationT invocation, SaLckLockStatusT status, SaAisErrorT error)
+{
+	(void)invocation, (void)status;
+	REQUIRE(error == SA_AIS_OK);
+	received++;
+}
+
+static void use_lck(void)
+{
+	SaLckResourceHandleT resource;
+	SaLckHandleT service;
+	SaLckLockIdT lock;
+
+	CALL(saLckInitialize(&service, &(SaLckCallbacksT){ .saLckLockGrantCallback = on_grant }, VERSION));
+	CALL(saLckResourceOpen(service, NAME, SA_LCK_RESOURCE_CREATE, SA_TIME_END, &resource));
+	for (int i = 0; i < 4096; i++)
+		CALL(saLckResourceLockAsync(resource, i, &lock, SA_LCK_PR_LOCK_MODE, 0, 0));
+	while (received < 4096)
+		CALL(saLckDispatch(service, SA_DISPATCH_ALL));
+	CALL(saLckResourceClose(resource));
+}
+
+static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *data, size_t len)
+{
+	(void)handle, (void)group, (void)node, (void)pid, (void)data;
+	received += len;
+}
+
+static void on_members(cpg_handle_t handle, const struct cpg_name *group, const struct cpg_address *members, size_t count,
+		       const struct cpg_address *left, size_t left_count, const struct cpg_address *joined, size_t joined_count)
+{
+	struct iovec message = { NULL, TRANSFER };
+
+	(void)group, (void)members, (void)left, (void)left_count;
+	if (count == MEMBERS && joined_count > 0 && joined[0].pid == (uint32_t)getpid()) {
+		message.iov_base = calloc(1, TRANSFER);
+		CALL(cpg_mcast_joined(handle, CPG_TYPE_AGREED, &message, 1));
+	}
+}
+
+/* The last member to join sends one message to all. */
+static void take_part(void)
+{
+	cpg_handle_t handle;
+
+	CALL(cpg_initialize(&handle, &(cpg_callbacks_t){ on_message, on_members }));
+	CALL(cpg_join(handle, &(struct cpg_name){ 5, "heavy" }));
+	while (received < TRANSFER)
+		CALL(cpg_dispatch(handle, CS_DISPATCH_ONE));
+}
+
+static void use_cpg(void)
+{
+	in_parallel(MEMBERS, take_part);
+}
+
+static void on_evs(evs_handle_t handle, unsigned int node, const void *data, size_t len)
+{
+	(void)handle, (void)node, (void)data;
+	received += len;
+}
+
+/* Each of 100 messages goes to 64 members, of which one reads. */
+static void use_evs(void)
+{
+	struct iovec message = { calloc(1, 100000), 100000 };
+	evs_handle_t handle;
+
+	for (int i = 0; i < 64; i++) {
+		CALL(evs_initialize(&handle, &(evs_callbacks_t){ on_evs, NULL }));
+		CALL(evs_join(handle, &(struct evs_group){ "heavy" }, 1));
+	}
+	for (int i = 0; i < 100; i++)
+		CALL(evs_mcast_joined(handle, EVS_TYPE_AGREED, &message, 1));
+	while (received < 100 * 100000)
+		CALL(evs_dispatch(handle, CS_DISPATCH_ONE));
+}
+
+static void on_change(cmap_handle_t handle, cmap_track_handle_t tracker, int32_t event, const char *key,
+		      struct cmap_notify_value new, struct cmap_notify_value old, void *context)
+{
+	(void)handle, (void)tracker, (void)event, (void)key, (void)new, (void)old, (void)context;
+	received++;
+}
+
+static void track_and_change(void)
+{
+	static char value[16000];
+	cmap_track_handle_t tracker;
+	cmap_handle_t config, stats;
+	char key[32];
+
+	CALL(cmap_initialize(&config));
+	CALL(cmap_initialize_map(&stats, CMAP_MAP_STATS));
+	for (int i = 0; i < 4096; i++) {
+		sprintf(key, "stats.ipcs.%d.%d", getpid(), i);
+		CALL(cmap_track_add(stats, key, CMAP_TRACK_MODIFY, on_change, NULL, &tracker));
+	}
+	sprintf(key, "heavy.%d", getpid());
+	for (int i = 0; i < 4096; i++)
+		CALL(cmap_track_add(config, key, CMAP_TRACK_ADD, on_change, NULL, &tracker));
+	CALL(cmap_set(config, key, value, sizeof(value), CMAP_VALUETYPE_BINARY));
+	while (received < 4096)
+		CALL(cmap_dispatch(config, CS_DISPATCH_ONE));
+	/* The daemon reads tracked statistics every 1.5 s. */
+	usleep(1600000);
+}
+
+static void query_often(void)
+{
+	for (int i = 0; i < 100; i++) {
+		struct votequorum_info info;
+		cmap_iter_handle_t iteration;
+		votequorum_handle_t votes;
+		cmap_handle_t stats;
+
+		CALL(votequorum_initialize(&votes, NULL));
+		CALL(votequorum_getinfo(votes, 0, &info));
+		CALL(cmap_initialize_map(&stats, CMAP_MAP_STATS));
+		if (i % 25 == 24)
+			CALL(cmap_iter_init(stats, "stats.", &iteration));
+	}
+}
+
+static void use_cmap(void)
+{
+	in_parallel(4, track_and_change);
+}
+
+static void use_connections(void)
+{
+	in_parallel(5, query_often);
+}
+
+int main(int argc, char **argv)
+{
+	static const struct { const char *name; void (*run)(void); } uses[] = {
+		{ "ckpt", use_ckpt }, { "msg", use_msg }, { "evt", use_evt }, { "lck", use_lck },
+		{ "cpg", use_cpg }, { "evs", use_evs }, { "cmap", use_cmap }, { "connections", use_connections },
+	};
+
+	for (size_t i = 0; argc == 2 && i < sizeof(uses) / sizeof(*uses); i++)
+		if (!strcmp(argv[1], uses[i].name)) {
+			uses[i].run();
+			return 0;
+		}
+	return 2;
+}

@@ -1,0 +1,95 @@
+//! The event loop never waits, and no permitted use of a service keeps the token waiting.
+
+use std::time::Duration;
+
+use c_tests::compile::{compile_as, source, Against};
+use c_tests::lab::Engine::Evensong;
+use c_tests::lab::{Config, Lab, Node};
+use c_tests::stage;
+
+/// corosync's default.
+const TOKEN_MS: u32 = 3000;
+const QUORUM: &str = "quorum {\n provider: corosync_votequorum\n}";
+
+/// Checks the longest iteration since the last check.
+#[track_caller]
+fn assert_responsive(node: &Node, during: &str) {
+    let longest = node.stat("stats.loop.longest_iteration_us");
+    println!("{during}: {longest} µs on node {}", node.number());
+    assert!((1..u64::from(TOKEN_MS) * 100).contains(&longest), "{during}: {longest} µs\n{}", node.log());
+    node.tool("corosync-cmapctl -m stats -s stats.clear.schedmiss u8 1");
+}
+
+/// Creates `count` veth pairs that have nothing to do with the cluster.
+fn add_interfaces(node: &Node, count: usize) {
+    node.shell(&format!("seq {count} | sed 's/.*/link add t& up type veth peer name u&/' | ip -batch -"));
+}
+
+/// One test, so that the load of one part does not preempt the daemons of another.
+#[test]
+fn no_iteration_takes_a_tenth_of_the_token_timeout() {
+    heavy_use_of_every_service();
+    for transport in ["knet", "udpu"] {
+        case_c01_interface_events_while_the_kernel_holds_its_lock(transport);
+    }
+    case_f12_unrelated_interfaces_start_no_mtu_search();
+}
+
+fn heavy_use_of_every_service() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(Config::default().knet().token(TOKEN_MS).realtime().section(QUORUM));
+    let heavy = compile_as(&source("lab/heavy.c"), "heavy", |cc| {
+        Against::Staged.arguments(&stage::usr(), cc);
+        cc.args(["-lSaCkpt", "-lSaEvt", "-lSaLck", "-lSaMsg"]);
+    });
+    let ring = lab.form(&[Evensong; 2]);
+    for name in ["ckpt", "msg", "evt", "lck", "cpg", "evs", "cmap", "connections"] {
+        lab.node(1).client(&heavy).arg(name).timeout(Duration::from_secs(120)).run().expect_success();
+        lab.nodes().iter().for_each(|node| assert_responsive(node, name));
+    }
+    assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
+    // The checkpoint is still retained, so the restarted node gets it by state transfer.
+    lab.node(2).stop();
+    lab.node(2).restart();
+    lab.wait_for_ring(&[1, 2]);
+    lab.node(2).client(&heavy).arg("lck").run().expect_success();
+    lab.nodes().iter().for_each(|node| assert_responsive(node, "state transfer"));
+}
+
+fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(Config::default().transport(transport).token(TOKEN_MS).realtime());
+    let shim = compile_as(&source("lab/slow_netlink.c"), "preload", |cc| _ = cc.args(["-shared", "-fPIC", "-ldl"]));
+    let node = lab.node(2);
+    lab.node(1).start(Evensong);
+    node.launch_program(Evensong, node.program(Evensong.path()).env("LD_PRELOAD", &shim));
+    node.ready();
+    let ring = lab.wait_for_ring(&[1, 2]);
+    node.shell("touch /run/rtnl; ip link add one up type veth peer name other; sleep 0.5");
+    assert_responsive(node, "an interface event");
+    assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
+
+    // The notifications overflow the socket of the stopped daemon, and the one about its address is lost.
+    node.pause();
+    add_interfaces(node, 100);
+    node.shell("ip address flush dev eth0");
+    node.resume();
+    node.tool("corosync-cmapctl -g totem.version");
+    let fault = "is not on any interface that is up";
+    assert!(!node.log().contains(fault) && !node.log().contains("interface is down"), "{}", node.log());
+    node.shell("rm /run/rtnl");
+    node.wait_for_log(if transport == "knet" { fault } else { "The network interface is down" });
+}
+
+fn case_f12_unrelated_interfaces_start_no_mtu_search() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(Config::default().knet().token(TOKEN_MS));
+    lab.form(&[Evensong; 2]);
+    lab.wait_for_links();
+    let node = lab.node(1);
+    lab.wait_until("the MTU is known", || node.stat("stats.knet.node2.link0.mtu") > 1400);
+    let probes = node.stat("stats.knet.node2.link0.tx_pmtu_packets");
+    add_interfaces(node, 5);
+    node.shell("for n in 1 2 3 4 5; do ip link set u$n up; sleep 0.1; ip link set u$n down; done");
+    assert_eq!(node.stat("stats.knet.node2.link0.tx_pmtu_packets"), probes);
+}
