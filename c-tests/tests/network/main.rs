@@ -1,8 +1,10 @@
-//! Rings on slow links, behind shallow queues, with small socket buffers, and on paths that drop large packets.
+//! Rings on slow links, behind shallow queues, with small socket buffers, and on paths that drop large packets or
+//! GSO batches.
 //!
 //! The tests count token losses, rings and dropped packets. Throughput and latency belong to the benchmark.
 
 mod mtu;
+mod offload;
 mod queues;
 mod slow_links;
 

@@ -11,7 +11,7 @@ use super::{ship, EventLoop, Surroundings};
 use crate::effects::Effects;
 use crate::ipc::Now;
 use crate::log::flight::{Traffic, Way};
-use crate::net::{Event, Outbox, Transport};
+use crate::net::{Event, OffloadGuard, Outbox, Transport};
 use crate::stats;
 
 /// Most reads from the sockets in one turn; clients wait meanwhile.
@@ -25,6 +25,7 @@ const TURNS_PER_TOKEN: usize = 64;
 pub struct Network {
     /// The transport.
     pub net: Box<dyn Transport>,
+    offload: OffloadGuard,
     runs: Vec<Run>,
     /// More had come when they were read.
     more: bool,
@@ -37,15 +38,34 @@ impl Network {
     /// Nothing heard so far.
     pub fn new(net: Box<dyn Transport>) -> Network {
         let (arrived, gone) = (Traffic::default(), Traffic::default());
-        Network { net, runs: Vec::new(), more: false, arrived, gone }
+        Network { net, offload: OffloadGuard::default(), runs: Vec::new(), more: false, arrived, gone }
     }
 
     /// Sends what is in the box and empties it.
     pub fn send(&mut self, outbox: &mut Outbox) {
+        if outbox.is_empty() {
+            return;
+        }
         for (to, run) in outbox.runs() {
             run.frames().for_each(|frame| self.gone.note(Way::Out(*to), frame));
         }
-        self.net.send(outbox);
+        self.offload.send(outbox, Instant::now(), |part| {
+            let batches = self.net.stats().runs;
+            self.net.send(part);
+            self.net.stats().runs > batches
+        });
+    }
+
+    fn receive(&mut self) {
+        self.more = self.net.receive(&mut self.runs);
+        if !self.runs.is_empty() {
+            let now = Instant::now();
+            self.runs.iter().for_each(|run| self.offload.receive(run, now));
+        }
+    }
+
+    fn poll_event(&mut self) -> Option<Event> {
+        self.net.poll_event().or_else(|| self.offload.poll_event())
     }
 
     /// How long the transport can do without being called.
@@ -105,7 +125,7 @@ impl<S: Surroundings> EventLoop<S> {
         let Some(network) = &mut self.network else { return false };
         if network.runs.is_empty() {
             network.net.set_members(self.node.members());
-            network.more = network.net.receive(&mut network.runs);
+            network.receive();
         }
         !network.runs.is_empty()
     }
@@ -123,7 +143,7 @@ impl<S: Surroundings> EventLoop<S> {
         if network.net.deadline().is_some() {
             network.net.tick(Instant::now());
         }
-        while let Some(event) = self.network.as_mut().and_then(|network| network.net.poll_event()) {
+        while let Some(event) = self.network.as_mut().and_then(Network::poll_event) {
             match event {
                 Event::Log { level, subsystem, text } => self.around.log(level, subsystem, &text),
                 Event::Foreign { node, protocol } => {

@@ -3,6 +3,7 @@
 //! The event loop sees only [`Transport`]; `udp` implements it for udp and udpu, and `knet` for knet. The rest is
 //! shared between transports: sockets with GSO and GRO (`port`), send queues (`sender`), receive buffers
 //! (`buffers`), the resolver (`names`), the interface watch (`interface`) and protocol detection (`foreign`).
+//! `offload` sits above a transport and decides which frames it may batch.
 
 mod buffers;
 mod foreign;
@@ -10,6 +11,7 @@ mod interface;
 pub mod knet;
 pub mod links;
 mod names;
+mod offload;
 mod outbox;
 mod peers;
 mod plan;
@@ -25,6 +27,7 @@ use std::io;
 use std::time::Instant;
 
 use evensong_proto::ids::NodeId;
+pub use offload::OffloadGuard;
 pub use outbox::Outbox;
 pub use plan::{derived_group, IpVersion, KnetConfig, LinkConfig, LinkMode, NetConfig, Peer, TransportKind};
 pub use stats::Stats;

@@ -7,6 +7,7 @@ use evensong_proto::ids::NodeId;
 #[derive(Debug, Default)]
 pub struct Outbox {
     runs: Vec<(NodeId, Run)>,
+    unbatched: bool,
 }
 
 impl Outbox {
@@ -28,6 +29,21 @@ impl Outbox {
     /// The frames.
     pub fn runs(&self) -> &[(NodeId, Run)] {
         &self.runs
+    }
+
+    /// Whether the frames may leave in GSO batches, as they may by default.
+    pub fn batching(&self) -> bool {
+        !self.unbatched
+    }
+
+    /// Allows or forbids GSO batches.
+    pub fn set_batching(&mut self, batching: bool) {
+        self.unbatched = !batching;
+    }
+
+    /// Removes the frames, in order.
+    pub fn drain(&mut self) -> impl Iterator<Item = (NodeId, Run)> + '_ {
+        self.runs.drain(..)
     }
 
     /// Forgets them.

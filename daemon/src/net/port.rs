@@ -174,11 +174,12 @@ impl Port {
         Ok(count == BATCH_SIZE)
     }
 
-    /// Sends frames in order; returns what is left because the socket's queue is full.
-    pub fn send(&mut self, to: &Destination, runs: &[&Run], stats: &mut Stats) -> Vec<Run> {
+    /// Sends frames in order; returns what is left because the socket's queue is full. Without `batching`, each
+    /// frame leaves in a call of its own.
+    pub fn send(&mut self, to: &Destination, runs: &[&Run], batching: bool, stats: &mut Stats) -> Vec<Run> {
         let mut at = Place { run: 0, frame: 0 };
         while at.run < runs.len() {
-            let load = self.load(runs, at);
+            let load = self.load(runs, at, batching);
             let sent = match self.send_load(to, &load, stats) {
                 Ok(sent) => {
                     stats.sent += sent as u64;
@@ -204,13 +205,13 @@ impl Port {
     }
 
     /// What leaves in one call, from a frame on.
-    fn load<'a>(&self, runs: &[&'a Run], from: Place) -> Load<'a> {
+    fn load<'a>(&self, runs: &[&'a Run], from: Place, batching: bool) -> Load<'a> {
         let first = runs[from.run].frame(from.frame);
         let end = behind(runs, Place { frame: from.frame + 1, ..from });
         let mut load = Load { parts: [IoSlice::new(&[]); RUN_FRAMES], count: 1, frames: 1, size: first.len(), end };
         load.parts[0] = IoSlice::new(first);
         let size = load.size;
-        if size == 0 || size > self.segment_max {
+        if !batching || size == 0 || size > self.segment_max {
             return load;
         }
         (load.count, load.frames, load.end) = (0, 0, from);

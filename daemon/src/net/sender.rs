@@ -17,19 +17,26 @@ const WAITING_MAX: usize = 4 << 20;
 #[derive(Debug)]
 pub struct Sender {
     port: Port,
-    waiting: VecDeque<(Destination, Vec<Run>)>,
+    batching: bool,
+    /// Each entry keeps the value that `batching` had when it was queued.
+    waiting: VecDeque<(Destination, Vec<Run>, bool)>,
     bytes: usize,
 }
 
 impl Sender {
     /// Nothing waits.
     pub fn new(port: Port) -> Sender {
-        Sender { port, waiting: VecDeque::new(), bytes: 0 }
+        Sender { port, batching: true, waiting: VecDeque::new(), bytes: 0 }
     }
 
     /// See [`Port::retry_offload`].
     pub fn retry_offload(&mut self) {
         self.port.retry_offload();
+    }
+
+    /// Allows or forbids GSO batches for the frames that follow.
+    pub fn set_batching(&mut self, batching: bool) {
+        self.batching = batching;
     }
 
     /// Whether frames wait.
@@ -41,7 +48,7 @@ impl Sender {
     pub fn send(&mut self, to: &Destination, list: &[&Run], stats: &mut Stats) {
         // Nothing may overtake what waits.
         let left = match self.waiting.is_empty() {
-            true => self.port.send(to, list, stats),
+            true => self.port.send(to, list, self.batching, stats),
             false => list.iter().map(|run| (*run).clone()).collect(),
         };
         if !left.is_empty() {
@@ -61,16 +68,16 @@ impl Sender {
         stats.lost(Errno::EAGAIN, all - count(&runs));
         self.bytes = WAITING_MAX - room;
         if !runs.is_empty() {
-            self.waiting.push_back((*to, runs));
+            self.waiting.push_back((*to, runs, self.batching));
         }
     }
 
     /// Sends what waits, as far as there is room.
     pub fn go_on(&mut self, stats: &mut Stats) {
-        while let Some((to, runs)) = self.waiting.front_mut() {
+        while let Some((to, runs, batching)) = self.waiting.front_mut() {
             let bytes = |runs: &[Run]| runs.iter().map(|run| run.bytes().len()).sum::<usize>();
             let list: Vec<&Run> = runs.iter().collect();
-            let left = self.port.send(to, &list, stats);
+            let left = self.port.send(to, &list, *batching, stats);
             self.bytes -= bytes(runs) - bytes(&left);
             if !left.is_empty() {
                 *runs = left;
@@ -82,7 +89,7 @@ impl Sender {
 
     /// How many frames wait.
     pub fn waiting(&self) -> usize {
-        self.waiting.iter().map(|(_, runs)| count(runs)).sum()
+        self.waiting.iter().map(|(_, runs, _)| count(runs)).sum()
     }
 }
 

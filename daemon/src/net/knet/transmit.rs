@@ -80,6 +80,11 @@ impl Transmitter {
         self.egress.senders.values_mut().for_each(Sender::retry_offload);
     }
 
+    /// Allows or forbids GSO batches, from the next [`Transmitter::flush`] on.
+    pub fn set_batching(&mut self, batching: bool) {
+        self.egress.senders.values_mut().for_each(|sender| sender.set_batching(batching));
+    }
+
     /// Queues data until [`Transmitter::flush`].
     pub fn push(&mut self, batch: &Batch, paths: &[Path]) {
         Burst::append(&mut self.bursts, batch, paths, &self.sealer);

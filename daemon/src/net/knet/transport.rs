@@ -272,6 +272,7 @@ impl Transport for Knet {
         }
         let now = Instant::now();
         let clock = self.clock(now);
+        self.transmitter.set_batching(outbox.batching());
         for (to, run) in outbox.runs() {
             if self.compressor.is_none() {
                 self.send_run(*to, run.clone(), 0, clock);

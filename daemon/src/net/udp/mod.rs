@@ -475,6 +475,7 @@ impl Transport for Udp {
         if outbox.is_empty() {
             return;
         }
+        self.ports.iter_mut().for_each(|ports| ports.set_batching(outbox.batching()));
         if self.ports.is_none() {
             self.stats.lost(Errno::ENETDOWN, outbox.len());
         } else if matches!(self.ports, Some(Ports::Udp { .. })) {

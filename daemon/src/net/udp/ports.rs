@@ -40,6 +40,8 @@ pub enum Ports {
         from: SocketAddr,
         /// Whether runs of frames may be cut by the kernel.
         offload: bool,
+        /// See [`Ports::set_batching`].
+        batching: bool,
         /// The DSCP of outgoing packets.
         dscp: u8,
     },
@@ -64,7 +66,14 @@ impl Ports {
             let socket = Port::unbound(own)?;
             socket.bind(&at(config.port).into())?;
             let (main, offload) = (Port::new(socket, config.offload)?, config.offload);
-            return Ok(Ports::Udpu { main, to: BTreeMap::new(), from: at(0), offload, dscp: config.dscp });
+            return Ok(Ports::Udpu {
+                main,
+                to: BTreeMap::new(),
+                from: at(0),
+                offload,
+                batching: true,
+                dscp: config.dscp,
+            });
         }
         let Some(group) = config.group(own) else {
             return Err(io::Error::other("broadcast requires IPv4"));
@@ -92,18 +101,30 @@ impl Ports {
     /// The socket that sends to a node.
     pub fn sender(&mut self, node: NodeId) -> io::Result<&mut Sender> {
         match self {
-            Ports::Udpu { to, from, offload, dscp, .. } => match to.entry(node) {
-                Entry::Occupied(known) => Ok(known.into_mut()),
-                Entry::Vacant(place) => {
-                    let socket = Port::unbound(from.ip())?;
-                    socket.bind(&(*from).into())?;
-                    let port = Port::new(socket, *offload)?;
-                    port.is_not_read()?;
-                    port.set_dscp(*dscp)?;
-                    Ok(place.insert(Sender::new(port)))
-                }
-            },
+            Ports::Udpu { to, from, offload, batching, dscp, .. } => {
+                let sender = match to.entry(node) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(place) => {
+                        let socket = Port::unbound(from.ip())?;
+                        socket.bind(&(*from).into())?;
+                        let port = Port::new(socket, *offload)?;
+                        port.is_not_read()?;
+                        port.set_dscp(*dscp)?;
+                        place.insert(Sender::new(port))
+                    }
+                };
+                sender.set_batching(*batching);
+                Ok(sender)
+            }
             Ports::Udp { send, .. } => Ok(send),
+        }
+    }
+
+    /// Allows or forbids GSO batches for the frames that follow, also on sockets that do not exist yet.
+    pub fn set_batching(&mut self, allowed: bool) {
+        match self {
+            Ports::Udpu { batching, .. } => *batching = allowed,
+            Ports::Udp { send, .. } => send.set_batching(allowed),
         }
     }
 

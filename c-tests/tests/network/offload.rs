@@ -1,0 +1,78 @@
+//! Paths that silently drop GSO batches. veth passes a batch uncut, so a limit just above the MTU drops only batches.
+
+use c_tests::lab::Engine::{self, Corosync, Evensong};
+use c_tests::lab::{address, Config, Lab};
+
+use crate::Cluster;
+
+const SWITCHED_OFF: &str = "segmentation offload is off";
+
+fn config() -> Config {
+    Config::default().token(3000)
+}
+
+fn drop_batches(lab: &Lab, from: usize, to: usize) {
+    lab.rules(to, &format!("add rule netdev lab loss ip saddr {} meta length gt 1514 drop\n", address(from)));
+}
+
+/// All nodes send until the `faulty` ones have switched offload off, and once more. No other node may do so.
+fn assert_fallback(cluster: &mut Cluster, faulty: &[usize]) {
+    let nodes = cluster.nodes();
+    let switched_off = |cluster: &Cluster| -> Vec<usize> {
+        nodes.iter().copied().filter(|node| cluster.lab.node(*node).log().contains(SWITCHED_OFF)).collect()
+    };
+    cluster.wait_until("offload to be switched off", |cluster| {
+        cluster.burst(&nodes, 5, 10_000);
+        switched_off(cluster).len() >= faulty.len()
+    });
+    cluster.burst(&nodes, 20, 10_000);
+    cluster.assert_undisturbed();
+    assert_eq!(switched_off(cluster), faulty, "{}", cluster.logs());
+}
+
+fn from_the_start(engines: [Engine; 3], config: Config) {
+    if !engines.iter().all(|engine| engine.is_here()) {
+        return;
+    }
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config);
+    (1..=3).for_each(|node| lab.drop_above(node, 1514));
+    lab.form(&engines);
+    let faulty: Vec<usize> = (1..=3).filter(|node| engines[node - 1] == Evensong).collect();
+    assert_fallback(&mut Cluster::join(lab), &faulty);
+}
+
+/// In a running ring, the `receivers` begin to lose node 1's batches.
+fn later(config: Config, receivers: &[usize]) {
+    let Some(mut cluster) = Cluster::form(&[Evensong; 3], config) else { return };
+    cluster.burst(&[1], 50, 10_000);
+    assert!(!cluster.logs().contains(SWITCHED_OFF), "{}", cluster.logs());
+    receivers.iter().for_each(|node| drop_batches(&cluster.lab, 1, *node));
+    assert_fallback(&mut cluster, &[1]);
+}
+
+#[test]
+fn case_c02_all_nodes_with_udpu() {
+    from_the_start([Evensong; 3], config());
+}
+
+#[test]
+fn case_c02_all_nodes_with_multicast() {
+    from_the_start([Evensong; 3], config().transport("udp"));
+}
+
+#[test]
+fn case_c02_knet_with_corosync() {
+    from_the_start([Corosync, Evensong, Evensong], config().knet().crypto("aes256", "sha256"));
+}
+
+#[test]
+fn case_c02_one_node_later_with_send_workers() {
+    later(config().knet().crypto("aes256", "sha256").totem("threads: 2"), &[2, 3]);
+}
+
+/// Node 3 answers node 2's requests, so node 1 never finds them in the token.
+#[test]
+fn case_c02_one_path_later() {
+    later(config(), &[2]);
+}

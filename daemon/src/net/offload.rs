@@ -1,0 +1,252 @@
+//! Keeps the ring working on a path that accepts GSO batches and then loses them.
+//!
+//! Only new data, and a token right behind it, may leave in a batch. Retransmissions and membership frames are single
+//! datagrams, so the ring makes progress wherever corosync does. Totem's retransmit requests and the token's aru show
+//! what became of each batch, which needs no support from the peers. They do not show which peer lost it, so offload is
+//! switched off for all of them.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use evensong_core::output::LogLevel;
+use evensong_core::run::Run;
+use evensong_core::seq::Seq;
+use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast};
+use evensong_core::wire::token::Token;
+use evensong_proto::ids::RingId;
+
+use super::port::RUN_BYTES;
+use super::{Event, Outbox};
+
+/// Consecutive lost batches that switch offload off.
+const LOSSES_MAX: u32 = 8;
+/// Time until batches are tried again. It doubles with each failed trial.
+const PAUSE_MIN: Duration = Duration::from_secs(30);
+const PAUSE_MAX: Duration = Duration::from_secs(16 * 60);
+/// Most batches that are tracked at a time.
+const SAMPLES_MAX: usize = 64;
+/// Leading frames of a batch that are tracked. An overflowing queue drops the tail, and random loss spares some.
+const SAMPLE_FRAMES: usize = 4;
+/// Retransmissions of one frame which show that single datagrams are lost too.
+const RESENDS_MAX: u32 = 3;
+
+/// The leading frames of a batch that not all members have confirmed yet.
+#[derive(Debug)]
+struct Sample {
+    first: Seq,
+    frames: u32,
+    /// The size of the whole batch.
+    bytes: usize,
+    /// One bit for each frame that a member has requested.
+    requested: u8,
+    /// How often this node has retransmitted the first frame.
+    resends: u32,
+}
+
+impl Sample {
+    /// Samples the batch that starts with the largest frame: a frame shares a batch only with successors of its own
+    /// size and one shorter one.
+    fn of(outbox: &Outbox) -> Option<Sample> {
+        let runs = outbox.runs();
+        let size = runs.iter().map(|(_, run)| run.stride()).max()?;
+        let runs = &runs[runs.iter().position(|(_, run)| run.stride() == size)?..];
+        let first = data_header(runs[0].1.frame(0))?.seq;
+        let mut sample = Sample { first, frames: 0, bytes: 0, requested: 0, resends: 0 };
+        for (at, frame) in runs.iter().flat_map(|(_, run)| run.frames()).enumerate() {
+            sample.frames += u32::from(at < SAMPLE_FRAMES && frame.len() == size && data_header(frame).is_some());
+            sample.bytes = RUN_BYTES.min(sample.bytes + frame.len());
+            if frame.len() < size || sample.bytes == RUN_BYTES {
+                break;
+            }
+        }
+        Some(sample)
+    }
+
+    fn last(&self) -> Seq {
+        self.first.plus(self.frames - 1)
+    }
+}
+
+/// Follows this node's batches on the current ring.
+#[derive(Debug, Default)]
+struct Tracker {
+    /// The ring on which this node last sent.
+    ring: RingId,
+    /// The highest sequence number assigned so far. Frames up to it are retransmissions.
+    highest: Option<Seq>,
+    /// The hop count and aru of the last token received.
+    token: Option<(Seq, Seq)>,
+    samples: VecDeque<Sample>,
+}
+
+impl Tracker {
+    fn enter(&mut self, ring: RingId) {
+        if ring != self.ring {
+            *self = Tracker { ring, ..Tracker::default() };
+        }
+    }
+
+    fn advance(&mut self, seq: Seq) {
+        self.highest = self.highest.filter(|highest| seq.is_before(*highest)).or(Some(seq));
+    }
+
+    /// Records outgoing frames, and returns whether they may leave in a batch.
+    fn on_send(&mut self, run: &Run, follows_batch: bool) -> bool {
+        if let Some(token) = token(run.frame(0)) {
+            self.enter(token.ring);
+            return follows_batch;
+        }
+        let Some(Mcast { ring, seq, .. }) = data_header(run.frame(0)) else { return false };
+        self.enter(ring);
+        let is_new = self.highest.is_none_or(|highest| highest.is_before(seq));
+        if is_new {
+            self.advance(seq.plus(run.len() as u32 - 1));
+        } else if let Some(sample) = self.samples.iter_mut().find(|sample| sample.first == seq) {
+            sample.resends += 1;
+        }
+        is_new
+    }
+
+    fn on_request(&mut self, ring: RingId, seq: Seq) {
+        let covers = |sample: &&mut Sample| seq.distance_from(sample.first) < sample.frames;
+        if let Some(sample) = self.samples.iter_mut().find(covers).filter(|_| ring == self.ring) {
+            sample.requested |= 1 << seq.distance_from(sample.first);
+        }
+    }
+
+    /// A member that answers a request removes it from the token, but its retransmission arrives here too.
+    fn on_data(&mut self, run: &Run) {
+        let Some(newest) = self.samples.back().map(Sample::last) else { return };
+        // Retransmissions precede the new frames of a visit.
+        for header in run.frames().map_while(data_header).take_while(|header| header.seq.is_up_to(newest)) {
+            self.on_request(header.ring, header.seq);
+        }
+    }
+
+    fn take_confirmed(&mut self, stable: Seq) -> Option<Sample> {
+        self.samples.front().filter(|sample| sample.last().is_up_to(stable))?;
+        self.samples.pop_front()
+    }
+
+    /// Returns the sequence number up to which all members have all frames.
+    fn on_token(&mut self, token: &Token) -> Option<Seq> {
+        if token.ring != self.ring || self.token.is_some_and(|(hops, _)| token.token_seq.is_up_to(hops)) {
+            return None;
+        }
+        self.advance(token.seq);
+        token.rtr.iter().for_each(|(ring, seq)| self.on_request(*ring, *seq));
+        let (_, previous) = self.token.replace((token.token_seq, token.aru))?;
+        Some(if token.aru.is_before(previous) { token.aru } else { previous })
+    }
+}
+
+/// Decides which frames may leave in GSO batches.
+#[derive(Debug, Default)]
+pub struct OffloadGuard {
+    tracker: Tracker,
+    /// Batches lost since one arrived, and the size of the smallest. Smaller ones prove nothing by arriving, because a
+    /// path may pass what fits into one packet.
+    losses: u32,
+    smallest_lost: Option<usize>,
+    /// The last pause, until a batch arrives again.
+    pause: Option<Duration>,
+    paused_until: Option<Instant>,
+    part: Outbox,
+    event: Option<Event>,
+}
+
+impl OffloadGuard {
+    /// Empties `outbox` through `send`, in order, in parts that either allow batches or do not. `send` empties a part
+    /// and returns whether it made a batch.
+    pub fn send(&mut self, outbox: &mut Outbox, now: Instant, mut send: impl FnMut(&mut Outbox) -> bool) {
+        self.paused_until.take_if(|until| *until <= now);
+        let mut batching = false;
+        for (to, run) in outbox.drain() {
+            batching = self.tracker.on_send(&run, batching) && self.paused_until.is_none();
+            if batching != self.part.batching() {
+                self.flush(&mut send);
+                self.part.set_batching(batching);
+            }
+            self.part.push(to, run);
+        }
+        self.flush(&mut send);
+    }
+
+    fn flush(&mut self, send: &mut impl FnMut(&mut Outbox) -> bool) {
+        if self.part.is_empty() {
+            return;
+        }
+        let is_tracked = self.part.batching() && self.tracker.samples.len() < SAMPLES_MAX;
+        let sample = is_tracked.then(|| Sample::of(&self.part)).flatten();
+        if send(&mut self.part) {
+            self.tracker.samples.extend(sample);
+        }
+    }
+
+    /// Inspects received frames before the ring handles them.
+    pub fn receive(&mut self, run: &Run, now: Instant) {
+        self.tracker.on_data(run);
+        let Some(stable) = token(run.frame(run.len() - 1)).and_then(|token| self.tracker.on_token(&token)) else {
+            return;
+        };
+        while let Some(sample) = self.tracker.take_confirmed(stable) {
+            if sample.requested.count_ones() < sample.frames {
+                self.on_arrival(sample.bytes);
+            } else if sample.resends < RESENDS_MAX {
+                self.on_loss(sample.bytes, now);
+            }
+        }
+    }
+
+    /// Takes the pending log message.
+    pub fn poll_event(&mut self) -> Option<Event> {
+        self.event.take()
+    }
+
+    fn on_arrival(&mut self, bytes: usize) {
+        if self.smallest_lost.take_if(|lost| *lost <= bytes).is_some() {
+            self.losses = 0;
+            if self.pause.take().is_some() {
+                self.log(LogLevel::Notice, "GSO batches arrive again; segmentation offload is on".to_owned());
+            }
+        }
+    }
+
+    fn on_loss(&mut self, bytes: usize, now: Instant) {
+        self.smallest_lost = Some(self.smallest_lost.map_or(bytes, |lost| lost.min(bytes)));
+        self.losses += 1;
+        if self.losses < LOSSES_MAX {
+            return;
+        }
+        let (level, pause) = match self.pause {
+            None => (LogLevel::Warning, PAUSE_MIN),
+            Some(last) => (LogLevel::Info, PAUSE_MAX.min(2 * last)),
+        };
+        (self.losses, self.pause, self.paused_until) = (0, Some(pause), Some(now + pause));
+        self.tracker.samples.clear();
+        let text = format!(
+            "Single datagrams from this node arrive, but {LOSSES_MAX} GSO batches in a row did not: segmentation \
+             offload is off, and is tried again in {} s. Check the network driver and the path, or set \
+             evensong.offload to no",
+            pause.as_secs()
+        );
+        self.log(level, text);
+    }
+
+    fn log(&mut self, level: LogLevel, text: String) {
+        self.event = Some(Event::Log { level, subsystem: "TOTEM", text });
+    }
+}
+
+fn data_header(frame: &[u8]) -> Option<Mcast> {
+    let header = FrameHeader::decode(frame).ok().filter(|header| header.kind == FrameType::Mcast)?;
+    Mcast::decode(frame, header.order).ok()
+}
+
+fn token(frame: &[u8]) -> Option<Token> {
+    let header = FrameHeader::decode(frame).ok().filter(|header| header.kind == FrameType::Token)?;
+    Token::decode(frame, header.order).ok()
+}

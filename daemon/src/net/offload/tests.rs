@@ -1,0 +1,194 @@
+//! The guard, with the rest of the ring played by the test.
+
+use bytes::Bytes;
+use evensong_core::wire::frame::{hold_cancel, ORDINARY};
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::NodeId;
+
+use super::*;
+
+const ME: NodeId = NodeId(1);
+const RING: RingId = RingId { rep: ME, seq: 4 };
+const FULL: usize = 1400;
+
+/// What becomes of the frames of a visit.
+#[derive(Clone, Copy)]
+enum Fate {
+    Arrives,
+    /// The frames from this one on are requested once.
+    LostFrom(u32),
+    /// All are lost, and another member retransmits them.
+    RepairedByPeer,
+    /// All are lost, and so are the first retransmissions.
+    Outage,
+}
+
+struct Ring {
+    guard: OffloadGuard,
+    seq: Seq,
+    hops: Seq,
+    now: Instant,
+    /// False if the configuration or the kernel rules out batches.
+    has_gso: bool,
+    log: Vec<(LogLevel, String)>,
+}
+
+fn data(first: Seq, count: u32, size: usize) -> Run {
+    let mut bytes = vec![0; count as usize * size];
+    Mcast { encapsulated: ORDINARY, from: ME, seq: first, sent: 0, ring: RING, guarantee: 0 }
+        .write_run(size, &mut bytes);
+    Run::new(bytes.into(), size)
+}
+
+impl Ring {
+    /// Sequence numbers wrap around early in each test.
+    fn new() -> Ring {
+        let (guard, seq) = (OffloadGuard::default(), Seq(u32::MAX - 42));
+        Ring { guard, seq, hops: Seq(0), now: Instant::now(), has_gso: true, log: Vec::new() }
+    }
+
+    fn token(&mut self, aru: Seq, requests: &[Seq]) -> Run {
+        self.hops = self.hops.next();
+        let token = Token {
+            seq: self.seq,
+            token_seq: self.hops,
+            aru,
+            aru_addr: NodeId(0),
+            ring: RING,
+            backlog: 0,
+            fcc: 0,
+            retrans: 0,
+            rtr: requests.iter().map(|seq| (RING, *seq)).collect(),
+            limit: None,
+            light: NodeId(0),
+        };
+        let mut bytes = Vec::new();
+        token.encode(ME, NodeId(2), Order::NATIVE, &mut bytes);
+        Bytes::from(bytes).into()
+    }
+
+    /// The frame count of each part, and whether it allows batches.
+    fn send(&mut self, runs: impl IntoIterator<Item = Run>) -> Vec<(usize, bool)> {
+        let (mut outbox, mut parts) = (Outbox::default(), Vec::new());
+        runs.into_iter().for_each(|run| outbox.push(NodeId(0), run));
+        self.guard.send(&mut outbox, self.now, |part| {
+            parts.push((part.len(), part.batching()));
+            part.clear();
+            self.has_gso && part.batching()
+        });
+        assert!(outbox.is_empty());
+        parts
+    }
+
+    fn receive_token(&mut self, aru: Seq, requests: &[Seq]) {
+        let token = self.token(aru, requests);
+        self.guard.receive(&token, self.now);
+        if let Some(Event::Log { level, text, .. }) = self.guard.poll_event() {
+            self.log.push((level, text));
+        }
+    }
+
+    /// Sends new frames and rotates until all members have them. Returns whether they could leave as a batch.
+    fn visit(&mut self, count: u32, size: usize, fate: Fate) -> bool {
+        let (before, first) = (self.seq, self.seq.next());
+        self.seq = before.plus(count);
+        let token = self.token(self.seq, &[]);
+        let batching = self.send([data(first, count, size), token])[0].1;
+        let (from, rounds) = match fate {
+            Fate::LostFrom(from) => (from, 1),
+            Fate::Outage => (0, RESENDS_MAX),
+            Fate::Arrives | Fate::RepairedByPeer => (0, 0),
+        };
+        let lost: Vec<Seq> = (from..count).map(|at| first.plus(at)).collect();
+        for _ in 0..rounds {
+            self.receive_token(before.plus(from), &lost);
+            self.send(lost.iter().map(|seq| data(*seq, 1, size)));
+        }
+        if matches!(fate, Fate::RepairedByPeer) {
+            self.guard.receive(&data(first, count, size), self.now);
+        }
+        (0..2).for_each(|_| self.receive_token(self.seq, &[]));
+        batching
+    }
+
+    /// How many of 100 such visits could use batches.
+    fn batches(&mut self, fate: Fate) -> u32 {
+        (0..100).map(|_| u32::from(self.visit(20, FULL, fate))).sum()
+    }
+}
+
+#[test]
+fn only_new_data_and_the_token_behind_it_are_batched() {
+    let mut ring = Ring::new();
+    ring.visit(5, FULL, Fate::Arrives);
+    let (old, new) = (ring.seq, ring.seq.next());
+    ring.seq = old.plus(9);
+    let (token, cancel) = (ring.token(old, &[]), Run::from(Bytes::from(hold_cancel(ME, RING))));
+    let visit = [data(old.previous(), 1, FULL), data(old, 1, FULL), data(new, 9, FULL), token.clone()];
+    assert_eq!(ring.send(visit), [(2, false), (10, true)]);
+    assert_eq!(ring.send([token, cancel]), [(2, false)]);
+    // A frame of another member, known only from the token.
+    ring.seq = ring.seq.plus(2);
+    ring.receive_token(old, &[]);
+    assert_eq!(ring.send([data(ring.seq, 1, FULL), data(ring.seq.next(), 3, FULL)]), [(1, false), (3, true)]);
+}
+
+#[test]
+fn accelerated_frames_behind_the_token_are_batched() {
+    let mut ring = Ring::new();
+    let first = ring.seq.next();
+    ring.seq = ring.seq.plus(9);
+    let token = ring.token(first, &[]);
+    assert_eq!(ring.send([data(first, 4, FULL), token, data(first.plus(4), 5, FULL)]), [(10, true)]);
+}
+
+#[test]
+fn lost_batches_switch_offload_off_whichever_member_repairs_them() {
+    for fate in [Fate::LostFrom(0), Fate::RepairedByPeer] {
+        let mut ring = Ring::new();
+        assert_eq!([ring.batches(Fate::Arrives), ring.batches(fate)], [100, LOSSES_MAX]);
+        assert!(matches!(&ring.log[..], [(LogLevel::Warning, text)] if text.contains("evensong.offload")));
+    }
+}
+
+#[test]
+fn small_batches_that_arrive_do_not_hide_the_loss_of_large_ones() {
+    let mut ring = Ring::new();
+    for _ in 0..LOSSES_MAX {
+        assert!(ring.visit(1, 100, Fate::Arrives) && ring.visit(2, FULL, Fate::LostFrom(0)));
+    }
+    assert_eq!(ring.batches(Fate::Arrives), 0);
+}
+
+#[test]
+fn overflow_outages_and_occasional_loss_leave_offload_on() {
+    let mut ring = Ring::new();
+    assert_eq!([ring.batches(Fate::LostFrom(1)), ring.batches(Fate::Outage)], [100, 100]);
+    for visit in 0..100 {
+        assert!(ring.visit(20, FULL, if visit % LOSSES_MAX == 0 { Fate::Arrives } else { Fate::LostFrom(0) }));
+    }
+    assert_eq!(ring.log, []);
+}
+
+#[test]
+fn loss_is_not_blamed_on_batches_that_were_never_made() {
+    let mut ring = Ring { has_gso: false, ..Ring::new() };
+    ring.batches(Fate::LostFrom(0));
+    assert_eq!(ring.log, []);
+}
+
+#[test]
+fn offload_is_retried_less_and_less_often_until_batches_arrive() {
+    let mut ring = Ring::new();
+    for seconds in [30, 60, 120, 240, 480, 960, 960] {
+        assert_eq!(ring.batches(Fate::LostFrom(0)), LOSSES_MAX);
+        ring.now += Duration::from_secs(seconds - 1);
+        assert_eq!(ring.batches(Fate::Arrives), 0);
+        ring.now += Duration::from_secs(1);
+    }
+    assert_eq!([ring.batches(Fate::Arrives), ring.batches(Fate::LostFrom(0))], [100, LOSSES_MAX]);
+    ring.log.retain(|(level, _)| *level != LogLevel::Info);
+    let levels: Vec<LogLevel> = ring.log.iter().map(|(level, _)| *level).collect();
+    assert_eq!(levels, [LogLevel::Warning, LogLevel::Notice, LogLevel::Warning]);
+    assert!(ring.log[2].1.contains("in 30 s"));
+}
