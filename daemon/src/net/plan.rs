@@ -1,5 +1,6 @@
 //! What the transport needs to know, as the configuration says it.
 
+use std::ffi::c_char;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
@@ -165,11 +166,14 @@ impl NetConfig {
     }
 }
 
-/// The group that the original derives from the cluster's name: a 16-bit hash over its bytes
-/// as signed characters. The last byte of the IPv4 form is a remainder of 255, not 256.
+/// The group that corosync derives from the cluster's name: a 16-bit hash over its bytes as C's `char`, whose sign
+/// depends on the architecture. The last byte of the IPv4 form is a remainder of 255, not 256.
 pub fn derived_group(name: &str, v4: bool) -> IpAddr {
-    let add = |hash: i32, byte: &u8| hash.wrapping_shl(1).wrapping_add(i32::from(*byte as i8));
-    let hash = name.as_bytes().iter().fold(0, add) as u16;
+    group_of(name.bytes().map(|byte| c_char::from_ne_bytes([byte])), v4)
+}
+
+fn group_of(name: impl Iterator<Item = impl Into<i32>>, v4: bool) -> IpAddr {
+    let hash = name.fold(0, |hash: i32, letter| hash.wrapping_shl(1).wrapping_add(letter.into())) as u16;
     if v4 {
         return IpAddr::V4(Ipv4Addr::new(239, 192, (hash >> 8) as u8, (hash % 255) as u8));
     }
@@ -184,8 +188,14 @@ mod tests {
     fn groups_are_the_originals() {
         assert_eq!(derived_group("lab", true), IpAddr::from([239, 192, 2, 214]));
         assert_eq!(derived_group("lab", false).to_string(), "ff15::2d4");
-        // Bytes beyond 127 count as negative.
-        assert_eq!(derived_group("\u{e9}", true), derived_group("\u{e9}", true));
+    }
+
+    #[test]
+    fn case_c12_the_group_follows_the_sign_of_char() {
+        let name = "\u{e9}";
+        let (signed, unsigned) = (group_of(name.bytes().map(|byte| byte as i8), false), group_of(name.bytes(), false));
+        assert_eq!([signed, unsigned].map(|group| group.to_string()), ["ff15::ff2f", "ff15::22f"]);
+        assert_eq!(derived_group(name, false), if c_char::MIN == 0 { unsigned } else { signed });
     }
 
     #[test]
