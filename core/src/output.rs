@@ -149,6 +149,8 @@ pub enum Output {
 /// A node's progress in a key rotation. The values are those of the cfg service's `crypto_reconfig` message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CryptoPhase {
+    /// Never sent: one more member accepts the new key, but not all do yet.
+    Loading = 0,
     /// It accepts the new key.
     Loaded = 1,
     /// It sends with the new key.

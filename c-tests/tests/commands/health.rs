@@ -261,7 +261,7 @@ fn case_s1_a_stray_node_does_not_disturb_a_cluster() {
     for (cluster, stray, strays) in [
         (udp().members(&[1, 2]), udp().members(&[1, 2, 3]), &[3][..]),
         (udp().members(&[1, 2]), second_pair(udp()), &[3, 4]),
-        (open().members(&[1, 2]), open().members(&[1, 2, 3]), &[3]),
+        (open().transport("udpu").members(&[1, 2]), open().transport("udpu").members(&[1, 2, 3]), &[3]),
         (open().members(&[1, 2]), second_pair(udp()), &[3, 4]),
         (udpu(), udpu().id(3, 7), &[3]),
         (udpu().knet(), udpu().knet().id(3, 7), &[3]),

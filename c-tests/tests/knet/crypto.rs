@@ -5,6 +5,7 @@ use std::time::Duration;
 use c_tests::lab::Engine::{self, Corosync, Evensong};
 use c_tests::lab::AUTHKEY;
 use c_tests::stage;
+use nix::sys::signal::Signal;
 
 use crate::cluster::{config, lab, Cluster};
 
@@ -82,6 +83,28 @@ pub fn keys_rotate_beside_one_corosync() {
 
 pub fn keys_rotate_beside_two_corosyncs() {
     rotations([Corosync, Evensong, Corosync]);
+}
+
+/// As on Proxmox, where each node requests a reload when its own copy of the files has changed.
+pub fn keys_rotate_when_each_node_reloads_by_itself() {
+    let Some(mut cluster) = Cluster::form(&[Evensong; 3], config(&[0])) else { return };
+    cluster.load();
+    for key in 1..=2 {
+        for number in 1..=3 {
+            cluster.lab.configure_node(number, &config(&[0]).key(key));
+            match key {
+                1 => _ = cluster.node(number).tool("corosync-cfgtool -R"),
+                _ => cluster.node(number).signal(Signal::SIGHUP),
+            }
+            cluster.progress(10);
+        }
+        for node in cluster.lab.nodes() {
+            let rotations = || node.log().matches("crypto reconfigured").count() as u64;
+            cluster.lab.wait_until("the new key is in use", || rotations() == key);
+            assert!(!node.log().contains("Not all members confirmed"), "{}", node.log());
+        }
+    }
+    cluster.assert_undisturbed();
 }
 
 pub fn every_compression_model() {

@@ -148,7 +148,7 @@ fn case_p5_two_node_is_ignored_with_three_nodes() {
     }
 }
 
-/// If node 1 admitted node 3, it could not pass it the token once node 2 is gone, and both would stay quorate.
+/// Node 1 admits node 3 without listing it, and must pass it the token once node 2 is gone.
 #[test]
 fn a_node_that_only_some_members_list_cannot_freeze_a_quorate_ring() {
     let Some(lab) = Lab::new(3) else { return };
@@ -157,10 +157,15 @@ fn a_node_that_only_some_members_list_cannot_freeze_a_quorate_ring() {
     lab.configure_node(1, &open().members(&[1, 2]));
     lab.form(&[Evensong; 2]);
     lab.start(&[3], Evensong);
-    lab.node(1).wait_for_log("All nodes need the same nodelist");
+    expect(&lab, &[1, 2, 3], "quorate 1");
     lab.node(2).kill();
-    expect(&lab, &[1], "quorate 0");
+    expect(&lab, &[1, 3], "quorate 1");
+    assert!(lab.node(1).tool("corosync-cfgtool -a 3").contains("10.88.0.3"));
+    // Each reload needs the token: the first with node 3 still unlisted, the second to list it.
+    let ring = lab.wait_for_ring(&[1, 3]);
+    lab.node(1).tool("corosync-cfgtool -R");
     lab.configure(open());
     lab.node(1).tool("corosync-cfgtool -R");
     expect(&lab, &[1, 3], "quorate 1");
+    assert_eq!(lab.wait_for_ring(&[1, 3]), ring);
 }

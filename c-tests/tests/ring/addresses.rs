@@ -61,6 +61,44 @@ fn a_node_is_not_quorate_until_it_has_a_reachable_address() {
 }
 
 #[test]
+fn case_f01_a_reload_keeps_the_addresses_of_a_working_link() {
+    for transport in ["udpu", "udp", "knet"] {
+        let Some(lab) = named_pair(transport) else { return };
+        lab.nodes().iter().for_each(|node| node.write("/etc/hosts", "10.88.0.1 node1\n10.88.0.2 node2\n"));
+        let ring = lab.form(&[Engine::Evensong; 2]);
+        lab.node(1).write("/etc/hosts", "10.88.1.1 node1\n10.88.1.2 node2\n");
+        lab.node(2).tool("corosync-cfgtool -R");
+        for number in [1, 2] {
+            lab.node(1).wait_for_log(&format!("node{number} now resolves to 10.88.1.{number}"));
+        }
+        // The request returns only if the token still circulates.
+        lab.node(1).tool("corosync-cfgtool -R");
+        let (_, status) = run(lab.node(1), "evensong status");
+        assert!(status.contains("node1 (10.88.0.1)") && status.contains("node2 (10.88.0.2)"), "{status}");
+        assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
+    }
+}
+
+#[test]
+fn case_f02_mixed_address_families_are_named_or_avoided() {
+    for transport in ["udpu", "knet"] {
+        let Some(lab) = named_pair(transport) else { return };
+        let node = lab.node(1);
+        node.shell("ip address add fd00:88::1/64 dev eth0 nodad");
+        node.write("/etc/hosts", "fd00:88::1 node1\n10.88.0.2 node2\n");
+        node.start(Engine::Evensong);
+        node.wait_for_log("Cannot reach node2 (10.88.0.2) from node1 (fd00:88::1)");
+        lab.wait_until("status names the mismatch", || run(node, "evensong status").1.contains("mix IPv4 and IPv6"));
+        for (number, node) in (1..).zip(lab.nodes()) {
+            node.write("/etc/hosts", format!("fd00:88::{number} node{number}\n10.88.0.1 node1\n10.88.0.2 node2\n"));
+        }
+        node.tool("corosync-cfgtool -R");
+        lab.node(2).start(Engine::Evensong);
+        lab.wait_for_ring(&[1, 2]);
+    }
+}
+
+#[test]
 fn ring_ids_are_hexadecimal() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().id(1, 1001).id(2, 1002).section(QUORUM));

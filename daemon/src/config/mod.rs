@@ -285,6 +285,9 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
     let mut access = uidgid::sections(root, &mut problems);
     uidgid::directory(file, &mut access, &mut problems);
     let mut nodes = nodes::read(root, &mut problems);
+    if let Some(before) = before {
+        reload::keep_derived_ids(root, &mut nodes, before);
+    }
     let transport = totem::transport(root);
     let mut local = None;
     let mut net = None;

@@ -49,9 +49,9 @@ const FIXED: [(&str, &[&str]); 4] = [
 /// The same of link 0, with udp and udpu.
 const FIXED_LINK: [&str; 4] = ["broadcast", "mcastaddr", "mcastport", "ttl"];
 
-/// What the map says of the configuration in force.
+/// What the map says of the configuration in force, and of the members.
 pub fn in_force(map: &Map) -> Keys {
-    let sections = ["totem.", "nodelist.", "quorum.", "system.", "evensong."];
+    let sections = ["totem.", "nodelist.", "quorum.", "system.", "evensong.", "runtime.members."];
     let keys = sections.iter().flat_map(|prefix| map.iter(prefix));
     keys.map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
@@ -77,6 +77,24 @@ pub fn keep_fixed(root: &mut Section, before: &Keys, problems: &mut Problems) {
             if counts(old) != counts(new) {
                 keep(root, "totem.interface", entry, &path, before, problems);
             }
+        }
+    }
+}
+
+/// Gives a member whose id is derived from a host name the id that it has, whatever the name resolves to now.
+pub fn keep_derived_ids(root: &Section, nodes: &mut [Node], before: &Keys) {
+    if totem::transport(root) == TransportKind::Knet {
+        return;
+    }
+    let text = |key: &str| before.get(key).and_then(Value::as_text);
+    for node in nodes.iter_mut().filter(|node| node.id.is_none() && !node.id_is_wrong) {
+        let Some((name, at)) = node.addresses[0].as_ref().filter(|(name, _)| name.parse::<IpAddr>().is_err()) else {
+            continue;
+        };
+        let old = before.keys().find_map(|key| key.strip_suffix(".ring0_addr").filter(|_| text(key) == Some(name)));
+        let Some(Value::U32(id)) = old.and_then(|old| before.get(&format!("{old}.nodeid"))) else { continue };
+        if text(&format!("runtime.members.{id}.status")) == Some("joined") {
+            node.id = Some((*id, at.clone()));
         }
     }
 }
@@ -172,7 +190,8 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
     }
 }
 
-/// Whether two names or addresses lead to the same machine; a name that leads nowhere may change.
+/// Whether two names or addresses lead to the same machine; a name that leads nowhere may change. The address in use
+/// may be another one by now: the transport keeps it while the link works.
 fn is_same_host(old: &str, new: &str, host: &Host) -> bool {
     let names: Vec<String> = [old, new].map(str::to_owned).into();
     let found = host.resolve(&names);
@@ -278,6 +297,22 @@ mod tests {
         let outcome = load(&format!("totem {{\nversion: 2\n}}\n{alone}"), Some(&before));
         let said: Vec<String> = outcome.problems.iter().map(ToString::to_string).collect();
         assert!(outcome.config.is_some(), "{said:?}");
+    }
+
+    #[test]
+    fn case_f01_a_member_keeps_the_id_that_was_derived_from_its_name() {
+        let text = FILE.replace("nodeid: 2\nring0_addr: 127.0.0.2", "ring0_addr: b");
+        let load = |host: Host, before: Option<&Keys>| {
+            let outcome = load_text(text.as_bytes(), &Arc::from(Path::new("t")), "test", &host, before);
+            outcome.config.expect("it is good")
+        };
+        let host = || Host::imagined("a", &[IpAddr::from([127, 0, 0, 1])]);
+        let mut before = load(host().with_names(|_| Ok(vec![[127, 0, 0, 2].into()])), None).keys;
+        for (status, id) in [("joined", 0x7f00_0002), ("left", 0x7f00_0009)] {
+            before.insert(format!("runtime.members.{}.status", 0x7f00_0002), Value::text(status));
+            let moved = host().with_names(|_| Ok(vec![[127, 0, 0, 9].into()]));
+            assert_eq!(load(moved, Some(&before)).node.nodes, [NodeId(1), NodeId(id)]);
+        }
     }
 
     #[test]

@@ -1,13 +1,19 @@
-//! Who the other nodes are and at which addresses: what of packets is theirs, what goes to whom.
+//! The addresses of the nodes on one link.
+//!
+//! The file and the resolver offer addresses, and [`Peers`] chooses among them. The two addresses of a working link
+//! never change: following a wrong entry in `/etc/hosts` would expel a member. Callers pass the peers with a working
+//! link as `working`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use evensong_core::output::LogLevel;
 use evensong_proto::ids::NodeId;
 
 use crate::net::plan::{IpVersion, NetConfig, Peer};
 use crate::net::port::socket_address;
 use crate::net::port::Destination;
+use crate::net::reports::Reports;
 
 /// A node of the list, this one or another.
 #[derive(Debug)]
@@ -22,6 +28,75 @@ pub struct Listed {
     pub to: Option<Destination>,
     /// Why the name has no address, so that it is said once.
     trouble: String,
+    /// The addresses to choose from; empty until a name is resolved.
+    offered: Vec<IpAddr>,
+    /// Whether it was reported that its address family differs from the local one.
+    mismatched: bool,
+}
+
+impl Listed {
+    fn is_answered(&self) -> bool {
+        self.address.is_some() || !self.offered.is_empty() || !self.trouble.is_empty()
+    }
+
+    /// Records a lookup. A failed one leaves the addresses as they are.
+    fn record(&mut self, answer: &Result<Vec<IpAddr>, String>, version: IpVersion, reports: &mut Reports) {
+        let why = match answer {
+            Ok(found) if version.choose(found).is_some() => {
+                self.offered = found.iter().copied().filter(|address| version.choose(&[*address]).is_some()).collect();
+                return self.trouble.clear();
+            }
+            Ok(_) => "no address matches totem.ip_version",
+            Err(why) => why,
+        };
+        if why != self.trouble {
+            reports.log(LogLevel::Warning, format!("Cannot resolve {}: {why}", self.host));
+            why.clone_into(&mut self.trouble);
+        }
+    }
+
+    /// Withdraws all offers but the address in use, and reports if that was not among them.
+    fn pin(&mut self, version: IpVersion, reports: &mut Reports) {
+        let (Some(used), Some(other)) = (self.address, version.choose(&self.offered)) else { return };
+        if self.offered.contains(&used) {
+            return;
+        }
+        let (node, remedy) = match self.node {
+            NodeId(0) => ("this node".to_owned(), "restart the daemon"),
+            NodeId(id) => (format!("node {id}"), "stop that node and reload"),
+        };
+        let source = match self.host.parse::<IpAddr>() {
+            Ok(_) => "the nodelist now has".to_owned(),
+            Err(_) => format!("{} now resolves to", self.host),
+        };
+        let text = format!(
+            "Keeping the address {used} of {node}, whose link works, although {source} {other}. \
+             Correct the entry before the next restart, or {remedy} to use the new address"
+        );
+        reports.log(LogLevel::Warning, text);
+        self.offered = vec![used];
+    }
+
+    /// The best offer, if possible in the family of `like`. The address in use wins, because a name server may
+    /// return another order each time.
+    fn choose(&self, like: Option<IpAddr>, version: IpVersion) -> Option<IpAddr> {
+        let fitting: Vec<IpAddr> = like.into_iter().flat_map(|like| self.offered_like(like)).collect();
+        let offered = if fitting.is_empty() { &self.offered } else { &fitting };
+        self.address.filter(|used| offered.contains(used)).or_else(|| version.choose(offered))
+    }
+
+    fn offered_like(&self, like: IpAddr) -> impl Iterator<Item = IpAddr> + '_ {
+        self.offered.iter().copied().filter(move |address| address.is_ipv4() == like.is_ipv4())
+    }
+
+    /// Returns whether the address is new.
+    fn adopt(&mut self, address: IpAddr, reports: &mut Reports) -> bool {
+        let changed = self.address.replace(address) != Some(address);
+        if changed {
+            reports.log(LogLevel::Notice, format!("Resolved {} to {address}", self.host));
+        }
+        changed
+    }
 }
 
 /// All of them.
@@ -48,6 +123,8 @@ impl Peers {
             address: host.parse().ok(),
             to: None,
             trouble: String::new(),
+            offered: host.parse().into_iter().collect(),
+            mismatched: false,
         };
         Peers {
             own: listed(NodeId(0), own),
@@ -57,17 +134,24 @@ impl Peers {
         }
     }
 
-    /// Those of another configuration; addresses that are known stay known.
-    pub fn renewed(&self, config: &NetConfig) -> Peers {
-        self.carried_over(Peers::new(config))
-    }
-
-    /// Gives `new` the addresses that are resolved already.
-    pub fn carried_over(&self, mut new: Peers) -> Peers {
+    /// Gives `new`, which a reload has read, the addresses of working links and of names that are resolved already.
+    pub fn carried_over(&self, mut new: Peers, working: &[NodeId], reports: &mut Reports) -> Peers {
         for listed in new.list.iter_mut().chain([&mut new.own]) {
             let known = self.list.iter().chain([&self.own]).find(|known| known.host == listed.host);
-            listed.address = listed.address.or(known.and_then(|known| known.address));
+            if let Some(known) = known.filter(|_| listed.address.is_none()) {
+                listed.address = known.address;
+                listed.offered.clone_from(&known.offered);
+            }
         }
+        for old in self.list.iter().filter(|old| working.contains(&old.node)) {
+            if let Some(peer) = new.list.iter_mut().find(|peer| peer.node == old.node) {
+                peer.address = old.address.or(peer.address);
+            }
+        }
+        if !working.is_empty() {
+            new.own.address = self.own.address.or(new.own.address);
+        }
+        new.settle(working, reports);
         new
     }
 
@@ -79,10 +163,9 @@ impl Peers {
     /// Why this node has no address; `None` if it has one, or while no lookup has failed.
     pub fn own_fault(&self) -> Option<String> {
         let Listed { host, address: None, trouble, .. } = &self.own else { return None };
-        let is_answered = |peer: &Listed| peer.address.is_some() || !peer.trouble.is_empty();
         match self.own_loopback {
             Some(own) => {
-                self.list.iter().any(is_answered).then(|| {
+                self.list.iter().any(Listed::is_answered).then(|| {
                     format!("{host} resolves only to the loopback address {own}, which other hosts cannot reach")
                 })
             }
@@ -98,6 +181,11 @@ impl Peers {
     /// The other nodes.
     pub fn list(&self) -> &[Listed] {
         &self.list
+    }
+
+    /// The peer with this id.
+    pub fn get(&self, node: NodeId) -> Option<&Listed> {
+        self.list.iter().find(|peer| peer.node == node)
     }
 
     /// Replaces the peers with discovered nodes.
@@ -129,50 +217,76 @@ impl Peers {
         listed.filter(move |listed| name(&listed.host) && (all || listed.address.is_none())).map(|l| l.host.as_str())
     }
 
-    /// Takes what looking names up brought; lines for the log are added to `said`. True when
-    /// an address changed. One that is known stays when its name is not found any more, and as long as it is among
-    /// those of the name: a name server may tell them in another order each time.
+    /// Takes the resolver's answers. Returns whether an address changed.
     pub fn found(
         &mut self,
         answers: &BTreeMap<String, Result<Vec<IpAddr>, String>>,
-        said: &mut Vec<(bool, String)>,
+        working: &[NodeId],
+        reports: &mut Reports,
     ) -> bool {
-        let mut changed = false;
-        for (listed, is_own) in self.list.iter_mut().map(|peer| (peer, false)).chain([(&mut self.own, true)]) {
-            let Some(answer) = answers.get(&listed.host) else { continue };
-            let found = answer.clone().and_then(|found| {
-                let known = listed.address.filter(|known| found.contains(known));
-                known
-                    .or_else(|| self.ip_version.choose(&found))
-                    .ok_or_else(|| "no address matches totem.ip_version".to_owned())
-            });
-            match found {
-                Ok(address) if is_own && address.is_loopback() => self.own_loopback = Some(address),
-                Ok(address) => {
-                    if listed.address != Some(address) {
-                        said.push((true, format!("Resolved {} to {address}", listed.host)));
-                        listed.address = Some(address);
-                        changed = true;
-                    }
-                    listed.trouble.clear();
-                }
-                Err(why) if why != listed.trouble => {
-                    said.push((false, format!("Cannot resolve {}: {why}", listed.host)));
-                    listed.trouble = why;
-                }
-                Err(_) => {}
+        for listed in self.list.iter_mut().chain([&mut self.own]) {
+            if let Some(answer) = answers.get(&listed.host) {
+                listed.record(answer, self.ip_version, reports);
             }
         }
-        self.settle_for_loopback(said) || changed
+        self.settle(working, reports)
     }
 
-    fn settle_for_loopback(&mut self, said: &mut Vec<(bool, String)>) -> bool {
+    /// Chooses all addresses. Returns whether one changed.
+    fn settle(&mut self, working: &[NodeId], reports: &mut Reports) -> bool {
+        let (version, mut changed) = (self.ip_version, false);
+        if !working.is_empty() && self.own.address.is_some() {
+            self.own.pin(version, reports);
+        } else if let Some(own) = self.choose_own() {
+            match own.is_loopback() {
+                true => self.own_loopback = Some(own),
+                false => changed = self.own.adopt(own, reports),
+            }
+        }
+        for peer in &mut self.list {
+            if working.contains(&peer.node) && peer.address.is_some() {
+                peer.pin(version, reports);
+            } else if let Some(address) = peer.choose(self.own.address, version) {
+                changed |= peer.adopt(address, reports);
+            }
+        }
+        changed |= self.settle_for_loopback(reports);
+        self.report_mismatches(reports);
+        changed
+    }
+
+    /// The preferred local address, unless it is certain that no peer has an address of its family.
+    fn choose_own(&self) -> Option<IpAddr> {
+        let preferred = self.own.choose(None, self.ip_version)?;
+        let is_shared = |own: IpAddr| self.list.iter().any(|peer| peer.offered_like(own).next().is_some());
+        if is_shared(preferred) || !self.list.iter().all(Listed::is_answered) {
+            return Some(preferred);
+        }
+        let shared: Vec<IpAddr> = self.own.offered.iter().copied().filter(|own| is_shared(*own)).collect();
+        self.ip_version.choose(&shared).filter(|own| !own.is_loopback()).or(Some(preferred))
+    }
+
+    fn settle_for_loopback(&mut self, reports: &mut Reports) -> bool {
         let mut peers = self.list.iter().filter_map(|peer| peer.address).peekable();
         let is_one_host = peers.peek().is_some() && peers.all(|address| address.is_loopback());
-        let Some(own) = self.own_loopback.filter(|_| is_one_host && self.own.address.is_none()) else { return false };
-        said.push((true, format!("Resolved {} to {own}", self.own.host)));
-        self.own.address = Some(own);
-        true
+        let own = self.own_loopback.filter(|_| is_one_host && self.own.address.is_none());
+        own.is_some_and(|own| self.own.adopt(own, reports))
+    }
+
+    fn report_mismatches(&mut self, reports: &mut Reports) {
+        let Some(own) = self.own.address.filter(|_| self.list.iter().all(Listed::is_answered)) else { return };
+        for peer in &mut self.list {
+            let other = peer.address.filter(|address| address.is_ipv4() != own.is_ipv4());
+            if let Some(other) = other.filter(|_| !peer.mismatched) {
+                let text = format!(
+                    "Cannot reach {} ({other}) from {} ({own}): they mix IPv4 and IPv6 on one link. \
+                     Give all names an address of one family, and select it with totem.ip_version",
+                    peer.host, self.own.host
+                );
+                reports.log(LogLevel::Error, text);
+            }
+            peer.mismatched = other.is_some();
+        }
     }
 }
 
@@ -180,38 +294,112 @@ impl Peers {
 mod tests {
     use super::*;
     use crate::net::udp::tests::config;
+    use crate::net::Event;
+
+    const PEER: &[NodeId] = &[NodeId(2)];
+
+    fn log(mut reports: Reports) -> String {
+        let text = |event| if let Event::Log { text, .. } = event { text + "\n" } else { String::new() };
+        std::iter::from_fn(|| reports.pop()).map(text).collect()
+    }
+
+    /// Answers one lookup, which fails without addresses, and returns the log.
+    fn answer(peers: &mut Peers, name: &str, addresses: &str, working: &[NodeId]) -> String {
+        let found = addresses.split(' ').map(str::parse).collect::<Result<_, _>>().map_err(|_| "unknown".to_owned());
+        let mut reports = Reports::default();
+        peers.found(&BTreeMap::from([(name.to_owned(), found)]), working, &mut reports);
+        log(reports)
+    }
+
+    /// The addresses in use, the local one first.
+    fn used(peers: &Peers) -> String {
+        let text = |listed: &Listed| listed.address.map_or("-".to_owned(), |address| address.to_string());
+        [&peers.own].into_iter().chain(&peers.list).map(text).collect::<Vec<_>>().join(" ")
+    }
+
+    fn resolved(own: &str, peer: &str) -> Peers {
+        let mut peers = Peers::new(&config("a", &["b"], 5405));
+        answer(&mut peers, "a", own, &[]);
+        answer(&mut peers, "b", peer, &[]);
+        peers
+    }
 
     #[test]
     fn a_local_name_falls_back_to_loopback_only_among_loopback_peers() {
-        let answer = |peers: &mut Peers, name: &str, address: [u8; 4]| {
-            peers.found(&BTreeMap::from([(name.to_owned(), Ok(vec![address.into()]))]), &mut Vec::new());
+        let answer = |peers: &mut Peers, name: &str, address: &str| {
+            answer(peers, name, address, &[]);
             (peers.own(), peers.own_fault().is_some())
         };
         let [mut local, mut remote] = [(); 2].map(|()| Peers::new(&config("a", &["b"], 5405)));
-        assert_eq!(answer(&mut local, "a", [127, 0, 1, 1]), (None, false));
-        assert_eq!(answer(&mut local, "b", [127, 0, 1, 2]), (Some([127, 0, 1, 1].into()), false));
-        assert_eq!(answer(&mut remote, "b", [10, 0, 0, 2]), (None, false));
-        assert_eq!(answer(&mut remote, "a", [127, 0, 1, 1]), (None, true));
-        for address in [[10, 0, 0, 1], [127, 0, 1, 1]] {
+        assert_eq!(answer(&mut local, "a", "127.0.1.1"), (None, false));
+        assert_eq!(answer(&mut local, "b", "127.0.1.2"), (Some([127, 0, 1, 1].into()), false));
+        assert_eq!(answer(&mut remote, "b", "10.0.0.2"), (None, false));
+        assert_eq!(answer(&mut remote, "a", "127.0.1.1"), (None, true));
+        for address in ["10.0.0.1", "127.0.1.1"] {
             assert_eq!(answer(&mut remote, "a", address), (Some([10, 0, 0, 1].into()), false));
         }
     }
 
     #[test]
     fn names_get_their_addresses() {
-        let mut peers = Peers::new(&config("10.0.0.1", &["10.0.0.2", "b.example"], 5405));
-        assert_eq!(peers.names(true).collect::<Vec<_>>(), ["b.example"]);
-        let answer = |answer: Result<Vec<IpAddr>, String>| BTreeMap::from([("b.example".to_owned(), answer)]);
-        let mut said = Vec::new();
-        assert!(!peers.found(&answer(Err("later".to_owned())), &mut said));
-        assert!(!peers.found(&answer(Err("later".to_owned())), &mut said));
-        assert_eq!(said.len(), 1, "said once: {said:?}");
-        let address = IpAddr::from([10, 0, 0, 3]);
-        assert!(peers.found(&answer(Ok(vec![address])), &mut said) && peers.has(address));
-        assert_eq!(peers.names(false).count(), 0);
-        assert!(!peers.found(&answer(Err("gone".to_owned())), &mut said) && peers.has(address));
-        let further = IpAddr::from([192, 168, 0, 3]);
-        assert!(!peers.found(&answer(Ok(vec![further, address])), &mut said) && peers.has(address));
-        assert!(peers.found(&answer(Ok(vec![further])), &mut said) && peers.has(further));
+        let mut peers = Peers::new(&config("10.0.0.1", &["10.0.0.2", "b"], 5405));
+        assert_eq!(peers.names(true).collect::<Vec<_>>(), ["b"]);
+        for (found, logged, address) in [
+            ("", "Cannot resolve b: unknown\n", "-"),
+            ("", "", "-"),
+            ("10.0.0.3", "Resolved b to 10.0.0.3\n", "10.0.0.3"),
+            ("", "Cannot resolve b: unknown\n", "10.0.0.3"),
+            ("192.168.0.3 10.0.0.3", "", "10.0.0.3"),
+            ("192.168.0.3", "Resolved b to 192.168.0.3\n", "192.168.0.3"),
+        ] {
+            assert_eq!(answer(&mut peers, "b", found, PEER), logged);
+            assert_eq!(used(&peers), format!("10.0.0.1 10.0.0.2 {address}"));
+            assert_eq!(peers.names(false).count(), usize::from(address == "-"));
+        }
+    }
+
+    #[test]
+    fn case_f01_the_resolver_moves_only_a_link_that_does_not_work() {
+        for (name, old, moved) in [("a", "10.0.0.1", "10.0.1.9 10.0.0.2"), ("b", "10.0.0.2", "10.0.0.1 10.0.1.9")] {
+            let mut peers = resolved("10.0.0.1", "10.0.0.2");
+            let log = answer(&mut peers, name, "10.0.1.9", PEER);
+            assert!(log.contains(old) && log.contains(&format!("{name} now resolves to 10.0.1.9")), "{log}");
+            // A later outage must not apply the refused address.
+            answer(&mut peers, "other", "", &[]);
+            assert_eq!(used(&peers), "10.0.0.1 10.0.0.2");
+            answer(&mut peers, name, "10.0.1.9", &[]);
+            assert_eq!(used(&peers), moved);
+        }
+    }
+
+    #[test]
+    fn case_f01_the_file_moves_only_a_link_that_does_not_work() {
+        let old = resolved("10.0.0.1", "10.0.0.2");
+        for (own, peer, warnings, idle) in [
+            ("a.example", "b.example", 0, "- -"),
+            ("10.0.0.1", "10.0.0.2", 0, "10.0.0.1 10.0.0.2"),
+            ("10.0.1.1", "10.0.1.2", 2, "10.0.1.1 10.0.1.2"),
+        ] {
+            let (new, mut reports) = (|| Peers::new(&config(own, &[peer], 5405)), Reports::default());
+            assert_eq!(used(&old.carried_over(new(), PEER, &mut reports)), "10.0.0.1 10.0.0.2");
+            assert_eq!(used(&old.carried_over(new(), &[], &mut reports)), idle);
+            assert_eq!(log(reports).matches("Keeping the address").count(), warnings);
+        }
+    }
+
+    #[test]
+    fn case_f02_a_link_uses_a_shared_family_or_reports_the_mismatch() {
+        for (own, peer, expected, errors) in [
+            ("10.0.0.1 fd00::1", "10.0.0.2", "10.0.0.1 10.0.0.2", 0),
+            ("10.0.0.1", "10.0.0.2 fd00::2", "10.0.0.1 10.0.0.2", 0),
+            ("10.0.0.1 fd00::1", "10.0.0.2 fd00::2", "fd00::1 fd00::2", 0),
+            ("127.0.1.1 fd00::1", "10.0.0.2", "fd00::1 10.0.0.2", 1),
+        ] {
+            for order in [[("a", own), ("b", peer)], [("b", peer), ("a", own)]] {
+                let (mut peers, mut log) = (Peers::new(&config("a", &["b"], 5405)), String::new());
+                order.iter().chain(&order).for_each(|(name, found)| log += &answer(&mut peers, name, found, &[]));
+                assert_eq!((used(&peers).as_str(), log.matches("mix IPv4 and IPv6").count()), (expected, errors));
+            }
+        }
     }
 }

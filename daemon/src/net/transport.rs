@@ -52,10 +52,10 @@ pub trait Transport: AsFd + Debug + Send {
     /// Applies the settings that clients can change through cmap.
     fn apply_map(&mut self, map: &Map);
 
-    /// Tells a transport that discovers its peers which of them are in the ring.
+    /// Sets the members of the ring, whose addresses must not change.
     fn set_members(&mut self, _members: &[NodeId]) {}
 
-    /// Resolves all host names and checks the local addresses again.
+    /// Resolves all host names and checks the local addresses again. Working links keep their addresses.
     fn refresh(&mut self, now: Instant);
 
     /// The smallest buffers granted to the sockets that carry frames; `None` while no socket is bound.

@@ -175,15 +175,23 @@ impl Cfg {
         }
     }
 
-    /// Tells the transport once all members have announced a phase.
+    /// Tells the transport once all members have announced a phase, and of each further member that has the key.
     fn count_crypto_phase(&mut self, from: NodeId, number: u32, context: &mut Context<'_>) {
-        let mut phases = [CryptoPhase::Loaded, CryptoPhase::Activated].into_iter().zip(&mut self.crypto_phases);
-        let Some((phase, nodes)) = phases.find(|(phase, _)| *phase as u32 == number) else { return };
-        nodes.insert(from);
+        let [loaded, activated] = &mut self.crypto_phases;
+        let (phase, nodes, other) = match number {
+            _ if number == CryptoPhase::Loaded as u32 => (CryptoPhase::Loaded, loaded, activated),
+            _ if number == CryptoPhase::Activated as u32 => (CryptoPhase::Activated, activated, loaded),
+            _ => return,
+        };
+        // A node is in one phase at a time, so that a late announcement does not count for the next rotation.
+        other.remove(&from);
+        let is_new = nodes.insert(from);
         nodes.retain(|node| context.members.contains(node));
         if nodes.len() == context.members.len() {
             nodes.clear();
             context.outputs.push_back(Output::Crypto(phase));
+        } else if is_new && phase == CryptoPhase::Loaded {
+            context.outputs.push_back(Output::Crypto(CryptoPhase::Loading));
         }
     }
 

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use evensong_core::output::CryptoPhase;
 
-/// How long a loaded key waits for all members. Switching cuts off a member that is still reloading, and a name
-/// lookup can make that take longer than the token timeout.
+/// How long a loaded key waits for the next member. Switching cuts off a member that has not reloaded yet, as where
+/// each node reloads by itself, or a name lookup is slow.
 pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long the old key is still accepted after all members have switched, for packets in flight.
 const LINGER: Duration = Duration::from_millis(250);
@@ -33,9 +33,17 @@ impl Rotation {
         self.0 = Some((Step::Activate { confirmed: false }, now + CONFIRM_TIMEOUT));
     }
 
+    /// Whether a key is loaded and not yet in use.
+    pub fn is_waiting(&self) -> bool {
+        matches!(self.0, Some((Step::Activate { .. }, _)))
+    }
+
     /// The other members have reached `phase`.
     pub fn confirm(&mut self, phase: CryptoPhase, now: Instant) {
         self.0 = match (self.0, phase) {
+            (Some((step @ Step::Activate { confirmed: false }, _)), CryptoPhase::Loading) => {
+                Some((step, now + CONFIRM_TIMEOUT))
+            }
             (Some((Step::Activate { .. }, _)), CryptoPhase::Loaded) => Some((Step::Activate { confirmed: true }, now)),
             (Some((Step::Retire, at)), CryptoPhase::Activated) => Some((Step::Retire, at.min(now + LINGER))),
             (unchanged, _) => unchanged,
@@ -69,5 +77,19 @@ mod tests {
         assert_eq!(rotation.poll(timeout, start), Some(Step::Activate { confirmed: true }));
         rotation.confirm(CryptoPhase::Activated, start);
         assert_eq!([start, start + LINGER].map(|now| rotation.poll(timeout, now)), [None, Some(Step::Retire)]);
+    }
+
+    #[test]
+    fn the_wait_restarts_with_each_member_that_loads_the_key() {
+        let (mut rotation, start) = (Rotation::default(), Instant::now());
+        let at = |seconds| start + Duration::from_secs(seconds);
+        rotation.start(start);
+        for seconds in [20, 40, 60] {
+            assert_eq!(rotation.poll(LINGER, at(seconds)), None);
+            rotation.confirm(CryptoPhase::Loading, at(seconds));
+        }
+        assert_eq!(rotation.poll(LINGER, at(90)), Some(Step::Activate { confirmed: false }));
+        rotation.confirm(CryptoPhase::Loading, at(90));
+        assert!(!rotation.is_waiting());
     }
 }

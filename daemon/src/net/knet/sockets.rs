@@ -3,7 +3,7 @@
 //! A link has one socket for all peers and sends from its configured port, as libknet does and firewalls expect.
 //! The socket is bound even if the local address is missing, and outlives changes of the interface.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
@@ -82,7 +82,7 @@ impl Endpoint {
     }
 
     fn address_of(&self, node: NodeId) -> Option<IpAddr> {
-        self.peers.list().iter().find(|peer| peer.node == node)?.address
+        self.peers.get(node)?.address
     }
 }
 
@@ -95,19 +95,51 @@ pub struct Binding<'a> {
     pub reports: &'a mut Reports,
 }
 
+/// For each link, the peers whose addresses must not change.
+#[derive(Debug, Default)]
+pub struct Working([Vec<NodeId>; LINKS_MAX]);
+
+impl Working {
+    /// The connected links, and all links of a member without one: its pongs may only be late.
+    pub fn new(engine: &Engine, members: &[NodeId]) -> Working {
+        let connected: BTreeSet<NodeId> =
+            engine.links().filter(|status| status.connected).map(|status| status.path.node).collect();
+        let mut working = Working::default();
+        for status in engine.links() {
+            let Path { node, link } = status.path;
+            if status.connected || (members.contains(&node) && !connected.contains(&node)) {
+                working.0[usize::from(link.0)].push(node);
+            }
+        }
+        working
+    }
+
+    fn on(&self, link: LinkId) -> &[NodeId] {
+        &self.0[usize::from(link.0)]
+    }
+}
+
 /// All links, in the order of the configuration.
 #[derive(Debug, Default)]
 pub struct Sockets(Vec<Endpoint>);
 
 impl Sockets {
     /// Adds and removes links and peers. Sockets and resolved addresses that are still needed stay.
-    pub fn configure(&mut self, config: &NetConfig, transmitter: &mut Transmitter) {
+    pub fn configure(
+        &mut self,
+        config: &NetConfig,
+        working: &Working,
+        transmitter: &mut Transmitter,
+        reports: &mut Reports,
+    ) {
         let mut old = std::mem::take(&mut self.0);
         for LinkConfig { number, own, peers, port, .. } in &config.knet.links {
             let (number, port, peers) = (LinkId(*number), *port, Peers::of_link(own, peers, config.ip_version));
             let kept = old.iter().position(|link| link.number == number).map(|at| old.remove(at));
             self.0.push(match kept {
-                Some(kept) => Endpoint { port, peers: kept.peers.carried_over(peers), ..kept },
+                Some(kept) => {
+                    Endpoint { port, peers: kept.peers.carried_over(peers, working.on(number), reports), ..kept }
+                }
                 None => Endpoint { number, port, peers, index: 0, bound: None, fault: None, enabled: false },
             });
         }
@@ -143,13 +175,14 @@ impl Sockets {
     }
 
     /// Takes the resolver's answers.
-    pub fn resolved(&mut self, answers: &BTreeMap<String, Result<Vec<IpAddr>, String>>, reports: &mut Reports) {
-        let mut lines = Vec::new();
+    pub fn resolved(
+        &mut self,
+        answers: &BTreeMap<String, Result<Vec<IpAddr>, String>>,
+        working: &Working,
+        reports: &mut Reports,
+    ) {
         for link in &mut self.0 {
-            link.peers.found(answers, &mut lines);
-        }
-        for (good, text) in lines {
-            reports.log(if good { LogLevel::Notice } else { LogLevel::Warning }, text);
+            link.peers.found(answers, working.on(link.number), reports);
         }
     }
 

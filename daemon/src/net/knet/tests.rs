@@ -158,6 +158,20 @@ fn a_peer_may_switch_keys_while_this_node_still_reloads() {
 }
 
 #[test]
+fn every_reload_announces_a_key_that_still_waits() {
+    let mut sides = connected("aes128/md5");
+    for (announcements, confirm) in [(1, false), (2, true), (2, false)] {
+        sides[0].reload(|knet| knet.crypto = crypto("aes128/md5", 1));
+        run_until(&mut sides, |_| true);
+        let loaded = sides[0].events.iter().filter(|event| **event == Event::Crypto(CryptoPhase::Loaded));
+        assert_eq!(loaded.count(), announcements);
+        if confirm {
+            sides[0].knet.confirm_crypto(CryptoPhase::Loaded, Instant::now());
+        }
+    }
+}
+
+#[test]
 fn mismatched_crypto_is_counted_and_logged_once() {
     for (suite, causes) in [("aes128/md5", ["same key"; 2]), ("none/none", ["not encrypted", "may use encryption"])] {
         let port = free_port();

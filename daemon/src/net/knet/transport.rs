@@ -23,7 +23,7 @@ use super::messages::{describe, RejectionLog};
 use super::receive::{Context, Origin, Receiver};
 use super::rotation::{Rotation, Step, CONFIRM_TIMEOUT};
 use super::settings;
-use super::sockets::{Binding, Sockets, SOCKET};
+use super::sockets::{Binding, Sockets, Working, SOCKET};
 use super::transmit::{Counters, Failure, Transmitter};
 use crate::net::buffers::Buffers;
 use crate::net::interface::Interfaces;
@@ -51,6 +51,7 @@ pub struct Knet {
     node: NodeId,
     config: NetConfig,
     engine: Engine,
+    members: Vec<NodeId>,
     /// The origin of the engine's clock.
     epoch: Instant,
     keys: Keyring,
@@ -99,6 +100,7 @@ impl Knet {
                 nonce,
                 CoreInstant(0),
             ),
+            members: Vec::new(),
             epoch: now,
             keys,
             rotation: Rotation::default(),
@@ -197,7 +199,7 @@ impl Knet {
         };
         if !confirmed {
             let text = format!(
-                "Not all members confirmed the new crypto settings within {} s. A node without \
+                "Not all members confirmed the new crypto settings within {} s of the last one. A node without \
                  them will leave the ring: update its configuration and key, and reload it",
                 CONFIRM_TIMEOUT.as_secs()
             );
@@ -313,7 +315,8 @@ impl Transport for Knet {
                     self.check_sockets(now);
                 }
                 (NAMES, Some(names)) => {
-                    self.sockets.resolved(&names.take(), &mut self.reports);
+                    let working = Working::new(&self.engine, &self.members);
+                    self.sockets.resolved(&names.take(), &working, &mut self.reports);
                     self.check_sockets(now);
                 }
                 (WRITABLE, ..) => self.transmitter.resume(&mut self.counters),
@@ -356,13 +359,21 @@ impl Transport for Knet {
         if config.knet.crypto != self.config.knet.crypto {
             self.keys.load(config.knet.crypto.as_ref());
             self.rotation.start(now);
+        }
+        // A cluster-wide reload resets every member's count, so a key that still waits is announced again.
+        if self.rotation.is_waiting() {
             self.reports.push(Event::Crypto(CryptoPhase::Loaded));
         }
         self.compressor = config.knet.compression.map(Compressor::new);
-        self.sockets.configure(&config, &mut self.transmitter);
+        let working = Working::new(&self.engine, &self.members);
+        self.sockets.configure(&config, &working, &mut self.transmitter, &mut self.reports);
         self.config = config;
         self.refresh(now);
         Ok(())
+    }
+
+    fn set_members(&mut self, members: &[NodeId]) {
+        members.clone_into(&mut self.members);
     }
 
     fn set_reloading(&mut self, reloading: bool) {

@@ -1,7 +1,8 @@
 //! Checks that a sender's node id and address belong together.
 //!
 //! Tokens go to the address that the nodelist gives for a node id. A node that takes part in the membership protocol
-//! under any other id would be agreed on but never get the token, and no ring would form while it runs.
+//! under any other id would be agreed on but never get the token, and no ring would form while it runs. It is
+//! therefore rejected, or admitted as a guest, whose address is learned from its announcements.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,22 +10,37 @@ use std::net::IpAddr;
 use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_proto::ids::NodeId;
 
+use super::discovery::Discovery;
 use crate::net::peers::Peers;
 
-/// What the senders have claimed since the nodelist was loaded. Both collections are bounded by the nodelist.
-#[derive(Debug, Default)]
+/// What the senders have claimed. The collections are bounded by the nodelist, and the guests by the size of a ring.
+#[derive(Debug)]
 pub struct Identities {
     /// Peers at whose address a node with another id runs.
     displaced: BTreeSet<NodeId>,
     /// The source of each peer's announcements. Its listed address takes precedence over any other.
     sources: BTreeMap<NodeId, IpAddr>,
+    /// Nodes of which neither the id nor the address is listed.
+    pub guests: Discovery,
     /// The last rejected announcement, until it is reported.
     pub rejected: Option<(IpAddr, NodeId)>,
 }
 
 impl Identities {
+    /// Starts with no claims.
+    pub fn new(local: NodeId) -> Identities {
+        let (displaced, sources) = Default::default();
+        Identities { displaced, sources, guests: Discovery::new(local), rejected: None }
+    }
+
+    /// Forgets the claims that concern the old nodelist. Guests stay, because they may be members.
+    pub fn reload(&mut self) {
+        self.displaced.clear();
+        self.sources.clear();
+    }
+
     /// Whether a frame may reach the ring. Unlisted addresses get here only with `block_unlisted_ips: no`.
-    pub fn admit(&mut self, from: IpAddr, frame: &[u8], peers: &Peers) -> bool {
+    pub fn admit(&mut self, from: IpAddr, frame: &[u8], peers: &Peers, takes_guests: bool) -> bool {
         // The ring counts and drops invalid frames.
         let Ok(FrameHeader { kind, node, .. }) = FrameHeader::decode(frame) else { return true };
         // Retransmissions carry the id of their first sender, and leave messages carry 0.
@@ -36,15 +52,19 @@ impl Identities {
         } else if let Some(owner) = peers.list().iter().find(|peer| peer.address == Some(from)) {
             self.displaced.extend(announces.then_some(owner.node));
             !self.displaced.contains(&owner.node)
+        } else if announces && claimed.is_none() {
+            takes_guests && self.guests.admit(from, frame)
         } else {
             let unheard =
                 claimed.is_some_and(|peer| self.sources.get(&node).is_none_or(|at| Some(*at) != peer.address));
-            unheard || (!announces && self.sources.values().any(|source| *source == from))
+            unheard
+                || (!announces
+                    && self.sources.values().chain(self.guests.addresses().values()).any(|source| *source == from))
         };
-        if announces && admitted {
-            self.sources.insert(node, from);
-        } else if announces {
+        if announces && !admitted {
             self.rejected = Some((from, node));
+        } else if announces && claimed.is_some() {
+            self.sources.insert(node, from);
         }
         admitted
     }
@@ -61,7 +81,7 @@ mod tests {
     #[test]
     fn ids_and_addresses_must_match() {
         let peers = Peers::new(&config("10.0.0.1", &["10.0.0.2"], 5405));
-        let (listed, other, mut identities) = (peers.list()[0].node, NodeId(77), Identities::default());
+        let (listed, other, mut identities) = (peers.list()[0].node, NodeId(77), Identities::new(NodeId(1)));
         for (case, host, node, announces, admitted) in [
             ("an unknown node", 9, other, true, false),
             ("its traffic", 9, other, false, false),
@@ -77,10 +97,31 @@ mod tests {
         ] {
             let frame = if announces { merge_detect } else { hold_cancel }(node, RingId::default());
             assert_eq!(
-                identities.admit(IpAddr::from([10, 0, 0, host]), &frame, &peers),
+                identities.admit(IpAddr::from([10, 0, 0, host]), &frame, &peers, false),
                 admitted,
                 "{case} from {host}"
             );
         }
+    }
+
+    #[test]
+    fn a_guest_needs_an_id_and_an_address_of_its_own() {
+        let (peers, mut identities) =
+            (Peers::new(&config("10.0.0.1", &["10.0.0.2"], 5405)), Identities::new(NodeId(1)));
+        identities.guests.set_members(&[NodeId(1), NodeId(77)]);
+        for (case, host, node, announces, admitted) in [
+            ("traffic before an announcement", 9, 77, false, false),
+            ("a guest", 9, 77, true, true),
+            ("its traffic", 9, 77, false, true),
+            ("the id of a guest that is a member", 8, 77, true, false),
+            ("the local id", 8, 1, true, false),
+            ("their traffic", 8, 1, false, false),
+            ("a wrong id at a listed address", 2, 78, true, false),
+        ] {
+            let frame = if announces { merge_detect } else { hold_cancel }(NodeId(node), RingId::default());
+            assert_eq!(identities.admit(IpAddr::from([10, 0, 0, host]), &frame, &peers, true), admitted, "{case}");
+            identities.reload();
+        }
+        assert_eq!(identities.guests.addresses(), &BTreeMap::from([(NodeId(77), IpAddr::from([10, 0, 0, 9]))]));
     }
 }

@@ -29,7 +29,7 @@ use crate::net::names::Names;
 use crate::net::outbox::{count, Outbox};
 use crate::net::peers::Peers;
 use crate::net::plan::{NetConfig, TransportKind};
-use crate::net::port::{capped_buffers, Destination, SOCKET_BUFFER};
+use crate::net::port::{capped_buffers, socket_address, Destination, SOCKET_BUFFER};
 use crate::net::reports::Reports;
 use crate::net::stats::Stats;
 use crate::net::{foreign, links, Event, SocketBuffers, Transport};
@@ -53,6 +53,8 @@ pub struct Udp {
     node: NodeId,
     config: NetConfig,
     peers: Peers,
+    /// The other members of the ring.
+    members: Vec<NodeId>,
     identities: Identities,
     /// Replaces `identities` where there is no nodelist.
     discovery: Option<Discovery>,
@@ -96,7 +98,8 @@ impl Udp {
             discovery: config.discovery.then(|| Discovery::new(node)),
             config,
             peers,
-            identities: Identities::default(),
+            members: Vec::new(),
+            identities: Identities::new(node),
             ports: None,
             index: 0,
             epoll,
@@ -123,6 +126,9 @@ impl Udp {
         let others =
             self.peers.list().iter().filter(|peer| peer.node != NodeId(0)).map(|peer| (peer.node, peer.address));
         let link = |(node, address)| links::one(node, 0, address, up, transport);
+        let is_guest = |node: &NodeId| self.members.contains(node) && self.peers.get(*node).is_none();
+        let guests = self.identities.guests.addresses().iter().filter(|(node, _)| is_guest(node));
+        let others = others.chain(guests.map(|(node, address)| (*node, Some(*address))));
         let now: Vec<Link> = others.chain([(self.node, self.peers.own())]).map(link).collect();
         (now != self.links).then(|| {
             self.links.clone_from(&now);
@@ -191,12 +197,21 @@ impl Udp {
             let node = same[0].0;
             if node.0 == 0 {
                 self.send_list(node, &group, &list);
-            } else if let Some(to) = self.peers.list().iter().find(|peer| peer.node == node).and_then(|peer| peer.to) {
+            } else if let Some(to) = self.destination(node) {
                 self.send_list(node, &to, &list);
             } else {
                 self.stats.lost(Errno::EHOSTUNREACH, count(list));
             }
         }
+    }
+
+    /// Where the token for a listed node or a guest goes.
+    fn destination(&self, node: NodeId) -> Option<Destination> {
+        let guest = || {
+            let address = self.identities.guests.addresses().get(&node)?;
+            Some(Destination::new(socket_address(*address, self.config.port, self.index)))
+        };
+        self.peers.get(node).and_then(|peer| peer.to).or_else(guest)
     }
 
     fn send_list(&mut self, node: NodeId, to: &Destination, list: &[&Run]) {
@@ -241,11 +256,7 @@ impl Udp {
         let Some(names) = &mut self.names else { return };
         let answers = names.take();
         let before = self.peers.own();
-        let mut said = Vec::new();
-        let changed = self.peers.found(&answers, &mut said);
-        for (good, text) in said {
-            self.reports.log(if good { LogLevel::Notice } else { LogLevel::Warning }, text);
-        }
+        let changed = self.peers.found(&answers, &self.members, &mut self.reports);
         if self.peers.own() != before {
             self.close();
         }
@@ -330,14 +341,18 @@ impl Udp {
 
 impl Transport for Udp {
     fn reconfigure(&mut self, config: NetConfig, now: Instant) -> io::Result<()> {
-        let peers = self.peers.renewed(&config);
+        let peers = Peers::new(&config);
         if self.names.is_none() && peers.names(true).next().is_some() {
             let thread = Names::new()?;
             self.epoll.add(&thread, EpollEvent::new(EpollFlags::EPOLLIN, NAMES))?;
             self.names = Some(thread);
         }
+        let peers = self.peers.carried_over(peers, &self.members, &mut self.reports);
+        if peers.own() != self.peers.own() {
+            self.close();
+        }
         (self.peers, self.config) = (peers, config);
-        self.identities = Identities::default();
+        self.identities.reload();
         self.update_peers();
         self.refresh(now);
         Ok(())
@@ -351,9 +366,9 @@ impl Transport for Udp {
     }
 
     fn set_members(&mut self, members: &[NodeId]) {
-        if let Some(discovery) = &mut self.discovery {
-            discovery.set_members(members);
-        }
+        self.members.clear();
+        self.members.extend(members.iter().filter(|member| **member != self.node));
+        self.discovery.as_mut().unwrap_or(&mut self.identities.guests).set_members(members);
     }
 
     fn refresh(&mut self, now: Instant) {
@@ -423,6 +438,8 @@ impl Transport for Udp {
         let own = peers.own();
         // Without a nodelist, multicast is open to all, and unicast can answer only its members.
         let blocks = if config.discovery { config.transport == TransportKind::Udpu } else { config.block_unlisted };
+        // With udpu an unlisted node receives nothing, so it could only disturb the ring.
+        let takes_guests = config.transport == TransportKind::Udp;
         let mut accept = |from: IpAddr, stats: &mut Stats| {
             if Some(from) == own {
                 stats.own += 1;
@@ -442,7 +459,7 @@ impl Transport for Udp {
             let admitted = match discovery {
                 // A join can arrive in one run with the frames before it.
                 Some(discovery) => run.frames().all(|frame| discovery.admit(from, frame)),
-                None => identities.admit(from, run.frame(0), peers),
+                None => identities.admit(from, run.frame(0), peers, takes_guests),
             };
             if admitted {
                 list.push(run);

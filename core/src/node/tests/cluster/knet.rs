@@ -27,16 +27,34 @@ fn new_frames_follow_the_datagram_size() {
     assert_eq!(cluster.seen[&2].iter().filter(|seen| *seen == "1:300000 bytes").count(), 3);
 }
 
+/// Announces a phase on one of three nodes, and checks what all of them tell their transports.
+#[track_caller]
+fn announce(cluster: &mut Cluster, id: u32, phase: CryptoPhase, expected: Option<CryptoPhase>) {
+    cluster.feed(id, Input::Crypto(phase));
+    cluster.run(50);
+    let seen: Vec<String> = cluster.seen.values_mut().flat_map(std::mem::take).collect();
+    assert_eq!(seen, expected.map_or(Vec::new(), |phase| vec![format!("{phase:?}"); 3]));
+}
+
 #[test]
 fn a_crypto_phase_is_confirmed_once_all_members_announce_it() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
     cluster.run(500);
     for phase in [CryptoPhase::Loaded, CryptoPhase::Activated, CryptoPhase::Loaded] {
-        for (id, confirmations) in [(1, 0), (1, 0), (3, 0), (2, 3)] {
-            cluster.feed(id, Input::Crypto(phase));
-            cluster.run(50);
-            let seen: Vec<String> = cluster.seen.values_mut().flat_map(std::mem::take).collect();
-            assert_eq!(seen, vec![format!("{phase:?}"); confirmations]);
+        let progress = (phase == CryptoPhase::Loaded).then_some(CryptoPhase::Loading);
+        for (id, expected) in [(1, progress), (1, None), (3, progress), (2, Some(phase))] {
+            announce(&mut cluster, id, phase, expected);
         }
+    }
+}
+
+#[test]
+fn an_announcement_does_not_count_for_the_next_key() {
+    let mut cluster = Cluster::new(&[1, 2, 3]);
+    cluster.run(500);
+    announce(&mut cluster, 1, CryptoPhase::Loaded, Some(CryptoPhase::Loading));
+    announce(&mut cluster, 1, CryptoPhase::Activated, None);
+    for (id, expected) in [(2, CryptoPhase::Loading), (3, CryptoPhase::Loading), (1, CryptoPhase::Loaded)] {
+        announce(&mut cluster, id, CryptoPhase::Loaded, Some(expected));
     }
 }
