@@ -24,7 +24,9 @@ fn warning(what: impl Into<String>, advice: impl Into<String>) -> Problem {
 pub fn problems(picture: &Picture) -> Vec<Problem> {
     let mut problems = Vec::new();
     problems.extend(quorum(picture));
-    problems.extend(cut_off(picture).or_else(|| forming(picture)).or_else(|| away(picture)));
+    problems.extend(
+        cut_off(picture).or_else(|| forming(picture)).or_else(|| mixed_families(picture)).or_else(|| away(picture)),
+    );
     problems.extend(picture.observed.iter().cloned());
     problems.extend(strangers(picture));
     problems.extend(too_long(picture));
@@ -99,6 +101,25 @@ fn forming(picture: &Picture) -> Option<Problem> {
         let advice = "This is normal just after startup. If it persists, check the firewall, MTU and node addresses";
         warning("No ring yet: membership is forming", advice)
     })
+}
+
+/// A missing node that has no link in the local node's address family.
+fn mixed_families(picture: &Picture) -> Option<Problem> {
+    let local = picture.nodes.iter().find(|node| node.local)?;
+    let is_v4 = |node: &Node, host: &String| Some(node.resolved.get(host).copied().or(host.parse().ok())?.is_ipv4());
+    let is_mixed = |node: &&Node| {
+        let mut families =
+            local.addresses.iter().zip(&node.addresses).map(|(own, other)| is_v4(local, own).zip(is_v4(node, other)));
+        families.all(|pair| pair.is_some_and(|(own, other)| own != other))
+    };
+    let mixed: Vec<&Node> =
+        picture.nodes.iter().filter(|node| !node.member && !node.addresses.is_empty()).filter(is_mixed).collect();
+    let first = mixed.first()?;
+    let (own, other) = (local.label(local.addresses.first()?), first.label(first.addresses.first()?));
+    Some(warning(
+        format!("Cannot reach {}: {own} and {other} mix IPv4 and IPv6", names(&mixed)),
+        "Give all names an address of one family in /etc/hosts or DNS and reload, or set totem.ip_version and restart",
+    ))
 }
 
 /// Configured nodes that are not on the ring.
@@ -270,6 +291,7 @@ pub mod tests {
             seen: true,
             votes: Some(1),
             addresses: vec![format!("192.0.2.{id}")],
+            resolved: BTreeMap::new(),
             links: if id == 1 {
                 Vec::new()
             } else {

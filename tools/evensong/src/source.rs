@@ -263,9 +263,14 @@ impl Source {
                 let speaks = figures.get(&format!("stats.peers.{id}.speaks")).and_then(Value::as_text);
                 node.speaks = speaks.map(str::to_owned);
             }
+            let used = self.cluster.addresses(*id).unwrap_or_default();
             if node.addresses.is_empty() {
-                let addresses = self.cluster.addresses(*id).unwrap_or_default();
-                node.addresses = addresses.iter().map(ToString::to_string).collect();
+                node.addresses = used.iter().map(ToString::to_string).collect();
+            }
+            // The daemon omits unresolved links, and the positions then do not match.
+            if used.len() == node.addresses.len() {
+                let pairs = node.addresses.iter().cloned().zip(used.iter().copied());
+                node.resolved = pairs.filter(|(host, _)| host.parse::<IpAddr>().is_err()).collect();
             }
             if node.local {
                 node.links.clear();
@@ -273,8 +278,7 @@ impl Source {
                 self.measure_links(node, figures);
                 let address = node.addresses.first().and_then(|address| address.parse::<IpAddr>().ok());
                 // Where the file has a name, the daemon knows its address.
-                let known = || self.cluster.addresses(*id).ok()?.first().copied();
-                node.path_bytes = address.or_else(known).and_then(longest_packet);
+                node.path_bytes = address.or(used.first().copied()).and_then(longest_packet);
             }
         }
         nodes.into_values().collect()

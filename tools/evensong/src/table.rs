@@ -56,7 +56,7 @@ pub fn nodes(picture: &Picture) -> Table {
         };
         let address = |address: &String| {
             let down = node.member && node.links.iter().any(|link| link.address == *address && !link.connected);
-            format!("{address}{}", if down { " DOWN" } else { "" })
+            format!("{}{}", node.label(address), if down { " DOWN" } else { "" })
         };
         let addresses: Vec<String> = node.addresses.iter().map(address).collect();
         let is_bad = !node.member || node.links.iter().any(|link| !link.connected);
@@ -73,7 +73,7 @@ pub fn links(picture: &Picture) -> Table {
         let (look, state) = if link.connected { (Look::Plain, "up") } else { (Look::Bad, "DOWN") };
         let latency = link.latency_us.map(|us| format!("{:.2} ms", us as f64 / 1000.0)).unwrap_or_default();
         let mtu = link.mtu.map(|mtu| mtu.to_string()).unwrap_or_default();
-        (look, vec![link.link.to_string(), node.title(), link.address.clone(), state.to_owned(), latency, mtu])
+        (look, vec![link.link.to_string(), node.title(), node.label(&link.address), state.to_owned(), latency, mtu])
     };
     let nodes = picture.nodes.iter().filter(|_| picture.ring.transport == "knet");
     let mut rows: Vec<_> = nodes.flat_map(|node| node.links.iter().map(move |link| row(node, link))).collect();

@@ -1,5 +1,7 @@
 //! Output of `evensong status`: a snapshot of the cluster as seen from one node.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Instant;
 
 use schemars::JsonSchema;
@@ -121,6 +123,9 @@ pub struct Node {
     pub votes: Option<u32>,
     /// Configured address of each link.
     pub addresses: Vec<String>,
+    /// The IP address in use for each host name in `addresses`; absent if there is none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub resolved: BTreeMap<String, IpAddr>,
     /// Links to it from the local node.
     pub links: Vec<Link>,
     /// Its `totem.config_version`, or 0.
@@ -262,6 +267,11 @@ pub struct HeldUp {
 }
 
 impl Node {
+    /// A configured address for display: a host name is followed by the IP address in use.
+    pub fn label(&self, host: &str) -> String {
+        self.resolved.get(host).map_or_else(|| host.to_owned(), |address| format!("{host} ({address})"))
+    }
+
     /// Its name, or what it is known by.
     pub fn title(&self) -> String {
         let called = [self.name.as_str()].into_iter().chain(self.addresses.iter().map(String::as_str));
