@@ -39,10 +39,27 @@ pub struct NodeConfig {
     pub quorum: QuorumOptions,
     /// Limits on unread events.
     pub readers: ReaderLimits,
+    /// Settings of the SA Forum services.
+    pub saf: SafConfig,
     /// Seed of everything that is left to chance.
     pub seed: u64,
     /// Timers and limits of the ring.
     pub totem: TotemConfig,
+}
+
+/// Settings of the SA Forum services.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SafConfig {
+    /// `evensong.sa_forum`. Fixed while the node runs.
+    pub enabled: bool,
+    /// The bytes of memory that the daemon may use; `None` if unknown.
+    pub memory: Option<u64>,
+}
+
+impl Default for SafConfig {
+    fn default() -> SafConfig {
+        SafConfig { enabled: true, memory: None }
+    }
 }
 
 /// Timers and limits of the ring protocol, as in `corosync.conf(5)` under `totem`.
@@ -230,6 +247,7 @@ impl Default for NodeConfig {
             config_version: 0,
             quorum: QuorumOptions::default(),
             readers: ReaderLimits::default(),
+            saf: SafConfig::default(),
             seed: 0,
             totem: TotemConfig::default(),
         }

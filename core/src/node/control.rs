@@ -39,7 +39,7 @@ impl Node {
         if let Some(config) = adjusted {
             self.reconfigure(*config);
         }
-        if self.control.cmap_mut().take_form_anew() {
+        if self.control.cmap_mut().take_form_anew() || self.control.saf_mut().take_form_anew() {
             self.ring.form_anew(self.now, &mut self.outputs);
         }
         (result, sends)

@@ -41,6 +41,11 @@ pub const BACKPRESSURE: u64 = 1;
 pub const SAF: u64 = 1 << 4;
 /// Flag: its replica of them has been used, so the participants must compare theirs.
 pub const SAF_USED: u64 = 1 << 5;
+/// A field of the flags: the share of the SA Forum memory limits that the node can hold, in 256ths. 0: the node always
+/// applies the full limits.
+pub const SAF_SHARE: u64 = 0x1ff << SAF_SHARE_SHIFT;
+/// The lowest bit of [`SAF_SHARE`].
+pub const SAF_SHARE_SHIFT: u32 = 48;
 const SIZE: usize = SERVICE_HEADER + 2 * 4 + 8 + RING_ID + 4 + 2 * 4;
 const _: () = assert!(SIZE == 56);
 

@@ -100,6 +100,7 @@ fn unsubscribing_passes_on_a_bounded_amount_of_events_and_reports_the_rest_as_lo
     let everything = evt::Op::Subscribe { handle: CHANNEL, subscription: 2, filters: Vec::new() }.into();
     succeed(&mut rig, 0, &[open_channel(), subscribe(), everything, costly(3, (1 << 16) - 64)]);
     publish(&mut rig, 2000..11_000, b"");
+    rig.run(0);
     succeed(&mut rig, 0, &[evt::Op::Unsubscribe { handle: CHANNEL, subscription: 1 }.into()]);
     assert_eq!(take_events(&mut rig, 0), Vec::from_iter([evt::LOST_ID].into_iter().chain(2000..2000 + 8192)));
 }

@@ -3,6 +3,8 @@
 mod event_limits;
 #[path = "../../fuzz/entries/saf.rs"]
 mod fuzz;
+mod large;
+mod memory;
 
 use evensong_core::service::context::ControlService;
 use evensong_proto::control::ControlRequest;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use evensong_core::config::NodeConfig;
+use evensong_core::config::{NodeConfig, SafConfig};
 use evensong_core::output::Output;
 use evensong_core::service::context::{Context, ControlService, Maps, Outcome, Outgoing, Verdict};
 use evensong_core::service::saf::Saf;
@@ -18,7 +18,9 @@ pub const CLIENT: ClientId = ClientId(1);
 
 pub struct Member {
     pub saf: Saf,
-    config: NodeConfig,
+    pub config: NodeConfig,
+    /// Capability flags that it does not announce, like an older daemon.
+    pub hidden_flags: u64,
     /// The members of its ring.
     ring: Vec<usize>,
     pub replies: VecDeque<Reply>,
@@ -40,9 +42,19 @@ fn id(at: usize) -> NodeId {
 
 impl Rig {
     pub fn new(count: usize) -> Rig {
+        Rig::with_memory(&vec![None; count])
+    }
+
+    pub fn with_memory(memory: &[Option<u64>]) -> Rig {
+        Rig::with_configs(&Vec::from_iter(memory.iter().map(|&memory| SafConfig { enabled: true, memory })))
+    }
+
+    pub fn with_configs(configs: &[SafConfig]) -> Rig {
+        let count = configs.len();
         let member = |at| {
-            let config = NodeConfig { node: id(at), ..NodeConfig::default() };
-            Member { saf: Saf::new(&config), config, ring: Vec::new(), replies: VecDeque::new(), events: Vec::new() }
+            let config = NodeConfig { node: id(at), saf: configs[at], ..NodeConfig::default() };
+            let (ring, replies, events) = Default::default();
+            Member { saf: Saf::new(&config), config, hidden_flags: 0, ring, replies, events }
         };
         let nodes = (0..count).map(member).collect();
         let mut rig = Rig { nodes, now: Instant(0), seq: 0, message_size: 60_000, traffic: 0 };
@@ -74,7 +86,8 @@ impl Rig {
     /// Forms a ring, with a quorum provider's verdict if there is one. Delivers nothing yet.
     pub fn form(&mut self, ring: &[usize], quorate: Option<bool>) {
         self.seq += 4;
-        let flags: Vec<_> = ring.iter().map(|at| (id(*at), self.nodes[*at].saf.capabilities())).collect();
+        let announced = |node: &Member| node.saf.capabilities() & !node.hidden_flags;
+        let flags: Vec<_> = ring.iter().map(|at| (id(*at), announced(&self.nodes[*at]))).collect();
         for &at in ring {
             let before = std::mem::replace(&mut self.nodes[at].ring, ring.to_vec());
             let change = TotemConfchg {
@@ -119,7 +132,13 @@ impl Rig {
     /// Lets time pass, and delivers everything.
     pub fn run(&mut self, ms: u64) {
         self.now = self.now.after(Span::from_millis(ms));
-        while self.rotate(&mut |_| ()) {}
+        while self.rotate(&mut |_| ()) || (0..self.nodes.len()).any(|at| self.is_due(at)) {}
+    }
+
+    fn is_due(&mut self, at: usize) -> bool {
+        let mut is_due = false;
+        self.with(at, |saf, context| is_due = saf.deadline().is_some_and(|due| due <= context.now));
+        is_due
     }
 
     pub fn request(&mut self, at: usize, client: ClientId, request: Request) {

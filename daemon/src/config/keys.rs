@@ -253,6 +253,7 @@ const EVENSONG: &[(&str, Kind)] = &[
     ("offload", YES_NO),
     ("rt", YES_NO),
     ("lock_memory", YES_NO),
+    ("sa_forum", YES_NO),
 ];
 
 const UIDGID: &[(&str, Kind)] = &[("uid", Identity), ("gid", Identity)];

@@ -460,6 +460,7 @@ fn node_config(
         quorum: QuorumOptions::default(),
         readers: ReaderLimits::default(),
         seed: 0,
+        saf: settings::saf(root),
         totem,
     }
 }

@@ -43,6 +43,7 @@ const FIXED: [(&str, &[&str]); 4] = [
             "offload",
             "rt",
             "lock_memory",
+            "sa_forum",
         ],
     ),
 ];

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use evensong_core::config::ReaderLimits;
+use evensong_core::config::{ReaderLimits, SafConfig};
 use evensong_core::time::Span;
 
 use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
@@ -213,6 +213,11 @@ pub fn readers(root: &Section, limits: &Limits, problems: &mut Problems) -> Read
         slack: 2 * u64::from(limits.ring_size),
         timeout: timeout.map_or(defaults.timeout, Span::from_millis),
     }
+}
+
+/// Reads the switch of the SA Forum services, and the memory that their limits follow.
+pub fn saf(root: &Section) -> SafConfig {
+    SafConfig { enabled: yes(root, "sa_forum", true), memory: crate::process::usable_memory() }
 }
 
 fn yes(root: &Section, key: &str, default: bool) -> bool {

@@ -1,17 +1,32 @@
-//! How much memory the daemon may count on: that of the machine, or less in a control group with a limit.
+//! How much memory the daemon may count on: that of the machine, or less under a cgroup or address space limit.
 
 use std::fs::read_to_string;
 use std::path::Path;
+use std::sync::LazyLock;
+
+use nix::sys::resource::{getrlimit, Resource, RLIM_INFINITY};
 
 /// Bytes of memory; `None` where the system does not tell.
 pub fn usable() -> Option<u64> {
-    let machine = read_to_string("/proc/meminfo").ok().and_then(|text| total(&text));
+    let machine = read_to_string("/proc/meminfo").ok().and_then(|text| kibibytes(&text, "MemTotal:"));
     let groups = read_to_string("/proc/self/cgroup").unwrap_or_default();
-    machine.into_iter().chain(groups.lines().filter_map(|line| least_limit(line, Path::new("/sys/fs/cgroup")))).min()
+    let groups = groups.lines().filter_map(|line| least_limit(line, Path::new("/sys/fs/cgroup")));
+    machine.into_iter().chain(groups).chain(address_space()).min()
 }
 
-fn total(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+/// What `RLIMIT_AS` leaves beyond the mappings that the daemon started with.
+fn address_space() -> Option<u64> {
+    static AT_START: LazyLock<Option<u64>> =
+        LazyLock::new(|| kibibytes(&read_to_string("/proc/self/status").ok()?, "VmSize:"));
+    let mapped = AT_START.unwrap_or(0);
+    let (limit, _) = getrlimit(Resource::RLIMIT_AS).ok().filter(|(limit, _)| *limit != RLIM_INFINITY)?;
+    #[allow(clippy::useless_conversion, reason = "rlim_t has 32 bits on some targets")]
+    Some(u64::from(limit).saturating_sub(mapped))
+}
+
+/// The bytes in a line such as `MemTotal: 2048 kB`.
+fn kibibytes(text: &str, key: &str) -> Option<u64> {
+    let line = text.lines().find_map(|line| line.strip_prefix(key))?;
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
 }
 
@@ -36,7 +51,7 @@ mod tests {
 
     #[test]
     fn the_machine_has_some() {
-        assert_eq!(total("MemFree: 1 kB\nMemTotal:        2048 kB\n"), Some(2 << 20));
+        assert_eq!(kibibytes("MemFree: 1 kB\nMemTotal:        2048 kB\n", "MemTotal:"), Some(2 << 20));
         assert!(usable().is_some_and(|bytes| bytes > 1 << 20));
     }
 

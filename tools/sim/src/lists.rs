@@ -36,6 +36,7 @@ impl World {
             seed: crate::rng::mix(self.options.seed ^ u64::from(host.life) << 32 ^ at as u64),
             totem: TotemConfig::derive(&self.options.totem, nodes.len()),
             readers: self.options.readers,
+            saf: Default::default(),
             nodes,
             discovery: false,
         }

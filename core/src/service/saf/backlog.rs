@@ -69,6 +69,10 @@ impl Backlog {
         self.bytes += delivery.size();
     }
 
+    pub fn report_loss(&mut self, handle: u64, subscription: u32) {
+        self.lost.insert(handle, subscription);
+    }
+
     /// The records of up to `count` events. The report of a loss comes first.
     pub fn take(&mut self, count: usize) -> Vec<u8> {
         if let Some((handle, subscription)) = self.lost.pop_first() {

@@ -2,14 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use evensong_proto::coded::Field;
+use evensong_proto::cursor::{Order, Writer};
 use evensong_proto::saf::ckpt::{self, Attributes, Expiry, Op, Read, Section, Write};
 use evensong_proto::saf::{Answer, Blob, Kind, DATA_MAX, FOREVER};
 use evensong_proto::Status;
 
+use super::data::Data;
 use super::entries::{Entries, Entry, Info, Label};
 use super::id::{Call, Id};
 use super::local::{require, Applied, Local, Progress};
 use super::object::{access, Body, Object, READ, WRITE};
+use super::parts::Parts;
 use super::store::Store;
 
 pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
@@ -44,7 +48,7 @@ fn new_checkpoint(id: Id, attributes: Attributes, local: &Local) -> Result<Objec
     let mut object = Object::new(id, retention, Body::Checkpoint { attributes });
     if max_sections == 1 {
         let label = label(id, Blob::default(), &Expiry { time: i64::MAX, after: FOREVER }, 0, local);
-        object.entries.push(0, Entry { label, data: Vec::new() });
+        object.entries.push(0, Entry { label, data: Data::default() });
     }
     Ok(object)
 }
@@ -54,9 +58,11 @@ fn label(id: Id, key: Blob, expiry: &Expiry, updated: i64, local: &Local) -> Lab
     Label { id, key: Some(key), timer: local.timer(expiry.after), info }
 }
 
-fn describe(section: &Entry) -> Option<Section> {
-    let Info::Section { expires, updated } = section.label.info else { return None };
-    Some(Section { id: section.label.key.clone()?, expires, size: section.data.len() as u64, updated })
+fn describe(Entry { label, data }: &Entry, out: &mut Vec<u8>) {
+    let (expires, updated) =
+        if let Info::Section { expires, updated } = label.info { (expires, updated) } else { (0, 0) };
+    let section = Section { id: label.key.clone().unwrap_or_default(), expires, size: data.len() as u64, updated };
+    section.write(&mut Writer::new(out, Order::NATIVE));
 }
 
 fn bad_element(index: usize, status: Status) -> Progress {
@@ -89,7 +95,7 @@ impl Checkpoint<'_> {
             Op::Create { id, expiry, time, data, .. } => {
                 require(self.attributes.max_sections != 1, Status::Exist)?;
                 let id = id.map_or_else(|| self.generate_id(local.stamp), Ok)?;
-                self.create(&id, Entry { label: label(call, id.clone(), &expiry, time, local), data: data.0 })?;
+                self.create(&id, Entry { label: label(call, id.clone(), &expiry, time, local), data: data.0.into() })?;
                 return Ok(Progress::Answer(Answer::SectionId { id }));
             }
             Op::Delete { id, .. } => drop(self.remove(&id)?),
@@ -102,15 +108,16 @@ impl Checkpoint<'_> {
                 self.sections.insert(position, section);
             }
             Op::List { .. } => {
-                let sections = self.sections.iter().filter_map(describe).collect();
-                return Ok(Progress::Answer(Answer::Sections { sections }));
+                let mut parts = Parts::list(&Answer::Sections { sections: Vec::new() }, self.sections.len());
+                self.sections.listing(describe).into_iter().for_each(|block| parts.push(block.into()));
+                return Ok(Progress::Parts(parts));
             }
             Op::Write { time, elements, .. } => return Ok(self.write(&elements, time)),
             Op::Overwrite { id, time, data, .. } => {
                 self.check_size(data.len() as u64)?;
                 let (position, old) = self.find(&id)?;
                 require(data.len().saturating_sub(old.len()) as u64 <= self.room, Status::NoResources)?;
-                self.sections.write(position, time, |old| *old = data.0);
+                self.sections.write(position, time, |old| *old = data.0.into());
             }
             Op::Read { elements, .. } => return Ok(self.read(&elements)),
         }
@@ -122,7 +129,7 @@ impl Checkpoint<'_> {
         require(size <= DATA_MAX as u64, Status::NoResources)
     }
 
-    fn find(&self, id: &Blob) -> Result<(u64, &[u8]), Status> {
+    fn find(&self, id: &Blob) -> Result<(u64, &Data), Status> {
         require(id.len() as u64 <= self.attributes.max_id_size, Status::InvalidParam)?;
         let position = self.sections.find(id).ok_or(Status::NotExist)?;
         Ok((position, &self.sections.get(position).ok_or(Status::NotExist)?.data))
@@ -170,34 +177,28 @@ impl Checkpoint<'_> {
                 return bad_element(index, status);
             }
         }
-        for (position, size) in grown {
-            self.sections.write(position, time, |data| {
-                data.reserve_exact(size as usize - data.len());
-                data.resize(size as usize, 0);
-            });
-        }
         for Write { id, offset, data } in elements {
             let position = self.sections.find(id).expect("it was checked");
-            self.sections.write(position, time, |old| old[*offset as usize..][..data.len()].copy_from_slice(data));
+            self.sections.write(position, time, |old| old.write(*offset as usize, data));
         }
         Progress::Done
     }
 
     fn read(&self, requested: &[Read]) -> Progress {
-        let (mut elements, mut room) = (Vec::new(), DATA_MAX);
+        let (mut parts, mut room) = (Parts::list(&Answer::Data { elements: Vec::new() }, requested.len()), DATA_MAX);
         let mut read = |element: &Read| {
             let (_, data) = self.find(&element.id)?;
             let rest = (data.len() as u64).checked_sub(element.offset).ok_or(Status::InvalidParam)?;
             let len = rest.min(element.size) as usize;
             room = room.checked_sub(len).ok_or(Status::NoResources)?;
-            Ok(Blob::from(&data[element.offset as usize..][..len]))
+            parts.push_blob(data, element.offset as usize..element.offset as usize + len);
+            Ok(())
         };
         for (index, element) in requested.iter().enumerate() {
-            match read(element) {
-                Ok(data) => elements.push(data),
-                Err(status) => return bad_element(index, status),
+            if let Err(status) = read(element) {
+                return bad_element(index, status);
             }
         }
-        Progress::Answer(Answer::Data { elements })
+        Progress::Parts(parts)
     }
 }

@@ -15,6 +15,7 @@ use evensong_proto::TotemConfchg;
 
 use super::id::Handle;
 use super::local::Local;
+use super::memory::{Guard, Share};
 use super::replica::{Replica, Version};
 use super::stream::{Reassembly, Records, Undelivered};
 use super::transfer::Transfer;
@@ -45,12 +46,15 @@ struct Epoch {
     ring: RingId,
     phase: Phase,
     participants: BTreeMap<NodeId, Reassembly>,
+    /// The shares of the participants that have announced one.
+    shares: BTreeMap<NodeId, Share>,
     unsent: Records,
     /// Whether its transitional configuration was delivered.
     ending: bool,
     /// What this node has reported last.
     reported_quorum: Option<Option<bool>>,
     reported_pause: bool,
+    reported_share: Option<Share>,
     /// Whether an expiry record of this node is under way.
     expiring: bool,
     /// The other nodes that have paused the publishers.
@@ -65,6 +69,9 @@ pub struct Engine {
     pub quorate: Option<bool>,
     /// A line for the log.
     pub notice: Option<String>,
+    pub guard: Guard,
+    /// Whether this node has run out of memory for the replica, which is then incomplete.
+    pub is_overwhelmed: bool,
     epoch: Epoch,
     undelivered: Undelivered,
 }
@@ -92,13 +99,36 @@ impl Engine {
     }
 
     /// Service synchronization has ended. `used`: some participant has state.
-    pub fn begin(&mut self, participants: &[NodeId], used: bool) {
-        self.epoch.participants.extend(participants.iter().map(|node| (*node, Reassembly::default())));
+    pub fn begin(&mut self, participants: &[(NodeId, Option<Share>)], used: bool) {
+        self.epoch.participants.extend(participants.iter().map(|(node, _)| (*node, Reassembly::default())));
+        self.epoch.shares.extend(participants.iter().filter_map(|(node, share)| Some((*node, (*share)?))));
+        self.epoch.reported_share = self.epoch.shares.get(&self.local.node).copied();
         if !used {
             return self.serve();
         }
         self.epoch.phase = Phase::Comparing(BTreeMap::new());
         self.send(Record::Hello { version: self.replica.version });
+    }
+
+    /// The lowest share that is known on this ring.
+    pub fn lowest_share(&self) -> Share {
+        self.epoch.shares.values().copied().fold(self.guard.share(), Share::min)
+    }
+
+    /// Whether every participant applies the lowest share. Otherwise all apply the full limits.
+    fn agrees_on_shares(&self) -> bool {
+        self.epoch.shares.len() == self.epoch.participants.len()
+    }
+
+    fn apply_shares(&mut self) {
+        let lowest = self.epoch.shares.values().copied().min().filter(|_| self.agrees_on_shares());
+        self.replica.store.share = lowest.unwrap_or_default();
+    }
+
+    /// The memory of the replica, of those being received, and of incomplete records.
+    fn held(&self) -> u64 {
+        let received = if let Phase::Transferring(transfer) = &self.epoch.phase { transfer.bytes() } else { 0 };
+        self.replica.store.bytes() + received + self.epoch.participants.values().map(Reassembly::bytes).sum::<u64>()
     }
 
     /// The only participant needs no ring to order its records.
@@ -108,6 +138,7 @@ impl Engine {
 
     fn serve(&mut self) {
         self.epoch.phase = Phase::Serving;
+        self.apply_shares();
         if self.epoch.ending || !(self.replica.is_used() || self.undelivered.bytes() > 0) {
             return;
         }
@@ -131,11 +162,15 @@ impl Engine {
         }
     }
 
-    /// Tells the participants of changes in this node's quorum and backpressure.
+    /// Tells the participants of changes in this node's memory, quorum and backpressure.
     pub fn report(&mut self) {
+        let share = self.guard.share();
+        if self.is_serving() && self.agrees_on_shares() && self.epoch.reported_share.replace(share) != Some(share) {
+            self.send(Record::Share { steps: share.steps() });
+        }
         if self.is_serving() && self.replica.is_used() {
             self.report_quorum();
-            let on = self.local.inboxes.deadline().is_some();
+            let on = self.local.inboxes.pauses_publishers();
             if std::mem::replace(&mut self.epoch.reported_pause, on) != on {
                 self.send(Record::Pause { on });
             }
@@ -195,7 +230,7 @@ impl Engine {
         let Some((_, mut input)) = wire::decode(message)?.filter(|(ring, _)| *ring == self.epoch.ring) else {
             return Ok(());
         };
-        let mut result = Ok(());
+        let (mut result, before) = (Ok(()), self.held());
         while let Some(stream) = self.epoch.participants.get_mut(&origin) {
             let Some(bytes) = stream.next(&mut input, message.order)? else { break };
             match Record::decode(&bytes[LENGTH..], message.order) {
@@ -203,7 +238,18 @@ impl Engine {
                 Err(error) => result = Err(error),
             }
         }
+        self.check_growth(origin, before);
         result
+    }
+
+    /// Notes if what `origin` has sent leaves this node without enough memory.
+    fn check_growth(&mut self, origin: NodeId, before: u64) {
+        // Decoding copies a record once more.
+        let (held, copy) = (self.held(), self.epoch.participants.get(&origin).map_or(0, Reassembly::bytes));
+        let is_receiving = matches!(&self.epoch.phase, Phase::Transferring(transfer) if transfer.bytes() > 0);
+        let is_unlimited = is_receiving || (self.is_serving() && !self.agrees_on_shares());
+        let is_excessive = is_unlimited && !self.guard.admits(held + copy);
+        self.is_overwhelmed |= held > before && (is_excessive || !self.guard.can_allocate(held, copy));
     }
 
     fn receive(&mut self, origin: NodeId, record: Record, tail: &[u8]) {
@@ -243,10 +289,15 @@ impl Engine {
     }
 
     fn apply(&mut self, origin: NodeId, record: Record, tail: &[u8]) {
+        if let Record::Share { steps } = record {
+            self.epoch.shares.entry(origin).and_modify(|share| *share = Share::new(steps));
+            return self.apply_shares();
+        }
         let Engine { replica, local, epoch, .. } = self;
         if !matches!(record, Record::Events { .. } | Record::Pause { .. }) {
             let incarnation = if let Record::Call { call, .. } = &record { call.id.incarnation } else { 0 };
-            let kind = u64::from(record.kind()) << 1 | u64::from(epoch.ending);
+            // The limits decide the result, so they are part of the history.
+            let kind = replica.store.share.shortfall() << 32 | u64::from(record.kind()) << 1 | u64::from(epoch.ending);
             replica.advance(&[epoch.ring.seq, origin.0.into(), incarnation, kind], local);
         }
         match record {
@@ -276,7 +327,6 @@ impl Engine {
 
     pub fn tick(&mut self) {
         let now = self.local.now;
-        self.local.inboxes.tick(now);
         if self.deadline().is_some_and(|at| at <= now) {
             self.epoch.expiring = true;
             self.send(Record::Expire { timers: self.replica.store.expired(now.0, EXPIRED_MAX) });

@@ -2,11 +2,13 @@
 //! group's members. One container gives them the same accounting, expiry and state transfer.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use evensong_proto::saf::msg::PRIORITIES;
 use evensong_proto::saf::Blob;
 use evensong_proto::{coded, coded_field, coded_struct};
 
+use super::data::{Buffer, Data};
 use super::id::Id;
 use super::local::Timer;
 
@@ -14,6 +16,8 @@ use super::local::Timer;
 const OVERHEAD: u64 = 512;
 /// A position has the priority above this bit, and a counter below it.
 const PRIORITY_SHIFT: u32 = 62;
+/// The positions in a block of the listing.
+const BLOCK: u64 = 256;
 
 coded! {
     /// The attributes that depend on the service.
@@ -36,7 +40,7 @@ coded_struct! {
 #[derive(Clone, Debug)]
 pub struct Entry {
     pub label: Label,
-    pub data: Vec<u8>,
+    pub data: Data,
 }
 
 impl Entry {
@@ -57,6 +61,8 @@ pub struct Entries {
     keys: BTreeMap<Blob, u64>,
     /// Deadline and position.
     timers: BTreeSet<(u64, u64)>,
+    /// Encoded descriptions by block, for the blocks that have not changed since they were listed.
+    listing: BTreeMap<u64, Buffer>,
     cost: u64,
     bytes: [u64; PRIORITIES],
     counts: [u32; PRIORITIES],
@@ -97,6 +103,23 @@ impl Entries {
         self.all.values().map(Box::as_ref)
     }
 
+    /// A snapshot of all entries as `describe` encodes them. Only blocks that have changed are encoded again.
+    pub fn listing(&mut self, describe: impl Fn(&Entry, &mut Vec<u8>)) -> Vec<Buffer> {
+        let (mut blocks, mut next) = (Vec::new(), Some(0));
+        while let Some((position, _)) = next.and_then(|next| self.all.range(next..).next()) {
+            let first = position / BLOCK * BLOCK;
+            let block = self.listing.entry(position / BLOCK).or_insert_with(|| {
+                let mut out = Vec::new();
+                self.all.range(first..=first + (BLOCK - 1)).for_each(|(_, entry)| describe(entry, &mut out));
+                out.shrink_to_fit();
+                Arc::new(out)
+            });
+            blocks.push(Arc::clone(block));
+            next = first.checked_add(BLOCK);
+        }
+        blocks
+    }
+
     /// Deadlines and positions, earliest first.
     pub fn timers(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
         self.timers.iter().copied()
@@ -122,11 +145,13 @@ impl Entries {
         self.cost += entry.cost();
         self.bytes[usize::from(priority(position))] += entry.data.len() as u64;
         self.counts[usize::from(priority(position))] += 1;
+        self.listing.remove(&(position / BLOCK));
         self.all.insert(position, Box::new(entry));
     }
 
     pub fn remove(&mut self, position: u64) -> Option<Entry> {
         let entry = self.all.remove(&position)?;
+        self.listing.remove(&(position / BLOCK));
         if let Some(key) = &entry.label.key {
             self.keys.remove(key);
         }
@@ -151,7 +176,8 @@ impl Entries {
     }
 
     /// Changes the data of a section at the wall-clock time `time`.
-    pub fn write(&mut self, position: u64, time: i64, change: impl FnOnce(&mut Vec<u8>)) {
+    pub fn write(&mut self, position: u64, time: i64, change: impl FnOnce(&mut Data)) {
+        self.listing.remove(&(position / BLOCK));
         let Some(entry) = self.all.get_mut(&position) else { return };
         if let Info::Section { updated, .. } = &mut entry.label.info {
             *updated = time;

@@ -29,9 +29,10 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
             let channel = store.opened(call.handle(handle), Kind::Channel, WRITE)?;
             let EventRef { id, retention, .. } = EventRef::parse(&event).ok_or(Status::InvalidParam)?;
             let label = Label { id: call.id, key: Some(key(id)), timer: local.timer(retention), info: Info::None };
-            let entry = Entry { label, data: event.0 };
+            let entry = Entry { label, data: event.0.into() };
             require(retention == 0 || entry.cost() <= store.room(Kind::Channel), Status::NoResources)?;
-            deliver(channel, &entry.data, local);
+            let audience = local.inboxes.audience_of(channel, local.node);
+            local.inboxes.offer(&audience, || std::iter::once(entry.data.unwritten()));
             if retention > 0 {
                 store.change(channel.header.id, local, |channel, _| channel.entries.push(0, entry));
             }
@@ -49,13 +50,9 @@ fn key(event: u64) -> Blob {
     Blob(event.to_le_bytes().into())
 }
 
-/// Offers an event to the channel's local subscribers.
-pub fn deliver(channel: &Object, event: &[u8], local: &mut Local) {
-    local.inboxes.offer(channel.readers(local.node), [event]);
-}
-
-/// The same for a batch of events without retention.
+/// Offers a batch of events without retention to the channel's local subscribers.
 pub fn deliver_batch(store: &Store, publisher: Handle, events: &[u8], local: &mut Local) {
     let Ok(channel) = store.opened(publisher, Kind::Channel, WRITE) else { return };
-    local.inboxes.offer(channel.readers(local.node), evt::items(events));
+    let audience = local.inboxes.audience_of(channel, local.node);
+    local.inboxes.offer(&audience, || evt::items(events));
 }

@@ -24,7 +24,7 @@ pub fn insert(store: &mut Store, id: Id, group: &Blob, queue: Blob, local: &mut 
     let group = store.named(Kind::Group, group)?;
     store.named(Kind::Queue, &queue)?;
     require(group.entries.find(&queue).is_none(), Status::Exist)?;
-    let member = Entry { label: Label { id, key: Some(queue), ..Label::default() }, data: Vec::new() };
+    let member = Entry { label: Label { id, key: Some(queue), ..Label::default() }, data: Vec::new().into() };
     let fits = group.entries.len() < msg::GROUP_MEMBERS_MAX && member.cost() <= store.room(Kind::Group);
     require(fits, Status::NoResources)?;
     store.change(group.header.id, local, |group, _| group.entries.push(0, member));

@@ -2,18 +2,24 @@
 //!
 //! A backlog above [`HIGH`] pauses all publishers until it is below [`LOW`]. If that takes longer than [`PATIENCE`],
 //! the subscriber is too slow to wait for: it pauses nobody until it has caught up, and may lose events.
+//!
+//! Matching stops when it has spent [`BUDGET`], and continues in the event loop's next iteration.
 
-use std::cell::LazyCell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use evensong_proto::ids::NodeId;
 use evensong_proto::saf::evt::{self, Delivery, Filter};
 use evensong_proto::Status;
 
 use super::backlog::{Backlog, Fate};
 use super::entries::Entries;
-use super::id::Handle;
+use super::id::{Handle, Id};
 use super::local::require;
 use super::matching::{self, first_match, Candidates, Subscription};
+use super::memory::Share;
+use super::object::Object;
+use super::offers::{Audience, Offer, Offers};
 use crate::time::{Instant, Span};
 
 /// Most bytes of a backlog: usually, with retained events, and while all backlogs exceed [`TOTAL_MAX`].
@@ -28,6 +34,12 @@ const PER_NODE_MAX: usize = 4096;
 const COST_MAX: usize = 1 << 20;
 /// Most stored events times the cost of the subscriptions that one call compares them with.
 const COMPARED_MAX: usize = 1 << 29;
+/// The work of one iteration, in bytes compared or copied: a few milliseconds.
+const BUDGET: usize = 16 << 20;
+/// The work of visiting a handle or a stored event.
+const VISIT: usize = 256;
+/// Publishers wait while this many bytes of events are unmatched. Beyond [`REPLAY_MAX`], further ones are lost.
+const UNMATCHED_HIGH: usize = 256 << 10;
 const HIGH: usize = 2 << 20;
 const LOW: usize = 1 << 20;
 const PATIENCE: Span = Span::from_millis(200);
@@ -48,11 +60,12 @@ struct Inbox {
 }
 
 impl Inbox {
-    fn limit(&self, total: usize) -> usize {
-        match total {
-            TOTAL_MAX.. => SCARCE_MAX,
-            _ if self.replaying => REPLAY_MAX,
-            _ => BACKLOG_MAX,
+    fn limit(&self, total: usize, share: Share) -> usize {
+        let total_max = share.of(TOTAL_MAX);
+        match total_max.checked_sub(total) {
+            None | Some(0) => SCARCE_MAX,
+            _ if self.replaying => REPLAY_MAX.min(total_max),
+            _ => BACKLOG_MAX.min(total_max),
         }
     }
 
@@ -72,6 +85,14 @@ pub struct Inboxes {
     changed: Vec<u64>,
     /// The sessions that pause publishers, and until when.
     pausing: BTreeMap<u64, Instant>,
+    /// By channel, until a subscription is added or a merge moves handles.
+    audiences: BTreeMap<Id, Audience>,
+    unmatched: Offers,
+    next_offer: u64,
+    /// The work done since the last [`Inboxes::tick`].
+    spent: usize,
+    /// What this node's memory allows.
+    pub share: Share,
 }
 
 impl Inboxes {
@@ -91,16 +112,19 @@ impl Inboxes {
         require(size <= evt::PATTERNS_MAX, Status::TooBig)?;
         let inbox = self.sessions.entry(handle.session).or_default();
         inbox.replaying |= retained.len() > 0;
-        let limit = inbox.limit(self.total);
+        let limit = inbox.limit(self.total, self.share);
         let subscriptions = inbox.subscriptions.entry(handle.number).or_default();
-        let new = Subscription::new(id, &filters);
+        let mut new = Subscription::new(id, &filters);
+        new.since = self.next_offer;
         require(subscriptions.iter().all(|old| old.id != id), Status::Exist)?;
         require(self.cost + new.cost() <= COST_MAX, Status::NoResources)?;
         require(subscriptions.len() < PER_HANDLE_MAX && self.subscriptions < PER_NODE_MAX, Status::NoResources)?;
         let compared = retained.len().saturating_mul(matching::cost(subscriptions) + new.cost());
         require(compared <= COMPARED_MAX, Status::NoResources)?;
+        self.spent = self.spent.saturating_add(compared + retained.len() * VISIT + retained.bytes()[0] as usize);
+        self.audiences.clear();
         for entry in retained.iter() {
-            let parsed = Candidates::parse([&entry.data[..]]);
+            let parsed = Candidates::parse([entry.data.unwritten()]);
             for event in parsed.iter().filter(|event| new.matches(event) && first_match(subscriptions, event).is_none())
             {
                 let delivery = Delivery { handle: handle.number, subscription: id, event: event.encoded };
@@ -124,6 +148,7 @@ impl Inboxes {
         self.subscriptions -= 1;
         let fallback = subscriptions.first().map(|first| first.id);
         let mut budget = COMPARED_MAX / matching::cost(subscriptions).max(1);
+        let allowed = budget;
         inbox.backlog.reassign(handle.number, fallback, &mut |delivery| {
             if delivery.subscription != id {
                 return Fate::Keep(delivery.subscription);
@@ -134,6 +159,8 @@ impl Inboxes {
             let next = parsed.iter().find_map(|event| first_match(subscriptions, &event));
             next.map_or(Fate::Drop, Fate::Keep)
         });
+        let work = (allowed - budget) * matching::cost(subscriptions) + inbox.counted;
+        self.spent = self.spent.saturating_add(work);
         self.changed.push(handle.session);
         Ok(())
     }
@@ -157,22 +184,99 @@ impl Inboxes {
         self.pausing.remove(&session);
     }
 
-    /// Queues the events for each of the handles that has a matching subscription.
-    pub fn offer<'a>(&mut self, handles: impl Iterator<Item = Handle>, events: impl IntoIterator<Item = &'a [u8]>) {
-        let parsed = LazyCell::new(|| Candidates::parse(events));
-        for handle in handles {
-            let Some(inbox) = self.sessions.get_mut(&handle.session) else { continue };
-            let Some(subscriptions) = inbox.subscriptions.get(&handle.number) else { continue };
-            let limit = inbox.limit(self.total);
-            for event in parsed.iter() {
-                if let Some(subscription) = first_match(subscriptions, &event) {
-                    let delivery = Delivery { handle: handle.number, subscription, event: event.encoded };
-                    inbox.backlog.push(event.priority, delivery, limit);
-                }
-            }
-            inbox.recount(&mut self.total);
+    /// Those of the handles that have subscriptions.
+    pub fn subscribers(&self, handles: impl Iterator<Item = Handle>) -> Audience {
+        let inbox = |handle: &Handle| self.sessions.get(&handle.session);
+        handles
+            .filter(|handle| inbox(handle).is_some_and(|inbox| inbox.subscriptions.contains_key(&handle.number)))
+            .collect()
+    }
+
+    /// The subscribers of a channel on this node. It may include handles that have been closed.
+    pub fn audience_of(&mut self, channel: &Object, node: NodeId) -> Audience {
+        if let Some(audience) = self.audiences.get(&channel.header.id) {
+            return Arc::clone(audience);
+        }
+        // Deleted channels leave their entries behind.
+        if self.audiences.len() >= PER_NODE_MAX {
+            self.forget_audiences();
+        }
+        let audience = self.subscribers(channel.readers(node));
+        self.audiences.insert(channel.header.id, Arc::clone(&audience));
+        audience
+    }
+
+    pub fn forget_audiences(&mut self) {
+        self.audiences.clear();
+    }
+
+    /// Queues the events for each handle that has a matching subscription, now or in a later iteration.
+    pub fn offer<'a, I: Iterator<Item = &'a [u8]>>(&mut self, audience: &Audience, events: impl Fn() -> I) {
+        if audience.is_empty() {
+            return;
+        }
+        let mut offer = Offer { number: self.next_offer, audience: Arc::clone(audience), handle: 0, event: 0 };
+        self.next_offer += 1;
+        if self.unmatched.bytes() > self.share.of(REPLAY_MAX) {
+            audience.iter().for_each(|handle| self.report_loss(*handle));
+        } else if self.is_busy() || !self.advance(&mut offer, events()) {
+            self.unmatched.push(offer, events());
+        }
+    }
+
+    fn report_loss(&mut self, handle: Handle) {
+        let Some(inbox) = self.sessions.get_mut(&handle.session) else { return };
+        if let Some(first) = inbox.subscriptions.get(&handle.number).and_then(|all| all.first()) {
+            inbox.backlog.report_loss(handle.number, first.id);
             self.changed.push(handle.session);
         }
+    }
+
+    /// Matches events while the budget lasts; true if the offer is finished.
+    fn advance<'a>(&mut self, offer: &mut Offer, events: impl Iterator<Item = &'a [u8]>) -> bool {
+        let parsed = Candidates::parse(events);
+        while let Some(&handle) = offer.audience.get(offer.handle) {
+            self.spent += VISIT;
+            if !self.advance_handle(handle, offer, &parsed) {
+                return false;
+            }
+            (offer.handle, offer.event) = (offer.handle + 1, 0);
+        }
+        true
+    }
+
+    fn advance_handle(&mut self, handle: Handle, offer: &mut Offer, events: &Candidates<'_>) -> bool {
+        let Some(inbox) = self.sessions.get_mut(&handle.session) else { return self.spent < BUDGET };
+        let Some(all) = inbox.subscriptions.get(&handle.number) else { return self.spent < BUDGET };
+        let subscriptions = &all[..all.partition_point(|subscription| subscription.since <= offer.number)];
+        let (cost, limit) = (matching::cost(subscriptions), inbox.limit(self.total, self.share));
+        let mut events = events.iter().skip(offer.event).peekable();
+        while let Some(event) = events.next_if(|_| self.spent < BUDGET) {
+            offer.event += 1;
+            self.spent += cost;
+            if let Some(subscription) = first_match(subscriptions, &event) {
+                let delivery = Delivery { handle: handle.number, subscription, event: event.encoded };
+                self.spent += delivery.size();
+                inbox.backlog.push(event.priority, delivery, limit);
+            }
+        }
+        inbox.recount(&mut self.total);
+        self.changed.push(handle.session);
+        events.peek().is_none()
+    }
+
+    /// Whether this iteration's budget is spent, so that [`Inboxes::tick`] is due.
+    pub fn is_spent(&self) -> bool {
+        self.spent >= BUDGET
+    }
+
+    fn is_busy(&self) -> bool {
+        self.is_spent() || !self.unmatched.is_empty()
+    }
+
+    /// Whether publishers must wait, for a subscriber or for the matching.
+    pub fn pauses_publishers(&self) -> bool {
+        !self.pausing.is_empty() || self.unmatched.bytes() > UNMATCHED_HIGH
     }
 
     pub fn take(&mut self, session: u64, count: u32) -> Vec<u8> {
@@ -207,5 +311,17 @@ impl Inboxes {
 
     pub fn tick(&mut self, now: Instant) {
         self.pausing.retain(|_, until| *until > now);
+        self.spent = 0;
+    }
+
+    /// Continues with the unmatched events. They have a budget of their own, so that subscribing cannot starve them.
+    pub fn resume(&mut self) {
+        if self.unmatched.is_empty() {
+            return;
+        }
+        self.spent = 0;
+        let mut unmatched = std::mem::take(&mut self.unmatched);
+        unmatched.resume(|offer, events| self.advance(offer, evt::items(events)));
+        self.unmatched = unmatched;
     }
 }

@@ -8,6 +8,7 @@ use evensong_proto::Status;
 use super::group::Trackers;
 use super::id::{Handle, Id};
 use super::inbox::Inboxes;
+use super::parts::Parts;
 use super::Rule;
 use crate::time::Instant;
 
@@ -19,6 +20,8 @@ pub type Reply = Result<Option<Answer>, Status>;
 pub enum Progress {
     Done,
     Answer(Answer),
+    /// An answer that may be large.
+    Parts(Parts),
     /// It ends with a [`Local::complete`].
     Blocked,
 }
@@ -45,6 +48,7 @@ coded_struct! {
 #[derive(Debug)]
 pub enum Effect {
     Complete { call: u64, reply: Reply },
+    CompleteInParts { call: u64, parts: Parts },
     Event { session: u64, event: Event },
 }
 
@@ -65,6 +69,12 @@ impl Local {
     pub fn complete(&mut self, call: Id, reply: Reply) {
         if call.node == self.node {
             self.effects.push(Effect::Complete { call: call.number, reply });
+        }
+    }
+
+    pub fn complete_in_parts(&mut self, call: Id, parts: Parts) {
+        if call.node == self.node {
+            self.effects.push(Effect::CompleteInParts { call: call.number, parts });
         }
     }
 

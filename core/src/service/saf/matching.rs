@@ -13,12 +13,14 @@ const OVERHEAD: usize = 64;
 #[derive(Debug)]
 pub struct Subscription {
     pub id: u32,
+    /// The number of the first offer that it may get.
+    pub since: u64,
     filters: Vec<Filter>,
 }
 
 impl Subscription {
     pub fn new(id: u32, filters: &[Filter]) -> Subscription {
-        Subscription { id, filters: filters.iter().map(Filter::trimmed).collect() }
+        Subscription { id, since: 0, filters: filters.iter().map(Filter::trimmed).collect() }
     }
 
     /// A measure of both its memory and the time for one comparison.

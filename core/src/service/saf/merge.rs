@@ -14,7 +14,7 @@ use super::lck::{self, Lock};
 use super::local::Local;
 use super::object::{Body, Object};
 use super::replica::Replica;
-use super::{evt, group, msg, Rule};
+use super::{group, msg, Rule};
 
 #[derive(Debug, Default)]
 pub struct Side {
@@ -72,6 +72,7 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> Replica {
         }
         seen.last.iter().for_each(|id| merged.seen.insert(*id));
     }
+    local.inboxes.forget_audiences();
     merged.store.settle_all(local);
     group::prune(&mut merged.store, local);
     merged.report_groups(local);
@@ -132,12 +133,13 @@ type Branch<'a> = (&'a mut Object, &'a Seen);
 /// The subscribers of each side get the retained events that only the other side has seen.
 fn merge_events((winner, winner_saw): Branch<'_>, (loser, loser_saw): Branch<'_>, local: &mut Local) {
     let once = local.obeys(Rule::EventsOnce);
+    let [winners, losers] = [&*winner, &*loser].map(|side| local.inboxes.subscribers(side.readers(local.node)));
     for event in winner.entries.iter().filter(|event| !(once && loser_saw.contains(event.label.id))) {
-        evt::deliver(loser, &event.data, local);
+        local.inboxes.offer(&losers, || std::iter::once(event.data.unwritten()));
     }
     while let Some((priority, event)) = loser.entries.pop() {
         if !winner_saw.contains(event.label.id) {
-            evt::deliver(winner, &event.data, local);
+            local.inboxes.offer(&winners, || std::iter::once(event.data.unwritten()));
             winner.entries.push(priority, event);
         }
     }

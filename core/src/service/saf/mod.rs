@@ -8,6 +8,7 @@ mod backlog;
 mod calls;
 mod ckpt;
 mod clm;
+mod data;
 mod engine;
 mod entries;
 mod evt;
@@ -17,9 +18,12 @@ mod inbox;
 mod lck;
 mod local;
 mod matching;
+mod memory;
 mod merge;
 mod msg;
 mod object;
+mod offers;
+mod parts;
 mod replica;
 mod sessions;
 mod store;
@@ -27,10 +31,11 @@ mod stream;
 mod transfer;
 mod wire;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use evensong_proto::control::{ControlAnswer, ControlRequest};
-use evensong_proto::cursor::DecodeError;
+use evensong_proto::cursor::{DecodeError, Order};
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::saf::{self, Answer, Blob, Event, Op, Request};
 use evensong_proto::{Status, TotemConfchg};
@@ -38,11 +43,13 @@ use evensong_proto::{Status, TotemConfchg};
 use self::calls::{Calls, Recipient};
 use self::engine::Engine;
 use self::local::{require, Effect, Reply};
+use self::memory::Share;
+use self::parts::Parts;
 use self::sessions::Sessions;
 use self::wire::Record;
 use super::capability;
 use super::context::{Context, ControlService, Demand, Outcome, Outgoing, Verdict};
-use crate::config::NodeConfig;
+use crate::config::{NodeConfig, SafConfig};
 use crate::output::{LogLevel, Output};
 use crate::time::Instant;
 use crate::wire::service::Incoming;
@@ -80,6 +87,25 @@ struct Batch {
     events: Vec<u8>,
 }
 
+/// A call that is expensive to start or to apply. Such calls take turns, one in each iteration of the event loop.
+#[derive(Debug)]
+enum Expensive {
+    /// The request that the connection has sent in parts.
+    Upload,
+    /// A change of subscriptions.
+    Subscription(Op),
+}
+
+/// Whether this node takes part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Standing {
+    Active,
+    /// It has just run out of memory, and the ring must form again to tell the others.
+    Withdrawing,
+    Withdrawn,
+    Disabled,
+}
+
 /// The services on one node.
 #[derive(Debug)]
 pub struct Saf {
@@ -89,6 +115,11 @@ pub struct Saf {
     membership: clm::Membership,
     batch: Batch,
     next_event_id: u32,
+    waiting: VecDeque<(ClientId, Expensive)>,
+    /// The last change of subscriptions that was submitted.
+    subscribing: Option<u64>,
+    standing: Standing,
+    wants_new_ring: bool,
 }
 
 impl Saf {
@@ -97,7 +128,7 @@ impl Saf {
         let mut engine = Engine::default();
         engine.local.node = config.node;
         engine.quorate = config.quorum.votequorum.then_some(false);
-        Saf {
+        let mut saf = Saf {
             engine,
             sessions: Sessions::new(config.seed),
             calls: Calls::default(),
@@ -105,7 +136,36 @@ impl Saf {
             batch: Batch::default(),
             // Retained events of an earlier daemon may still exist.
             next_event_id: config.seed as u32,
+            waiting: VecDeque::new(),
+            subscribing: None,
+            standing: if config.saf.enabled { Standing::Active } else { Standing::Disabled },
+            wants_new_ring: false,
+        };
+        saf.configure(config.saf);
+        saf
+    }
+
+    fn configure(&mut self, config: SafConfig) {
+        self.engine.guard.memory = config.memory;
+        self.sessions.share = self.engine.guard.share();
+        self.engine.local.inboxes.share = self.engine.guard.share();
+    }
+
+    /// True once after this node has withdrawn: the others learn of that only from a new ring.
+    pub fn take_form_anew(&mut self) -> bool {
+        std::mem::take(&mut self.wants_new_ring)
+    }
+
+    /// Drops the replica and the clients. To the other participants it is as if this node had left.
+    fn withdraw(&mut self, context: &mut Context<'_>) {
+        let text = "Not enough memory for the SA Forum replica; these services are now off on this node. Raise the \
+                    daemon's memory limit and restart it, or set evensong.sa_forum to no";
+        context.log(LogLevel::Error, "MAIN", text.to_owned());
+        for client in self.sessions.clients() {
+            let reason = "this node has no memory for the SA Forum services".to_owned();
+            context.outputs.push_back(Output::Disconnect { client, reason });
         }
+        *self = Saf { standing: Standing::Withdrawing, ..Saf::new(context.config) };
     }
 
     /// Switches a rule off.
@@ -158,13 +218,75 @@ impl Saf {
         call.id.number
     }
 
+    fn check_load(&self) -> Result<(), Status> {
+        let undelivered_max = self.sessions.share.of(UNDELIVERED_MAX);
+        let has_room = self.calls.len() < CALLS_MAX && self.engine.undelivered_bytes() < undelivered_max;
+        require(has_room && self.calls.is_started(), Status::TryAgain)
+    }
+
     /// Submits a client's call unless the node is overloaded.
     fn admit(&mut self, session: u64, op: Op, recipient: Recipient) -> Result<u64, Status> {
-        let has_room = self.calls.len() < CALLS_MAX && self.engine.undelivered_bytes() < UNDELIVERED_MAX;
-        require(has_room && self.calls.is_started() && !self.sessions.is_full(), Status::TryAgain)?;
+        self.check_load()?;
+        require(!self.sessions.is_full(), Status::TryAgain)?;
         let used = &mut self.sessions.session(session)?.used;
         *used = !matches!(op, Op::Finalize);
         Ok(self.submit(session, op, recipient))
+    }
+
+    /// Submits a call whose result is the connection's next reply.
+    fn call(&mut self, client: ClientId, op: Op) -> Result<Outcome<Answer>, Status> {
+        let session = self.sessions.connection(client)?.session;
+        let subscribes = is_subscription(&op);
+        let call = self.admit(session, op, Recipient::Reply(client))?;
+        self.sessions.connection(client)?.call = Some(call);
+        if subscribes {
+            self.subscribing = Some(call);
+        }
+        Ok(Outcome::Later)
+    }
+
+    fn collect(&mut self, client: ClientId, offset: u32, part: &[u8]) -> Result<(), Status> {
+        // An overloaded node refuses a request before it is transferred.
+        let load = if offset == 0 { self.check_load() } else { Ok(()) };
+        let result =
+            load.and_then(|()| self.sessions.collect(client, offset, part, self.engine.lowest_share().request_max()));
+        result.inspect_err(|_| drop(self.sessions.end_transfer(client)))
+    }
+
+    /// Whether an expensive call may start.
+    fn has_turn(&self) -> bool {
+        self.subscribing.is_none() && !self.engine.local.inboxes.is_spent()
+    }
+
+    fn wait(&mut self, client: ClientId, call: Expensive) -> Result<Outcome<Answer>, Status> {
+        self.sessions.connection(client)?.waits = true;
+        self.waiting.push_back((client, call));
+        Ok(Outcome::Later)
+    }
+
+    fn start_expensive(&mut self, context: &mut Context<'_>) {
+        let Some((client, call)) = self.has_turn().then(|| self.waiting.pop_front()).flatten() else { return };
+        let Ok(connection) = self.sessions.connection(client) else { return };
+        connection.waits = false;
+        let outcome = match call {
+            Expensive::Subscription(op) => self.call(client, op),
+            Expensive::Upload => self.decode_upload(client).and_then(|request| self.request(client, request, context)),
+        };
+        match outcome.unwrap_or_else(Outcome::Refused) {
+            Outcome::Later => {}
+            Outcome::Done(answer) => context.answer(client, Ok(answer.map(ControlAnswer::from))),
+            Outcome::Refused(status) => context.answer(client, Err(status)),
+        }
+    }
+
+    fn decode_upload(&mut self, client: ClientId) -> Result<Request, Status> {
+        let whole = self.sessions.end_transfer(client);
+        self.check_load()?;
+        require(!self.sessions.is_full(), Status::TryAgain)?;
+        match saf::decode(&whole, Order::NATIVE) {
+            Ok(request @ (Request::Call { .. } | Request::Submit { .. })) => Ok(request),
+            _ => Err(Status::InvalidParam),
+        }
     }
 
     fn request(
@@ -173,12 +295,19 @@ impl Saf {
         request: Request,
         context: &mut Context<'_>,
     ) -> Result<Outcome<Answer>, Status> {
+        match self.standing {
+            Standing::Active => {}
+            // It has no reply.
+            _ if matches!(request, Request::Publish { .. }) => return Ok(Outcome::Later),
+            Standing::Disabled => return Err(Status::NotSupported),
+            Standing::Withdrawing | Standing::Withdrawn => return Err(Status::NoMemory),
+        }
         if let Request::Publish { handle, event } = &request {
             self.publish(client, *handle, event);
             return Ok(Outcome::Later);
         }
         let connection = self.sessions.connection(client)?;
-        if connection.call.is_some() {
+        if connection.call.is_some() || connection.waits {
             // Replies are matched with requests by their order.
             let reason = "it made an SA Forum call before the previous one had returned".to_owned();
             context.outputs.push_back(Output::Disconnect { client, reason });
@@ -189,17 +318,17 @@ impl Saf {
             Request::Session => answer = Some(Answer::Session { session }),
             Request::Attach { session } => self.sessions.attach(client, session)?,
             Request::Call { op: Op::Finalize } if !self.sessions.session(session)?.used => {}
-            Request::Call { op } => {
-                let call = self.admit(session, op, Recipient::Reply(client))?;
-                self.sessions.connection(client)?.call = Some(call);
-                return Ok(Outcome::Later);
+            Request::Call { op } if is_subscription(&op) && !(self.waiting.is_empty() && self.has_turn()) => {
+                return self.wait(client, Expensive::Subscription(op));
             }
+            Request::Call { op } => return self.call(client, op),
             Request::Submit { tag, op } => {
                 self.admit(session, op, tag.map_or(Recipient::Nobody, Recipient::Event))?;
             }
             Request::Part { offset, last, bytes } => {
-                if let Some(whole) = self.sessions.collect(client, offset, last, &bytes)? {
-                    return self.request(client, whole, context);
+                self.collect(client, offset, &bytes)?;
+                if last {
+                    return self.wait(client, Expensive::Upload);
                 }
             }
             Request::More => answer = self.sessions.next_part(client)?,
@@ -231,13 +360,19 @@ impl Saf {
         }
     }
 
-    fn complete(&mut self, call: u64, reply: Reply, context: &mut Context<'_>) {
+    /// Ends a call with its reply or, if there are `parts`, with those.
+    fn complete(&mut self, call: u64, reply: Reply, parts: Option<Parts>, context: &mut Context<'_>) {
+        self.subscribing.take_if(|subscribing| *subscribing == call);
         let Some(pending) = self.calls.end(call) else { return };
         match pending.recipient {
             Recipient::Reply(client) => {
                 let Ok(connection) = self.sessions.connection(client) else { return };
                 connection.call = None;
-                let reply = if let Ok(Some(answer)) = reply { self.sessions.split(client, answer) } else { reply };
+                let reply = match (parts, reply) {
+                    (Some(parts), _) => self.sessions.split(client, parts),
+                    (None, Ok(Some(answer))) => self.sessions.split(client, answer.into()),
+                    (None, reply) => reply,
+                };
                 context.answer(client, reply.map(|answer| answer.map(ControlAnswer::from)));
             }
             Recipient::Event(tag) => {
@@ -256,6 +391,9 @@ impl Saf {
     fn run<T>(&mut self, context: &mut Context<'_>, work: impl FnOnce(&mut Saf, &mut Context<'_>) -> T) -> T {
         self.engine.local.now = context.now;
         let result = work(self, context);
+        if self.engine.is_overwhelmed {
+            self.withdraw(context);
+        }
         self.flush(context);
         result
     }
@@ -267,7 +405,8 @@ impl Saf {
         self.engine.report();
         for effect in std::mem::take(&mut self.engine.local.effects) {
             match effect {
-                Effect::Complete { call, reply } => self.complete(call, reply, context),
+                Effect::Complete { call, reply } => self.complete(call, reply, None, context),
+                Effect::CompleteInParts { call, parts } => self.complete(call, Ok(None), Some(parts), context),
                 Effect::Event { session, event } => self.tell(session, event, context),
             }
         }
@@ -277,9 +416,21 @@ impl Saf {
     }
 }
 
+fn is_subscription(op: &Op) -> bool {
+    matches!(op, Op::Evt { op: saf::evt::Op::Subscribe { .. } | saf::evt::Op::Unsubscribe { .. } })
+}
+
 impl ControlService for Saf {
     fn capabilities(&self) -> u64 {
-        capability::SAF | if self.engine.replica.is_used() { capability::SAF_USED } else { 0 }
+        if self.standing != Standing::Active {
+            return 0;
+        }
+        let used = if self.engine.replica.is_used() { capability::SAF_USED } else { 0 };
+        capability::SAF | used | self.engine.guard.share().flags()
+    }
+
+    fn on_reconfigure(&mut self, context: &mut Context<'_>) {
+        self.run(context, |saf, context| saf.configure(context.config.saf));
     }
 
     fn connect(&mut self, client: ClientId, _context: &mut Context<'_>) {
@@ -289,6 +440,7 @@ impl ControlService for Saf {
     fn disconnect(&mut self, client: ClientId, context: &mut Context<'_>) {
         let Some((connection, session)) = self.sessions.disconnect(client) else { return };
         self.membership.track(client, false);
+        self.waiting.retain(|(waiter, _)| *waiter != client);
         self.run(context, |saf, _| {
             if let Some(call) = connection.call {
                 if let Some(record) = saf.calls.timeout(call) {
@@ -311,8 +463,11 @@ impl ControlService for Saf {
     }
 
     fn on_synchronized(&mut self, members: &[(NodeId, u64)], context: &mut Context<'_>) {
+        if self.standing != Standing::Active {
+            return;
+        }
         let capable = members.iter().filter(|(_, flags)| flags & capability::SAF != 0);
-        let participants: Vec<NodeId> = capable.clone().map(|(node, _)| *node).collect();
+        let participants: Vec<_> = capable.clone().map(|(node, flags)| (*node, Share::of_flags(*flags))).collect();
         let used = capable.into_iter().any(|(_, flags)| flags & capability::SAF_USED != 0);
         self.run(context, |saf, _| saf.engine.begin(&participants, used));
     }
@@ -351,12 +506,24 @@ impl ControlService for Saf {
 
     fn deadline(&self) -> Option<Instant> {
         let local = &self.engine.local;
-        let batch = (!self.batch.events.is_empty()).then_some(local.now);
-        [batch, self.calls.deadline(), self.engine.deadline(), local.inboxes.deadline()].into_iter().flatten().min()
+        let has_work = !self.batch.events.is_empty()
+            || local.inboxes.is_spent()
+            || (!self.waiting.is_empty() && self.has_turn())
+            || self.standing == Standing::Withdrawing;
+        [has_work.then_some(local.now), self.calls.deadline(), self.engine.deadline(), local.inboxes.deadline()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn tick(&mut self, context: &mut Context<'_>) {
         self.run(context, |saf, context| {
+            if saf.standing == Standing::Withdrawing {
+                (saf.standing, saf.wants_new_ring) = (Standing::Withdrawn, true);
+            }
+            saf.engine.local.inboxes.tick(context.now);
+            saf.start_expensive(context);
+            saf.engine.local.inboxes.resume();
             saf.send_batch();
             while let Some(record) = saf.calls.poll_timeout(context.now) {
                 saf.engine.submit(record, &[]);

@@ -11,6 +11,7 @@ use super::group;
 use super::id::{Call, Id};
 use super::local::{require, Applied, Local, Progress};
 use super::object::{access, Body, Object};
+use super::parts::Parts;
 use super::store::Store;
 
 /// Most blocked receivers of a queue, and most senders in the cluster that wait for a reply.
@@ -51,8 +52,10 @@ impl Queue {
     pub fn serve(&mut self, messages: &mut Entries, local: &mut Local) {
         self.receivers.retain(|receiver| {
             let Some(size) = messages.iter().next().map(|next| next.data.len() as u64) else { return true };
-            let answer = if size > receiver.capacity { Some(Answer::BufferTooSmall { size }) } else { pop(messages) };
-            local.complete(receiver.call.id, Ok(answer));
+            match (size <= receiver.capacity).then(|| pop(messages)).flatten() {
+                Some(message) => local.complete_in_parts(receiver.call.id, message),
+                None => local.complete(receiver.call.id, Ok(Some(Answer::BufferTooSmall { size }))),
+            }
             false
         });
     }
@@ -85,10 +88,10 @@ impl Queue {
     }
 }
 
-fn pop(messages: &mut Entries) -> Option<Answer> {
+fn pop(messages: &mut Entries) -> Option<Parts> {
     let (priority, Entry { label, data }) = messages.pop()?;
     let Info::Message { kind, version, time, sender, sender_name } = label.info else { return None };
-    Some(Answer::Message { message: Message { kind, version, priority, time, sender_name, data: Blob(data) }, sender })
+    Some(Parts::message(Message { kind, version, priority, time, sender_name, data: Blob::default() }, &data, sender))
 }
 
 pub fn apply(store: &mut Store, senders: &mut Senders, call: Call, op: Op, local: &mut Local) -> Applied {
@@ -200,7 +203,7 @@ fn send(store: &mut Store, id: Id, to: &Blob, message: Message, sender: u64, loc
     };
     let Message { kind, version, priority, time, sender_name, data } = message;
     let info = Info::Message { kind, version, time, sender, sender_name };
-    let entry = Entry { label: Label { id, key: None, timer: None, info }, data: data.0 };
+    let entry = Entry { label: Label { id, key: None, timer: None, info }, data: data.0.into() };
     require(entry.cost() * queues.len() as u64 <= store.room(Kind::Queue), Status::NoResources)?;
     if let Some(turn) = turn {
         turn.commit(store, local);

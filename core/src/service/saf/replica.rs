@@ -59,6 +59,7 @@ impl Replica {
         match applied {
             Ok(Progress::Done) => local.complete(call.id, Ok(None)),
             Ok(Progress::Answer(answer)) => local.complete(call.id, Ok(Some(answer))),
+            Ok(Progress::Parts(parts)) => local.complete_in_parts(call.id, parts),
             Ok(Progress::Blocked) => {}
             Err(status) => local.complete(call.id, Err(status)),
         }
@@ -156,7 +157,7 @@ impl Replica {
             for (position, entry) in object.entries.from(0) {
                 hasher.write_u64(position);
                 hasher.write(&saf::encode(&Label { timer: timeless(entry.label.timer), ..entry.label.clone() }));
-                hasher.write(&entry.data);
+                entry.data.pieces(0..entry.data.len()).for_each(|piece| hasher.write(piece.bytes()));
             }
         }
         hasher.finish()

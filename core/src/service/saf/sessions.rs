@@ -1,29 +1,48 @@
 //! The local connections: their sessions, and the requests and answers that they transfer in parts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::ClientId;
-use evensong_proto::saf::{self, Answer, Request, PART_MAX, REQUEST_MAX};
+use evensong_proto::saf::{self, Answer, Blob, PART_MAX};
 use evensong_proto::Status;
 
+use super::data::Buffer;
 use super::local::{require, Reply};
+use super::memory::Share;
+use super::parts::Parts;
+use super::stream::append;
 use crate::service::clients::Clients;
 
-/// Most bytes of incomplete requests and answers on a node.
+/// Most bytes of incomplete requests and answers on a node, with the full [`Share`].
 const BUFFERED_MAX: usize = 256 << 20;
+
+/// What a connection is transferring in parts.
+#[derive(Debug, Default)]
+enum Transfer {
+    #[default]
+    None,
+    Request(Vec<u8>),
+    /// With the buffers that it keeps alive.
+    Answer(Parts, Vec<Buffer>),
+}
+
+/// Identifies a buffer while it is alive.
+fn address(buffer: &Buffer) -> usize {
+    Arc::as_ptr(buffer) as usize
+}
 
 #[derive(Debug, Default)]
 pub struct Connection {
     pub session: u64,
     /// The call whose reply it waits for.
     pub call: Option<u64>,
+    /// Whether it has a call that waits for its turn.
+    pub waits: bool,
     /// The size of its last lease of event ids.
     pub lease: u32,
-    /// A request so far, or an answer.
-    buffer: Vec<u8>,
-    /// For an answer, the bytes that were sent.
-    sent: Option<usize>,
+    transfer: Transfer,
 }
 
 #[derive(Debug)]
@@ -39,13 +58,24 @@ pub struct Sessions {
     connections: Clients<Connection>,
     sessions: BTreeMap<u64, Session>,
     last: u64,
+    /// The bytes of all transfers. A buffer that several answers share counts once.
     buffered: usize,
+    /// The number of answers that use each buffer, by its address.
+    users: BTreeMap<usize, usize>,
+    /// The connections with an incomplete request, oldest first.
+    uploading: VecDeque<ClientId>,
+    /// What this node's memory allows.
+    pub share: Share,
 }
 
 impl Sessions {
     /// Session numbers start at random, so that a client of an earlier daemon cannot attach to a new session.
     pub fn new(seed: u64) -> Sessions {
         Sessions { last: seed >> 1, ..Sessions::default() }
+    }
+
+    pub fn clients(&self) -> Vec<ClientId> {
+        self.connections.iter().map(|(client, _)| client).collect()
     }
 
     pub fn connect(&mut self, client: ClientId) {
@@ -56,8 +86,8 @@ impl Sessions {
 
     /// Returns the connection, and its session if that ends with it.
     pub fn disconnect(&mut self, client: ClientId) -> Option<(Connection, Option<Session>)> {
+        self.end_transfer(client);
         let connection = self.connections.remove(client)?;
-        self.buffered -= connection.buffer.len();
         let owns = self.client(connection.session) == Some(client);
         let session = owns.then(|| self.sessions.remove(&connection.session)).flatten();
         Some((connection, session))
@@ -85,62 +115,83 @@ impl Sessions {
         Ok(())
     }
 
-    fn swap(&mut self, client: ClientId, buffer: Vec<u8>, sent: Option<usize>) -> (Vec<u8>, Option<usize>) {
-        let Some(connection) = self.connections.get_mut(client) else { return (Vec::new(), None) };
-        self.buffered = self.buffered + buffer.len() - connection.buffer.len();
-        (std::mem::replace(&mut connection.buffer, buffer), std::mem::replace(&mut connection.sent, sent))
+    /// Ends a connection's transfer, and returns what it has of a request.
+    pub fn end_transfer(&mut self, client: ClientId) -> Vec<u8> {
+        match self.connections.get_mut(client).map(|connection| std::mem::take(&mut connection.transfer)) {
+            Some(Transfer::Request(request)) => {
+                self.uploading.retain(|other| *other != client);
+                self.buffered -= request.len();
+                return request;
+            }
+            Some(Transfer::Answer(_, buffers)) => buffers.iter().for_each(|buffer| self.release(buffer)),
+            Some(Transfer::None) | None => {}
+        }
+        Vec::new()
     }
 
-    /// Takes a part of a request, and returns the request with the last one.
-    pub fn collect(
-        &mut self,
-        client: ClientId,
-        offset: u32,
-        last: bool,
-        part: &[u8],
-    ) -> Result<Option<Request>, Status> {
-        let mut whole = match self.swap(client, Vec::new(), None) {
-            _ if offset == 0 => Vec::new(),
-            (start, None) if start.len() == offset as usize => start,
-            _ => return Err(Status::InvalidParam),
-        };
-        require(whole.len() + part.len() <= REQUEST_MAX, Status::NoResources)?;
-        require(self.buffered + whole.len() + part.len() <= BUFFERED_MAX, Status::TryAgain)?;
-        whole.extend_from_slice(part);
-        if !last {
-            self.swap(client, whole, None);
-            return Ok(None);
+    fn release(&mut self, buffer: &Buffer) {
+        let Some(users) = self.users.get_mut(&address(buffer)) else { return };
+        *users -= 1;
+        if *users == 0 {
+            self.users.remove(&address(buffer));
+            self.buffered -= buffer.len();
         }
-        match saf::decode(&whole, Order::NATIVE) {
-            Ok(request @ (Request::Call { .. } | Request::Submit { .. })) => Ok(Some(request)),
-            _ => Err(Status::InvalidParam),
+    }
+
+    /// Takes a part of a request that may have `most` bytes. After an error the caller must end the transfer.
+    pub fn collect(&mut self, client: ClientId, offset: u32, part: &[u8], most: usize) -> Result<(), Status> {
+        if offset == 0 {
+            self.end_transfer(client);
+            require(!self.is_full(), Status::TryAgain)?;
+            self.connection(client)?.transfer = Transfer::Request(Vec::new());
+            self.uploading.push_back(client);
         }
+        // The oldest request always continues. Otherwise many large ones could displace each other forever.
+        let has_room = self.buffered + part.len() <= self.buffered_max() || self.uploading.front() == Some(&client);
+        let Transfer::Request(whole) = &mut self.connection(client)?.transfer else { return Err(Status::InvalidParam) };
+        require(whole.len() == offset as usize, Status::InvalidParam)?;
+        require(whole.len() + part.len() <= most, Status::NoResources)?;
+        require(has_room, Status::TryAgain)?;
+        append(whole, part);
+        self.buffered += part.len();
+        Ok(())
     }
 
     /// The answer itself if it fits into a reply, or else its first part.
-    pub fn split(&mut self, client: ClientId, answer: Answer) -> Reply {
-        let whole = saf::encode(&answer);
-        if whole.len() <= PART_MAX {
-            return Ok(Some(answer));
+    pub fn split(&mut self, client: ClientId, mut parts: Parts) -> Reply {
+        if parts.len() <= PART_MAX {
+            return saf::decode::<Answer>(&parts.take(PART_MAX), Order::NATIVE).map(Some).map_err(|_| Status::Library);
         }
+        self.end_transfer(client);
+        self.connection(client)?;
+        let buffers = parts.buffers();
+        let new: usize =
+            buffers.iter().filter(|one| !self.users.contains_key(&address(one))).map(|one| one.len()).sum();
         // A read can be repeated, but a message has already left its queue.
-        let is_read = matches!(answer, Answer::Data { .. } | Answer::Sections { .. });
-        require(!is_read || self.buffered + whole.len() <= BUFFERED_MAX, Status::TryAgain)?;
-        self.swap(client, whole, Some(0));
+        let has_room = self.buffered == 0 || self.buffered + new <= self.buffered_max();
+        require(has_room || !parts.is_repeatable, Status::TryAgain)?;
+        self.buffered += new;
+        buffers.iter().for_each(|buffer| *self.users.entry(address(buffer)).or_default() += 1);
+        self.connection(client)?.transfer = Transfer::Answer(parts, buffers);
         self.next_part(client)
     }
 
+    fn buffered_max(&self) -> usize {
+        self.share.of(BUFFERED_MAX)
+    }
+
     pub fn is_full(&self) -> bool {
-        self.buffered > BUFFERED_MAX
+        self.buffered > self.buffered_max()
     }
 
     pub fn next_part(&mut self, client: ClientId) -> Reply {
-        let (whole, Some(start)) = self.swap(client, Vec::new(), None) else { return Err(Status::BadOperation) };
-        let end = whole.len().min(start + PART_MAX);
-        let part = Answer::Part { last: end == whole.len(), bytes: whole[start..end].into() };
-        if end < whole.len() {
-            self.swap(client, whole, Some(end));
+        let Transfer::Answer(parts, _) = &mut self.connection(client)?.transfer else {
+            return Err(Status::BadOperation);
+        };
+        let (bytes, last) = (Blob(parts.take(PART_MAX)), parts.len() == 0);
+        if last {
+            self.end_transfer(client);
         }
-        Ok(Some(part))
+        Ok(Some(Answer::Part { last, bytes }))
     }
 }

@@ -1,7 +1,7 @@
 //! The objects of all services: names, handles, retention and memory limits.
 //!
-//! Every change goes through [`Store::change`], which keeps the indexes and totals right. Costs are constants, so
-//! that all nodes reach the same verdict.
+//! Every change goes through [`Store::change`], which keeps the indexes and totals right. Costs are constants and the
+//! members agree on the limits, so that all nodes reach the same verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +11,14 @@ use evensong_proto::{coded_struct, Status};
 
 use super::id::{Call, Handle, Id};
 use super::local::{require, Local};
+use super::memory::Share;
 use super::object::{Body, Object, HANDLE_COST};
 use super::{lck, Rule};
 
 const KINDS: usize = 5;
 
-/// Most bytes and most objects.
-const fn limits(kind: Kind) -> (u64, usize) {
+/// Most bytes, with the full [`Share`], and most objects.
+const fn limits(kind: Kind) -> (usize, usize) {
     match kind {
         Kind::Checkpoint => (256 << 20, 16_384),
         Kind::Channel => (64 << 20, 4096),
@@ -53,6 +54,8 @@ pub struct Store {
     usage: [Usage; KINDS],
     /// What each node has reported on this ring. Only nodes with quorum are granted locks.
     pub quorate: BTreeMap<NodeId, bool>,
+    /// The part of the memory limits that applies on this ring.
+    pub share: Share,
     /// Whether a queue group may have changed since its trackers were told.
     pub groups_changed: bool,
 }
@@ -106,9 +109,14 @@ impl Store {
         self.usage[kind as usize]
     }
 
+    /// The memory of all objects.
+    pub fn bytes(&self) -> u64 {
+        self.usage.iter().map(|usage| usage.bytes).sum()
+    }
+
     /// The bytes left below the memory limit.
     pub fn room(&self, kind: Kind) -> u64 {
-        limits(kind).0.saturating_sub(self.usage(kind).bytes)
+        (self.share.of(limits(kind).0) as u64).saturating_sub(self.usage(kind).bytes)
     }
 
     /// Changes an object, but not its name or the set of its handles.

@@ -10,6 +10,14 @@ use evensong_proto::ids::RingId;
 use super::wire::{self, LENGTH, RECORD_MAX};
 use crate::service::context::Outgoing;
 
+/// Appends to a large buffer. It grows in bounded steps, so that little memory is reserved in advance.
+pub fn append(buffer: &mut Vec<u8>, bytes: &[u8]) {
+    if buffer.capacity() - buffer.len() < bytes.len() {
+        buffer.reserve_exact(bytes.len().max(buffer.len().min(8 << 20)));
+    }
+    buffer.extend_from_slice(bytes);
+}
+
 /// A queue of encoded records.
 #[derive(Clone, Debug, Default)]
 pub struct Records {
@@ -94,6 +102,10 @@ impl Undelivered {
 pub struct Reassembly(Vec<u8>);
 
 impl Reassembly {
+    pub fn bytes(&self) -> u64 {
+        self.0.len() as u64
+    }
+
     /// Consumes `input` up to the end of the next record, which is returned with its length field.
     pub fn next<'a>(&mut self, input: &mut &'a [u8], order: Order) -> Result<Option<Cow<'a, [u8]>>, DecodeError> {
         let size = |bytes: &[u8]| bytes.first_chunk().map(|len| LENGTH.saturating_add(order.u32(*len) as usize));
@@ -110,8 +122,7 @@ impl Reassembly {
                 return Err(DecodeError { field: "record length", offset: 0, fault: Fault::TooMany });
             }
             let (part, rest) = input.split_at(input.len().min(wanted - self.0.len()));
-            self.0.reserve_exact(wanted - self.0.len());
-            self.0.extend_from_slice(part);
+            append(&mut self.0, part);
             *input = rest;
             if size(&self.0) == Some(self.0.len()) {
                 return Ok(Some(std::mem::take(&mut self.0).into()));

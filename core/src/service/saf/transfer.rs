@@ -9,13 +9,15 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::NodeId;
 use evensong_proto::saf::{Kind, DATA_MAX};
 
-use super::entries::Entry;
+use super::data::Piece;
+use super::entries::{Entry, Label};
 use super::id::Id;
 use super::local::{Local, Timer};
 use super::merge::Side;
 use super::msg::sender_id;
 use super::object::Object;
 use super::replica::{Replica, Version};
+use super::stream::append;
 use super::wire::{Record, Reference, State};
 use super::Rule;
 
@@ -38,7 +40,7 @@ pub struct Transfer {
     cursor: Cursor,
     /// What is being received.
     object: Option<Object>,
-    entry: Option<(u64, Entry)>,
+    entry: Option<(u64, Label, Vec<u8>)>,
 }
 
 impl Transfer {
@@ -65,6 +67,13 @@ impl Transfer {
         self.turn == self.sides.len()
     }
 
+    /// The memory of what has been received.
+    pub fn bytes(&self) -> u64 {
+        let sides: u64 = self.sides.iter().map(|side| side.replica.store.bytes()).sum();
+        let entry = self.entry.as_ref().map_or(0, |(.., data)| data.len() as u64);
+        sides + self.object.as_ref().map_or(0, Object::cost) + entry
+    }
+
     fn sender(&self) -> Option<NodeId> {
         self.sides.get(self.turn).map(|side| side.nodes[0])
     }
@@ -87,22 +96,23 @@ impl Transfer {
         while out.len() < size {
             let (state, tail) = match self.cursor {
                 Cursor::Done => break,
-                Cursor::Object(last) => (self.next_object(own, last, now), &[][..]),
+                Cursor::Object(last) => (self.next_object(own, last, now), None),
                 Cursor::Entry(id, from, offset) => {
                     self.cursor = Cursor::Object(Some(id));
                     let next = own.store.get(id).and_then(|object| object.entries.from(from).next());
                     let Some((position, Entry { label, data })) = next else { continue };
-                    let end = data.len().min(offset + size - out.len());
+                    let piece = data.pieces(offset..data.len().min(offset + size - out.len())).next();
+                    let end = offset + piece.as_ref().map_or(0, |piece| piece.range.len());
                     if end < data.len() {
                         self.cursor = Cursor::Entry(id, position, end);
                     } else if let Some(next) = position.checked_add(1) {
                         self.cursor = Cursor::Entry(id, next, 0);
                     }
                     let start = || State::Entry { now, position, label: label.clone(), size: data.len() as u32 };
-                    (if offset == 0 { start() } else { State::Data }, &data[offset..end])
+                    (if offset == 0 { start() } else { State::Data }, piece)
                 }
             };
-            Record::State { state }.encode(tail, &mut out);
+            Record::State { state }.encode(tail.as_ref().map_or(&[], Piece::bytes), &mut out);
         }
         out
     }
@@ -130,10 +140,11 @@ impl Transfer {
         if nodes.contains(&local.node) {
             return;
         }
-        if let (Some((position, entry)), Some(object)) =
+        if let (Some((position, label, mut data)), Some(object)) =
             (self.entry.take_if(|_| !matches!(state, State::Data)), &mut self.object)
         {
-            object.entries.insert(position, entry);
+            data.shrink_to_fit();
+            object.entries.insert(position, Entry { label, data: data.into() });
         }
         if let Some(object) = self.object.take_if(|_| matches!(state, State::Object { .. } | State::End { .. })) {
             replica.store.insert(object);
@@ -148,9 +159,9 @@ impl Transfer {
                 let object = self.object.insert(Object { header, ..Object::default() });
                 object.handles.extend(references.iter().map(|reference| (reference.handle, reference.access)));
             }
-            State::Entry { now, position, mut label, size } => {
+            State::Entry { now, position, mut label, .. } => {
                 label.timer = rebase(label.timer, now);
-                self.entry = Some((position, Entry { label, data: Vec::with_capacity(DATA_MAX.min(size as usize)) }));
+                self.entry = Some((position, label, Vec::new()));
             }
             State::Data if !local.obeys(Rule::Transfer) => return,
             State::Data => {}
@@ -160,8 +171,8 @@ impl Transfer {
                 replica.senders.extend(senders.into_iter().map(|sender| (sender_id(sender.call.id), sender)));
             }
         }
-        if let Some((_, entry)) = self.entry.as_mut().filter(|(_, entry)| entry.data.len() + tail.len() <= DATA_MAX) {
-            entry.data.extend_from_slice(tail);
+        if let Some((.., data)) = self.entry.as_mut().filter(|(.., data)| data.len() + tail.len() <= DATA_MAX) {
+            append(data, tail);
         }
     }
 }

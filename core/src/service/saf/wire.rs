@@ -61,6 +61,8 @@ coded! {
         7 => Expire { timers: Vec<Expired> },
         /// Whether publishers must wait for a subscriber of this node.
         8 => Pause { on: bool },
+        /// The sender's memory has changed. Sent only if all participants have announced a share.
+        9 => Share { steps: u32 },
     }
 }
 

@@ -1,0 +1,102 @@
+//! The bytes of an entry. Taking a snapshot copies nothing, and a write copies at most the pages that it touches.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+const PAGE: usize = 64 << 10;
+static ZEROS: [u8; PAGE] = [0; PAGE];
+
+/// Bytes that snapshots may share.
+pub type Buffer = Arc<Vec<u8>>;
+
+/// A part of a snapshot: a range of a buffer, or up to a page of zeros.
+#[derive(Debug)]
+pub struct Piece {
+    pub buffer: Option<Buffer>,
+    pub range: Range<usize>,
+}
+
+impl Piece {
+    pub fn bytes(&self) -> &[u8] {
+        &self.buffer.as_ref().map_or(&ZEROS[..], |buffer| buffer)[self.range.clone()]
+    }
+}
+
+impl From<Buffer> for Piece {
+    fn from(buffer: Buffer) -> Piece {
+        Piece { range: 0..buffer.len(), buffer: Some(buffer) }
+    }
+}
+
+/// A byte string. Whatever neither `base` nor a page covers is zero.
+#[derive(Clone, Debug, Default)]
+pub struct Data {
+    base: Buffer,
+    /// By index. A page hides its part of `base`.
+    pages: BTreeMap<usize, Buffer>,
+    len: usize,
+}
+
+impl From<Vec<u8>> for Data {
+    fn from(bytes: Vec<u8>) -> Data {
+        Data { len: bytes.len(), base: Arc::new(bytes), pages: BTreeMap::new() }
+    }
+}
+
+impl Data {
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// All bytes of data that is never written to, such as an event.
+    pub fn unwritten(&self) -> &[u8] {
+        &self.base
+    }
+
+    /// A snapshot of a range, in pieces of at most a page.
+    pub fn pieces(&self, Range { mut start, end }: Range<usize>) -> impl Iterator<Item = Piece> + '_ {
+        std::iter::from_fn(move || {
+            let index = (start < end).then_some(start / PAGE)?;
+            let (buffer, origin) = self.pages.get(&index).map_or((&self.base, 0), |page| (page, index * PAGE));
+            let range = start - origin..end.min((index + 1) * PAGE) - origin;
+            let piece = if range.start < buffer.len() {
+                Piece { buffer: Some(Arc::clone(buffer)), range: range.start..range.end.min(buffer.len()) }
+            } else {
+                Piece { buffer: None, range: 0..range.len() }
+            };
+            start += piece.range.len();
+            Some(piece)
+        })
+    }
+
+    /// Writes at any offset. A gap reads as zeros.
+    pub fn write(&mut self, mut offset: usize, mut bytes: &[u8]) {
+        self.len = self.len.max(offset + bytes.len());
+        while !bytes.is_empty() {
+            let (part, rest) = bytes.split_at(bytes.len().min(PAGE - offset % PAGE));
+            self.writable(offset..offset + part.len()).copy_from_slice(part);
+            (offset, bytes) = (offset + part.len(), rest);
+        }
+    }
+
+    /// The memory of a range that lies within one page.
+    fn writable(&mut self, range: Range<usize>) -> &mut [u8] {
+        let Data { base, pages, .. } = self;
+        let index = range.start / PAGE;
+        let is_small = index == 0 && base.len() <= PAGE;
+        let is_exclusive = range.end <= base.len() && Arc::strong_count(base) == 1;
+        let (buffer, origin) = if is_small || (is_exclusive && !pages.contains_key(&index)) {
+            (base, 0)
+        } else {
+            let hidden = || Arc::new(base.chunks(PAGE).nth(index).unwrap_or_default().to_vec());
+            (pages.entry(index).or_insert_with(hidden), index * PAGE)
+        };
+        let (buffer, end) = (Arc::make_mut(buffer), range.end - origin);
+        if end > buffer.len() {
+            buffer.reserve_exact(end - buffer.len());
+            buffer.resize(end, 0);
+        }
+        &mut buffer[range.start - origin..end]
+    }
+}

@@ -1,0 +1,94 @@
+//! How the limits follow the memory of the members, and when a node cannot hold the replica.
+
+use evensong_proto::saf::REQUEST_MAX;
+
+use crate::service::capability::{SAF_SHARE, SAF_SHARE_SHIFT};
+
+/// The memory for which the full limits are meant: the replica, another one during a merge, and the buffers.
+const FULL_MEMORY: u64 = 2 << 30;
+const STEPS: u32 = 256;
+/// The allocator must have this much to spare. It is asked again whenever the services grow by a quarter of it.
+const RESERVE: u64 = 32 << 20;
+
+/// The fraction of the full limits that applies, in 256ths.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Share(u32);
+
+impl Default for Share {
+    fn default() -> Share {
+        Share(STEPS)
+    }
+}
+
+impl Share {
+    pub fn new(steps: u32) -> Share {
+        Share(steps.clamp(1, STEPS))
+    }
+
+    pub fn of_memory(bytes: u64) -> Share {
+        Share::new((bytes.min(FULL_MEMORY) / (FULL_MEMORY / u64::from(STEPS))) as u32)
+    }
+
+    /// What a node has announced; `None` if it knows only the full limits.
+    pub fn of_flags(flags: u64) -> Option<Share> {
+        (flags & SAF_SHARE != 0).then(|| Share::new(((flags & SAF_SHARE) >> SAF_SHARE_SHIFT) as u32))
+    }
+
+    pub fn flags(self) -> u64 {
+        u64::from(self.0) << SAF_SHARE_SHIFT
+    }
+
+    pub fn steps(self) -> u32 {
+        self.0
+    }
+
+    /// The steps that are missing from the full limits.
+    pub fn shortfall(self) -> u64 {
+        (STEPS - self.0).into()
+    }
+
+    /// Scales a limit.
+    pub fn of(self, full: usize) -> usize {
+        full / STEPS as usize * self.0 as usize
+    }
+
+    /// The largest request. Every member holds it twice while it is decoded.
+    pub fn request_max(self) -> usize {
+        self.of(256 << 20).min(REQUEST_MAX)
+    }
+}
+
+/// Watches growth that no limit prevents: a state transfer, the calls of daemons that know only the full limits, and
+/// any growth after an address space limit was lowered at run time.
+#[derive(Debug, Default)]
+pub struct Guard {
+    /// The bytes that the daemon may use; `None` if unknown.
+    pub memory: Option<u64>,
+    /// The need for which the allocator was last asked.
+    probed: u64,
+}
+
+impl Guard {
+    pub fn share(&self) -> Share {
+        self.memory.map_or_else(Share::default, Share::of_memory)
+    }
+
+    /// Whether `held` bytes leave the rest of the daemon a quarter of its memory.
+    pub fn admits(&self, held: u64) -> bool {
+        self.memory.is_none_or(|memory| held <= memory / 4 * 3)
+    }
+
+    /// Whether the allocator can supply `more` bytes beyond the `held` ones.
+    pub fn can_allocate(&mut self, held: u64, more: u64) -> bool {
+        self.probed = self.probed.min(held + more);
+        if held + more < self.probed + RESERVE / 4 {
+            return true;
+        }
+        self.probed = held + more;
+        let mut probe = Vec::<u8>::new();
+        let is_available = usize::try_from(more + RESERVE).is_ok_and(|bytes| probe.try_reserve_exact(bytes).is_ok());
+        // The compiler may remove an allocation that is never used.
+        std::hint::black_box(&probe);
+        is_available
+    }
+}

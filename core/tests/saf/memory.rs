@@ -1,0 +1,98 @@
+//! Limits that follow the members' memory, and nodes that hold no replica.
+
+use evensong_core::config::SafConfig;
+use evensong_core::service::capability::SAF_SHARE;
+use evensong_core::service::context::ControlService;
+use evensong_proto::saf::{Blob, Request, FOREVER};
+use evensong_proto::Status;
+
+use crate::fuzz::ops::*;
+use crate::fuzz::rig::{Reply, Rig};
+use crate::{ask, bad, call, data, locked, succeed, LockStatus};
+
+/// With this much memory, checkpoints may have 2 MiB.
+const SMALL: Option<u64> = Some(16 << 20);
+
+/// Opens a checkpoint with the section `s`.
+fn prepare(rig: &mut Rig, nodes: &[usize]) {
+    nodes.iter().for_each(|at| succeed(rig, *at, &[open_checkpoint("c", Some(FOREVER))]));
+    succeed(rig, nodes[0], &[create("s", blob(""), FOREVER), create("t", blob("text"), FOREVER)]);
+}
+
+fn grow(rig: &mut Rig, at: usize, mebibytes: u64) -> Reply {
+    call(rig, at, write(&[("s", mebibytes << 20, "x")]))
+}
+
+#[test]
+fn the_member_with_the_least_memory_sets_the_limit_on_all() {
+    let mut rig = Rig::with_memory(&[None, None, SMALL]);
+    prepare(&mut rig, &[0, 1, 2]);
+    assert_eq!(grow(&mut rig, 0, 1), Ok(None));
+    (0..3).for_each(|at| assert_eq!(grow(&mut rig, at, 2), bad(0, Status::NoResources)));
+
+    rig.traffic = 0;
+    assert_eq!(call(&mut rig, 0, create("u", Blob(vec![0; 3 << 20]), FOREVER)), Err(Status::NoResources));
+    assert_eq!(rig.traffic, 0, "the small node need not receive it");
+
+    rig.form(&[0, 1], None);
+    rig.form(&[2], None);
+    assert_eq!(grow(&mut rig, 0, 2), Ok(None));
+}
+
+#[test]
+fn a_reload_changes_the_limit_without_a_new_ring() {
+    let mut rig = Rig::new(2);
+    prepare(&mut rig, &[0, 1]);
+    for (memory, expected) in [(SMALL, bad(0, Status::NoResources)), (None, Ok(None))] {
+        rig.nodes[1].config.saf.memory = memory;
+        rig.with(1, |saf, context| saf.on_reconfigure(context));
+        rig.run(0);
+        (0..2).for_each(|at| assert_eq!(grow(&mut rig, at, 3), expected));
+    }
+}
+
+#[test]
+fn beside_an_older_daemon_the_full_limits_apply_and_a_small_node_withdraws() {
+    let mut rig = Rig::with_memory(&[SMALL, None, None]);
+    rig.nodes[1].hidden_flags = SAF_SHARE;
+    rig.form(&[0, 1, 2], None);
+    prepare(&mut rig, &[0, 1, 2]);
+    (0..3).for_each(|at| succeed(&mut rig, at, &[open_resource()]));
+    assert_eq!(call(&mut rig, 0, lock(false, None)), locked(LockStatus::Granted));
+    (0..3).for_each(|at| assert_eq!(grow(&mut rig, at, 3 + at as u64), Ok(None)));
+    assert!(!rig.nodes[0].saf.take_form_anew());
+
+    assert_eq!(grow(&mut rig, 1, 13), Ok(None));
+    assert!(rig.nodes[0].saf.take_form_anew() && !rig.nodes[0].saf.take_form_anew());
+    rig.form(&[0, 1, 2], None);
+    assert_eq!(ask(&mut rig, 0, &Request::Session), Err(Status::NoMemory));
+    assert_eq!(call(&mut rig, 2, lock(false, None)), locked(LockStatus::Granted));
+    assert_eq!(call(&mut rig, 1, read("t")), data("text"));
+}
+
+#[test]
+fn a_joining_node_keeps_a_replica_that_fits_and_else_withdraws() {
+    for (mebibytes, fits) in [(5, true), (13, false)] {
+        let mut rig = Rig::with_memory(&[None, SMALL]);
+        (0..2).for_each(|at| rig.form(&[at], None));
+        prepare(&mut rig, &[0]);
+        assert_eq!(grow(&mut rig, 0, mebibytes), Ok(None));
+        rig.form(&[0, 1], None);
+        rig.run(0);
+        assert_eq!(rig.nodes[1].saf.take_form_anew(), !fits);
+        rig.form(&[0, 1], None);
+        assert_eq!(call(&mut rig, 1, open_checkpoint("c", None)), if fits { Ok(None) } else { Err(Status::NoMemory) });
+        assert_eq!(grow(&mut rig, 0, 14), if fits { bad(0, Status::NoResources) } else { Ok(None) });
+    }
+}
+
+#[test]
+fn a_node_with_the_services_off_refuses_clients_and_limits_nobody() {
+    let on = SafConfig::default();
+    let mut rig = Rig::with_configs(&[SafConfig { enabled: false, memory: SMALL }, on, on]);
+    prepare(&mut rig, &[1, 2]);
+    rig.form(&[0, 1, 2], None);
+    assert_eq!(grow(&mut rig, 2, 20), Ok(None));
+    assert_eq!(ask(&mut rig, 0, &Request::Session), Err(Status::NotSupported));
+    assert_eq!(rig.nodes[0].saf.capabilities(), 0);
+}
