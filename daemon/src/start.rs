@@ -116,7 +116,7 @@ fn serve(
     process::prepare(&config.system, config.limits.clients_max);
     let (work_dir, writer) = (config.system.state_dir.clone(), Writer::new(state, config.node.last_ring_seq));
     let around = Process { source: config.source.clone(), background, work_dir, writer };
-    let kept_max = process::usable_memory().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
+    let kept_max = crate::sys::memory::usable().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
     let ipc = Server::new(Limits { kept_max, ..config.limits });
     let alone = config::standalone_links(&config);
     let open = |net| net::open(config.node.node, net, std::time::Instant::now());

@@ -217,7 +217,7 @@ pub fn readers(root: &Section, limits: &Limits, problems: &mut Problems) -> Read
 
 /// Reads the switch of the SA Forum services, and the memory that their limits follow.
 pub fn saf(root: &Section) -> SafConfig {
-    SafConfig { enabled: yes(root, "sa_forum", true), memory: crate::process::usable_memory() }
+    SafConfig { enabled: yes(root, "sa_forum", true), memory: crate::sys::memory::usable() }
 }
 
 fn yes(root: &Section, key: &str, default: bool) -> bool {

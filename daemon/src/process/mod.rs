@@ -4,7 +4,6 @@
 mod background;
 mod endpoint;
 mod instance;
-mod memory;
 mod migration;
 mod pid_file;
 mod privileges;
@@ -14,7 +13,6 @@ mod writer;
 pub use background::{into_background, Background};
 pub use endpoint::check_endpoint;
 pub use instance::Instance;
-pub use memory::usable as usable_memory;
 pub use migration::restore;
 pub use pid_file::PidFile;
 pub use privileges::prepare;

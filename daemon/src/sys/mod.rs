@@ -5,6 +5,7 @@ pub mod fatal;
 pub mod fork;
 pub mod futex;
 pub mod mapping;
+pub mod memory;
 pub mod netlink;
 pub mod pages;
 #[cfg(test)]
