@@ -294,7 +294,7 @@ extern "C" {
  * Stores the new handle. `callbacks` may be NULL. `version` is replaced with the supported version: B.01.01.
  *
  * # Errors
- * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is higher.
+ * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
  * - `SA_AIS_ERR_ACCESS`: the user may not connect to the daemon.
  */
 SaAisErrorT saCkptInitialize(SaCkptHandleT *ckptHandle,
@@ -327,8 +327,9 @@ SaAisErrorT saCkptFinalize(SaCkptHandleT ckptHandle);
 /**
  * Opens or creates a checkpoint.
  *
- * Pass attributes with `SA_CKPT_CHECKPOINT_CREATE`, and NULL without it. The timeout is ignored. Release the
- * handle with `saCkptCheckpointClose`.
+ * Pass attributes with `SA_CKPT_CHECKPOINT_CREATE`, and NULL without it. Their `creationFlags` must be exactly one
+ * of the three update options, with or without `SA_CKPT_CHECKPOINT_COLLOCATED`. The timeout is ignored. Release
+ * the handle with `saCkptCheckpointClose`.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such checkpoint, and none is to be created.
@@ -389,7 +390,8 @@ SaAisErrorT saCkptCheckpointRetentionDurationSet(SaCkptCheckpointHandleT checkpo
 /**
  * Makes the local replica of a collocated checkpoint the active one.
  *
- * Writes still update the replicas of all nodes.
+ * Until then, calls on its status and sections, and synchronization, return `SA_AIS_ERR_NOT_EXIST`. Writes still
+ * update the replicas of all nodes.
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
@@ -548,6 +550,7 @@ SaAisErrorT saCkptCheckpointSynchronize(SaCkptCheckpointHandleT checkpointHandle
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
+ * - `SA_AIS_ERR_BAD_OPERATION`: the checkpoint was created with `SA_CKPT_WR_ALL_REPLICAS`.
  * - `SA_AIS_ERR_INIT`: the handle has no synchronize callback.
  */
 SaAisErrorT saCkptCheckpointSynchronizeAsync(SaCkptCheckpointHandleT checkpointHandle,

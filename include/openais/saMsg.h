@@ -392,7 +392,7 @@ extern "C" {
  * from `.so.3` on, and B.01.01 before.
  *
  * # Errors
- * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is higher.
+ * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
  * - `SA_AIS_ERR_ACCESS`: the user may not connect to the daemon.
  */
 SaAisErrorT saMsgInitialize(SaMsgHandleT *msgHandle,
@@ -586,8 +586,11 @@ SaAisErrorT saMsgMessageSend(SaMsgHandleT msgHandle,
 /**
  * Sends a message without waiting.
  *
+ * If the local node can foresee an error of `saMsgMessageSend`, the call waits for the result and returns it.
+ * An error that is returned has no callback.
+ *
  * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
- * `saMsgMessageSend`. Without it, a failure is not reported.
+ * `saMsgMessageSend`. Without it, a later failure is not reported.
  *
  * # Errors
  * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no delivered callback.
@@ -638,6 +641,7 @@ SaAisErrorT saMsgMessageCancel(SaMsgQueueHandleT queueHandle);
  *
  * # Errors
  * - `SA_AIS_ERR_TIMEOUT`: no reply arrived in time.
+ * - `SA_AIS_ERR_NO_SPACE`: the reply does not fit the buffer, and is lost. `size` is set to the size needed.
  */
 SaAisErrorT saMsgMessageSendReceive(SaMsgHandleT msgHandle,
                                     const SaNameT *destination,
@@ -653,7 +657,7 @@ SaAisErrorT saMsgMessageSendReceive(SaMsgHandleT msgHandle,
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: the sender no longer waits in `saMsgMessageSendReceive`.
- * - `SA_AIS_ERR_NO_SPACE`: the reply does not fit the sender's buffer.
+ * - `SA_AIS_ERR_NO_SPACE`: the reply does not fit the sender's buffer. The sender gets the same error.
  */
 SaAisErrorT saMsgMessageReply(SaMsgHandleT msgHandle,
                               const SaMsgMessageT *replyMessage,
@@ -662,6 +666,9 @@ SaAisErrorT saMsgMessageReply(SaMsgHandleT msgHandle,
 
 /**
  * Replies without waiting.
+ *
+ * If the local node can foresee an error of `saMsgMessageReply`, the call waits for the result and returns it.
+ * An error that is returned has no callback.
  *
  * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
  * `saMsgMessageReply`.

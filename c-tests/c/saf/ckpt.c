@@ -43,6 +43,17 @@ static void opening(void)
 	FAILS(INIT, saCkptCheckpointSynchronizeAsync(checkpoint, 1));
 }
 
+static void creation_flags(void)
+{
+	SaCkptCheckpointCreationAttributesT attributes = *ATTRIBUTES(0, 3, 16);
+	const SaCkptCheckpointCreationFlagsT invalid[] = { 0, 3, 5, 6, 7, 8, 11, 16, 17, 1u << 31 | 1 };
+
+	for (size_t i = 0; i < sizeof(invalid) / sizeof(*invalid); i++) {
+		attributes.creationFlags = invalid[i];
+		FAILS(INVALID_PARAM, open_checkpoint(NAME("flags"), &attributes, CREATE));
+	}
+}
+
 static void sections(void)
 {
 	SaCkptSectionIdT generated = SA_CKPT_GENERATED_SECTION_ID;
@@ -106,6 +117,7 @@ static void closing(void)
 	OK(saCkptCheckpointRetentionDurationSet(checkpoint, SA_TIME_END));
 	OK(saCkptCheckpointClose(checkpoint));
 	FAILS(BAD_HANDLE, saCkptCheckpointClose(checkpoint));
+	FAILS(BAD_HANDLE, saCkptCheckpointSynchronize(checkpoint, 0));
 	FAILS(BAD_HANDLE, saCkptSectionIterationFinalize(iteration));
 	OK(open_checkpoint(NAME("calls"), NULL, READ));
 	FAILS(ACCESS, create("b", "", 0));
@@ -128,6 +140,11 @@ static void asynchronous(void)
 	FAILS(NOT_EXIST, completed.error);
 	DISPATCH_UNTIL(Ckpt, service, completed.invocation == 2);
 	checkpoint = completed.value;
+#if GENERATION >= 80
+	FAILS(NOT_EXIST, saCkptCheckpointStatusGet(checkpoint, &(SaCkptCheckpointDescriptorT){ 0 }));
+	FAILS(NOT_EXIST, saCkptCheckpointSynchronizeAsync(checkpoint, 9));
+	FAILS(NOT_EXIST, create("a", "", 0));
+#endif
 	OK(saCkptActiveReplicaSet(checkpoint));
 	FAILS(EXIST, create("a", "", 0));
 	OK(saCkptSectionOverwrite(checkpoint, &(SaCkptSectionIdT)SA_CKPT_DEFAULT_SECTION_ID, "default", 7));
@@ -137,6 +154,8 @@ static void asynchronous(void)
 	OK(saCkptCheckpointSynchronizeAsync(checkpoint, 3ULL << 40));
 	DISPATCH_UNTIL(Ckpt, service, completed.invocation == 3ULL << 40);
 	OK(completed.error);
+	OK(open_checkpoint(NAME("all replicas"), ATTRIBUTES(0, 1, 16), CREATE));
+	FAILS(BAD_OPERATION, saCkptCheckpointSynchronizeAsync(checkpoint, 4));
 	OK(saCkptFinalize(service));
 }
 
@@ -199,8 +218,24 @@ STEP(share)
 		OK(saCkptCheckpointUnlink(service, NAME("mixed")));
 }
 
+/* Opens a collocated checkpoint that a later soname has created. It has no active replica unless n is set. */
+STEP(collocated)
+{
+	SaCkptCheckpointCreationAttributesT attributes = *ATTRIBUTES(0, 1, 16);
+
+	attributes.creationFlags = SA_CKPT_WR_ACTIVE_REPLICA_WEAK | SA_CKPT_CHECKPOINT_COLLOCATED;
+	OK(open_checkpoint(NAME("collocated"), &attributes, CREATE));
+	EQUAL(saCkptSectionOverwrite(checkpoint, ID(""), "x", 1), n ? SA_AIS_OK : SA_AIS_ERR_NOT_EXIST);
+}
+
+STEP(activate)
+{
+	OK(saCkptActiveReplicaSet(checkpoint));
+}
+
 STEP(calls)
 {
+	creation_flags();
 	opening();
 	sections();
 	vectors();

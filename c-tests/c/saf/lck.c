@@ -78,7 +78,7 @@ static void bad_input(void)
 	EQUAL(lock(EX, SA_LCK_LOCK_ORPHAN), SA_LCK_LOCK_GRANTED);
 	FAILS(INIT, saLckResourceUnlockAsync(1, held));
 	OK(saLckFinalize(service));
-	FAILS(BAD_HANDLE, saLckResourceUnlock(held, LONG));
+	FAILS(NOT_EXIST, saLckResourceUnlock(held, LONG));
 }
 
 STEP(calls)
@@ -92,7 +92,14 @@ STEP(calls)
 	OK(saLckResourceOpenAsync(service, 1, NAME("V_vg0"), 0));
 	DISPATCH_UNTIL(Lck, service, completed.invocation == 1);
 	resource = completed.value;
-	EQUAL(lock(EX, SA_LCK_LOCK_NO_QUEUE), SA_LCK_LOCK_ORPHANED);
+	EQUAL(lock(EX, SA_LCK_LOCK_NO_QUEUE), SA_LCK_LOCK_NOT_QUEUED);
+	OK(saLckResourceLock(resource, &held, EX, 0, 0, LONG, &status));
+	EQUAL(status, SA_LCK_LOCK_ORPHANED);
+	OK(saLckResourceLockAsync(resource, 9, &held, EX, 0, 0));
+	DISPATCH_UNTIL(Lck, service, completed.invocation == 9);
+	OK(completed.error);
+	EQUAL(completed.value, SA_LCK_LOCK_ORPHANED);
+	FAILS(NOT_EXIST, saLckResourceUnlock(held, LONG));
 	OK(saLckLockPurge(resource));
 	OK(saLckResourceLockAsync(resource, 2, &held, EX, 0, 0));
 	DISPATCH_UNTIL(Lck, service, completed.invocation == 2);
@@ -112,10 +119,13 @@ STEP(calls)
 	OK(completed.error);
 	OK(join(thread));
 	EQUAL(status, SA_LCK_LOCK_GRANTED);
-	FAILS(BAD_HANDLE, saLckResourceUnlock(held, LONG));
+	FAILS(NOT_EXIST, saLckResourceUnlock(held, LONG));
+	FAILS(NOT_EXIST, saLckResourceUnlockAsync(5, held));
 
 	/* Closing releases a handle's locks, and ends its waits. */
+	OK(saLckResourceLock(other, &pending, PR, 0, 0, LONG, &status));
 	OK(saLckResourceClose(other));
+	FAILS(NOT_EXIST, saLckResourceUnlock(pending, LONG));
 	EQUAL(lock(EX, SA_LCK_LOCK_NO_QUEUE), SA_LCK_LOCK_GRANTED);
 	OK(saLckResourceOpen(service, NAME("V_vg0"), 0, LONG, &other));
 	signalled = 0;
@@ -167,7 +177,7 @@ STEP(overtake)
 		OK(saLckDispatch(service, SA_DISPATCH_ONE));
 	EQUAL(completed.invocation, 7);
 	OK(completed.error);
-	FAILS(BAD_HANDLE, saLckResourceUnlock(held, LONG));
+	FAILS(NOT_EXIST, saLckResourceUnlock(held, LONG));
 }
 
 STEP(exhaust_descriptors)
@@ -197,7 +207,7 @@ STEP(busy)
 
 STEP(purge)
 {
-	EVENTUALLY(lock(EX, SA_LCK_LOCK_NO_QUEUE) == SA_LCK_LOCK_ORPHANED);
+	EQUAL(lock(EX, 0), SA_LCK_LOCK_ORPHANED);
 	OK(saLckLockPurge(resource));
 }
 

@@ -67,6 +67,14 @@ static void *ask(void *unused)
 	return (void *)(long)saMsgMessageDataFree(service, reply.data);
 }
 
+static void *ask_with_small_buffer(void *unused)
+{
+	SaMsgMessageT reply = { .size = 4, .data = (char[4]){ 0 } };
+
+	FAILS(NO_SPACE, saMsgMessageSendReceive(service, NAME("queue"), TEXT("ping", 0), &reply, unused, LONG));
+	return (void *)(long)reply.size;
+}
+
 STEP(connect)
 {
 	OK(saMsgInitialize(&service, NULL, VERSION('B', 1)));
@@ -82,6 +90,7 @@ static void bad_input(void)
 	FAILS(INIT, saMsgQueueOpen(service, NAME("queue"), NULL, SA_MSG_QUEUE_RECEIVE_CALLBACK, LONG, &queue));
 	FAILS(INIT, saMsgQueueOpenAsync(service, 1, NAME("queue"), NULL, 0));
 	FAILS(NOT_EXIST, saMsgMessageSend(service, NAME("queue"), TEXT("", 0), LONG));
+	FAILS(NOT_EXIST, saMsgMessageSendAsync(service, 1, NAME("queue"), TEXT("", 0), 0));
 	FAILS(INVALID_PARAM, saMsgMessageSend(service, NAME("queue"), TEXT("", 4), LONG));
 	FAILS(INVALID_PARAM, saMsgMessageSend(service, NAME("queue"), NULL, LONG));
 	FAILS(INVALID_PARAM, saMsgMessageSend(service, NAME("queue"), &(SaMsgMessageT){ .size = 1 }, LONG));
@@ -100,11 +109,11 @@ static void messages(void)
 	SaMsgMessageT small = { .size = 1, .data = &(char){ 0 } };
 	SaMsgQueueStatusT status;
 
-	OK(saMsgMessageSend(service, NAME("queue"), TEXT("low", 3), LONG));
-	OK(saMsgMessageSendAsync(service, 0, NAME("queue"), TEXT("high", 0), 0));
-	OK(saMsgMessageSendAsync(service, 2, NAME("queue"), TEXT("full", 0), SA_MSG_MESSAGE_DELIVERED_ACK));
+	OK(saMsgMessageSendAsync(service, 0, NAME("queue"), TEXT("low", 3), 0));
+	OK(saMsgMessageSendAsync(service, 2, NAME("queue"), TEXT("high", 0), SA_MSG_MESSAGE_DELIVERED_ACK));
 	DISPATCH_UNTIL(Msg, service, completed.invocation == 2 && announced == queue);
-	FAILS(QUEUE_FULL, completed.error);
+	OK(completed.error);
+	FAILS(QUEUE_FULL, saMsgMessageSendAsync(service, 9, NAME("queue"), TEXT("full", 0), SA_MSG_MESSAGE_DELIVERED_ACK));
 	OK(saMsgQueueStatusGet(service, NAME("queue"), &status));
 	SaMsgQueueUsageT usage = status.saMsgQueueUsage[3];
 	CHECK(usage.queueSize == 8 && usage.queueUsed == 4 && usage.numberOfMessages == 1 && !status.closeTime);
@@ -122,6 +131,11 @@ static void messages(void)
 	OK(saMsgMessageReplyAsync(service, 3, TEXT("pong", 0), &sender, SA_MSG_MESSAGE_DELIVERED_ACK));
 	DISPATCH_UNTIL(Msg, service, completed.invocation == 3);
 	OK(join(thread));
+	FAILS(NOT_EXIST, saMsgMessageReplyAsync(service, 0, TEXT("pong", 0), &sender, 0));
+	thread = spawn(ask_with_small_buffer, NULL);
+	CHECK(receives(queue, "ping"));
+	FAILS(NO_SPACE, saMsgMessageReply(service, TEXT("1234567", 0), &sender, LONG));
+	EQUAL(join(thread), 8);
 	FAILS(TIMEOUT, saMsgMessageSendReceive(service, NAME("queue"), TEXT("late", 0), &small, NULL, 5 * MS));
 	CHECK(receives(queue, "late"));
 	FAILS(NOT_EXIST, saMsgMessageReply(service, TEXT("", 0), &sender, LONG));
@@ -136,6 +150,7 @@ static void groups(void)
 	OK(saMsgQueueGroupCreate(service, NAME("group"), SA_MSG_QUEUE_GROUP_BROADCAST));
 	FAILS(EXIST, saMsgQueueGroupCreate(service, NAME("group"), SA_MSG_QUEUE_GROUP_BROADCAST));
 	FAILS(QUEUE_NOT_AVAILABLE, saMsgMessageSend(service, NAME("group"), TEXT("none", 0), LONG));
+	FAILS(QUEUE_NOT_AVAILABLE, saMsgMessageSendAsync(service, 0, NAME("group"), TEXT("none", 0), 0));
 	OK(saMsgQueueGroupInsert(service, NAME("group"), NAME("queue")));
 	FAILS(EXIST, saMsgQueueGroupInsert(service, NAME("group"), NAME("queue")));
 	OK(saMsgQueueGroupTrack(service, NAME("group"), SA_TRACK_CURRENT | SA_TRACK_CHANGES_ONLY, NULL));

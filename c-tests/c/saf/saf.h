@@ -49,6 +49,7 @@
 		SaSelectionObjectT fd; \
 		SaVersionT version = { release, newest + 1, 9 }; \
 		FAILS(VERSION, sa##Api##Initialize(&handle, NULL, VERSION('Z', 1))); \
+		FAILS(VERSION, sa##Api##Initialize(&handle, NULL, VERSION(release, 0))); \
 		FAILS(VERSION, sa##Api##Initialize(&handle, NULL, &version)); \
 		CHECK(!memcmp(&version, VERSION(release, newest), sizeof(version))); \
 		FAILS(INVALID_PARAM, sa##Api##Initialize(NULL, NULL, &version)); \

@@ -83,6 +83,9 @@ fn sonames_share_checkpoints() {
     old.run("share 0");
     new.run("share 1, share 0");
     old.run("share 1");
+    new.run("collocated 0");
+    old.run("collocated 0, activate");
+    new.run("collocated 1");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The SA Forum services: the merge rule, limits, timers, state transfer and the decoders.
 
+mod callers;
 mod event_limits;
 #[path = "../../fuzz/entries/saf.rs"]
 mod fuzz;
@@ -159,11 +160,11 @@ fn an_orphan_lock_stays_until_its_owner_returns_or_a_purge() {
     (0..3).for_each(|at| succeed(&mut rig, at, &[open_resource()]));
     assert_eq!(call(&mut rig, 0, lock(true, None)), locked(LockStatus::Granted));
     part(&mut rig, None);
-    assert_eq!(call(&mut rig, 1, lock(false, None)), locked(LockStatus::Orphaned));
+    assert_eq!(call(&mut rig, 1, lock(false, Some(FOREVER))), locked(LockStatus::Orphaned));
     heal(&mut rig, None);
     assert_eq!(call(&mut rig, 1, lock(false, None)), locked(LockStatus::NotQueued));
     rig.reconnect(0);
-    assert_eq!(call(&mut rig, 1, lock(false, None)), locked(LockStatus::Orphaned));
+    assert_eq!(call(&mut rig, 1, lock(false, Some(FOREVER))), locked(LockStatus::Orphaned));
     succeed(&mut rig, 2, &[lck::Op::Purge { handle: RESOURCE }.into()]);
     assert_eq!(call(&mut rig, 1, lock(false, None)), locked(LockStatus::Granted));
 }
@@ -179,8 +180,6 @@ fn a_purge_during_a_membership_change_takes_effect_only_with_quorum() {
         (0..3).for_each(|at| succeed(&mut rig, at, &[open_resource()]));
         assert_eq!(call(&mut rig, 2, lock(true, None)), locked(LockStatus::Granted));
         rig.reconnect(2);
-        succeed(&mut rig, 2, &[open_resource()]);
-        rig.request(2, CLIENT, Request::Call { op: lock(false, Some(FOREVER)) });
         rig.run(0);
 
         let purge = |rig: &mut Rig| {
@@ -198,9 +197,9 @@ fn a_purge_during_a_membership_change_takes_effect_only_with_quorum() {
         rig.run(0);
         assert_eq!(rig.nodes[purger].replies, [if quorate { Ok(None) } else { Err(Status::TryAgain) }]);
         heal(&mut rig, Some(true));
-        assert_eq!(rig.nodes[2].replies, Vec::from_iter(quorate.then(|| locked(LockStatus::Granted))));
-        let status = if quorate { LockStatus::NotQueued } else { LockStatus::Orphaned };
-        assert_eq!(call(&mut rig, 0, lock(false, None)), locked(status), "node {purger}, {rotations} rotations");
+        let status = if quorate { LockStatus::Granted } else { LockStatus::Orphaned };
+        let reply = call(&mut rig, 0, lock(false, Some(FOREVER)));
+        assert_eq!(reply, locked(status), "node {purger}, {rotations} rotations");
     }
 }
 

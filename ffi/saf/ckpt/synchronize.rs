@@ -6,6 +6,7 @@
 ///
 /// # Errors
 /// - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
+/// - `SA_AIS_ERR_BAD_OPERATION`: the checkpoint was created with `SA_CKPT_WR_ALL_REPLICAS`.
 /// - `SA_AIS_ERR_INIT`: the handle has no synchronize callback.
 #[no_mangle]
 pub extern "C" fn saCkptCheckpointSynchronizeAsync(

@@ -8,7 +8,7 @@ use evensong_saf::lck::{self, types::*};
 /// from `.so.3` on, and B.01.01 before.
 ///
 /// # Errors
-/// - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is higher.
+/// - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
 /// - `SA_AIS_ERR_ACCESS`: the user may not connect to the daemon.
 #[no_mangle]
 pub unsafe extern "C" fn saLckInitialize(
@@ -116,6 +116,10 @@ pub extern "C" fn saLckResourceClose(lockResourceHandle: SaLckResourceHandleT) -
 /// The lock is held only if the call succeeds and `lockStatus` is `SA_LCK_LOCK_GRANTED`. Release it with
 /// `saLckResourceUnlock`.
 ///
+/// A request that an orphan lock blocks, at once or later, ends with the status `SA_LCK_LOCK_ORPHANED`. Recover the
+/// protected data, call `saLckLockPurge`, and repeat the request. With `SA_LCK_LOCK_NO_QUEUE`, the status is
+/// `SA_LCK_LOCK_NOT_QUEUED` for any holder.
+///
 /// While the request waits, the holders' waiter callbacks receive `waiterSignal`, and other threads can use the
 /// handle.
 ///
@@ -171,7 +175,8 @@ pub unsafe extern "C" fn saLckResourceLockAsync(
 /// The timeout is ignored.
 ///
 /// # Errors
-/// - `SA_AIS_ERR_BAD_HANDLE`: the id is unknown, or the lock was lost when partitions merged.
+/// - `SA_AIS_ERR_NOT_EXIST`: the id is unknown, the lock has been released, or its resource has been closed.
+/// - `SA_AIS_ERR_BAD_HANDLE`: the lock and its resource handle were lost when partitions merged.
 #[no_mangle]
 pub extern "C" fn saLckResourceUnlock(lockId: SaLckLockIdT, _timeout: SaTimeT) -> SaAisErrorT {
     call(&|| lck::unlock(lockId, None))
@@ -183,6 +188,7 @@ pub extern "C" fn saLckResourceUnlock(lockId: SaLckLockIdT, _timeout: SaTimeT) -
 ///
 /// # Errors
 /// - `SA_AIS_ERR_INIT`: the handle has no unlock callback.
+/// - `SA_AIS_ERR_NOT_EXIST`: the id is unknown, the lock has been released, or its resource has been closed.
 #[no_mangle]
 pub extern "C" fn saLckResourceUnlockAsync(invocation: SaInvocationT, lockId: SaLckLockIdT) -> SaAisErrorT {
     call(&|| lck::unlock(lockId, Some(invocation)))

@@ -8,7 +8,7 @@ use evensong_saf::msg::{self, types::*};
 /// from `.so.3` on, and B.01.01 before.
 ///
 /// # Errors
-/// - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is higher.
+/// - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
 /// - `SA_AIS_ERR_ACCESS`: the user may not connect to the daemon.
 #[no_mangle]
 pub unsafe extern "C" fn saMsgInitialize(
@@ -262,8 +262,11 @@ pub unsafe extern "C" fn saMsgMessageSend(
 
 /// Sends a message without waiting.
 ///
+/// If the local node can foresee an error of `saMsgMessageSend`, the call waits for the result and returns it.
+/// An error that is returned has no callback.
+///
 /// With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
-/// `saMsgMessageSend`. Without it, a failure is not reported.
+/// `saMsgMessageSend`. Without it, a later failure is not reported.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no delivered callback.
@@ -323,6 +326,7 @@ pub extern "C" fn saMsgMessageCancel(queueHandle: SaMsgQueueHandleT) -> SaAisErr
 ///
 /// # Errors
 /// - `SA_AIS_ERR_TIMEOUT`: no reply arrived in time.
+/// - `SA_AIS_ERR_NO_SPACE`: the reply does not fit the buffer, and is lost. `size` is set to the size needed.
 #[no_mangle]
 pub unsafe extern "C" fn saMsgMessageSendReceive(
     msgHandle: SaMsgHandleT,
@@ -344,7 +348,7 @@ pub unsafe extern "C" fn saMsgMessageSendReceive(
 ///
 /// # Errors
 /// - `SA_AIS_ERR_NOT_EXIST`: the sender no longer waits in `saMsgMessageSendReceive`.
-/// - `SA_AIS_ERR_NO_SPACE`: the reply does not fit the sender's buffer.
+/// - `SA_AIS_ERR_NO_SPACE`: the reply does not fit the sender's buffer. The sender gets the same error.
 #[no_mangle]
 pub unsafe extern "C" fn saMsgMessageReply(
     msgHandle: SaMsgHandleT,
@@ -357,6 +361,9 @@ pub unsafe extern "C" fn saMsgMessageReply(
 }
 
 /// Replies without waiting.
+///
+/// If the local node can foresee an error of `saMsgMessageReply`, the call waits for the result and returns it.
+/// An error that is returned has no callback.
 ///
 /// With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
 /// `saMsgMessageReply`.

@@ -219,7 +219,7 @@ extern "C" {
  * Stores the new handle. `callbacks` may be NULL. `version` is replaced with the supported version: B.01.01.
  *
  * # Errors
- * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is higher.
+ * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
  * - `SA_AIS_ERR_ACCESS`: the user may not connect to the daemon.
  */
 SaAisErrorT saEvtInitialize(SaEvtHandleT *evtHandle,

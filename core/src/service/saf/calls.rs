@@ -17,6 +17,11 @@ pub enum Recipient {
     Reply(ClientId),
     /// An event with this tag.
     Event(u64),
+    /// An asynchronous call that is expected to fail: an error is its reply, and only success gives the event.
+    Checked {
+        client: ClientId,
+        tag: Option<u64>,
+    },
     Nobody,
 }
 
@@ -75,6 +80,14 @@ impl Calls {
             self.deadlines.remove(&(until.0, number));
         }
         Some(pending)
+    }
+
+    /// Moves the timeout of a blocked call to `now`.
+    pub fn expire(&mut self, number: u64, now: Instant) {
+        if let Some((until, _)) = self.pending.get_mut(&number).and_then(|pending| pending.wait.as_mut()) {
+            self.deadlines.remove(&(std::mem::replace(until, now).0, number));
+            self.deadlines.insert((now.0, number));
+        }
     }
 
     /// The record that ends a call if it is blocked.

@@ -16,6 +16,8 @@ use super::store::Store;
 const PER_RESOURCE_MAX: usize = 4096;
 /// Most waiter notifications for locks that are granted together. Each of them gets at least one.
 const NOTIFICATIONS_MAX: usize = 4 * PER_RESOURCE_MAX;
+/// Most requests of a node and resource that are withdrawn together. Each withdrawal makes room for another.
+const WITHDRAWALS_MAX: usize = 16;
 
 coded_struct! {
     /// A lock or a request for one.
@@ -116,7 +118,7 @@ pub fn grant(locks: &mut Vec<Lock>, quorate: &BTreeMap<NodeId, bool>, local: &mu
     // The strongest mode among the orphans, and among the holders and earlier requests.
     let orphans = locks.iter().filter(|lock| lock.owner.is_none()).map(|lock| lock.exclusive).max();
     let mut ahead = locks.iter().filter(|lock| lock.granted).map(|lock| lock.exclusive).max();
-    let mut granted = Vec::new();
+    let (mut granted, mut withdrawals) = (Vec::new(), 0);
     locks.retain_mut(|lock| {
         if lock.granted {
             return true;
@@ -125,8 +127,12 @@ pub fn grant(locks: &mut Vec<Lock>, quorate: &BTreeMap<NodeId, bool>, local: &mu
         let verdict = match quorate.get(&lock.id.node) {
             Some(false) => Some(Err(Status::TryAgain)),
             Some(true) if !conflicts(ahead) => Some(Ok(LockStatus::Granted)),
-            Some(true) if lock.no_queue && conflicts(orphans) => Some(Ok(LockStatus::Orphaned)),
             Some(true) if lock.no_queue => Some(Ok(LockStatus::NotQueued)),
+            Some(true) if conflicts(orphans) && lock.id.node == local.node && withdrawals < WITHDRAWALS_MAX => {
+                withdrawals += 1;
+                local.withdraw(lock.id, Answer::Lock { status: LockStatus::Orphaned });
+                None
+            }
             _ => None,
         };
         if let Some(verdict) = verdict {

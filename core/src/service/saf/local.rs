@@ -1,10 +1,13 @@
 //! What applying an operation means for this node's clients. Nothing here influences the replicated state.
 
+use std::collections::BTreeMap;
+
 use evensong_proto::coded_struct;
 use evensong_proto::ids::NodeId;
 use evensong_proto::saf::{Answer, Event, FOREVER};
 use evensong_proto::Status;
 
+use super::collocated::Inactive;
 use super::group::Trackers;
 use super::id::{Handle, Id};
 use super::inbox::Inboxes;
@@ -47,9 +50,22 @@ coded_struct! {
 /// Something to tell a client.
 #[derive(Debug)]
 pub enum Effect {
-    Complete { call: u64, reply: Reply },
-    CompleteInParts { call: u64, parts: Parts },
-    Event { session: u64, event: Event },
+    Complete {
+        call: u64,
+        reply: Reply,
+    },
+    CompleteInParts {
+        call: u64,
+        parts: Parts,
+    },
+    Event {
+        session: u64,
+        event: Event,
+    },
+    /// The call is to time out now; see [`Local::withdraw`].
+    Withdraw {
+        call: u64,
+    },
 }
 
 /// The default value belongs to no node, so it discards all effects.
@@ -62,12 +78,17 @@ pub struct Local {
     pub effects: Vec<Effect>,
     pub inboxes: Inboxes,
     pub trackers: Trackers,
+    pub inactive: Inactive,
     pub rule_off: Option<Rule>,
+    /// The results of the calls that are being withdrawn, by call number.
+    withdrawn: BTreeMap<u64, Answer>,
 }
 
 impl Local {
     pub fn complete(&mut self, call: Id, reply: Reply) {
         if call.node == self.node {
+            let answer = self.withdrawn.remove(&call.number).filter(|_| reply == Err(Status::Timeout));
+            let reply = answer.map_or(reply, |answer| Ok(Some(answer)));
             self.effects.push(Effect::Complete { call: call.number, reply });
         }
     }
@@ -75,6 +96,16 @@ impl Local {
     pub fn complete_in_parts(&mut self, call: Id, parts: Parts) {
         if call.node == self.node {
             self.effects.push(Effect::CompleteInParts { call: call.number, parts });
+        }
+    }
+
+    /// Ends a blocked call with `answer`, unless it completes first.
+    ///
+    /// The replicas of version 1 keep such a call blocked. Its node therefore removes it with an early timeout, and
+    /// reports `answer` in place of that.
+    pub fn withdraw(&mut self, call: Id, answer: Answer) {
+        if call.node == self.node && self.withdrawn.insert(call.number, answer).is_none() {
+            self.effects.push(Effect::Withdraw { call: call.number });
         }
     }
 

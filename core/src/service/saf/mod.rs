@@ -8,6 +8,7 @@ mod backlog;
 mod calls;
 mod ckpt;
 mod clm;
+mod collocated;
 mod data;
 mod engine;
 mod entries;
@@ -228,6 +229,7 @@ impl Saf {
     fn admit(&mut self, session: u64, op: Op, recipient: Recipient) -> Result<u64, Status> {
         self.check_load()?;
         require(!self.sessions.is_full(), Status::TryAgain)?;
+        collocated::check(&self.engine.replica.store, session, &op, &self.engine.local)?;
         let used = &mut self.sessions.session(session)?.used;
         *used = !matches!(op, Op::Finalize);
         Ok(self.submit(session, op, recipient))
@@ -322,6 +324,11 @@ impl Saf {
                 return self.wait(client, Expensive::Subscription(op));
             }
             Request::Call { op } => return self.call(client, op),
+            Request::Submit { tag, op } if self.engine.replica.expects_failure(context.config.node, session, &op) => {
+                let call = self.admit(session, op, Recipient::Checked { client, tag })?;
+                self.sessions.connection(client)?.call = Some(call);
+                return Ok(Outcome::Later);
+            }
             Request::Submit { tag, op } => {
                 self.admit(session, op, tag.map_or(Recipient::Nobody, Recipient::Event))?;
             }
@@ -383,6 +390,15 @@ impl Saf {
                 };
                 self.tell(pending.call.session, Event::Done { tag, status, lock }, context);
             }
+            Recipient::Checked { client, tag } => {
+                let Ok(connection) = self.sessions.connection(client) else { return };
+                connection.call = None;
+                if let (Some(tag), Ok(_)) = (tag, &reply) {
+                    let done = Event::Done { tag, status: Status::Ok.code(), lock: None };
+                    self.tell(pending.call.session, done, context);
+                }
+                context.answer(client, reply.map(|_| None));
+            }
             Recipient::Nobody => {}
         }
     }
@@ -408,6 +424,7 @@ impl Saf {
                 Effect::Complete { call, reply } => self.complete(call, reply, None, context),
                 Effect::CompleteInParts { call, parts } => self.complete(call, Ok(None), Some(parts), context),
                 Effect::Event { session, event } => self.tell(session, event, context),
+                Effect::Withdraw { call } => self.calls.expire(call, context.now),
             }
         }
         if let Some(text) = self.engine.notice.take() {

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use evensong_proto::ids::NodeId;
 use evensong_proto::saf::msg::{Attributes, Message, Op, QueueStatus, Thresholds, PRIORITIES};
 use evensong_proto::saf::{Answer, Blob, Event, Kind, DATA_MAX, FOREVER, NAME_MAX};
 use evensong_proto::{coded_struct, Status};
 
+use super::data::Data;
 use super::entries::{Entries, Entry, Info, Label};
-use super::group;
+use super::group::{self, Turn};
 use super::id::{Call, Id};
 use super::local::{require, Applied, Local, Progress};
 use super::object::{access, Body, Object};
@@ -120,7 +122,11 @@ pub fn apply(store: &mut Store, senders: &mut Senders, call: Call, op: Op, local
         Op::Reply { sender, message } => {
             check(&message)?;
             let waiter = senders.get(&sender).ok_or(Status::NotExist)?;
-            require(message.data.len() as u64 <= waiter.capacity, Status::NoSpace)?;
+            let size = message.data.len() as u64;
+            if size > waiter.capacity {
+                local.withdraw(waiter.call.id, Answer::BufferTooSmall { size });
+                return Err(Status::NoSpace);
+            }
             local.complete(waiter.call.id, Ok(Some(Answer::Message { message, sender: 0 })));
             senders.remove(&sender);
         }
@@ -195,12 +201,37 @@ fn check(message: &Message) -> Result<(), Status> {
     require(message.data.len() <= DATA_MAX, Status::TooBig)
 }
 
+/// The queues for a message and, if they are those of a group, its next turn.
+fn route(
+    store: &Store,
+    to: &Blob,
+    from: NodeId,
+    message: &Message,
+    wants_reply: bool,
+) -> Result<(Vec<Id>, Option<Turn>), Status> {
+    check(message)?;
+    match store.named(Kind::Queue, to) {
+        Ok(queue) => room_after(queue, message).map(|_| (vec![queue.header.id], None)).ok_or(Status::QueueFull),
+        Err(_) => group::route(store, to, from, message, wants_reply).map(|(queues, turn)| (queues, Some(turn))),
+    }
+}
+
+/// Whether a send or reply from this node would fail if it were applied now.
+pub fn expects_failure(store: &Store, senders: &Senders, from: NodeId, op: &Op) -> bool {
+    match op {
+        Op::Send { to, message } => !route(store, to, from, message, false).is_ok_and(|(queues, _)| {
+            let cost = Entry { label: Label::default(), data: Data::default() }.cost() + message.data.len() as u64;
+            cost * queues.len() as u64 <= store.room(Kind::Queue)
+        }),
+        Op::Reply { sender, message } => {
+            check(message).is_err() || senders.get(sender).is_none_or(|to| message.data.len() as u64 > to.capacity)
+        }
+        _ => false,
+    }
+}
+
 fn send(store: &mut Store, id: Id, to: &Blob, message: Message, sender: u64, local: &mut Local) -> Result<(), Status> {
-    check(&message)?;
-    let (queues, turn) = match store.named(Kind::Queue, to) {
-        Ok(queue) => (room_after(queue, &message).map(|_| vec![queue.header.id]).ok_or(Status::QueueFull)?, None),
-        Err(_) => group::route(store, to, id.node, &message, sender != 0).map(|(queues, turn)| (queues, Some(turn)))?,
-    };
+    let (queues, turn) = route(store, to, id.node, &message, sender != 0)?;
     let Message { kind, version, priority, time, sender_name, data } = message;
     let info = Info::Message { kind, version, time, sender, sender_name };
     let entry = Entry { label: Label { id, key: None, timer: None, info }, data: data.0.into() };

@@ -3,14 +3,15 @@
 use std::collections::VecDeque;
 
 use evensong_proto::ids::NodeId;
-use evensong_proto::saf::{self, Op};
+use evensong_proto::saf::{self, Kind, Op};
 use evensong_proto::{coded_struct, Status};
 
-use super::id::{chain, Call, Id, Seen};
+use super::collocated::Inactive;
+use super::id::{chain, Call, Handle, Id, Seen};
 use super::local::{Applied, Local, Progress};
-use super::object::Body;
+use super::object::{Body, WRITE};
 use super::store::Store;
-use super::{ckpt, evt, lck, msg};
+use super::{collocated, evt, lck, msg};
 
 /// Unlinks that are remembered for a merge.
 const UNLINKED_MAX: usize = 4096;
@@ -65,6 +66,22 @@ impl Replica {
         }
     }
 
+    /// Whether the replica suggests that a send, reply or synchronize will fail. Only a hint: calls that are ordered
+    /// before it may not have arrived yet.
+    pub fn expects_failure(&self, node: NodeId, session: u64, op: &Op) -> bool {
+        match op {
+            Op::Msg { op } => msg::expects_failure(&self.store, &self.senders, node, op),
+            Op::Ckpt { op: saf::ckpt::Op::Synchronize { handle } } => {
+                let checkpoint = self.store.opened(Handle { node, session, number: *handle }, Kind::Checkpoint, WRITE);
+                let Ok(Body::Checkpoint { attributes }) = checkpoint.map(|object| &object.header.body) else {
+                    return true;
+                };
+                attributes.flags & (saf::ckpt::ACTIVE_REPLICA | saf::ckpt::ACTIVE_REPLICA_WEAK) == 0
+            }
+            _ => false,
+        }
+    }
+
     pub fn report_groups(&mut self, local: &mut Local) {
         if std::mem::take(&mut self.store.groups_changed) {
             local.trackers.update(&self.store, &mut local.effects);
@@ -81,7 +98,7 @@ impl Replica {
             }
             Op::SetRetention { handle, retention } => store.set_retention(call.handle(handle), retention, local)?,
             Op::Finalize => self.finalize(call, local),
-            Op::Ckpt { op } => return ckpt::apply(store, call, op, local),
+            Op::Ckpt { op } => return collocated::apply(store, call, op, local),
             Op::Evt { op } => return evt::apply(store, call, op, local),
             Op::Lck { op } => return lck::apply(store, call, op, local),
             Op::Msg { op } => return msg::apply(store, &mut self.senders, call, op, local),
@@ -127,7 +144,9 @@ impl Replica {
     }
 
     /// The ring ends. Messages may now be missing and quorum may be lost, so no lock is granted until the next one.
+    /// Another side may set an active replica from now on.
     pub fn suspend_grants(&mut self, local: &mut Local) {
+        local.inactive = Inactive::default();
         if !std::mem::take(&mut self.store.quorate).is_empty() {
             self.advance(&[0], local);
         }

@@ -105,7 +105,8 @@ pub(crate) fn negotiate(version: Option<&mut SaVersionT>, (release, major, minor
     let version = version.ok_or(Status::InvalidParam)?;
     let supported = SaVersionT { releaseCode: release as c_char, majorVersion: major, minorVersion: minor };
     let requested = std::mem::replace(version, supported);
-    ensure(requested.releaseCode == supported.releaseCode && requested.majorVersion <= major, Status::Version)
+    let is_known = (1..=major).contains(&requested.majorVersion);
+    ensure(requested.releaseCode == supported.releaseCode && is_known, Status::Version)
 }
 
 /// The meaning of a `SaDispatchFlagsT`.

@@ -179,7 +179,7 @@ extern "C" {
  * from `.so.3` on, and B.01.01 before.
  *
  * # Errors
- * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is higher.
+ * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
  * - `SA_AIS_ERR_ACCESS`: the user may not connect to the daemon.
  */
 SaAisErrorT saLckInitialize(SaLckHandleT *lckHandle,
@@ -260,6 +260,10 @@ SaAisErrorT saLckResourceClose(SaLckResourceHandleT lockResourceHandle);
  * The lock is held only if the call succeeds and `lockStatus` is `SA_LCK_LOCK_GRANTED`. Release it with
  * `saLckResourceUnlock`.
  *
+ * A request that an orphan lock blocks, at once or later, ends with the status `SA_LCK_LOCK_ORPHANED`. Recover the
+ * protected data, call `saLckLockPurge`, and repeat the request. With `SA_LCK_LOCK_NO_QUEUE`, the status is
+ * `SA_LCK_LOCK_NOT_QUEUED` for any holder.
+ *
  * While the request waits, the holders' waiter callbacks receive `waiterSignal`, and other threads can use the
  * handle.
  *
@@ -300,9 +304,11 @@ SaAisErrorT saLckResourceLockAsync(SaLckResourceHandleT lockResourceHandle,
  * The timeout is ignored.
  *
  * # Errors
- * - `SA_AIS_ERR_BAD_HANDLE`: the id is unknown, or the lock was lost when partitions merged.
+ * - `SA_AIS_ERR_NOT_EXIST`: the id is unknown, the lock has been released, or its resource has been closed.
+ * - `SA_AIS_ERR_BAD_HANDLE`: the lock and its resource handle were lost when partitions merged.
  */
-SaAisErrorT saLckResourceUnlock(SaLckLockIdT lockId, SaTimeT timeout);
+SaAisErrorT saLckResourceUnlock(SaLckLockIdT lockId,
+                                SaTimeT timeout);
 
 /**
  * Releases a lock without waiting.
@@ -311,8 +317,10 @@ SaAisErrorT saLckResourceUnlock(SaLckLockIdT lockId, SaTimeT timeout);
  *
  * # Errors
  * - `SA_AIS_ERR_INIT`: the handle has no unlock callback.
+ * - `SA_AIS_ERR_NOT_EXIST`: the id is unknown, the lock has been released, or its resource has been closed.
  */
-SaAisErrorT saLckResourceUnlockAsync(SaInvocationT invocation, SaLckLockIdT lockId);
+SaAisErrorT saLckResourceUnlockAsync(SaInvocationT invocation,
+                                     SaLckLockIdT lockId);
 
 /**
  * Releases the orphan locks of a resource.

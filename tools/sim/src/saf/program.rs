@@ -105,7 +105,7 @@ impl Program {
             0 => (0..3).for_each(|_| requests.push(self.publish())),
             1 => {
                 let to = name(self.rng.below(self.hosts));
-                (0..2).for_each(|_| requests.push(submit(msg::Op::Send { to: to.clone(), message: self.message() })));
+                requests.push(submit(msg::Op::Send { to, message: self.message() }));
             }
             2 => requests.extend([
                 submit(open_queue(QUEUE, name(self.host as u64), FOREVER)),

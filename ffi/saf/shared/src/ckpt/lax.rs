@@ -35,8 +35,8 @@ fn toggle(attributes: &Attributes, max_sections: u32) -> Attributes {
 
 /// Also checks the total size, which the daemon cannot do afterwards.
 pub fn widen(attributes: &Attributes) -> Result<Attributes> {
-    let Attributes { flags, size, max_sections, max_section_size, .. } = *attributes;
-    ensure(flags & WIDENED == 0 && size <= max_section_size.saturating_mul(max_sections.into()), Status::InvalidParam)?;
+    let Attributes { size, max_sections, max_section_size, .. } = *attributes;
+    ensure(size <= max_section_size.saturating_mul(max_sections.into()), Status::InvalidParam)?;
     Ok(toggle(attributes, max_sections.saturating_add(has_reserved_section(attributes).into())))
 }
 
@@ -54,8 +54,11 @@ pub fn has_reserved_section(attributes: &Attributes) -> bool {
 /// Completes an open. Every opener creates the default section, because the creator may not have done so yet.
 pub fn register(checkpoint: &Object) -> Result {
     let handle = checkpoint.handle;
-    let Some(Answer::Checkpoint { attributes, .. }) = checkpoint.session.call(Op::Status { handle })? else {
-        return Err(Status::Library);
+    let attributes = match checkpoint.session.call(Op::Status { handle }) {
+        Ok(Some(Answer::Checkpoint { attributes, .. })) => attributes,
+        // It lacks an active replica, which a widened checkpoint does not need.
+        Err(Status::NotExist) => return Ok(()),
+        failure => return failure.and(Err(Status::Library)),
     };
     let Some(attributes) = restore(&attributes) else { return Ok(()) };
     if has_reserved_section(&attributes) {

@@ -7,7 +7,9 @@ pub mod vector;
 
 use std::any::TypeId;
 
-use evensong_proto::saf::ckpt::{Attributes, Expiry, Op};
+use evensong_proto::saf::ckpt::{
+    Attributes, Expiry, Op, ACTIVE_REPLICA, ACTIVE_REPLICA_WEAK, ALL_REPLICAS, COLLOCATED,
+};
 use evensong_proto::saf::{self, Answer, Blob, Kind, DATA_MAX, FOREVER};
 use evensong_proto::Status;
 use evensong_types::saais::*;
@@ -56,6 +58,8 @@ pub fn open(
     let object = Object::new(API, session, flags, known)?;
     ensure(object.has(SA_CKPT_CHECKPOINT_CREATE) == attributes.is_some(), Status::InvalidParam)?;
     let create = attributes.map(|attributes| {
+        let update = attributes.creationFlags & !COLLOCATED;
+        ensure(matches!(update, ALL_REPLICAS | ACTIVE_REPLICA | ACTIVE_REPLICA_WEAK), Status::InvalidParam)?;
         time::duration(attributes.retentionDuration).map(|retention| Attributes {
             flags: attributes.creationFlags,
             size: attributes.checkpointSize,
@@ -116,6 +120,7 @@ pub fn status(handle: u64) -> Result<SaCkptCheckpointDescriptorT> {
 }
 
 pub fn synchronize(handle: u64, timeout: SaTimeT) -> Result {
+    Object::get(API, handle)?;
     time::nonzero_timeout(timeout)?;
     call(handle, Op::Synchronize { handle }).map(drop)
 }

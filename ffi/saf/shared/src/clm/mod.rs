@@ -139,8 +139,8 @@ pub fn stop_tracking(handle: u64) -> Result {
 }
 
 pub fn node(handle: u64, id: SaClmNodeIdT, timeout: SaTimeT) -> Result<SaClmClusterNodeT> {
-    time::nonzero_timeout(timeout)?;
     let session = Session::get(API, handle)?;
+    time::nonzero_timeout(timeout)?;
     session.state::<Membership>()?.find(&view(&session)?, id)
 }
 

@@ -125,8 +125,14 @@ fn settle(lock: SaLckLockIdT, status: LockStatus) -> SaLckLockStatusT {
     refusal
 }
 
+/// A lock id is not a handle, so an unknown one has an error of its own.
+fn with_lock<T>(lock: SaLckLockIdT, body: impl FnOnce(&mut Lock) -> T) -> Result<T> {
+    let result = LOCKS.with(lock, |lock| Ok(body(lock)));
+    result.map_err(|error| if error == Status::BadHandle { Status::NotExist } else { error })
+}
+
 pub fn unlock(lock: SaLckLockIdT, invocation: Option<SaInvocationT>) -> Result {
-    let Object { session, handle, .. } = LOCKS.with(lock, |lock| Ok(lock.resource.clone()))?;
+    let Object { session, handle, .. } = with_lock(lock, |lock| lock.resource.clone())?;
     let op = Op::Unlock { handle, lock };
     let Some(invocation) = invocation else {
         let result = session.run(op);
@@ -134,12 +140,7 @@ pub fn unlock(lock: SaLckLockIdT, invocation: Option<SaInvocationT>) -> Result {
         return result;
     };
     let callback = session.state::<SaLckCallbacksT>()?.saLckResourceUnlockCallback.ok_or(Status::Init)?;
-    let count = move |change| {
-        LOCKS.with(lock, |lock| {
-            lock.unlocks = lock.unlocks.saturating_add_signed(change);
-            Ok(())
-        })
-    };
+    let count = move |change| with_lock(lock, |lock| lock.unlocks = lock.unlocks.saturating_add_signed(change));
     let finish = move |result| {
         if count(-1).is_ok() {
             settle_unlock(lock, result);

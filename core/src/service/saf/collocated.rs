@@ -1,0 +1,57 @@
+//! Collocated checkpoints, which cannot be used before `saCkptActiveReplicaSet`.
+//!
+//! The replicas of version 1 do not record an active replica. Each node therefore notes the calls that it applies,
+//! refuses the calls of its own clients before they are ordered, and forgets its notes at a membership change.
+
+use std::collections::BTreeSet;
+
+use evensong_proto::saf::ckpt::{Op, ACTIVE_REPLICA, ACTIVE_REPLICA_WEAK, COLLOCATED};
+use evensong_proto::saf::{self, Kind};
+use evensong_proto::Status;
+
+use super::ckpt;
+use super::id::{Call, Handle, Id};
+use super::local::{require, Applied, Local};
+use super::store::Store;
+
+/// The checkpoints that are known to have no active replica.
+#[derive(Debug, Default)]
+pub struct Inactive(BTreeSet<Id>);
+
+/// Applies a checkpoint call, and notes its effect on active replicas.
+pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
+    // Those of `.so.1` have another flag, and are exempt: that library reads and writes while it opens them.
+    let is_collocated = matches!(&op, Op::Open { create: Some(attributes), .. }
+        if matches!(attributes.flags ^ COLLOCATED, ACTIVE_REPLICA | ACTIVE_REPLICA_WEAK));
+    let activated = if let Op::SetActiveReplica { handle } = op { Some(call.handle(handle)) } else { None };
+    let progress = ckpt::apply(store, call, op, local)?;
+    let inactive = &mut local.inactive.0;
+    if let Some(handle) = activated {
+        inactive.remove(&store.of_handle(handle)?.header.id);
+    } else if is_collocated && store.get(call.id).is_some() {
+        inactive.insert(call.id);
+        if inactive.len() > 2 * store.usage(Kind::Checkpoint).objects {
+            inactive.retain(|id| store.get(*id).is_some());
+        }
+    }
+    Ok(progress)
+}
+
+/// Refuses a local client's call if it needs an active replica and there is none.
+pub fn check(store: &Store, session: u64, op: &saf::Op, local: &Local) -> Result<(), Status> {
+    let saf::Op::Ckpt { op } = op else { return Ok(()) };
+    let number = match *op {
+        Op::Open { .. } | Op::SetActiveReplica { .. } => return Ok(()),
+        Op::Status { handle }
+        | Op::Synchronize { handle }
+        | Op::Create { handle, .. }
+        | Op::Delete { handle, .. }
+        | Op::SetExpiry { handle, .. }
+        | Op::List { handle }
+        | Op::Write { handle, .. }
+        | Op::Overwrite { handle, .. }
+        | Op::Read { handle, .. } => handle,
+    };
+    let checkpoint = store.of_handle(Handle { node: local.node, session, number });
+    require(!checkpoint.is_ok_and(|checkpoint| local.inactive.0.contains(&checkpoint.header.id)), Status::NotExist)
+}
