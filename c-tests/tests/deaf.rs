@@ -22,6 +22,11 @@ fn with_small_backlogs(timeout_ms: u32) -> Daemon {
     Setup::default().config(&config(&limits)).start()
 }
 
+/// A daemon that blocks senders after 64 MiB of backlog, and for 4 s.
+fn with_medium_backlogs() -> Daemon {
+    Setup::default().config(&config("reader_timeout_ms: 4000; reader_backlog_soft: 64M")).start()
+}
+
 /// Watches the daemon's memory until something holds; returns the most that was seen.
 fn most_resident(daemon: &Daemon, patience: Duration, mut holds: impl FnMut() -> bool) -> u64 {
     let mut most = 0;
@@ -35,7 +40,7 @@ fn most_resident(daemon: &Daemon, patience: Duration, mut holds: impl FnMut() ->
 #[test]
 fn case_b09_one_who_never_reads_is_disconnected_and_the_others_get_everything() {
     const COUNT: u64 = 52_000; // of 10 kB: 500 MB
-    let daemon = Daemon::start();
+    let daemon = with_medium_backlogs();
     let at_start = daemon.resident_kib();
     let healthy = member(&daemon, &["held", "quiet=1"]);
     let mut deaf = member(&daemon, &["held", "deaf=1"]);
@@ -66,7 +71,7 @@ fn case_b09_one_who_never_reads_is_disconnected_and_the_others_get_everything() 
 
 #[test]
 fn case_b09_one_who_sleeps_too_long_finds_its_stream_without_a_gap_and_then_an_error() {
-    let daemon = Daemon::start();
+    let daemon = with_medium_backlogs();
     let mut sleeper = member(&daemon, &["held", "quiet=1"]);
     assert!(sleeper.signal(Signal::SIGSTOP));
     let mut sender = member(&daemon, &["held", "send=5000", "count=20000"]);

@@ -54,7 +54,7 @@ fn a_program_alone_reads_its_large_message_after_it_has_sent_it() {
 #[test]
 fn one_who_never_reads_is_disconnected_from_among_large_messages_too() {
     const MOST: u64 = 250 << 10;
-    let daemon = Setup::default().config(&config("reader_timeout_ms: 500")).start();
+    let daemon = Setup::default().config(&config("reader_timeout_ms: 500; reader_backlog_soft: 64M")).start();
     let at_start = daemon.resident_kib();
     let deaf = member(&daemon, &["huge", "deaf=1"]);
     let elsewhere = member(&daemon, &["free", "send=1000", "gap_us=200", "quiet=1"]);

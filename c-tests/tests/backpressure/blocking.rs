@@ -1,4 +1,4 @@
-//! Above the soft limit the senders of the reader's group are blocked, on all nodes, until the hold ends.
+//! Above the soft limit the heavy senders of the reader's group are blocked, on all nodes, until the hold ends.
 
 use c_tests::lab::Engine::{Corosync, Evensong};
 use c_tests::lab::{Config, Lab};
@@ -46,6 +46,26 @@ fn a_reader_blocks_only_the_senders_of_its_group() {
         sender.until("flow control is disabled", |state| !state.flow_control);
         assert_undisturbed(&lab);
     }
+}
+
+#[test]
+fn case_r04_light_senders_pass_a_reader_that_blocks_their_group() {
+    let Some(lab) = ring(&[Evensong; 2], config()) else { return };
+    for (api, name) in [(Api::Cpg, "cpg"), (Api::Evs, "evs")] {
+        let [mut heavy, mut reader, mut near, mut far] = group(&lab, api, name, [1, 2, 1, 2]);
+        reader.run("stall");
+        heavy.flood(1024, VOLUME / 1024);
+        lab.node(1).wait_for_log(&format!("Backpressure: process {} ", heavy.state().pid));
+        heavy.is_refused();
+        let before = heavy.state().received;
+        near.flood(100, 100);
+        far.flood(100, 100);
+        heavy.until("the light messages arrive", |state| state.received >= before + 200);
+        assert!(heavy.is_refused().sent < 1024);
+        reader.run("read 0");
+        reader.receives(1224);
+    }
+    assert_undisturbed(&lab);
 }
 
 #[test]

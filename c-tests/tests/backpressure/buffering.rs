@@ -9,7 +9,8 @@ use crate::{assert_undisturbed, bulk, defaults, logs, ring, status, until, MIB};
 
 #[test]
 fn case_p3_a_stalled_reader_delays_nobody_and_catches_up() {
-    let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
+    let config = defaults().section("evensong {\n  reader_timeout_ms: 1000\n}");
+    let Some(lab) = ring(&[Evensong; 2], config) else { return };
     let mut stalled = Vec::new();
     for (api, name, size) in [(Api::Cpg, "medium", 10_000), (Api::Cpg, "large", 3_000_000), (Api::Evs, "small", 1000)] {
         let [mut sender, mut healthy, mut local, mut remote] = group(&lab, api, name, [1, 2, 1, 2]);
@@ -21,8 +22,8 @@ fn case_p3_a_stalled_reader_delays_nobody_and_catches_up() {
         stalled.extend([(local, count), (remote, count)]);
     }
     let shown = status(&lab, 1);
-    // The stall outlasts the default reader timeout.
-    std::thread::sleep(Duration::from_millis(4100));
+    // The stall outlasts the reader timeout.
+    std::thread::sleep(Duration::from_millis(1100));
     for (mut reader, count) in stalled {
         reader.run("read 0");
         reader.receives(count);
@@ -30,6 +31,21 @@ fn case_p3_a_stalled_reader_delays_nobody_and_catches_up() {
     assert_undisturbed(&lab);
     assert!(!logs(&lab).contains("Backpressure"), "{}", logs(&lab));
     assert!(shown.contains("is behind") && !shown.to_lowercase().contains("restart"), "{shown}");
+}
+
+/// The simulator covers the 30 s of the stall.
+#[test]
+fn case_r03_the_largest_transfer_of_pmxcfs_passes_a_stalled_member() {
+    let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
+    let [mut sender, mut stalled] = group(&lab, Api::Cpg, "state", [1, 2]);
+    let count = 128 * MIB / 16_384;
+    stalled.run("stall");
+    sender.flood(count, 16_384);
+    sender.receives(count);
+    stalled.run("read 0");
+    stalled.receives(count);
+    assert_undisturbed(&lab);
+    assert!(!logs(&lab).contains("Backpressure"), "{}", logs(&lab));
 }
 
 #[test]

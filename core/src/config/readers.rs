@@ -7,7 +7,7 @@ use crate::time::Span;
 /// The limits of each client, in bytes beyond its event queue. Fixed while the node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReaderLimits {
-    /// `reader_backlog_soft`: above it the senders of the client's groups are blocked.
+    /// `reader_backlog_soft`: above it the heavy senders of the client's groups are blocked.
     pub soft: u64,
     /// `reader_backlog_max`: above it the client is disconnected or, for its own messages, blocked.
     pub hard: u64,
@@ -20,10 +20,11 @@ pub struct ReaderLimits {
 impl Default for ReaderLimits {
     fn default() -> ReaderLimits {
         ReaderLimits {
-            soft: 64 << 20,
+            // The largest state transfer of pmxcfs, 128 MiB, and its headers.
+            soft: 160 << 20,
             hard: 256 << 20,
             slack: 2 * u64::from(DEFAULT_RING),
-            timeout: Span::from_millis(4000),
+            timeout: Span::from_millis(35_000),
         }
     }
 }

@@ -2,8 +2,10 @@
 //!
 //! The caller owns the queues. It reports the level of each reader that is behind, and asks before it feeds a request
 //! to the node. `reader` turns levels into holds on groups, `peers` and `wire` carry those to the other nodes,
-//! `sender` applies them, and `scheduler` shares the ring among the senders that remain. See `docs/FLOW-CONTROL.md`.
+//! `sender` applies them to clients that have used up their `allowance`, and `scheduler` shares the ring among the
+//! senders that remain. See `docs/FLOW-CONTROL.md`.
 
+mod allowance;
 mod context;
 mod holds;
 mod meter;
@@ -45,6 +47,8 @@ use crate::time::{Instant, Span};
 const QUANTUM_MAX: u64 = 128 * 1024;
 /// Most that competition for the CPUs stretches the times of pacing.
 const CONTENTION_MAX: u64 = 16;
+/// A sender that ignores holds counts as active for this long, which spans the rotations of a held token.
+const UNCONTROLLED_FOR: Span = Span::from_millis(5000);
 /// Least time between two log lines about blocked senders.
 const LOG_EVERY: Span = Span::from_millis(1000);
 
@@ -88,6 +92,10 @@ struct Client {
     sender: Sender,
     weight: Weight,
     episode: u32,
+    /// [`FlowState::uncontrolled`] at its last report.
+    uncontrolled: u64,
+    /// Until when senders that ignore holds count as a cause of its backlog.
+    uncontrolled_until: Instant,
 }
 
 /// The flow-control state of a node.
@@ -103,6 +111,8 @@ pub(crate) struct FlowState {
     local: BTreeMap<ClientId, Vec<Hold>>,
     holds: Holds,
     peers: Peers,
+    /// Counts the messages from nodes that ignore holds.
+    uncontrolled: u64,
     /// The reader for which the token is held.
     token_for: Option<ClientId>,
     token: HeldToken,
@@ -121,6 +131,7 @@ impl FlowState {
             local: BTreeMap::new(),
             holds: Holds::default(),
             peers: Peers::default(),
+            uncontrolled: 0,
             token_for: None,
             token: HeldToken::default(),
             contention: 1,
@@ -129,7 +140,7 @@ impl FlowState {
     }
 
     pub fn connect(&mut self, client: ClientId, pid: u32) {
-        self.clients.insert(client, Client { pid, ..Client::default() });
+        self.clients.insert(client, Client { pid, sender: Sender::new(&self.limits), ..Client::default() });
     }
 
     pub fn disconnect(&mut self, client: ClientId) {
@@ -147,6 +158,14 @@ impl FlowState {
     /// See [`Peers::on_ring`].
     pub fn on_capabilities(&mut self, others: usize, capable: usize) {
         self.peers.on_ring(others, capable);
+    }
+
+    /// The ring delivers a message. `obeys_holds` tells whether its node has the capability.
+    #[inline]
+    pub fn on_message(&mut self, obeys_holds: impl FnOnce() -> bool) {
+        if self.peers.any_incapable() && !obeys_holds() {
+            self.uncontrolled += 1;
+        }
     }
 
     /// When a message must be sent or the token released.
@@ -191,19 +210,21 @@ impl FlowState {
         self.token.release()
     }
 
-    /// Lets a blocked client pass the holds if its process cannot read before; see [`Reader::claim_exemption`].
-    fn exempt(&mut self, id: ClientId, now: Instant) -> bool {
-        let Some(client) = self.clients.get_mut(id) else { return false };
-        let (pid, mut exempt) = (client.pid, client.reader.claim_exemption(&self.limits, now));
-        // All processes outside the daemon's pid namespace have the id 0.
-        for holder in self.local.keys().filter(|_| pid != 0) {
-            if let Some(sibling) = self.clients.get_mut(*holder).filter(|other| other.pid == pid) {
-                exempt |= sibling.reader.share_exemption(&self.limits, now);
+    /// Lets a blocked client, whose message costs `bytes`, pass the holds if its process cannot read before; see
+    /// [`Reader::claim_exemption`].
+    fn exempt(&mut self, id: ClientId, bytes: u64, now: Instant) -> bool {
+        let Some(pid) = self.clients.get(id).map(|client| client.pid) else { return false };
+        // About what its request queue holds.
+        let grant = (self.limits.slack / 8).max(1);
+        let mut exempt = false;
+        for &holder in self.local.keys() {
+            // All processes outside the daemon's pid namespace have the id 0.
+            if let Some(own) = self.clients.get_mut(holder).filter(|own| holder == id || (pid != 0 && own.pid == pid)) {
+                exempt |= own.reader.claim_exemption(grant.max(bytes), &self.limits, now);
             }
         }
         if let Some(client) = self.clients.get_mut(id).filter(|_| exempt) {
-            // About what its request queue holds.
-            client.sender.grant((self.limits.slack / 8).max(1));
+            client.sender.grant(grant);
         }
         exempt
     }
@@ -250,7 +271,8 @@ impl Flow<'_> {
             }
             let held = !state.holds.is_empty() && node.ring.obeys(Mutation::Backpressure);
             let blocker = held.then(|| node.blocker(id, request, &state.holds)).flatten();
-            if let Some(blocker) = blocker.filter(|blocker| client.sender.is_stopped_by(blocker, node.now)) {
+            let stops = |blocker: &Blocker| client.sender.is_stopped_by(blocker, whole_cost(request, cost), node.now);
+            if let Some(blocker) = blocker.filter(stops) {
                 if blocker.pressure == Pressure::Pace {
                     return Admission::Wait(Wait::Paced);
                 }
@@ -281,7 +303,7 @@ impl Flow<'_> {
     /// A blocking hold stops a message.
     #[cold]
     fn held(&mut self, id: ClientId, request: &Request, blocker: Blocker, in_call: bool) -> Admission {
-        if self.state.exempt(id, self.node.now) {
+        if self.state.exempt(id, whole_cost(request, self.node.cost(id, request)), self.node.now) {
             return self.admit(id, request, || in_call);
         }
         self.on_blocked(id, Some(blocker));
@@ -302,21 +324,25 @@ impl Flow<'_> {
     }
 
     /// Takes the level of a reader: when it falls behind, as its backlog changes, and when it has caught up.
-    pub fn report(&mut self, id: ClientId, mut level: ReaderLevel) -> ReaderState {
+    pub fn report(&mut self, id: ClientId, level: ReaderLevel) -> ReaderState {
         let state = &mut *self.state;
         let Some(client) = state.clients.get_mut(id) else { return ReaderState::default() };
         let (before, foreign) = (client.reader.pressure(), client.reader.foreign());
         let had_to_read = client.reader.must_read(&state.limits);
-        level.waiting |= client.sender.is_waiting();
         client.reader.update(level, &state.limits, state.contention, self.node.now);
         let (pressure, grew) = (client.reader.pressure(), client.reader.foreign() > foreign);
         let blocks = pressure == Some(Pressure::Block);
         // A new episode gives each waiting sender a grant.
         let outrun = client.reader.is_outrun(&state.limits) && state.peers.any_incapable();
         client.episode = client.episode.wrapping_add((outrun || (blocks && pressure != before)).into());
+        if std::mem::replace(&mut client.uncontrolled, state.uncontrolled) != state.uncontrolled && grew {
+            client.uncontrolled_until = self.node.now.after(UNCONTROLLED_FOR);
+        }
+        // Growth from light senders on evensong nodes alone is no reason to delay all groups.
+        let uncontrolled = state.peers.any_incapable() && self.node.now < client.uncontrolled_until;
         if !client.reader.is_near_hard_limit(&state.limits) {
             state.token_for.take_if(|other| *other == id);
-        } else if grew && state.peers.any_incapable() && !self.node.groups_of(id).is_empty() {
+        } else if grew && uncontrolled && !self.node.groups_of(id).is_empty() {
             state.token_for = Some(id);
         }
         let holds_token = state.token_for == Some(id) && state.token.deadline().is_some();
@@ -439,6 +465,14 @@ impl Flow<'_> {
             self.node.groups_of(id).into_iter().map(|group| Hold { group, pressure, pid, episode }).collect()
         });
         self.state.set_holds(id, holds.unwrap_or_default());
+    }
+}
+
+/// The cost of the whole message that a request of this `cost` starts.
+fn whole_cost(request: &Request, cost: u64) -> u64 {
+    match request {
+        Request::CpgPartialMcast { total, .. } => cost.max(u64::from(*total)),
+        _ => cost,
     }
 }
 

@@ -1,8 +1,8 @@
 //! The three stages of one client's unread events.
 //!
 //! 1. Below the soft limit they are buffered. Only a fast reader that is catching up paces flooding senders.
-//! 2. Above it the senders of the client's groups are blocked. Near the hard limit the token is held for senders that
-//!    cannot be told.
+//! 2. Above it the heavy senders of the client's groups are blocked. Near the hard limit the token is held for
+//!    senders that cannot be told.
 //! 3. The client is disconnected at the hard limit, or when it blocks senders without reading for the timeout.
 //!
 //! A client's own messages count for none of this. They only stop it from sending at the hard limit.
@@ -38,14 +38,12 @@ pub struct ReaderLevel {
     pub in_flight: u64,
     /// Memory that is left for the backlogs of all clients.
     pub free: u64,
-    /// It waits for a reply, or its messages are blocked.
-    pub waiting: bool,
 }
 
 /// What a reader asks of the senders of its groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Pressure {
-    /// All senders wait.
+    /// Senders that have used up their allowance wait.
     Block,
     /// Flooding senders wait for a moment.
     Pace,
@@ -60,10 +58,8 @@ pub struct Reader {
     progressed: Instant,
     speed: Meter,
     pressure: Option<Pressure>,
-    /// Its messages have passed a hold since it last read.
-    exempted: bool,
-    /// It stays unable to read, as in a long state transfer, so it blocks senders only near the hard limit.
-    extended: bool,
+    /// Bytes for which its process was exempted from holds since it last read.
+    exempted: u64,
     /// How long senders have waited since it last read, and when they last said so.
     stalled: Span,
     demanded: Option<Instant>,
@@ -79,16 +75,13 @@ impl Reader {
         let read = if self.level.behind { level.read.saturating_sub(self.level.read) } else { u64::MAX };
         self.speed.record(read, self.reported, now, Rate { ns_per_byte: FAST_NS_PER_BYTE, contention });
         if read > 0 {
-            (self.exempted, self.stalled, self.demanded) = (false, Span(0), None);
+            (self.exempted, self.stalled, self.demanded) = (0, Span(0), None);
         }
         if read > 0 || self.pressure != Some(Pressure::Block) {
             self.progressed = now;
         }
         (self.level, self.reported) = (level, now);
-        let soft = limits.soft.min(self.budget() / 2);
-        let unable = (level.waiting || self.exempted) && now.since(self.progressed).0 >= 4 * unable_after(limits).0;
-        self.extended = self.foreign() > soft / 2 && (self.extended || unable);
-        let mut limit = if self.extended { self.near_hard(limits).max(soft) } else { soft };
+        let mut limit = limits.soft.min(self.budget() / 2);
         if self.pressure == Some(Pressure::Block) {
             limit -= (limit / 16).min(HYSTERESIS_MAX);
         }
@@ -99,18 +92,14 @@ impl Reader {
         };
     }
 
-    /// A hold stops the client's message. True if it must pass: a client that sends from its callback cannot read
-    /// before, so it would wait for its own hold, or two such clients for each other's, until the timeout.
-    pub fn claim_exemption(&mut self, limits: &ReaderLimits, now: Instant) -> bool {
-        let unable = self.pressure == Some(Pressure::Block) && now.since(self.progressed) >= unable_after(limits);
-        self.exempted |= unable;
-        unable
-    }
-
-    /// The same for a message on another connection of its process, at most once until it reads again: that connection
-    /// may have its own thread, whose backlog would never stop it.
-    pub fn share_exemption(&mut self, limits: &ReaderLimits, now: Instant) -> bool {
-        !self.exempted && self.claim_exemption(limits, now)
+    /// A hold stops a message of the client's process. True if `bytes` must pass: a process that sends from a callback
+    /// cannot read before, so it would wait for its own hold, or two processes for each other's, until the timeout.
+    /// The hard limit bounds the sum, because the sender may be another thread, which no backlog of its own would stop.
+    pub fn claim_exemption(&mut self, bytes: u64, limits: &ReaderLimits, now: Instant) -> bool {
+        let unable = now.since(self.progressed) >= UNABLE_AFTER.min(Span(limits.timeout.0 / 16));
+        let exempt = unable && self.pressure == Some(Pressure::Block) && self.foreign() + self.exempted < limits.hard;
+        self.exempted += if exempt { bytes } else { 0 };
+        exempt
     }
 
     /// Whether senders that ignore its hold keep the backlog from draining, which would block the others forever. True
@@ -148,7 +137,7 @@ impl Reader {
 
     /// Whether senders that cannot be told must be slowed down.
     pub fn is_near_hard_limit(&self, limits: &ReaderLimits) -> bool {
-        self.foreign() > self.near_hard(limits)
+        self.foreign() > limits.hard.min(self.budget()) / 4 * 3
     }
 
     /// Whether it has passed the hard limit by more than was in flight when senders were blocked.
@@ -167,14 +156,6 @@ impl Reader {
     fn budget(&self) -> u64 {
         self.level.backlog.saturating_add(self.level.free)
     }
-
-    fn near_hard(&self, limits: &ReaderLimits) -> u64 {
-        limits.hard.min(self.budget()) / 4 * 3
-    }
-}
-
-fn unable_after(limits: &ReaderLimits) -> Span {
-    UNABLE_AFTER.min(Span(limits.timeout.0 / 16))
 }
 
 #[cfg(test)]
@@ -208,10 +189,10 @@ mod tests {
             (reader.pressure(), reader.is_near_hard_limit(&limits), reader.overflows(&limits))
         };
         let block = Some(Pressure::Block);
-        assert_eq!([64, 65].map(stage), [(None, false, false), (block, false, false)]);
+        assert_eq!([160, 161].map(stage), [(None, false, false), (block, false, false)]);
         assert_eq!([256, 273].map(stage), [(block, true, false), (block, true, true)]);
-        assert_eq!(after(&[unread(65), unread(64)]).pressure(), block);
-        assert_eq!(after(&[unread(65), unread(63)]).pressure(), None);
+        assert_eq!(after(&[unread(161), unread(160)]).pressure(), block);
+        assert_eq!(after(&[unread(161), unread(159)]).pressure(), None);
         assert!(!after(&[ReaderLevel { fragmented: 300 * MIB, ..unread(300) }]).overflows(&limits));
     }
 
@@ -228,27 +209,17 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_cannot_read_blocks_senders_later() {
-        let waiting = ReaderLevel { waiting: true, ..unread(65) };
-        let pressure = |steps, last| after(&[vec![waiting; steps], vec![last]].concat()).pressure();
-        assert_eq!(pressure(9, waiting), Some(Pressure::Block));
-        assert_eq!(pressure(11, unread(192)), None);
-        assert_eq!(pressure(11, unread(193)), Some(Pressure::Block));
-        assert_eq!(pressure(10, ReaderLevel { read: 1, ..waiting }), Some(Pressure::Block), "it reads");
-    }
-
-    #[test]
     fn only_a_client_that_blocks_without_reading_passes_holds() {
-        let exempt = |(mib, ms)| after(&[unread(mib)]).claim_exemption(&ReaderLimits::default(), at(ms));
-        assert_eq!([(65, 349), (65, 350), (64, 9000)].map(exempt), [false, true, false]);
+        let exempt = |(mib, ms)| after(&[unread(mib)]).claim_exemption(1, &ReaderLimits::default(), at(ms));
+        assert_eq!([(161, 349), (161, 350), (160, 9000)].map(exempt), [false, true, false]);
     }
 
     #[test]
-    fn other_connections_pass_once_until_it_reads() {
-        let (mut reader, limits) = (after(&[unread(65)]), ReaderLimits::default());
-        assert_eq!([349, 350, 900].map(|ms| reader.share_exemption(&limits, at(ms))), [false, true, false]);
-        reader.update(ReaderLevel { read: 1, ..unread(65) }, &limits, 1, at(1000));
-        assert!(reader.share_exemption(&limits, at(1250)));
+    fn an_exemption_ends_at_the_hard_limit_until_it_reads() {
+        let (mut reader, limits) = (after(&[unread(161)]), ReaderLimits::default());
+        assert_eq!([94, 1, 1].map(|mib| reader.claim_exemption(mib * MIB, &limits, at(350))), [true, true, false]);
+        reader.update(ReaderLevel { read: 1, ..unread(161) }, &limits, 1, at(1000));
+        assert!(reader.claim_exemption(MIB, &limits, at(1250)));
     }
 
     #[test]
@@ -264,9 +235,9 @@ mod tests {
 
     #[test]
     fn a_stall_counts_only_while_senders_wait() {
-        let mut reader = after(&[unread(65)]);
+        let mut reader = after(&[unread(161)]);
         assert_eq!([9000, 9100, 60_000].map(|ms| reader.demand(at(ms))), [0, 100, 600].map(Span::from_millis));
-        reader.update(ReaderLevel { read: 1, ..unread(65) }, &ReaderLimits::default(), 1, at(60_001));
+        reader.update(ReaderLevel { read: 1, ..unread(161) }, &ReaderLimits::default(), 1, at(60_001));
         assert_eq!(reader.demand(at(60_002)), Span(0));
     }
 }

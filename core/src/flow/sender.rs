@@ -1,9 +1,11 @@
 //! One client as a sender: which holds apply to it, and how long its calls may wait.
 
+use super::allowance::Allowance;
 use super::holds::Blocker;
 use super::meter::{Meter, Rate};
 use super::reader::Pressure;
 use super::scheduler::Account;
+use crate::config::ReaderLimits;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
@@ -26,6 +28,7 @@ pub struct Sender {
     /// Its position in the schedule.
     pub account: Account,
     speed: Meter,
+    allowance: Allowance,
     /// Since when its requests have met an obstacle.
     waiting_since: Option<Instant>,
     /// The latest token visit after which it found the queue full, and when it first did.
@@ -41,16 +44,22 @@ pub struct Sender {
 }
 
 impl Sender {
-    /// Whether a hold stops its next message.
-    pub fn is_stopped_by(&mut self, blocker: &Blocker, now: Instant) -> bool {
+    /// A client that has just connected.
+    pub fn new(limits: &ReaderLimits) -> Sender {
+        Sender { allowance: Allowance::new(limits), ..Sender::default() }
+    }
+
+    /// Whether a hold stops its next message, which costs `bytes`.
+    pub fn is_stopped_by(&mut self, blocker: &Blocker, bytes: u64, now: Instant) -> bool {
         if blocker.pressure == Pressure::Pace {
             return self.speed.exceeds(now);
         }
         if self.blocked_by.take().is_some_and(|serial| serial != blocker.serial) {
             self.grant = GRANT;
         }
-        self.blocked_by = (self.grant == 0).then_some(blocker.serial);
-        self.grant == 0
+        let stopped = self.grant == 0 && !self.allowance.covers(bytes, now);
+        self.blocked_by = stopped.then_some(blocker.serial);
+        stopped
     }
 
     /// Lets `bytes` of its messages pass all blocking holds.
@@ -69,11 +78,6 @@ impl Sender {
         now.since(self.queue_full.get_or_insert((visit, now)).1) >= TOKEN_WAIT
     }
 
-    /// Whether its latest request met an obstacle.
-    pub fn is_waiting(&self) -> bool {
-        self.waiting_since.is_some()
-    }
-
     /// Accepts `bytes` in spite of an obstacle, unless `limit` is used up.
     pub fn overdraw(&mut self, bytes: u64, limit: u64) -> bool {
         let allowed = self.overdraft < limit;
@@ -86,6 +90,7 @@ impl Sender {
     pub fn sent(&mut self, bytes: u64, contention: u64, now: Instant) {
         self.speed.record(bytes, now, now, Rate { ns_per_byte: FLOOD_NS_PER_BYTE, contention });
         (self.waiting_since, self.queue_full, self.blocked_by) = (None, None, None);
+        self.allowance.charge(bytes, now);
         self.grant = self.grant.saturating_sub(bytes);
         self.overdraft = self.overdraft.saturating_sub(bytes);
     }
@@ -123,13 +128,13 @@ mod tests {
 
     #[test]
     fn a_release_that_was_never_seen_still_lets_a_waiting_sender_send() {
-        let (mut sender, now) = (Sender::default(), Instant(0));
+        let (mut sender, now) = (Sender::new(&ReaderLimits::default()), Instant(0));
         assert_eq!(
-            [1, 1, 2, 2].map(|serial| sender.is_stopped_by(&blocker(Pressure::Block, serial), now)),
+            [1, 1, 2, 2].map(|serial| sender.is_stopped_by(&blocker(Pressure::Block, serial), 1 << 20, now)),
             [true, true, false, false]
         );
         sender.sent(GRANT, 1, now);
-        assert!(sender.is_stopped_by(&blocker(Pressure::Block, 2), now));
+        assert!(sender.is_stopped_by(&blocker(Pressure::Block, 2), 1 << 20, now));
     }
 
     #[test]
@@ -145,7 +150,7 @@ mod tests {
         let paced = |bytes_per_ms| {
             let mut sender = Sender::default();
             (0..=100).for_each(|ms| sender.sent(bytes_per_ms, 1, Instant(ms * 1_000_000)));
-            sender.is_stopped_by(&blocker(Pressure::Pace, 1), Instant(100_000_000))
+            sender.is_stopped_by(&blocker(Pressure::Pace, 1), 1, Instant(100_000_000))
         };
         assert_eq!([9_000, 20_000].map(paced), [false, true]);
     }

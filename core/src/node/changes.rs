@@ -32,7 +32,7 @@ pub(super) struct Peers {
     /// The ring of the last regular configuration.
     ring: RingId,
     /// What the members can do.
-    capabilities: BTreeMap<NodeId, Capability>,
+    pub capabilities: BTreeMap<NodeId, Capability>,
     /// Members that asked for the capability step. This is known before any service synchronizes.
     evensong: BTreeSet<NodeId>,
     /// Whether cpg messages are queued in the compact form.

@@ -14,7 +14,7 @@ use crate::frames::Found;
 use crate::ring::Delivery;
 use crate::service::cpg::wire::{Exec as CpgExec, Piece};
 use crate::service::registry::route;
-use crate::service::{cpg, evs, GroupIndex, Message};
+use crate::service::{capability, cpg, evs, GroupIndex, Message};
 use crate::wire::service::{self as wire, Incoming};
 use crate::wire::sync::SyncMessage;
 
@@ -95,6 +95,8 @@ impl Node {
         let Delivery { origin, order, .. } = *delivery;
         let Some(found) = self.ring.found(delivery) else { return Ok(()) };
         let all = self.frames.hold(found);
+        let announced = &self.peers.capabilities;
+        self.flow.on_message(|| announced.get(&origin).is_some_and(|node| node.flags & capability::BACKPRESSURE != 0));
         // Ordinary cpg messages need not be contiguous.
         let mut space = [0; cpg::wire::MCAST_HEAD];
         let (head, len) = (self.frames.head(all, &mut space), all.len() as usize);

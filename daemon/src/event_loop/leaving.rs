@@ -8,8 +8,9 @@ use evensong_proto::ids::ClientId;
 
 use super::{EventLoop, Surroundings};
 
-/// How long the requests of a client that has hung up may wait without any being taken.
-const LEAVING_MAX: Duration = Duration::from_secs(30);
+/// How long the requests of a client that has hung up may wait without any being taken. It outlasts the default
+/// `reader_timeout_ms`, so that a stalled reader does not cost the other members these messages.
+const LEAVING_MAX: Duration = Duration::from_secs(60);
 
 /// A client that is gone and has requests left, for which the ring has no room yet or a member
 /// none. What it sent was taken, so it is waited for, but not for ever.

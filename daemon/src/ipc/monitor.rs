@@ -104,7 +104,6 @@ fn measure(client: &mut Client, full: bool, multi_node: bool) -> Result<ReaderLe
         own: backlog.own_bytes(),
         fragmented: backlog.fragment_bytes(),
         in_flight: lag.in_flight(),
-        waiting: level.in_call,
         free: 0,
     })
 }

@@ -155,7 +155,8 @@ struct Rig {
 impl Rig {
     /// One client for each entry of `groups`, which it has joined.
     fn new(limits: Limits, groups: &[&str]) -> Rig {
-        let readers = ReaderLimits { soft: 4 << 20, hard: 32 << 20, ..ReaderLimits::default() };
+        let timeout = evensong_core::time::Span::from_millis(4000);
+        let readers = ReaderLimits { soft: 4 << 20, hard: 32 << 20, timeout, ..ReaderLimits::default() };
         let (node, server) = (Node::new(NodeConfig { readers, ..NodeConfig::default() }), Server::new(limits));
         let mut rig =
             Rig { node, server, wires: Vec::new(), now: Now { system: Instant::now(), core: CoreInstant(1) } };
@@ -321,7 +322,7 @@ fn large_messages_count_against_a_stalled_reader() {
     rig.receive_large(50);
     rig.run(10 * SECOND, &[1]);
     assert_eq!(rig.closed(), [], "no sender waits");
-    rig.send(1, 1, 10);
+    rig.send(1, 1, 1_000_000);
     rig.run(5 * SECOND, &[1]);
     assert_eq!(rig.closed(), [(0, FaultKind::Slow)]);
 }

@@ -49,6 +49,49 @@ fn nobody_waits_for_a_stalled_reader_below_the_soft_limit() {
 }
 
 #[test]
+fn case_r03_a_transfer_of_128_mib_passes_a_member_that_stalls_for_30_s() {
+    let transfer = Spec { count: 1343, ..Spec::sender(0, 1, 300, 100_000) };
+    let scenario = Scenario::loaded(with_defaults(&[stalled(30_000), transfer, Spec::sender(2, 1, 5, 100)]), 30_100);
+    let (reader, sender, light) = (scenario.program(0), &scenario.program(1).stats, &scenario.program(2).stats);
+    assert!(!reader.evicted && reader.unread.level().read > 128 << 20);
+    assert!(!sender.blocked && !light.blocked);
+    scenario.end();
+}
+
+#[test]
+fn case_r03_a_member_that_blocks_a_sender_for_30_s_stays_connected() {
+    let readers = ReaderLimits { timeout: ReaderLimits::default().timeout, ..SMALL };
+    let programs = [stalled(31_000), Spec { count: 500, ..Spec::sender(0, 1, 1000, 10_000) }];
+    let scenario = Scenario::loaded(Options { readers, ..with_defaults(&programs) }, 32_000);
+    assert!(!scenario.program(0).evicted && scenario.program(1).stats.blocked);
+    assert_eq!(scenario.program(0).unread.level().read, 5_000_000);
+    scenario.end();
+}
+
+#[test]
+fn case_r04_a_slow_member_blocks_only_the_heavy_sender_of_its_group() {
+    for (host, evs) in [(0, false), (1, false), (2, true)] {
+        let reader = Spec { read_time: 500 * MILLI, ..slow() };
+        let programs = [reader, Spec::sender(0, 1, 1000, 10_000), Spec::sender(host, 1, 20, 1000)];
+        let scenario = Scenario::loaded(with_small_limits(&programs.map(|spec| Spec { evs, ..spec })), 4990);
+        let (heavy, light) = (&scenario.program(1).stats, &scenario.program(2).stats);
+        assert!(heavy.blocked && heavy.sent < 120, "{} messages", heavy.sent);
+        assert!(!light.blocked && light.sent == 100 && light.latency_ms(100) < 5.0, "{} messages", light.sent);
+        assert!(!scenario.program(0).evicted);
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_light_sender_does_not_run_the_timeout_and_passes_up_to_the_hard_limit() {
+    let mut scenario = Scenario::loaded(with_small_limits(&[stalled(90_000), Spec::sender(0, 1, 9, 10_000)]), 45_000);
+    assert!(has_holds(&scenario, 0) && !scenario.program(0).evicted);
+    scenario.run(15_000);
+    assert!(scenario.program(0).evicted && !scenario.program(1).stats.blocked);
+    scenario.end();
+}
+
+#[test]
 fn a_slow_reader_does_not_delay_other_groups() {
     let default = ReaderLimits::default();
     for (readers, incapable) in [(default, None), (default, Some(0)), (SMALL, None), (SMALL, Some(2))] {
@@ -117,6 +160,16 @@ fn a_sender_that_cannot_be_told_neither_evicts_a_slow_reader_nor_starves_its_gro
         assert!(light.sent > 140, "{} of 160 messages", light.sent);
         scenario.end();
     }
+}
+
+#[test]
+fn a_light_sender_does_not_hold_the_token_in_a_mixed_ring() {
+    let programs = [stalled(90_000), Spec::sender(2, 1, 9, 10_000), Spec::sender(2, 2, 5, 100)];
+    let scenario = Scenario::loaded(Options { incapable: Some(0), ..with_small_limits(&programs) }, 40_000);
+    let (reader, other) = (scenario.program(0), &scenario.program(2).stats);
+    assert!(!reader.evicted && reader.stats.peak_backlog > SMALL.hard / 4 * 3);
+    assert!(other.latency_ms(100) < 5.0, "{} ms", other.latency_ms(100));
+    scenario.end();
 }
 
 /// A full visit of 64 KiB frames is more than the reader takes while the token may be held.

@@ -12,6 +12,10 @@ use crate::world::World;
 /// Nanoseconds between two audits.
 pub const AUDIT_EVERY: u64 = 10_000_000;
 
+/// The documented allowance of a sender under backpressure: bytes per second, and the least that it can save up.
+const LIGHT_RATE: u64 = 100_000;
+const LIGHT_BURST_MIN: u64 = 256 * 1024;
+
 /// The history of one sender.
 #[derive(Clone, Copy, Debug, Default)]
 struct Watch {
@@ -76,6 +80,7 @@ impl Auditor {
             if disturbed {
                 (watch.excused, watch.pressed) = (world.now, world.now);
             }
+            check_light(world, program)?;
             watch.check_progress(world, program, self.patience)?;
             watch.check_overtaking(world, program)?;
         }
@@ -138,7 +143,29 @@ fn may_hold_token(world: &World) -> bool {
     world.hosts.iter().any(|host| !host.is_capable()) && world.workload.programs.iter().any(near)
 }
 
-/// Backpressure stops a backlog near the soft limit.
+/// No reader blocks a sender that stays far enough below the light rate to catch up after any outage.
+fn check_light(world: &World, sender: &Program) -> Checked {
+    let (size, stats) = (u64::from(sender.spec.size), &sender.stats);
+    let light = sender.spec.rate.saturating_mul(size + 300) <= LIGHT_RATE / 10;
+    let blocks_itself = stats.peak_backlog + stats.sent * size >= world.options.readers.hard;
+    if light && stats.blocked && !blocks_itself {
+        return wrong(Property::Backpressure, format!("{sender} was blocked, although it is a light sender"));
+    }
+    Ok(())
+}
+
+/// The most that a sender's allowance can have let past holds.
+fn allowed_bytes(world: &World, sender: &Program) -> u64 {
+    let ReaderLimits { soft, hard, .. } = world.options.readers;
+    let (size, burst) = (u64::from(sender.spec.size), ((hard - soft) / 64).max(LIGHT_BURST_MIN));
+    let earned = world.now.saturating_sub(sender.spec.start) / (1_000_000_000 / LIGHT_RATE);
+    if size > burst {
+        return 0;
+    }
+    (sender.stats.sent * size).min(burst + earned)
+}
+
+/// Backpressure stops a backlog near the soft limit, except for what light senders add.
 fn check_backlog(world: &World, reader: &Program) -> Checked {
     let capable = |program: &Program| world.hosts[program.spec.host].is_capable();
     let ReaderLimits { soft, hard, slack, .. } = world.options.readers;
@@ -146,9 +173,10 @@ fn check_backlog(world: &World, reader: &Program) -> Checked {
     let told = world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
     // A sender that is over the soft limit and does not read passes holds, until its own backlog stops it.
     let exempt = |other: &Program| other.spec.rate > 0 && other.stats.peak_backlog > soft;
+    let light: u64 = group_of(world, reader).map(|sender| allowed_bytes(world, sender)).sum();
     let limit = match told {
-        true if group_of(world, reader).any(exempt) => hard + slack,
-        true => soft + slack,
+        true if group_of(world, reader).any(exempt) => hard + slack + light.min(slack),
+        true => (soft + slack + light).min(hard + 2 * slack),
         false => hard + 2 * slack,
     };
     let (foreign, own) = (reader.stats.peak_backlog, reader.unread.level().own);

@@ -137,7 +137,7 @@ pub struct Program {
 
 impl Program {
     pub(super) fn new(spec: Spec, limits: ReaderLimits) -> Program {
-        Program { spec, limits, unread: Unread::new(limits.soft / 16), ..Program::default() }
+        Program { spec, limits, unread: Unread::new((limits.soft / 16).min(4 << 20)), ..Program::default() }
     }
 
     /// It has a new connection.

@@ -1,0 +1,97 @@
+//! Tells the senders that cause a backlog from the light ones, which pass a blocking hold: a token bucket per sender.
+//!
+//! Every message is charged, whether or not a hold exists, so a flooding sender has nothing left when one arrives.
+
+use crate::config::ReaderLimits;
+use crate::time::{Instant, Span};
+
+/// The allowance grows by 100 kB/s.
+const NS_PER_BYTE: u64 = 10_000;
+/// The allowance of a new client, and the least capacity.
+const INITIAL: u64 = 256 * 1024;
+/// This many full allowances fit between the soft and the hard limit.
+const SENDERS: u64 = 64;
+/// A sender that is stopped again within this time has been waiting in between.
+const RETRY_GAP_MAX: Span = Span::from_millis(500);
+
+/// The bytes that one sender may send in spite of blocking holds.
+#[derive(Debug, Default)]
+pub struct Allowance {
+    bytes: u64,
+    capacity: u64,
+    /// When `bytes` was computed, and whether the sender was stopped then.
+    updated: Option<Instant>,
+    stopped: bool,
+}
+
+impl Allowance {
+    /// The allowance of a client that has just connected.
+    pub fn new(limits: &ReaderLimits) -> Allowance {
+        let capacity = (limits.hard.saturating_sub(limits.soft) / SENDERS).max(INITIAL);
+        Allowance { bytes: INITIAL, capacity, updated: None, stopped: false }
+    }
+
+    /// Whether it covers a message of `bytes`. If not, the sender counts as waiting.
+    pub fn covers(&mut self, bytes: u64, now: Instant) -> bool {
+        self.refill(now);
+        self.stopped = bytes > self.bytes;
+        !self.stopped
+    }
+
+    /// Charges a request that was accepted.
+    #[inline]
+    pub fn charge(&mut self, bytes: u64, now: Instant) {
+        self.refill(now);
+        (self.bytes, self.stopped) = (self.bytes.saturating_sub(bytes), false);
+    }
+
+    /// Waiting earns nothing, or a blocked sender would keep filling the backlog at the rate of a light one.
+    #[inline]
+    fn refill(&mut self, now: Instant) {
+        let elapsed = self.updated.replace(now).map_or(Span(0), |before| now.since(before));
+        if !self.stopped || elapsed > RETRY_GAP_MAX {
+            self.bytes = (self.bytes + elapsed.0 / NS_PER_BYTE).min(self.capacity);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(ms: u64) -> Instant {
+        Instant(Span::from_millis(ms).0)
+    }
+
+    /// How many of 6000 messages, one due every 10 ms, are covered.
+    fn covered(bytes: u64) -> usize {
+        let mut allowance = Allowance::new(&ReaderLimits::default());
+        let send = |step: &u64| {
+            let covered = allowance.covers(bytes, at(10 * step));
+            if covered {
+                allowance.charge(bytes, at(10 * step));
+            }
+            covered
+        };
+        (0..6000).filter(send).count()
+    }
+
+    #[test]
+    fn a_light_sender_always_passes_and_a_heavy_one_stays_stopped() {
+        assert_eq!([1000, 2000, 100_000].map(covered), [6000, 261, 2]);
+    }
+
+    #[test]
+    fn an_idle_client_saves_up_to_the_capacity() {
+        let mut allowance = Allowance::new(&ReaderLimits::default());
+        allowance.charge(0, at(0));
+        assert_eq!([3 << 19, (3 << 19) + 1].map(|bytes| allowance.covers(bytes, at(3_600_000))), [true, false]);
+    }
+
+    #[test]
+    fn a_heavy_sender_is_light_again_after_a_pause() {
+        let mut allowance = Allowance::new(&ReaderLimits::default());
+        allowance.charge(128 << 20, at(0));
+        assert_eq!([0, 400, 800, 1400].map(|ms| allowance.covers(300, at(ms))), [false, false, false, true]);
+    }
+}
