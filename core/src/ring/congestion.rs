@@ -10,11 +10,13 @@
 mod budget;
 mod load;
 mod overflow;
+mod path;
 
 pub(super) use self::budget::{Budget, Sample, FRAME_MIN};
 pub(super) use self::load::Load;
 pub(super) use self::overflow::Loss;
 use self::overflow::Overflow;
+use self::path::Path;
 use crate::config::{NodeConfig, MAX_MESSAGES, WINDOW_SIZE};
 use crate::time::{Instant, Span};
 
@@ -25,7 +27,7 @@ const DELAY_TARGET_SHARED: Span = Span(150_000);
 /// The tighter target outlasts a light sender's message by twice the interval of its messages, within these bounds.
 const SHARED_MIN: Span = Span::from_millis(20);
 const SHARED_MAX: Span = Span::from_millis(500);
-/// A window that is not used for this long says nothing about the path any more.
+/// A short path forgets a window that is not used for this long. Its rotations regain it within milliseconds.
 const VALID_FOR: Span = Span::from_millis(100);
 /// Bytes per second (10 Mbit/s) to which a link may drop without warning before the token needs progress reports.
 const FALLBACK_RATE: u64 = 1_250_000;
@@ -50,11 +52,13 @@ pub(super) struct Bounds {
 }
 
 /// One token rotation, as a node observed it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Rotation {
     pub took: Span,
-    /// The ring was idle, so the token may have been held.
-    pub idle: bool,
+    /// The most of that time for which the representative may have held the token.
+    pub hold: Span,
+    /// Counts rotations, equally on all members.
+    pub number: u32,
     pub load: Load,
     /// Frames of the previous rotation that have still not arrived.
     pub loss: Loss,
@@ -66,8 +70,9 @@ pub(super) struct Congestion {
     bounds: Bounds,
     /// Bytes per rotation.
     window: u64,
-    /// Duration of a rotation without load.
-    base: Option<Span>,
+    path: Path,
+    /// The window limited the last rotation.
+    exhausted: bool,
     /// The windows that would have met the delay target in the last full rotations.
     fitting: [u64; 4],
     /// When the load last came close to the window.
@@ -124,7 +129,8 @@ impl Congestion {
         let mut congestion = Congestion {
             bounds,
             window: bounds.unmeasured(),
-            base: None,
+            path: Path::default(),
+            exhausted: false,
             fitting: [u64::MAX; 4],
             validated: Instant(0),
             light_at: None,
@@ -177,11 +183,17 @@ impl Congestion {
         self.budget().map_or(u64::MAX, |budget| budget.frame(share)).min(self.bounds.frame)
     }
 
-    /// Adjusts the budget, after [`Congestion::on_rotation`].
-    pub fn on_sample(&mut self, sample: Sample, now: Instant) {
-        if let Some(budget) = &mut self.budget {
-            budget.on_rotation(sample, self.base.unwrap_or_default(), &self.bounds, now);
-        }
+    /// Adjusts the budget when the token arrives. With a budget, this replaces [`Congestion::on_rotation`].
+    pub fn on_sample(&mut self, rotation: Rotation, sample: Sample, now: Instant) {
+        let Some(budget) = &mut self.budget else { return };
+        let filled = sample.own.max(sample.other) >= budget.bytes() / 2;
+        self.path.on_rotation(&rotation, sample.total * self.bounds.receivers, filled);
+        budget.on_rotation(sample, &self.path, &self.bounds, now);
+    }
+
+    /// Whether this visit is limited to one frame, so that the members can measure the path.
+    pub fn is_probing(&self) -> bool {
+        self.path.is_probing()
     }
 
     fn effective_window(&self) -> u64 {
@@ -228,31 +240,28 @@ impl Congestion {
         self.window = self.window.min(self.limit);
     }
 
-    /// Returns to the initial window if the current one has been unused for too long.
+    /// On a short path, returns to the initial window if the current one has been unused for too long.
     pub fn expire(&mut self, now: Instant) {
         if let Some(budget) = &mut self.budget {
-            return budget.expire(self.base.unwrap_or_default(), now);
+            return budget.expire(&self.path, now);
         }
-        let rotations = Span(self.base.unwrap_or_default().0.saturating_mul(8));
-        if now.since(self.validated) > VALID_FOR.max(rotations) {
+        if !self.path.is_long() && now.since(self.validated) > VALID_FOR {
             self.window = self.window.min(self.bounds.unmeasured());
         }
     }
 
     /// Adjusts the window when the token arrives. [`Congestion::set_limit`] must follow.
     pub fn on_rotation(&mut self, rotation: Rotation, now: Instant) {
-        if self.budget.is_some() {
-            self.track_base(&rotation);
-            return;
-        }
-        let Rotation { took, load, loss, .. } = rotation;
-        let Bounds { frame, timeout, .. } = self.bounds;
+        let Rotation { took, hold, load, loss, .. } = rotation;
+        let Bounds { frame, timeout, receivers, .. } = self.bounds;
         // The smallest window that allows this load.
         let used = self.bounds.window_for(load.largest).max(u64::from(load.frames) * frame);
-        let filled = used >= self.window / 2;
+        // On a long path the window runs further ahead of the load.
+        let filled = used >= self.window / if self.path.is_long() { 4 } else { 2 };
         if filled {
             self.validated = now;
         }
+        self.path.on_rotation(&rotation, u64::from(load.frames) * frame * receivers, filled);
         self.expire(now);
         self.overflow.on_rotation(used, load.frames - load.own, loss, &self.bounds);
         if load.frames == 0 {
@@ -260,24 +269,24 @@ impl Congestion {
             self.window = self.window.max(self.bounds.unmeasured());
         }
 
-        let base = self.track_base(&rotation);
-        let delay = took.0.saturating_sub(base).max(1);
-        // A long path needs a proportionally long burst to be used well.
-        let target = match now < self.shared_until {
-            true => DELAY_TARGET_SHARED.0.max(base / 2),
-            false => DELAY_TARGET.0.max(base.saturating_mul(4)),
+        let delay = took.0.saturating_sub(self.path.base().0).max(1);
+        let least_delay = delay.saturating_sub(hold.0).max(1);
+        let target = self.delay_target(now);
+        let fits = |delay: u64| {
+            // Delay takes the window below corosync's only when the token timeout is at risk.
+            let floor = if filled { scale(used, timeout.0 / 4, delay) } else { self.window };
+            scale(used, target, delay).max(floor.min(self.bounds.initial()))
         };
-        let target = target.min(timeout.0 / 8);
-        // Delay takes the window below corosync's only when the token timeout is at risk.
-        let floor = if filled { scale(used, timeout.0 / 4, delay) } else { self.window };
-        let fitting = scale(used, target, delay).max(floor.min(self.bounds.initial()));
+        // Time for which the token may have been held neither grows nor shrinks the window.
+        let fitting = self.window.clamp(fits(delay), fits(least_delay));
+        let grown = self.grown(used);
         if filled {
             self.fitting.rotate_right(1);
             self.fitting[0] = fitting;
         }
         if fitting >= self.window {
-            self.window = self.window.max(fitting.min(used + used / 2));
-        } else if delay > (8 * target.max(DELAY_TARGET.0)).min(timeout.0 / 4) {
+            self.window = self.window.max(fitting.min(grown));
+        } else if least_delay > (8 * target.max(DELAY_TARGET.0)).min(timeout.0 / 4) {
             self.window = fitting;
         } else if filled {
             // A slow link delays every rotation; a busy CPU or a lost token only some.
@@ -286,16 +295,28 @@ impl Congestion {
         self.window = self.window.max(WINDOW_MIN * frame);
     }
 
-    /// The base falls at once, but rises gradually and only without load, so queues never become part of it.
-    fn track_base(&mut self, rotation: &Rotation) -> u64 {
-        let took = rotation.took;
-        let unloaded = rotation.load.frames == 0 && !rotation.idle;
-        self.base = match self.base {
-            Some(base) if unloaded => Some(took.min(Span(base.0.saturating_add(base.0 / 4 + 1)))),
-            Some(base) => Some(took.min(base)),
-            None => unloaded.then_some(took),
+    /// Nanoseconds that the load may add to a rotation. A long path needs a proportionally long burst to be used well.
+    fn delay_target(&self, now: Instant) -> u64 {
+        let base = self.path.base().0;
+        let target = match self.is_shared(now) {
+            true => DELAY_TARGET_SHARED.0.max(base / 2).max(base.saturating_mul(2).saturating_sub(DELAY_TARGET.0)),
+            false => DELAY_TARGET.0.max(base.saturating_mul(4)),
         };
-        self.base.unwrap_or_default().0
+        target.min(self.bounds.timeout.0 / 8)
+    }
+
+    /// The most that the window may grow to after a rotation that used this much of it.
+    ///
+    /// On a long path that has never overflowed, it grows by all that a burst carries, the last partial visit included.
+    /// The next burst of that size then takes one visit.
+    fn grown(&mut self, used: u64) -> u64 {
+        let exhausted = used >= self.window / 4 * 3;
+        let in_burst = std::mem::replace(&mut self.exhausted, exhausted) || exhausted;
+        if in_burst && self.path.is_long() && self.limit == u64::MAX {
+            self.window + used
+        } else {
+            used + used / 2
+        }
     }
 }
 

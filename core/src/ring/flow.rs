@@ -80,6 +80,8 @@ pub(super) struct Flow {
     pub rests_elsewhere: bool,
     /// The ring is idle: the token may be kept somewhere.
     pub idle: bool,
+    /// It was idle, or nearly so, at the last visit. Unlike `idle`, a request for the token does not clear this.
+    pub was_idle: bool,
     /// This node has asked for the token, and it has not come since.
     pub asks: bool,
     /// The last token that was sent, and to whom.
@@ -116,6 +118,7 @@ impl Flow {
             rest: Rest::default(),
             rests_elsewhere: false,
             idle: false,
+            was_idle: false,
             asks: false,
             copy: None,
             progress: Progress::default(),

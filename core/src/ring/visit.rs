@@ -129,6 +129,8 @@ impl<M> Ring<M> {
         let visits = self.flow.unchanged.saturating_add(u32::from(!represents));
         let quiet = visits > self.config.seqno_unchanged_const && self.is_operational();
         self.flow.idle = quiet && complete && !urgent;
+        // The representative's count may be one ahead.
+        self.flow.was_idle = self.flow.unchanged > 0 && visits >= self.config.seqno_unchanged_const;
         self.hold_or_pass(token, now, outputs);
         late.into_iter().for_each(|frames| Self::send(outputs, NodeId(0), frames));
     }
@@ -193,17 +195,24 @@ impl<M> Ring<M> {
         let runs = window.entries().rev().take_while(|entry| since.is_before(entry.first));
         let runs = runs.map(|entry| (entry.origin, entry.frames));
         let load = Load::of(self.me, token.seq.distance_from(since).min(WINDOW), runs, share);
-        if let Some(took) = took {
-            self.flow.carried(load, took, since.is_up_to(token.aru), now);
-            self.congestion.on_rotation(Rotation { took, idle: self.flow.idle, load, loss }, now);
+        let lossless = since.is_up_to(token.aru);
+        // The hold timer may fire a little late.
+        let hold = Span(if self.flow.was_idle { self.config.hold.0 + self.config.hold.0 / 128 } else { 0 });
+        let number = token.token_seq.0 / self.ring_members().len() as u32;
+        let rotation = took.map(|took| Rotation { took, hold, number, load, loss });
+        if let Some(rotation) = rotation {
+            self.flow.carried(load, rotation.took, lossless, now);
+            if self.congestion.budget().is_none() {
+                self.congestion.on_rotation(rotation, now);
+            }
         }
         let Some(budget) = self.congestion.budget_mut() else { return };
         token.rtr.iter().filter(|(ring, _)| *ring == self.ring).for_each(|(_, seq)| budget.on_lost(*seq));
         budget.on_stable(window.stable());
-        if let Some(took) = took {
+        if let Some(rotation) = rotation {
             let runs = window.entries().rev().take_while(|entry| since.is_before(entry.first));
             let runs = runs.map(|entry| (entry.origin, entry.content.size()));
-            self.congestion.on_sample(Sample::of(self.me, runs, took, since.is_up_to(token.aru)), now);
+            self.congestion.on_sample(rotation, Sample::of(self.me, runs, &rotation, lossless), now);
         }
         self.regular.resize(self.congestion.frame(self.share()) as usize - 2 * MCAST_HEADER);
     }
@@ -298,6 +307,9 @@ impl<M> Ring<M> {
         let unused = self.config.window_size.saturating_sub(token.fcc);
         if self.rules.has_fixed_window() {
             return allowed.min(unused);
+        }
+        if self.congestion.is_probing() && self.is_operational() {
+            return 1;
         }
         // A light sender's message is at the end of the queue.
         if self.flow.light_waits && waits <= self.congestion.extended_share(self.flow.load.competitors + 1) {

@@ -182,3 +182,72 @@ fn flooding_clients_and_nodes_share_the_link() {
         scenario.end();
     }
 }
+
+const MILLI: u64 = 1_000_000;
+
+/// The second of three nodes sends `count` messages of 1 MB from the third second on, over 1 Gbit/s.
+fn bursts(rate: u64, count: u64, delay_ms: u64) -> Options {
+    let sender = Spec { count, start: 3 * Spec::START, ..Spec::sender(1, 1, rate, 1_000_000) };
+    let mut options = shaped(3, vec![sender, Spec::reader(2, 1)], all_links(Side::Uplink, 1000, DEEP_KB));
+    options.totem.token = Some(3650);
+    options.link.delay = options.link.delay.max(delay_ms * MILLI);
+    options
+}
+
+/// The mean latency of the sender's messages after the first, in milliseconds.
+fn repeated_burst_ms(scenario: &Scenario) -> u64 {
+    let sender = scenario.program(0);
+    assert_eq!(sender.stats.latencies.len() as u64, 2 * sender.spec.count, "every message arrives");
+    sender.stats.latencies[2..].iter().sum::<u64>() / (2 * sender.spec.count - 2) / MILLI
+}
+
+/// With 5 unchanged rotations, the representative holds the token between the bursts.
+#[test]
+fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
+    for unchanged in [30, 5] {
+        let mut udpu = bursts(1, 5, 20);
+        udpu.totem.seqno_unchanged_const = Some(unchanged);
+        let knet = |nodes: usize| over_knet(Options { plain_hosts: nodes, ..udpu.clone() }, KnetOptions::new(1));
+        let [corosync, times @ ..] = [knet(Corosync::All.hosts()), knet(1), knet(0), udpu.clone()]
+            .map(|options| repeated_burst_ms(&Scenario::loaded(options, 7000)));
+        assert!(times.iter().all(|ms| 2 * ms <= 3 * corosync), "{times:?} ms, corosync {corosync} ms");
+    }
+}
+
+#[test]
+fn an_idle_ring_notices_a_longer_path() {
+    let mut options = bursts(1, 3, 0);
+    options.programs[0].start = 6 * Spec::START;
+    let mut scenario = Scenario::loaded(options, 1000);
+    scenario.world.network.for_all(|link| link.delay = 20 * MILLI);
+    scenario.run(7000);
+    let (first, later) = (scenario.program(0).stats.latencies[0] / MILLI, repeated_burst_ms(&scenario));
+    assert!(first < 500 && later < 150, "{first} ms, then {later} ms");
+}
+
+#[test]
+fn a_loaded_ring_notices_a_longer_path() {
+    for (senders, plain_hosts) in [(1, 0), (3, 0), (1, 1)] {
+        let programs = (0..senders).map(|nth| Spec::sender(2 - nth, 1, FLOOD, 200_000)).collect();
+        let mut options = Options { plain_hosts, ..shaped(3, programs, all_links(Side::Uplink, 100, DEEP_KB)) };
+        options.totem.token = Some(3650);
+        let mut scenario = Scenario::loaded(over_knet(options, KnetOptions::new(1)), 100);
+        scenario.world.network.for_all(|link| link.delay = 20 * MILLI);
+        scenario.run(3000);
+        let before = scenario.program(0).stats.received;
+        scenario.run(1000);
+        // The link carries 6 MB/s to each peer.
+        let bytes = scenario.program(0).stats.received - before;
+        assert!(bytes > 3_000_000, "{senders} senders, {plain_hosts} corosync nodes: {bytes} bytes per second");
+    }
+}
+
+#[test]
+fn a_remembered_window_keeps_the_ring_on_a_link_that_has_slowed_down() {
+    for mbit in [10, 1] {
+        let mut options = bursts(1, 3, 20);
+        options.shapes.push(Reshape { at: 4800 * MILLI, ..all_links(Side::Uplink, mbit, DEEP_KB) });
+        let scenario = Scenario::loaded(options, 5000 + 20_000 / mbit);
+        assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 3_000_000));
+    }
+}

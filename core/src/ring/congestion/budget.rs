@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use evensong_proto::ids::NodeId;
 
-use super::{scale, Bounds, FALLBACK_RATE, VALID_FOR};
+use super::{scale, Bounds, Path, Rotation, FALLBACK_RATE, VALID_FOR};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
@@ -28,7 +28,10 @@ const HISTORY: usize = 32;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sample {
     pub took: Span,
-    /// New bytes of this node's visit, and of the largest other one.
+    /// The most of that time for which the token may have been held.
+    pub hold: Span,
+    /// New bytes of all visits, of this node's, and of the largest other one.
+    pub total: u64,
     pub own: u64,
     pub other: u64,
     /// All members have the frames of earlier rotations.
@@ -37,9 +40,16 @@ pub struct Sample {
 
 impl Sample {
     /// `received` lists the origin and bytes of the rotation's new frames, in ring order or its reverse.
-    pub fn of(me: NodeId, received: impl Iterator<Item = (NodeId, u64)>, took: Span, lossless: bool) -> Sample {
-        let (mut sample, mut visit) = (Sample { took, lossless, ..Sample::default() }, (me, 0));
+    pub(in crate::ring) fn of(
+        me: NodeId,
+        received: impl Iterator<Item = (NodeId, u64)>,
+        rotation: &Rotation,
+        lossless: bool,
+    ) -> Sample {
+        let Rotation { took, hold, .. } = *rotation;
+        let (mut sample, mut visit) = (Sample { took, hold, lossless, ..Sample::default() }, (me, 0));
         for (origin, bytes) in received {
+            sample.total += bytes;
             visit = (origin, bytes + if origin == visit.0 { visit.1 } else { 0 });
             let largest = if origin == me { &mut sample.own } else { &mut sample.other };
             *largest = visit.1.max(*largest);
@@ -157,19 +167,28 @@ impl Budget {
         });
     }
 
-    /// Forgets a rate that has not been confirmed for too long. `base` is the duration of a rotation without load.
-    pub(super) fn expire(&mut self, base: Span, now: Instant) {
-        if now.since(self.validated) > VALID_FOR.max(Span(base.0.saturating_mul(8))) {
-            (self.bytes, self.matching) = (self.bytes.min(BYTES_INITIAL), 0);
+    /// Forgets a rate that has not been confirmed for too long. A long path keeps what it has carried.
+    pub(super) fn expire(&mut self, path: &Path, now: Instant) {
+        if now.since(self.validated) > VALID_FOR.max(Span(path.base().0.saturating_mul(8))) {
+            self.matching = 0;
+            if !path.is_long() {
+                self.bytes = self.bytes.min(BYTES_INITIAL);
+            }
         }
     }
 
-    pub(super) fn on_rotation(&mut self, sample: Sample, base: Span, bounds: &Bounds, now: Instant) {
-        let Sample { took, own, other, lossless } = sample;
-        let (largest, timeout) = (own.max(other), bounds.timeout.0);
+    pub(super) fn on_rotation(&mut self, sample: Sample, path: &Path, bounds: &Bounds, now: Instant) {
+        let Sample { took, hold, own, other, lossless, .. } = sample;
+        let (largest, timeout, base) = (own.max(other), bounds.timeout.0, path.base());
         let delay = took.0.saturating_sub(base.0).max(1);
+        let least_delay = delay.saturating_sub(hold.0).max(1);
         // Retransmit requests come several rotations after a loss, which may be an overflow.
-        let grown = |bytes: u64| bytes + bytes / if lossless { 2 } else { 16 };
+        let step = match lossless {
+            true if path.is_long() && self.limit == u64::MAX => 1,
+            true => 2,
+            false => 16,
+        };
+        let grown = |bytes: u64| bytes + bytes / step;
         // Less than the other visit, so that two evensong nodes do not keep each other's budget up.
         let matching = (other / 4 * 3).min(scale(largest, (timeout / 3).saturating_sub(delay), delay));
         self.matching = matching.min(grown(self.bytes()));
@@ -177,20 +196,24 @@ impl Budget {
             self.bytes = self.bytes.max(BYTES_INITIAL);
         }
         if largest < self.bytes.min(self.bytes()) / 8 {
-            return self.expire(base, now);
+            return self.expire(path, now);
         }
         self.validated = now;
 
         // A visit cannot be recalled, so it must drain soon at the fallback rate, unless a long path needs more.
         let drains = scale(FALLBACK_RATE, (timeout / 2).min(500_000_000), 1_000_000_000) / bounds.receivers.max(1);
-        let fits = |target: u64| scale(largest, target.min(timeout / 8), delay);
-        let long_path = if base > Span(DELAY_TARGET.0 / 4) { fits(base.0.saturating_mul(4)) } else { 0 };
-        let fitting = fits(DELAY_TARGET.0).min(drains.max(BYTES_INITIAL)).max(long_path);
+        let fits = |delay: u64| {
+            let within = |target: u64| scale(largest, target.min(timeout / 8), delay);
+            let long_path = if base > Span(DELAY_TARGET.0 / 4) { within(base.0.saturating_mul(4)) } else { 0 };
+            within(DELAY_TARGET.0).min(drains.max(BYTES_INITIAL)).max(long_path)
+        };
+        // Time for which the token may have been held neither grows nor shrinks the budget.
+        let fitting = self.bytes.clamp(fits(delay), fits(least_delay));
         self.fitting.rotate_right(1);
         self.fitting[0] = fitting;
         let bytes = if fitting >= self.bytes {
             fitting.min(grown(self.bytes))
-        } else if delay > (timeout / 4).min(8 * DELAY_TARGET.0.max(base.0)) {
+        } else if least_delay > (timeout / 4).min(8 * DELAY_TARGET.0.max(base.0)) {
             fitting
         } else {
             // A slow link delays every rotation; a busy CPU only some.
@@ -207,26 +230,33 @@ mod tests {
     const BOUNDS: Bounds =
         Bounds { frame: 65_536, window: 50, visit: 17, timeout: Span::from_millis(3650), receivers: 2 };
 
+    fn path(base: Span) -> Path {
+        let mut path = Path::default();
+        path.on_rotation(&Rotation { took: base, ..Rotation::default() }, 0, false);
+        path
+    }
+
     /// After a flood beside a node that sends `other` bytes per visit.
     fn flooded(mbit: u64, base: Span, other: u64) -> Budget {
         let mut budget = Budget::default();
         for _ in 0..30 {
             let own = budget.bytes();
             let took = Span(base.0 + (own + other) * BOUNDS.receivers * 8000 / mbit);
-            budget.on_rotation(Sample { took, own, other, lossless: true }, base, &BOUNDS, Instant(0));
+            let sample = Sample { took, own, other, lossless: true, ..Sample::default() };
+            budget.on_rotation(sample, &path(base), &BOUNDS, Instant(0));
         }
         budget
     }
 
     #[test]
-    fn visits_and_frames_follow_the_path_until_the_load_ends() {
+    fn visits_and_frames_follow_the_path_and_only_a_long_one_remembers_them() {
         for (mbit, ms, bytes, frame) in
             [(10, 1, 16_384, 4096), (100, 1, 156_250, 16_384), (1000, 1, 312_500, 32_768), (1000, 30, 17 << 16, 65_536)]
         {
             let mut budget = flooded(mbit, Span::from_millis(ms), 0);
             assert_eq!((budget.bytes(), budget.frame(17)), (bytes, frame), "{mbit} Mbit/s, {ms} ms");
-            budget.on_rotation(Sample::default(), Span(0), &BOUNDS, Instant(1_000_000_000));
-            assert_eq!(budget.bytes(), BYTES_INITIAL);
+            budget.on_rotation(Sample::default(), &path(Span::from_millis(ms)), &BOUNDS, Instant(1_000_000_000));
+            assert_eq!(budget.bytes(), if ms == 1 { BYTES_INITIAL } else { bytes });
         }
     }
 
@@ -238,8 +268,8 @@ mod tests {
     #[test]
     fn a_flood_that_loses_frames_is_matched_gradually() {
         let mut budget = Budget::default();
-        let sample = Sample { took: Span::from_millis(20), own: BYTES_INITIAL, other: 1_000_000, lossless: false };
-        budget.on_rotation(sample, Span(0), &BOUNDS, Instant(0));
+        let sample = Sample { took: Span::from_millis(20), own: BYTES_INITIAL, other: 1_000_000, ..Sample::default() };
+        budget.on_rotation(sample, &Path::default(), &BOUNDS, Instant(0));
         assert_eq!(budget.bytes(), BYTES_INITIAL + BYTES_INITIAL / 16);
     }
 

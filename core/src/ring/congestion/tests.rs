@@ -12,18 +12,32 @@ struct Link {
     congestion: Congestion,
     now: Instant,
     base: Span,
+    /// What the node assumes of the representative.
+    hold: Span,
     mbit: u64,
     /// Frames of a visit that fit into the bottleneck queue.
     queue: u32,
     loss: Loss,
     sent: u32,
     dropped: u32,
+    rotations: u32,
 }
 
 impl Link {
     fn new(bounds: Bounds, mbit: u64, base: Span) -> Link {
         let (congestion, now, loss) = (Congestion::new(bounds), Instant(0), Loss::default());
-        let mut link = Link { congestion, now, base, mbit, queue: u32::MAX, loss, sent: 0, dropped: 0 };
+        let mut link = Link {
+            congestion,
+            now,
+            base,
+            hold: Span(0),
+            mbit,
+            queue: u32::MAX,
+            loss,
+            sent: 0,
+            dropped: 0,
+            rotations: 0,
+        };
         link.rotate(0, Span(0));
         link
     }
@@ -43,10 +57,49 @@ impl Link {
         self.now = self.now.after(took);
         let loss = std::mem::replace(&mut self.loss, Loss { frames: lost, burst: lost });
         let load = Load { frames, largest: frames, ..Load::default() };
-        self.congestion.on_rotation(Rotation { took, idle: false, load, loss }, self.now);
+        self.rotations += 1;
+        self.congestion.on_rotation(Rotation { took, hold: self.hold, number: self.rotations, load, loss }, self.now);
         self.congestion.set_limit(self.congestion.overflow_limit());
         (self.sent, self.dropped) = (self.sent + frames, self.dropped + lost);
         took
+    }
+
+    /// What the next visit may send.
+    fn allowance(&self) -> u32 {
+        if self.congestion.is_probing() {
+            1
+        } else {
+            self.visit()
+        }
+    }
+
+    /// Sends `frames` frames, and returns in how many visits.
+    fn burst(&mut self, mut frames: u32) -> u32 {
+        let before = self.rotations;
+        while frames > 0 {
+            let visit = self.allowance().min(frames);
+            self.rotate(visit, self.hold);
+            (frames, self.hold) = (frames - visit, Span(0));
+        }
+        self.rotations - before
+    }
+
+    /// Rotations in which the representative holds the token. So it does in the next one.
+    fn idle(&mut self, rotations: u32) {
+        self.hold = Span::from_millis(685);
+        for _ in 0..rotations {
+            self.rotate(0, self.hold);
+        }
+    }
+
+    /// Floods and takes part in probes. Returns the number of visits that they limited.
+    fn flood_for(&mut self, ms: u64) -> u32 {
+        let (until, mut probes) = (self.now.after(Span::from_millis(ms)), 0);
+        while self.now < until {
+            probes += u32::from(self.congestion.is_probing());
+            self.rotate(self.allowance(), Span(0));
+        }
+        probes
     }
 
     /// Returns the longest rotation.
@@ -99,7 +152,7 @@ fn survives_a_sudden_drop_to_ten_megabits() {
 }
 
 #[test]
-fn a_burst_after_idle_starts_at_the_default() {
+fn on_a_short_path_a_burst_after_idle_starts_at_the_default() {
     let mut link = Link::lan(20_000);
     link.flood(50);
     link.congestion.expire(link.now.after(Span::from_millis(50)));
@@ -203,4 +256,85 @@ fn a_longer_route_is_learned_from_unloaded_rotations() {
     }
     link.flood(15);
     assert_eq!(link.visit(), 1000);
+}
+
+const LONG: Span = Span::from_millis(60);
+
+#[test]
+fn a_long_path_carries_a_repeated_burst_in_one_visit() {
+    for (mbit, frames) in [(1000, 100), (1000, 710), (100, 710), (1000, 1000)] {
+        let mut link = Link::new(BOUNDS, mbit, LONG);
+        assert!(link.burst(frames) <= 6);
+        for _ in 0..10 {
+            link.idle(100);
+            assert_eq!(link.burst(frames), 1, "{frames} frames at {mbit} Mbit/s");
+        }
+    }
+}
+
+#[test]
+fn a_remembered_window_yields_to_a_slower_link_and_ends_with_the_long_path() {
+    let mut link = Link::new(BOUNDS, 1000, LONG);
+    link.flood(20);
+    link.idle(10);
+    (link.mbit, link.hold) = (10, Span(0));
+    link.flood(1);
+    assert_eq!(link.visit(), 99, "four rotations of 60 ms at 2.4 ms per frame, rounded down");
+    link.base = Span(100_000);
+    link.rotate(0, Span(0));
+    link.idle(1);
+    assert_eq!(link.visit(), 17);
+}
+
+#[test]
+fn a_longer_path_is_noticed_while_idle_or_lightly_loaded() {
+    let [mut idle, mut light] = [(); 2].map(|()| Link { base: LONG, ..Link::lan(1000) });
+    idle.idle(3);
+    assert!(idle.burst(710) <= 7);
+    for _ in 0..3 {
+        light.rotate(1, Span(0));
+    }
+    assert!(light.burst(710) <= 6);
+}
+
+#[test]
+fn a_longer_path_is_noticed_under_load() {
+    for (before_us, mbit) in [(100, 1000), (100, 100), (10_000, 100)] {
+        let mut link = Link::new(BOUNDS, mbit, Span(before_us * 1000));
+        link.flood_for(2500);
+        link.base = LONG;
+        link.flood_for(3000);
+        assert!(link.visit() > 900, "{} frames after {before_us} µs at {mbit} Mbit/s", link.visit());
+    }
+}
+
+#[test]
+fn probes_are_rare_and_do_not_take_a_slow_link_for_a_long_one() {
+    for mbit in [1, 10, 100] {
+        let mut link = Link::lan(mbit);
+        let probes = link.flood_for(30_000);
+        assert!((4..=120).contains(&probes), "{probes} visits at {mbit} Mbit/s");
+        assert!(link.visit() <= 20, "{} frames at {mbit} Mbit/s", link.visit());
+    }
+}
+
+#[test]
+fn probes_back_off_beside_a_sender_that_ignores_them() {
+    let mut link = Link::lan(10);
+    link.flood(300);
+    let probes = (0..1024).filter(|_| {
+        link.flood(1);
+        link.congestion.is_probing()
+    });
+    assert_eq!(probes.count(), 16);
+}
+
+#[test]
+fn a_light_sender_leaves_two_thirds_of_a_long_path_to_the_load() {
+    let mut link = Link::new(BOUNDS, 100, LONG);
+    for _ in 0..20 {
+        link.congestion.on_light_sender(link.now.after(Span::from_millis(1000)));
+        link.flood(1);
+    }
+    assert!((170..=180).contains(&(link.flood(1).0 / 1_000_000)));
 }

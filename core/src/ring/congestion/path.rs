@@ -1,0 +1,83 @@
+//! The length of the path: how long a rotation takes without load.
+//!
+//! Every rotation is an upper bound. Only one that is nearly empty gives a lower bound, since under load a longer
+//! path looks like a slower link. If the load never pauses, the members therefore probe: for a few rotations each
+//! sends one frame per visit. They pick the same rotations by the token's hop count, so no message is needed.
+
+use super::{scale, Rotation, DELAY_TARGET, FALLBACK_RATE};
+use crate::time::Span;
+
+/// Most frames per visit in a rotation that gives a lower bound.
+const LIGHT: u32 = 2;
+/// Lower bounds that must agree before the base rises. A lost token or a busy CPU delays only some rotations.
+const SAMPLES: usize = 3;
+/// Visits of a probe. The first rotation still includes full visits of other members.
+const PROBE_VISITS: u32 = SAMPLES as u32 + 1;
+/// A probe is due after delayed rotations have lasted as long as this many unloaded ones, within the bounds below.
+const PROBE_AFTER: u64 = 64;
+const PROBE_AFTER_MIN: Span = Span::from_millis(1000);
+const PROBE_AFTER_MAX: Span = Span::from_millis(4000);
+/// A probe starts in a rotation whose number is a multiple of the period. The period doubles while probes fail,
+/// as they do beside a sender that takes no part.
+const PERIOD_MIN: u32 = 16;
+const PERIOD_MAX: u32 = 256;
+
+/// Estimates the duration of a rotation without load.
+#[derive(Debug)]
+pub struct Path {
+    base: Span,
+    lower_bounds: [Span; SAMPLES],
+    /// Duration of the latest consecutive rotations that a longer path could explain.
+    delayed_for: Span,
+    period: u32,
+    /// Visits that remain of a probe, including the current one.
+    probe: u32,
+}
+
+impl Default for Path {
+    fn default() -> Path {
+        let lower_bounds = [Span(u64::MAX); SAMPLES];
+        Path { base: Span(0), lower_bounds, delayed_for: Span(0), period: PERIOD_MIN, probe: 0 }
+    }
+}
+
+impl Path {
+    /// The duration of a rotation without load; zero until it is known.
+    pub fn base(&self) -> Span {
+        self.base
+    }
+
+    /// Whether the path, rather than the fixed delay target, determines how much a rotation should carry.
+    pub fn is_long(&self) -> bool {
+        self.base.0 > DELAY_TARGET.0 / 4
+    }
+
+    /// Whether this visit is limited to one frame.
+    pub fn is_probing(&self) -> bool {
+        self.probe > 0
+    }
+
+    /// `bytes`: what the rotation put on the links, all copies counted. `filled`: the load came close to the window.
+    pub(super) fn on_rotation(&mut self, rotation: &Rotation, bytes: u64, filled: bool) {
+        let Rotation { took, hold, number, load, .. } = *rotation;
+        let light = load.largest <= LIGHT;
+        if light {
+            let sending = scale(bytes, 1_000_000_000, FALLBACK_RATE);
+            self.lower_bounds.rotate_right(1);
+            self.lower_bounds[0] = Span(took.0.saturating_sub(hold.0).saturating_sub(sending));
+            self.base = self.base.max(self.lower_bounds.into_iter().fold(took, Span::min));
+        }
+        self.base = self.base.min(took);
+
+        if light || took.0 - self.base.0 <= self.base.0.max(DELAY_TARGET.0 / 2) {
+            (self.delayed_for, self.period) = (Span(0), PERIOD_MIN);
+        } else {
+            self.delayed_for = Span(self.delayed_for.0.saturating_add(took.0));
+        }
+        self.probe = self.probe.saturating_sub(1);
+        let due = Span(self.base.0.saturating_mul(PROBE_AFTER)).clamp(PROBE_AFTER_MIN, PROBE_AFTER_MAX);
+        if filled && self.delayed_for >= due && number.is_multiple_of(self.period) {
+            (self.probe, self.period) = (PROBE_VISITS, PERIOD_MAX.min(2 * self.period));
+        }
+    }
+}
