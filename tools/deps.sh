@@ -84,6 +84,9 @@ tests)
 	need procps 'ps and pkill, for the tests on processes' have ps
 	want iproute2 'ip and tc, for multi-node tests' have_admin ip
 	want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
+	want cmake 'for the test of the pkg-config files with CMake' have cmake
+	want meson 'for the same test with meson' have meson
+	want golang-go 'for the same test with cgo' have go
 	want xsltproc 'for corosync-xmlproc' have xsltproc
 	want augeas-tools 'augtool, for the test of the Augeas lens' have augtool
 	want dbus-daemon "a bus for the test of corosync-notifyd's D-Bus signals" have dbus-daemon

@@ -1,0 +1,101 @@
+//! The pkg-config files as cc, CMake, meson and cgo use them.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use c_tests::compile::source;
+use c_tests::{original, stage, Program};
+
+const PLAIN: &str = "#include <corosync/cpg.h>\nint main(void) { return cpg_finalize(0) != CS_ERR_BAD_HANDLE; }\n";
+
+const CMAKE: &str = "cmake_minimum_required(VERSION 3.13)
+project(client C)
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(CPG REQUIRED IMPORTED_TARGET libcpg)
+foreach(name plain qb)
+  add_executable(${name} ${name}.c)
+  target_link_libraries(${name} PkgConfig::CPG)
+endforeach()
+";
+
+const MESON: &str = "project('client', 'c')
+foreach name : ['plain', 'qb']
+  executable(name, name + '.c', dependencies: dependency('libcpg'))
+endforeach
+";
+
+/// A Go program that runs the `main` of a C file.
+const GO: &str = r#"package main
+
+// #cgo pkg-config: libcpg
+// #define main c_main
+// #include "NAME.c"
+// #undef main
+import "C"
+
+func main() {
+	if C.c_main() != 0 {
+		panic("failed")
+	}
+}
+"#;
+
+/// Runs a shell script in `directory`, with the staged pkg-config files and libraries. Returns its output.
+fn shell(directory: &Path, script: &str) -> String {
+    let shell = Program::new("sh").args(["-ec", &format!("cd \"$0\"; {script}")]).arg(directory);
+    let shell = shell.env("PKG_CONFIG_PATH", stage::lib().join("pkgconfig")).env("LD_LIBRARY_PATH", stage::lib());
+    shell.timeout(Duration::from_secs(300)).run().expect_success().stdout.clone()
+}
+
+/// `script` builds `out/plain` and `out/qb` with `tool`. Both must run, and only the second may depend on libqb.
+fn check(tool: &str, files: &[(&str, &str)], script: &str) {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = directory.path();
+    if !Path::new("/usr/include/qb/qbutil.h").exists() {
+        return original::not_here("libqb's headers are not installed");
+    }
+    if shell(directory, &format!("command -v {tool} || true")).is_empty() {
+        return original::not_here(&format!("{tool} is not installed"));
+    }
+    let qb = fs::read_to_string(source("harness/qb.c")).expect("a source file");
+    for (name, text) in [("plain.c", PLAIN), ("qb.c", &qb)].iter().chain(files) {
+        fs::write(directory.join(name), text).expect("a writable directory");
+    }
+    shell(directory, &format!("mkdir out; {script}"));
+    for name in ["plain", "qb"] {
+        let needed = shell(directory, &format!("out/{name}; readelf -d out/{name}"));
+        assert_eq!(needed.contains("[libqb.so"), name == "qb", "{name}: {needed}");
+    }
+}
+
+#[test]
+fn case_u12_cc() {
+    let build = "cc -Wl,--no-as-needed -o out/$name $name.c $(pkg-config --cflags --libs libcpg)";
+    check("cc", &[], &format!("for name in plain qb; do {build}; done"));
+}
+
+#[test]
+fn case_u12_cmake() {
+    check("cmake", &[("CMakeLists.txt", CMAKE)], "cmake -B out; cmake --build out");
+}
+
+#[test]
+fn case_u12_meson() {
+    check("meson", &[("meson.build", MESON)], "meson setup out; ninja -C out");
+}
+
+#[test]
+fn case_u12_cgo() {
+    let [plain, qb] = ["plain", "qb"].map(|name| GO.replace("NAME", name));
+    let environment = "GOCACHE=$PWD/cache GOPATH=$PWD/go GO111MODULE=off CGO_ENABLED=1";
+    let script = format!("for name in plain qb; do {environment} go build -o out/$name $name.go; done");
+    check("go", &[("plain.go", &plain), ("qb.go", &qb)], &script);
+}
+
+/// The flags for linkers that cannot read the linker script.
+#[test]
+fn libqb_can_be_left_out() {
+    let flags = shell(Path::new("/"), "pkg-config --define-variable=libqb= --libs-only-l libcpg corosync");
+    assert_eq!(flags.trim(), "-lcpg");
+}
