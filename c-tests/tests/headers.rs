@@ -68,6 +68,15 @@ fn each_old_one_compiles_alone_in_each_dialect() {
     assert!(count >= 12, "only {count}");
 }
 
+#[test]
+fn the_version_of_2005_has_both_field_names_without_macros() {
+    let source = compile::source("harness/version_2005.c");
+    let program = compile::compile_as(&source, "headers", |cc| {
+        cc.args(["-std=c99", "-pedantic", "-I"]).arg(stage::include().join("evensong/legacy/openais-2005"));
+    });
+    Program::new(program).run().expect_success();
+}
+
 /// Folder of a generation, and how a header in it is included.
 fn old_headers() -> Vec<(PathBuf, String)> {
     let entries = |folder: &Path| {
@@ -131,9 +140,7 @@ const PREFIXES: [&str; 18] = [
     "MAR_",
 ];
 /// Names that the originals had, whatever they begin with.
-const PLAIN: [&str; 17] = [
-    "majorVersion",
-    "minorVersion",
+const PLAIN: [&str; 15] = [
     "_GNU_SOURCE",
     "DECLARE_HDB_DATABASE",
     "PROCESSOR_COUNT_MAX",

@@ -10,9 +10,8 @@
 
 #include <stdint.h>
 
-/* The later names of the fields of SaVersionT. */
-#define majorVersion major
-#define minorVersion minor
+/* Programs initialize SaVersionT as { 'B', 1, 1 }, without braces for its unions. */
+#pragma GCC diagnostic ignored "-Wmissing-braces"
 
 #define SA_TIME_END 0x7FFFFFFFFFFFFFFFLL
 #define SA_TIME_BEGIN 0x0ULL
@@ -289,11 +288,11 @@ struct SaVersionT {
   /**
    * Major number.
    */
-  unsigned char major;
+  __extension__ union { unsigned char major, majorVersion; };
   /**
    * Minor number.
    */
-  unsigned char minor;
+  __extension__ union { unsigned char minor, minorVersion; };
 };
 
 /**

@@ -52,11 +52,18 @@ const LOST_EVENT: &str = "
  */
 #define SA_EVT_LOST_EVENT \"SA_EVT_LOST_EVENT_PATTERN\"";
 
+/// The fields of `SaVersionT` have both their names of 2005 and the later ones.
 const AIS_2005: &[Edit] = &[
-    ("char majorVersion;", "char major;"),
-    ("char minorVersion;", "char minor;"),
-    ("#define SA_TIME_END", "/* The later names of the fields of SaVersionT. */\n#define majorVersion major\n#define minorVersion minor\n\n#define SA_TIME_END"),
+    ("unsigned char majorVersion;", "__extension__ union { unsigned char major, majorVersion; };"),
+    ("unsigned char minorVersion;", "__extension__ union { unsigned char minor, minorVersion; };"),
+    ("#define SA_TIME_END", FLAT_VERSION),
 ];
+
+const FLAT_VERSION: &str = "\
+/* Programs initialize SaVersionT as { 'B', 1, 1 }, without braces for its unions. */
+#pragma GCC diagnostic ignored \"-Wmissing-braces\"
+
+#define SA_TIME_END";
 
 const AMF_0_7: &[Edit] = &[
     (" saAmfExternalComponent", " saAmfProxiedComponent"),
