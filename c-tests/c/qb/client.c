@@ -9,6 +9,15 @@
 static char data[5000000];
 static int received;
 
+/* Replaces the C library's function, so that libqb rounds its ring buffers to CLIENT_PAGE_SIZE. */
+long sysconf(int name)
+{
+	extern long __sysconf(int);
+	const char *size = name == _SC_PAGESIZE ? getenv("CLIENT_PAGE_SIZE") : NULL;
+
+	return size ? atol(size) : __sysconf(name);
+}
+
 /* Messages start with their number; the rest is `data`. */
 static void verify(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
 {
@@ -63,6 +72,26 @@ static cs_error_t echo(void)
 	assert(send_zero_copy(handle, 0, 1047553) == CS_ERR_TOO_BIG);
 	receive(handle, 20000);
 	pause_for_test();
+	return cpg_finalize(handle);
+}
+
+/* Messages that wrap around the end of the request and event rings several times. */
+static cs_error_t wrap(void)
+{
+	struct cpg_name group = named("qb");
+	cpg_handle_t handle;
+	cs_error_t error;
+
+	fill(data, sizeof(data), 1);
+	assert(cpg_initialize(&handle, &verifying) == CS_OK);
+	if ((error = cpg_join(handle, &group)) != CS_OK)
+		return error;
+	for (int i = 0; i < 600; i++) {
+		while ((error = send_numbered(handle, i, 10000)) == CS_ERR_TRY_AGAIN)
+			usleep(100);
+		assert(error == CS_OK);
+		receive(handle, i + 1);
+	}
 	return cpg_finalize(handle);
 }
 
@@ -171,6 +200,8 @@ static cs_error_t run(char **words)
 		return raw(atoi(words[1]), (size_t)atoi(words[2]), words[3]);
 	if (!strcmp(words[0], "truncate") || !strcmp(words[0], "overwrite"))
 		return damage(words[1], words[0][0] == 't');
+	if (!strcmp(words[0], "wrap"))
+		return wrap();
 	if (!strcmp(words[0], "churn"))
 		return churn();
 	if (!strcmp(words[0], "deaf")) {

@@ -107,3 +107,11 @@ fn malformed_requests_disconnect_and_unknown_ones_fail() {
     }
     lab.node(1).wait_for_log("libqb protocol error: invalid message length");
 }
+
+#[test]
+fn case_c07_a_client_that_resizes_its_rings_is_refused() {
+    let Some(lab) = single("") else { return };
+    let client = client(lab.node(1), "wrap").env("CLIENT_PAGE_SIZE", "2097152");
+    assert_eq!(outcome(client.spawn()), "CS_ERR_LIBRARY");
+    lab.node(1).wait_for_log("resized a ring buffer from 1048576 to 2097152 bytes");
+}

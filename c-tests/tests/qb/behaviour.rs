@@ -65,3 +65,12 @@ fn a_blocked_sender_can_make_calls_and_loses_nothing() {
     assert_eq!(outcome(client(lab.node(1), "blocked").spawn()), "CS_OK");
     lab.node(1).wait_for_log("until it has read its own backlog");
 }
+
+#[test]
+fn case_c07_messages_stay_intact_with_the_rounding_of_other_architectures() {
+    let Some(lab) = single("") else { return };
+    for page_size in ["16384", "65536"] {
+        let client = client(lab.node(1), "wrap").env("CLIENT_PAGE_SIZE", page_size);
+        assert_eq!(outcome(client.spawn()), "CS_OK", "{page_size}");
+    }
+}

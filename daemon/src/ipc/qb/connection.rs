@@ -45,7 +45,7 @@ impl QbConnection {
 
     /// Bytes that a connection takes in `/dev/shm`.
     pub fn memory() -> u64 {
-        RINGS.len() as u64 * u64::from(ring::data_size() + ring::HEADER_SIZE.next_multiple_of(page_size()))
+        RINGS.len() as u64 * u64::from(ring::DATA_SIZE + ring::HEADER_SIZE.next_multiple_of(page_size()))
     }
 
     /// Publishes a pending response last, so that the client finds its events and free space when the call returns.
@@ -59,14 +59,20 @@ impl QbConnection {
     }
 }
 
-/// libqb resizes the header to its own layout. With another word size, its calls would never return.
+/// libqb resizes the files to its own layout. With another word size, its calls would never return. With another data
+/// size, every message that wraps around would be corrupted.
 #[cold]
 fn check_layout(directory: &Directory) -> Result<(), Fault> {
-    match std::fs::symlink_metadata(directory.path("request-header")) {
-        Ok(file) if file.len().abs_diff(ring::HEADER_SIZE.into()) == 16 => {
-            Err(Fault::invalid("its libqb has a different word size than the daemon; use evensong's libraries"))
-        }
-        _ => Ok(()),
+    let size = |name: &str| std::fs::symlink_metadata(directory.path(name)).ok().map(|file| file.len());
+    if size("request-header").is_some_and(|size| size.abs_diff(ring::HEADER_SIZE.into()) == 16) {
+        return Err(Fault::invalid("its libqb has a different word size than the daemon; use evensong's libraries"));
+    }
+    let expected = u64::from(ring::DATA_SIZE);
+    match RINGS.iter().filter_map(|ring| size(&format!("{ring}-data"))).find(|size| *size != expected) {
+        Some(size) => Err(Fault::invalid(format!(
+            "its libqb resized a ring buffer from {expected} to {size} bytes; use evensong's libraries"
+        ))),
+        None => Ok(()),
     }
 }
 

@@ -13,7 +13,7 @@ use super::codec::{MESSAGE_MAX, REQUEST_HEADER};
 use super::files::Directory;
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::{intact, Semaphore};
-use crate::sys::mapping::{page_size, Mapping};
+use crate::sys::mapping::Mapping;
 
 // Offsets in the header. Its positions and size count 32-bit words.
 const WRITE: u32 = 0;
@@ -32,10 +32,10 @@ const COMMITTED: u32 = 0xA1A1_A1A1;
 /// The flow-control level at which libcpg refuses messages but still makes calls.
 const NO_MESSAGES: u32 = 2;
 
-/// Size of a data file, which the client computes in the same way.
-pub fn data_size() -> u32 {
-    (MESSAGE_MAX + 13).next_multiple_of(page_size())
-}
+/// Size of a data file. The client computes it from [`MESSAGE_MAX`]: it adds 13 bytes and rounds up to its page size, or
+/// to 16 KiB on ARM, MIPS, PowerPC and SPARC. All of these give the same result.
+pub const DATA_SIZE: u32 = 1 << 20;
+const _: () = assert!((MESSAGE_MAX + 13).next_multiple_of(4096) == DATA_SIZE);
 
 fn chunk_size(len: u32) -> u32 {
     CHUNK_HEADER + len.next_multiple_of(4)
@@ -52,7 +52,7 @@ pub struct Ring {
 impl Ring {
     /// Creates the files `NAME-header` and `NAME-data`.
     pub fn create(directory: &mut Directory, name: &str) -> io::Result<Ring> {
-        let (header_name, data_name, size) = (format!("{name}-header"), format!("{name}-data"), data_size());
+        let (header_name, data_name, size) = (format!("{name}-header"), format!("{name}-data"), DATA_SIZE);
         let header = Mapping::new(&directory.file(&header_name, HEADER_SIZE)?, HEADER_SIZE)?;
         let data = Rc::new(Mapping::circular(&directory.file(&data_name, size)?, size)?);
         header.word(WORDS).store(size / 4, Relaxed);
@@ -262,7 +262,7 @@ mod tests {
     use super::*;
 
     fn ends() -> io::Result<(Producer, Consumer)> {
-        let (header, data, size) = (tempfile::tempfile()?, tempfile::tempfile()?, data_size());
+        let (header, data, size) = (tempfile::tempfile()?, tempfile::tempfile()?, DATA_SIZE);
         header.set_len(HEADER_SIZE.into())?;
         data.set_len(size.into())?;
         let data = Rc::new(Mapping::circular(&data, size)?);
