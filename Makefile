@@ -27,10 +27,11 @@ LOAD_PROFILES = congestion readers reader-faults
 # ORIGINAL=1 is a synonym of COROSYNC=1
 COROSYNC   ?= $(ORIGINAL)
 
-# the release that test-upgrade runs against; RELEASE_TREE may name a checkout of it in which make has run
-RELEASE_COMMIT := 51d588703750921627201afacb449fb5173e18da
-RELEASE_BUILD  := target/release-0.1.0
-RELEASE_TREE   ?= $(RELEASE_BUILD)
+# the releases that test-upgrade runs against; RELEASE_TREE may name checkouts of releases in which make has run
+COMMIT_0.1.0   := 51d588703750921627201afacb449fb5173e18da
+COMMIT_0.2.0   := 8b19d55c01cacc49d76a58e8f25de5854774cee5
+RELEASE_BUILDS := target/release-0.1.0 target/release-0.2.0
+RELEASE_TREE   ?= $(RELEASE_BUILDS)
 
 RUN_TESTS := bash tools/run-tests.sh
 STAGE := target/stage
@@ -52,8 +53,8 @@ help:
 	@echo 'make check         unit, golden-frame and short simulator tests; no root, under a minute once built'
 	@echo 'make test          the whole test suite, then a list of skipped tests; multi-node tests need root'
 	@echo '                   (COROSYNC=1: install corosync, and fail if the comparisons with it cannot run)'
-	@echo 'make test-upgrade  build release 0.1.0 from git history and run its clients and daemon with this build'
-	@echo '                   (RELEASE_TREE=DIR: use a checkout of 0.1.0 that is already built)'
+	@echo 'make test-upgrade  build releases 0.1.0 and 0.2.0 from git history and run their clients and daemons with this build'
+	@echo '                   (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, fixed seeds, seeds from the commit id'
 	@echo 'make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
@@ -116,14 +117,17 @@ check-tests:
 test: need stage
 	$(if $(COROSYNC),EVENSONG_REQUIRE_ORIGINAL=1 )$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS)
 
-test-upgrade: need stage $(if $(filter $(RELEASE_BUILD),$(RELEASE_TREE)),$(RELEASE_BUILD)/built)
-	EVENSONG_RELEASE_TREE='$(abspath $(RELEASE_TREE))' $(RUN_TESTS) $(CARGO) test -p c-tests --test upgrade -- --ignored
+test-upgrade: need stage $(addsuffix /built,$(filter $(RELEASE_BUILDS),$(RELEASE_TREE)))
+	@status=0; for tree in $(abspath $(RELEASE_TREE)); do \
+	    echo "== upgrade from $$tree"; \
+	    EVENSONG_RELEASE_TREE="$$tree" $(RUN_TESTS) $(CARGO) test -p c-tests --test upgrade -- --ignored || status=1; \
+	done; exit $$status
 
-$(RELEASE_BUILD)/built:
-	@git cat-file -e $(RELEASE_COMMIT) || { \
-	    echo 'release 0.1.0 is not in the git history: run git fetch --unshallow, or set RELEASE_TREE' >&2; exit 1; }
+target/release-%/built:
+	@git cat-file -e $(COMMIT_$*) || { \
+	    echo 'release $* is not in the git history: run git fetch --unshallow, or set RELEASE_TREE' >&2; exit 1; }
 	mkdir -p $(@D)
-	git archive $(RELEASE_COMMIT) | tar -x -C $(@D)
+	git archive $(COMMIT_$*) | tar -x -C $(@D)
 	env -u CARGO_TARGET_DIR $(MAKE) -C $(@D) stage
 	touch $@
 

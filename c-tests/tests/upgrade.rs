@@ -1,10 +1,11 @@
-//! Release 0.1.0 together with this build: the clients of each on the daemon of the other, and both
-//! daemons in one ring. `make test-upgrade` builds the release and runs these tests.
+//! A release together with this build: the clients of each on the daemon of the other, and both
+//! daemons in one ring. `make test-upgrade` builds each release and runs these tests with it.
 
 #[path = "saf/client.rs"]
 mod saf;
 
 use std::fs;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
@@ -24,8 +25,13 @@ enum Build {
 fn release_tree() -> PathBuf {
     let tree = PathBuf::from(std::env::var_os("EVENSONG_RELEASE_TREE").expect("`make test-upgrade` sets it"));
     let built = tree.join("target/stage/usr/sbin/evensongd").exists();
-    assert!(built, "{} is not a built checkout of 0.1.0: run make there", tree.display());
+    assert!(built, "{} is not a built checkout of a release: run make there", tree.display());
     tree
+}
+
+/// Release 0.1.0 has no SA Forum services, and stores its expected votes in corosync's file.
+fn is_first_release() -> bool {
+    !release_tree().join("ffi/saf").exists()
 }
 
 impl Build {
@@ -43,7 +49,11 @@ impl Build {
     /// Compiles one of the release's C programs with the headers and libraries of this build.
     fn compile(self, source: impl AsRef<Path>, linkage: Against) -> PathBuf {
         let source = release_tree().join("c-tests/c").join(source);
-        compile_as(&source, &format!("upgrade/{self:?}-{linkage:?}"), |cc| linkage.arguments(&self.usr(), cc))
+        // Compiled programs are cached, and each release needs its own.
+        let release = BuildHasherDefault::<DefaultHasher>::default().hash_one(release_tree());
+        compile_as(&source, &format!("upgrade/{release:x}/{self:?}-{linkage:?}"), |cc| {
+            linkage.arguments(&self.usr(), cc)
+        })
     }
 }
 
@@ -72,19 +82,19 @@ fn api_programs(client: Build, linkage: Against, daemon: Build) {
 }
 
 #[test]
-#[ignore = "needs release 0.1.0: make test-upgrade"]
+#[ignore = "needs a release: make test-upgrade"]
 fn old_static_clients_run_on_the_current_daemon() {
     api_programs(Release, Against::Archives, Current);
 }
 
 #[test]
-#[ignore = "needs release 0.1.0: make test-upgrade"]
+#[ignore = "needs a release: make test-upgrade"]
 fn old_dynamic_clients_run_on_the_current_libraries() {
     api_programs(Release, Against::Staged, Current);
 }
 
 #[test]
-#[ignore = "needs release 0.1.0: make test-upgrade"]
+#[ignore = "needs a release: make test-upgrade"]
 fn current_clients_run_on_the_old_daemon() {
     api_programs(Current, Against::Archives, Release);
 }
@@ -141,7 +151,7 @@ impl Traffic {
 }
 
 #[test]
-#[ignore = "needs release 0.1.0: make test-upgrade"]
+#[ignore = "needs a release: make test-upgrade"]
 fn a_mixed_ring_keeps_one_order_through_a_partition() {
     for (transport, a, b) in [("udpu", Release, Current), ("udp", Current, Release)] {
         let Some(lab) = Lab::new(3) else { return };
@@ -161,7 +171,7 @@ fn a_mixed_ring_keeps_one_order_through_a_partition() {
 }
 
 #[test]
-#[ignore = "needs release 0.1.0: make test-upgrade"]
+#[ignore = "needs a release: make test-upgrade"]
 fn a_ring_is_upgraded_and_downgraded_node_by_node_under_load() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config());
@@ -205,7 +215,7 @@ fn expect_quorum(lab: &Lab, ring: &[usize], quorate: bool, expected: u32) {
 
 /// The release must count nodeinfo messages that carry a trailer. Each build wins and loses a tie, alone and mixed.
 #[test]
-#[ignore = "needs release 0.1.0: make test-upgrade"]
+#[ignore = "needs a release: make test-upgrade"]
 fn a_mixed_ring_agrees_on_quorum() {
     const ALL: &[usize] = &[1, 2, 3, 4];
     for (a, b) in [(Release, Current), (Current, Release)] {
@@ -228,7 +238,7 @@ fn a_mixed_ring_agrees_on_quorum() {
 
 /// The node is alone, so only its state directory can tell it the ring sequence number and expected votes.
 #[test]
-#[ignore = "needs release 0.1.0: make test-upgrade"]
+#[ignore = "needs a release: make test-upgrade"]
 fn the_state_directory_is_carried_over_both_ways() {
     let Some(lab) = Lab::new(1) else { return };
     lab.configure(config());
@@ -251,16 +261,17 @@ fn the_state_directory_is_carried_over_both_ways() {
         }
         quorumtool.args(["-v", &(votes + 1).to_string()]).run().expect_success();
         assert!(lab.node(1).stop().0.success());
-        if matches!(build, Current) {
+        if matches!(build, Current) && is_first_release() {
             // The downgrade step in docs/QUORUM.md.
             lab.node(1).shell("cd /var/lib/corosync && cp expected_votes ev_tracking");
         }
     }
 }
 
+/// Release 0.1.0 ignores the services. Later ones hold a replica, which they receive from this build and pass on to it.
 #[test]
-#[ignore = "needs release 0.1.0: make test-upgrade"]
-fn the_release_ignores_the_sa_forum_services() {
+#[ignore = "needs a release: make test-upgrade"]
+fn a_checkpoint_is_replicated_in_a_mixed_ring() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config());
     (1..).zip([Release, Current]).for_each(|(number, daemon)| start(&lab, number, daemon));
@@ -269,6 +280,15 @@ fn the_release_ignores_the_sa_forum_services() {
     start(&lab, 3, Current);
     lab.wait_for_ring(&[1, 2, 3]);
     saf::Client::on(&lab, 3, "ckpt", "open, read 2000000");
+    if !is_first_release() {
+        // Each restart leaves the other build with the only replica.
+        for (restarted, build) in [(&[2, 3][..], Current), (&[1], Release)] {
+            restarted.iter().for_each(|number| assert!(lab.node(*number).stop().0.success()));
+            restarted.iter().for_each(|number| start(&lab, *number, build));
+            lab.wait_for_ring(&[1, 2, 3]);
+            restarted.iter().for_each(|number| drop(saf::Client::on(&lab, *number, "ckpt", "open, read 2000000")));
+        }
+    }
     let mut traffic = Traffic::new(&lab);
     (1..=3).for_each(|number| traffic.join(&lab, number, Release));
     traffic.exchange(&[0, 1, 2]);
