@@ -164,6 +164,19 @@ fn an_invalid_release_is_refused_by_so2_and_so4() {
 }
 
 #[test]
+fn case_l08_a_crash_of_a_0_97_client_names_the_variable() {
+    let daemon = Daemon::start();
+    // Our header of 0.97 would select the early callbacks by itself, unlike corosync's.
+    let client = EVS[4].environment(daemon.client(&EVS[4].compile("legacy/evs_first.c", Knows::Header)));
+    let crashed = client.clone().arg("early").under(&["prlimit", "--core=0"]).run();
+    assert_eq!(crashed.signal(), Some(11), "{crashed:?}");
+    assert!(crashed.stderr.contains("set EVENSONG_EVS4_RELEASE=0.97"), "{crashed:?}");
+    for correct in [client.clone().arg("early").env("EVENSONG_EVS4_RELEASE", "0.97"), client.arg("late")] {
+        assert_eq!(correct.run().expect_success().stderr, "");
+    }
+}
+
+#[test]
 fn case_d4_corosync_0_93_numbers_dispatch_flags_from_1() {
     for (service, so2, variable) in [("evs", EVS[3], "EVENSONG_EVS2_RELEASE"), ("cpg", CPG[1], "EVENSONG_CPG2_RELEASE")]
     {

@@ -7,6 +7,7 @@ use evensong_evs::{early, Configuration, Generation, Instance, Message, Turn};
 use evensong_proto::Status;
 use evensong_runtime::{Handles, Turns};
 
+use crate::hint::FirstCall;
 use crate::types::{evs_callbacks_t, evs_ring_id};
 
 /// The callbacks gained a handle and a ring id in corosync 0.100, without a new soname.
@@ -16,9 +17,14 @@ pub enum Callbacks {
     Early(early::evs_callbacks_t),
 }
 
+/// The release that the user has named; empty if none.
+pub fn release() -> Vec<u8> {
+    secure_env(c"EVENSONG_EVS4_RELEASE").unwrap_or_default()
+}
+
 /// Whether `EVENSONG_EVS4_RELEASE` selects the early callbacks; `None` if it names no release with this soname.
 pub fn is_early() -> Option<bool> {
-    match secure_env(c"EVENSONG_EVS4_RELEASE").unwrap_or_default().as_slice() {
+    match release().as_slice() {
         b"0.96" | b"0.97" | b"0.98" | b"0.99" => Some(true),
         b"" | b"0.100" | [b'1', b'.', ..] => Some(false),
         _ => None,
@@ -26,6 +32,8 @@ pub fn is_early() -> Option<bool> {
 }
 
 static HANDLES: Handles<Instance<Callbacks>> = Handles::new();
+static FIRST_MESSAGE: FirstCall = FirstCall::new();
+static FIRST_CONFIGURATION: FirstCall = FirstCall::new();
 
 thread_local! {
     static TURNS: Turns<Turn<Callbacks>> = const { Turns::new() };
@@ -52,7 +60,7 @@ impl Generation for Callbacks {
         };
         if let Some(call) = callbacks.evs_deliver_fn {
             // SAFETY: the program's function and, by the caller's promise, its arguments.
-            unsafe { call(handle, message.node, message.start, message.len) }
+            FIRST_MESSAGE.run(|| unsafe { call(handle, message.node, message.start, message.len) });
         }
     }
 
@@ -66,8 +74,8 @@ impl Generation for Callbacks {
         let ring = evs_ring_id { nodeid: change.ring.rep.0, seq: change.ring.seq };
         let Configuration { members, left, joined, .. } = change;
         // SAFETY: the program's function and, by the caller's promise, its arguments.
-        unsafe {
+        FIRST_CONFIGURATION.run(|| unsafe {
             call(handle, members.start, members.len, left.start, left.len, joined.start, joined.len, &raw const ring);
-        }
+        });
     }
 }

@@ -5,6 +5,7 @@
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/evs/shared")]
 
 mod generation;
+mod hint;
 pub mod types;
 
 use std::ffi::{c_int, c_uint, c_void};
