@@ -200,7 +200,8 @@ pub fn readers(root: &Section, limits: &Limits, problems: &mut Problems) -> Read
     let last = |key: &str| root.last("evensong", key);
     let size = |key: &str| last(key).and_then(|entry| parse_size(&entry.value));
     let hard = size("reader_backlog_max").unwrap_or(defaults.hard);
-    let soft = size("reader_backlog_soft").unwrap_or(defaults.soft.min(hard / 2));
+    let default_soft = if hard < defaults.hard { hard / 2 } else { defaults.soft };
+    let soft = size("reader_backlog_soft").unwrap_or(default_soft);
     if let Some(entry) = last("reader_backlog_soft").filter(|_| soft > hard / 4 * 3) {
         let text =
             format!("{soft} bytes exceed three quarters of reader_backlog_max ({hard} bytes); lower it, or raise that");
