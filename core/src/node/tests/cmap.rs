@@ -1,5 +1,6 @@
 //! The service on a node that is alone: settings that follow from keys, members, versions.
 
+use evensong_proto::Status;
 use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::{ControlEvent, ControlRequest};
 use evensong_proto::ids::LinkId;
