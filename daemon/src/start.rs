@@ -47,6 +47,7 @@ pub fn test(args: &Args) -> ExitCode {
 
 /// Runs the daemon until something stops it; returns what it ends with.
 pub fn run(args: &Args) -> Result<u8, Error> {
+    crate::sys::memory::limit_arenas();
     // While there is one thread only: those that look names up for the configuration may last longer than it takes.
     let background = if args.foreground { None } else { Some(process::into_background()?) };
     let source = Source::locate(args.config.as_deref());

@@ -96,3 +96,12 @@ fn a_node_with_the_services_off_refuses_clients_and_limits_nobody() {
     assert_eq!(ask(&mut rig, 0, &Request::Session), Err(Status::NotSupported));
     assert_eq!(rig.nodes[0].saf.capabilities(), 0);
 }
+
+#[test]
+fn the_calls_of_all_members_together_fit_the_smallest() {
+    let mut rig = Rig::with_memory(&[SMALL, None, None, None, None, None, None]);
+    prepare(&mut rig, &[1]);
+    let mut overwrite = |size| call(&mut rig, 1, write(&[("s", 0, &"x".repeat(size))]));
+    assert_eq!(overwrite(700 << 10), Ok(None));
+    assert_eq!(overwrite(1 << 20), Err(Status::NoResources));
+}

@@ -14,14 +14,31 @@ pub fn usable() -> Option<u64> {
     machine.into_iter().chain(groups).chain(address_space()).min()
 }
 
-/// What `RLIMIT_AS` leaves beyond the mappings that the daemon started with.
+/// What `RLIMIT_AS` leaves beyond the mappings that the daemon started with, and those that it cannot use.
 fn address_space() -> Option<u64> {
     static AT_START: LazyLock<Option<u64>> =
         LazyLock::new(|| kibibytes(&read_to_string("/proc/self/status").ok()?, "VmSize:"));
-    let mapped = AT_START.unwrap_or(0);
+    let mapped = AT_START.unwrap_or(0) + reserved(&read_to_string("/proc/self/maps").unwrap_or_default());
     let (limit, _) = getrlimit(Resource::RLIMIT_AS).ok().filter(|(limit, _)| *limit != RLIM_INFINITY)?;
     #[allow(clippy::useless_conversion, reason = "rlim_t has 32 bits on some targets")]
     Some(u64::from(limit).saturating_sub(mapped))
+}
+
+/// The address space in `/proc/self/maps` that is mapped without access, such as the malloc arenas of other threads.
+fn reserved(maps: &str) -> u64 {
+    let size = |line: &str| {
+        let (from, to) = line.split_once(" ---p ")?.0.split_once('-')?;
+        u64::from_str_radix(to, 16).ok()?.checked_sub(u64::from_str_radix(from, 16).ok()?)
+    };
+    maps.lines().filter_map(size).sum()
+}
+
+/// Under an address space limit, keeps glibc from reserving 64 MiB for each thread.
+pub fn limit_arenas() {
+    if getrlimit(Resource::RLIMIT_AS).is_ok_and(|(limit, _)| limit != RLIM_INFINITY) {
+        // SAFETY: it takes no pointers.
+        unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
+    }
 }
 
 /// The bytes in a line such as `MemTotal: 2048 kB`.
@@ -53,6 +70,11 @@ mod tests {
     fn the_machine_has_some() {
         assert_eq!(kibibytes("MemFree: 1 kB\nMemTotal:        2048 kB\n", "MemTotal:"), Some(2 << 20));
         assert!(usable().is_some_and(|bytes| bytes > 1 << 20));
+    }
+
+    #[test]
+    fn mappings_without_access_are_reserved() {
+        assert_eq!(reserved("1000-3000 rw-p 0 00:00 0\n3000-8000 ---p 0 00:00 0\n"), 0x5000);
     }
 
     #[test]

@@ -1,10 +1,10 @@
 //! The service on a node that is alone: settings that follow from keys, members, versions.
 
-use evensong_proto::Status;
 use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::{ControlEvent, ControlRequest};
 use evensong_proto::ids::LinkId;
 use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::Status;
 use evensong_proto::Value;
 use evensong_proto::{Request as Asked, Service};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-const PAGE: usize = 64 << 10;
+pub const PAGE: usize = 64 << 10;
 static ZEROS: [u8; PAGE] = [0; PAGE];
 
 /// Bytes that snapshots may share.

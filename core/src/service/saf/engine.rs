@@ -11,8 +11,10 @@ use evensong_proto::coded::Coded;
 use evensong_proto::cursor::{DecodeError, Order};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::saf::evt::items;
+use evensong_proto::saf::{ckpt, Op};
 use evensong_proto::TotemConfchg;
 
+use super::data::PAGE;
 use super::id::Handle;
 use super::local::Local;
 use super::memory::{Guard, Share};
@@ -205,6 +207,11 @@ impl Engine {
         self.undelivered.push(record, events);
     }
 
+    /// The largest request that a local client may make.
+    pub fn request_max(&self) -> usize {
+        self.lowest_share().request_max(self.epoch.participants.len())
+    }
+
     pub fn has_output(&self) -> bool {
         let Epoch { phase, unsent, ending, .. } = &self.epoch;
         let transfers = matches!(phase, Phase::Transferring(transfer) if transfer.has_output(self.local.node));
@@ -246,9 +253,7 @@ impl Engine {
     fn check_growth(&mut self, origin: NodeId, before: u64) {
         // Decoding copies a record once more.
         let (held, copy) = (self.held(), self.epoch.participants.get(&origin).map_or(0, Reassembly::bytes));
-        let is_receiving = matches!(&self.epoch.phase, Phase::Transferring(transfer) if transfer.bytes() > 0);
-        let is_unlimited = is_receiving || (self.is_serving() && !self.agrees_on_shares());
-        let is_excessive = is_unlimited && !self.guard.admits(held + copy);
+        let is_excessive = !self.guard.admits(held + copy);
         self.is_overwhelmed |= held > before && (is_excessive || !self.guard.can_allocate(held, copy));
     }
 
@@ -258,7 +263,11 @@ impl Engine {
                 if origin == self.local.node && record.is_durable() {
                     self.undelivered.pop();
                 }
-                return self.apply(origin, record, tail);
+                self.is_overwhelmed |= !self.guard.can_fill(written_bytes(&record));
+                if !self.is_overwhelmed {
+                    self.apply(origin, record, tail);
+                }
+                return;
             }
             (Phase::Comparing(versions), Record::Hello { version }) => {
                 versions.insert(origin, version);
@@ -338,4 +347,11 @@ fn encode(record: &Record, tail: &[u8]) -> Bytes {
     let mut out = Vec::new();
     record.encode(tail, &mut out);
     out.into()
+}
+
+/// The most memory that a checkpoint write allocates. Each element may fill the start of its page.
+fn written_bytes(record: &Record) -> u64 {
+    let Record::Call { op: Op::Ckpt { op: ckpt::Op::Write { elements, .. } }, .. } = record else { return 0 };
+    let bytes = elements.iter().map(|element| element.offset.min(PAGE as u64) + element.data.len() as u64);
+    bytes.sum::<u64>().min(256 << 20)
 }

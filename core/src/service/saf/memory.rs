@@ -52,9 +52,10 @@ impl Share {
         full / STEPS as usize * self.0 as usize
     }
 
-    /// The largest request. Every member holds it twice while it is decoded.
-    pub fn request_max(self) -> usize {
-        self.of(256 << 20).min(REQUEST_MAX)
+    /// The largest request. Each of the `participants` may have one in flight, and decoding copies it once more.
+    pub fn request_max(self, participants: usize) -> usize {
+        let each = if self == Share::default() { REQUEST_MAX } else { self.of(768 << 20) / (participants + 1) };
+        self.of(256 << 20).min(each).min(REQUEST_MAX)
     }
 }
 
@@ -66,6 +67,8 @@ pub struct Guard {
     pub memory: Option<u64>,
     /// The need for which the allocator was last asked.
     probed: u64,
+    /// What writes may have allocated since then.
+    filled: u64,
 }
 
 impl Guard {
@@ -85,10 +88,21 @@ impl Guard {
             return true;
         }
         self.probed = held + more;
-        let mut probe = Vec::<u8>::new();
-        let is_available = usize::try_from(more + RESERVE).is_ok_and(|bytes| probe.try_reserve_exact(bytes).is_ok());
-        // The compiler may remove an allocation that is never used.
-        std::hint::black_box(&probe);
-        is_available
+        has_spare(more)
     }
+
+    /// Whether a write can allocate `bytes` in a sparse section, whose size the replica already counts.
+    pub fn can_fill(&mut self, bytes: u64) -> bool {
+        self.filled += bytes;
+        self.filled < RESERVE / 4 || has_spare(std::mem::take(&mut self.filled))
+    }
+}
+
+/// Whether the allocator can supply `bytes` and the reserve.
+fn has_spare(bytes: u64) -> bool {
+    let mut probe = Vec::<u8>::new();
+    let is_available = usize::try_from(bytes + RESERVE).is_ok_and(|bytes| probe.try_reserve_exact(bytes).is_ok());
+    // The compiler may remove an allocation that is never used.
+    std::hint::black_box(&probe);
+    is_available
 }

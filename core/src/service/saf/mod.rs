@@ -250,8 +250,7 @@ impl Saf {
     fn collect(&mut self, client: ClientId, offset: u32, part: &[u8]) -> Result<(), Status> {
         // An overloaded node refuses a request before it is transferred.
         let load = if offset == 0 { self.check_load() } else { Ok(()) };
-        let result =
-            load.and_then(|()| self.sessions.collect(client, offset, part, self.engine.lowest_share().request_max()));
+        let result = load.and_then(|()| self.sessions.collect(client, offset, part, self.engine.request_max()));
         result.inspect_err(|_| drop(self.sessions.end_transfer(client)))
     }
 
