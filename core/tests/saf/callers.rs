@@ -140,7 +140,10 @@ fn a_collocated_checkpoint_needs_an_active_replica() {
         }
         assert_eq!(ask(&mut rig, at, &synchronize), Err(Status::NotExist));
     }
-    succeed(&mut rig, 0, &[ckpt::Op::SetActiveReplica { handle }.into()]);
+    // The second node is asked before it has delivered the activation.
+    rig.request(0, CLIENT, Request::Call { op: ckpt::Op::SetActiveReplica { handle }.into() });
+    assert_eq!(ask(&mut rig, 1, &synchronize), Err(Status::TryAgain));
+    assert_eq!(rig.nodes[0].replies.pop_back(), Some(Ok(None)));
     succeed(&mut rig, 2, &[open, create("s", blob("x"), FOREVER)]);
     assert_eq!(call(&mut rig, 1, read("s")), data("x"));
     assert_eq!(ask(&mut rig, 1, &synchronize), Ok(None));

@@ -22,6 +22,11 @@ pub enum Recipient {
         client: ClientId,
         tag: Option<u64>,
     },
+    /// A status call that confirms in ring order that a checkpoint has no active replica.
+    Inactive {
+        client: ClientId,
+        handle: u64,
+    },
     Nobody,
 }
 

@@ -1,17 +1,17 @@
 //! Collocated checkpoints, which cannot be used before `saCkptActiveReplicaSet`.
 //!
 //! The replicas of version 1 do not record an active replica. Each node therefore notes the calls that it applies,
-//! refuses the calls of its own clients before they are ordered, and forgets its notes at a membership change.
+//! and forgets its notes at a membership change. In place of a call that its notes would refuse, it orders a status call
+//! and then answers: the notes may lag behind an activation that has already returned on another node.
 
 use std::collections::BTreeSet;
 
 use evensong_proto::saf::ckpt::{Op, ACTIVE_REPLICA, ACTIVE_REPLICA_WEAK, COLLOCATED};
 use evensong_proto::saf::{self, Kind};
-use evensong_proto::Status;
 
 use super::ckpt;
 use super::id::{Call, Handle, Id};
-use super::local::{require, Applied, Local};
+use super::local::{Applied, Local};
 use super::store::Store;
 
 /// The checkpoints that are known to have no active replica.
@@ -37,11 +37,11 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
     Ok(progress)
 }
 
-/// Refuses a local client's call if it needs an active replica and there is none.
-pub fn check(store: &Store, session: u64, op: &saf::Op, local: &Local) -> Result<(), Status> {
-    let saf::Op::Ckpt { op } = op else { return Ok(()) };
+/// The handle of a local client's call, if the call needs an active replica and none is known.
+pub fn inactive_handle(store: &Store, session: u64, op: &saf::Op, local: &Local) -> Option<u64> {
+    let saf::Op::Ckpt { op } = op else { return None };
     let number = match *op {
-        Op::Open { .. } | Op::SetActiveReplica { .. } => return Ok(()),
+        Op::Open { .. } | Op::SetActiveReplica { .. } => return None,
         Op::Status { handle }
         | Op::Synchronize { handle }
         | Op::Create { handle, .. }
@@ -53,5 +53,5 @@ pub fn check(store: &Store, session: u64, op: &saf::Op, local: &Local) -> Result
         | Op::Read { handle, .. } => handle,
     };
     let checkpoint = store.of_handle(Handle { node: local.node, session, number });
-    require(!checkpoint.is_ok_and(|checkpoint| local.inactive.0.contains(&checkpoint.header.id)), Status::NotExist)
+    checkpoint.is_ok_and(|checkpoint| local.inactive.0.contains(&checkpoint.header.id)).then_some(number)
 }

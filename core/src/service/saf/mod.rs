@@ -229,10 +229,13 @@ impl Saf {
     fn admit(&mut self, session: u64, op: Op, recipient: Recipient) -> Result<u64, Status> {
         self.check_load()?;
         require(!self.sessions.is_full(), Status::TryAgain)?;
-        collocated::check(&self.engine.replica.store, session, &op, &self.engine.local)?;
         let used = &mut self.sessions.session(session)?.used;
         *used = !matches!(op, Op::Finalize);
         Ok(self.submit(session, op, recipient))
+    }
+
+    fn inactive_handle(&self, session: u64, op: &Op) -> Option<u64> {
+        collocated::inactive_handle(&self.engine.replica.store, session, op, &self.engine.local)
     }
 
     /// Submits a call whose result is the connection's next reply.
@@ -315,6 +318,14 @@ impl Saf {
             return Ok(Outcome::Later);
         }
         let (session, mut answer) = (connection.session, None);
+        if let Request::Call { op } | Request::Submit { op, .. } = &request {
+            if let Some(handle) = self.inactive_handle(session, op) {
+                let status = saf::ckpt::Op::Status { handle }.into();
+                let call = self.admit(session, status, Recipient::Inactive { client, handle })?;
+                self.sessions.connection(client)?.call = Some(call);
+                return Ok(Outcome::Later);
+            }
+        }
         match request {
             Request::Session => answer = Some(Answer::Session { session }),
             Request::Attach { session } => self.sessions.attach(client, session)?,
@@ -388,6 +399,12 @@ impl Saf {
                     other => (other.err().unwrap_or(Status::Ok).code(), None),
                 };
                 self.tell(pending.call.session, Event::Done { tag, status, lock }, context);
+            }
+            Recipient::Inactive { client, handle } => {
+                let Ok(connection) = self.sessions.connection(client) else { return };
+                connection.call = None;
+                let inactive = self.inactive_handle(pending.call.session, &saf::ckpt::Op::Status { handle }.into());
+                context.answer(client, Err(if inactive.is_some() { Status::NotExist } else { Status::TryAgain }));
             }
             Recipient::Checked { client, tag } => {
                 let Ok(connection) = self.sessions.connection(client) else { return };
