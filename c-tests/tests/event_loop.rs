@@ -84,10 +84,20 @@ fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
 fn case_f12_unrelated_interfaces_start_no_mtu_search() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().knet().token(TOKEN_MS));
+    // The kernel reports the carrier of a new interface up to a second late, and that does start a search.
+    let has_carrier = |node: &Node| node.shell("ip link show eth0").contains("state UP");
+    lab.wait_until("the interfaces are up", || lab.nodes().iter().all(has_carrier));
     lab.form(&[Evensong; 2]);
     lab.wait_for_links();
     let node = lab.node(1);
-    lab.wait_until("the MTU is known", || node.stat("stats.knet.node2.link0.mtu") > 1400);
+    // The counter includes the replies to the peer's probes.
+    let mtus = || [node.stat("stats.knet.node2.link0.mtu"), lab.node(2).stat("stats.knet.node1.link0.mtu")];
+    lab.wait_until("both searches have ended", || mtus().iter().all(|mtu| *mtu > 1400));
+    // The next ping after the large frames of synchronization comes with a probe.
+    let pings =
+        || [(1, 2), (2, 1)].map(|(at, to)| lab.node(at).stat(&format!("stats.knet.node{to}.link0.tx_ping_packets")));
+    let before = pings();
+    lab.wait_until("two more pings", || pings().iter().zip(before).all(|(now, before)| *now >= before + 2));
     let probes = node.stat("stats.knet.node2.link0.tx_pmtu_packets");
     add_interfaces(node, 5);
     node.shell("for n in 1 2 3 4 5; do ip link set u$n up; sleep 0.1; ip link set u$n down; done");
