@@ -313,7 +313,8 @@ impl<S: Surroundings> EventLoop<S> {
             self.ipc.clients.flush();
         }
         self.close_marked();
-        worked || self.resume_at.is_some()
+        // The clients before `first` have not been served since the network was.
+        worked || first > 0 || self.resume_at.is_some()
     }
 
     /// Serves every active client once more, if the budget allows; whether any had sent something.

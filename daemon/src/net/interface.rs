@@ -23,6 +23,9 @@ const READS_MAX: usize = 256;
 /// Time between two attempts to list the interfaces.
 const RETRY: Duration = Duration::from_millis(200);
 
+/// The tables, and the subscription to their changes unless a sandbox refuses one.
+type Listing = (Table, Option<Subscription>);
+
 /// A copy of the kernel's tables.
 #[derive(Debug, Default)]
 struct Table {
@@ -31,10 +34,10 @@ struct Table {
 }
 
 impl Table {
-    /// The current tables, and the subscription to their changes. May block.
-    fn load() -> nix::Result<(Table, Subscription)> {
+    /// May block.
+    fn load() -> nix::Result<Listing> {
         // Subscribed first, so that no change is missed. Applying one that the tables already show does no harm.
-        let (subscription, mut table) = (Subscription::new()?, Table::default());
+        let (subscription, mut table) = (Subscription::new().ok(), Table::default());
         netlink::tables()?.into_iter().for_each(|update| table.apply(update));
         Ok((table, subscription))
     }
@@ -72,7 +75,7 @@ pub struct Interfaces {
     watched: BTreeSet<IpAddr>,
     epoll: Epoll,
     requests: Sender<()>,
-    listings: Receiver<(Table, Subscription)>,
+    listings: Receiver<Listing>,
     wakeup: Arc<EventFd>,
 }
 
@@ -87,7 +90,7 @@ impl Interfaces {
         let list = move || list_on_request(&requested, &results, &notify);
         std::thread::Builder::new().name("interfaces".to_owned()).spawn(list)?;
         let (table, subscription) = match Table::load() {
-            Ok((table, subscription)) => (Ok(table), Some(subscription)),
+            Ok((table, subscription)) => (Ok(table), subscription),
             Err(error) => (Err(error), None),
         };
         let mut interfaces =
@@ -111,7 +114,7 @@ impl Interfaces {
         if let Ok((table, subscription)) = self.listings.try_recv() {
             changed = self.table.as_ref().map_or(true, |old| self.watched_in(old) != self.watched_in(&table));
             self.table = Ok(table);
-            self.follow(Some(subscription));
+            self.follow(subscription);
         }
         for update in self.read() {
             let Ok(table) = &mut self.table else { break };
@@ -156,7 +159,7 @@ impl AsFd for Interfaces {
 }
 
 /// The thread. It ends when its [`Interfaces`] is dropped.
-fn list_on_request(requests: &Receiver<()>, results: &Sender<(Table, Subscription)>, wakeup: &EventFd) {
+fn list_on_request(requests: &Receiver<()>, results: &Sender<Listing>, wakeup: &EventFd) {
     while requests.recv().is_ok() {
         let listing = loop {
             match Table::load() {
@@ -165,6 +168,10 @@ fn list_on_request(requests: &Receiver<()>, results: &Sender<(Table, Subscriptio
                 Err(_) => {}
             }
         };
+        if listing.1.is_none() {
+            // The next request follows at once, so this is the interval of polling.
+            std::thread::sleep(RETRY);
+        }
         if results.send(listing).is_err() || wakeup.arm().is_err() {
             return;
         }
