@@ -213,6 +213,7 @@ fn notifications_of_many_trackers_are_sent_in_portions() {
     let (code, first) = bench.set("large", Value::text("x".repeat(16_000)));
     assert!(code == Status::Ok as u32 && (1..100).contains(&first.len()), "{}", first.len());
     assert_eq!(bench.set("large", Value::U8(1)).0, Status::TryAgain as u32);
+    assert_eq!(bench.set("untracked", Value::U8(1)).0, Status::Ok as u32);
     let mut marks = Vec::new();
     while bench.node.next_deadline().is_some_and(|due| due <= Instant(1)) {
         for output in bench.feed(Input::Tick) {

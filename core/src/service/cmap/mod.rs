@@ -86,13 +86,22 @@ fn event_of(change: &Change) -> u32 {
 }
 
 impl Cmap {
+    /// Whether a change of this configuration key can cause notifications.
+    fn is_tracked(&self, key: &str) -> bool {
+        let mut trackers = self.clients.iter().flat_map(|(_, state)| &state.trackers);
+        trackers.any(|tracker| {
+            tracker.map == CONFIG && tracker.wants(clients::ADD | clients::MODIFY | clients::DELETE, key)
+        })
+    }
+
     /// A request of a client.
     fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
-        let Some(state) = self.clients.get_mut(client) else { return Outcome::Refused(Status::BadHandle) };
-        let writes = matches!(request, Request::Set { .. } | Request::Delete { .. } | Request::Adjust { .. });
-        if writes && !self.notifications.is_empty() {
-            return Outcome::Refused(Status::TryAgain);
+        if let Request::Set { key, .. } | Request::Delete { key } | Request::Adjust { key, .. } = &request {
+            if !self.notifications.is_empty() && self.is_tracked(key) {
+                return Outcome::Refused(Status::TryAgain);
+            }
         }
+        let Some(state) = self.clients.get_mut(client) else { return Outcome::Refused(Status::BadHandle) };
         let set = match &request {
             Request::Set { key, .. } if state.map == CONFIG => key.clone(),
             _ => String::new(),

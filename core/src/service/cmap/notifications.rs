@@ -12,6 +12,8 @@ use crate::service::context::Context;
 
 /// Bytes sent in one portion.
 const PORTION: usize = 1 << 20;
+/// Beyond this many, notifications go at once to the clients' backlogs, whose memory is limited.
+const PENDING_MAX: usize = 1 << 17;
 /// What a notification costs besides its values.
 const OVERHEAD: usize = 512;
 
@@ -34,6 +36,9 @@ impl Notifications {
         let was_empty = self.is_empty();
         self.0.extend(new);
         if was_empty {
+            self.send_portion(context);
+        }
+        while self.0.len() > PENDING_MAX {
             self.send_portion(context);
         }
     }
