@@ -264,6 +264,9 @@ impl Congestion {
         self.path.on_rotation(&rotation, u64::from(load.frames) * frame * receivers, filled);
         self.expire(now);
         self.overflow.on_rotation(used, load.frames - load.own, loss, &self.bounds);
+        if self.path.is_long() {
+            self.overflow.on_long_path(&self.bounds);
+        }
         if load.frames == 0 {
             // Whatever pushed the window below corosync's, the next burst gets a fresh start.
             self.window = self.window.max(self.bounds.unmeasured());

@@ -13,6 +13,9 @@ const SCORE_MAX: u32 = 6;
 const MERGED_MAX: u64 = 64 << 10;
 /// Rotations at the limit before a higher one is tried.
 const HOLD: u32 = 384;
+/// The same for a limit below corosync's window on a long path, where 384 rotations can take a minute. Lost GSO
+/// batches look like an overflow, and end when their sender switches offload off.
+const HOLD_LONG_PATH: u32 = 16;
 
 /// The frames that a node lost in one rotation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,6 +40,13 @@ impl Overflow {
     /// Bytes per rotation that are expected to arrive, if an overflow was seen.
     pub fn limit(&self) -> Option<u64> {
         self.limit
+    }
+
+    /// Applies [`HOLD_LONG_PATH`].
+    pub fn on_long_path(&mut self, bounds: &Bounds) {
+        if self.limit.is_some_and(|limit| limit < bounds.initial()) {
+            self.hold = self.hold.min(HOLD_LONG_PATH);
+        }
     }
 
     /// `used` and `expected` describe the rotation that just ended, `loss` the one before.
