@@ -9,6 +9,8 @@ use crate::time::{Instant, Span};
 const NS_PER_BYTE: u64 = 10_000;
 /// The allowance of a new client, and the least capacity.
 const INITIAL: u64 = 256 * 1024;
+/// The allowance of a client that connects during a hold: reconnecting must not renew a whole one.
+const DURING_HOLD: u64 = 16 * 1024;
 /// This many full allowances fit between the soft and the hard limit.
 const SENDERS: u64 = 64;
 /// A sender that is stopped again within this time has been waiting in between.
@@ -29,6 +31,11 @@ impl Allowance {
     pub fn new(limits: &ReaderLimits) -> Allowance {
         let capacity = (limits.hard.saturating_sub(limits.soft) / SENDERS).max(INITIAL);
         Allowance { bytes: INITIAL, capacity, updated: None, stopped: false }
+    }
+
+    /// Lowers it for a client that has connected during a hold.
+    pub fn start_low(&mut self) {
+        self.bytes = DURING_HOLD;
     }
 
     /// Whether it covers a message of `bytes`. If not, the sender counts as waiting.

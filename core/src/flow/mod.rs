@@ -140,7 +140,8 @@ impl FlowState {
     }
 
     pub fn connect(&mut self, client: ClientId, pid: u32) {
-        self.clients.insert(client, Client { pid, sender: Sender::new(&self.limits), ..Client::default() });
+        let sender = Sender::new(&self.limits, !self.holds.is_empty());
+        self.clients.insert(client, Client { pid, sender, ..Client::default() });
     }
 
     pub fn disconnect(&mut self, client: ClientId) {

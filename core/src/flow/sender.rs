@@ -45,8 +45,12 @@ pub struct Sender {
 
 impl Sender {
     /// A client that has just connected.
-    pub fn new(limits: &ReaderLimits) -> Sender {
-        Sender { allowance: Allowance::new(limits), ..Sender::default() }
+    pub fn new(limits: &ReaderLimits, during_hold: bool) -> Sender {
+        let mut allowance = Allowance::new(limits);
+        if during_hold {
+            allowance.start_low();
+        }
+        Sender { allowance, ..Sender::default() }
     }
 
     /// Whether a hold stops its next message, which costs `bytes`.
@@ -128,13 +132,22 @@ mod tests {
 
     #[test]
     fn a_release_that_was_never_seen_still_lets_a_waiting_sender_send() {
-        let (mut sender, now) = (Sender::new(&ReaderLimits::default()), Instant(0));
+        let (mut sender, now) = (Sender::new(&ReaderLimits::default(), false), Instant(0));
         assert_eq!(
             [1, 1, 2, 2].map(|serial| sender.is_stopped_by(&blocker(Pressure::Block, serial), 1 << 20, now)),
             [true, true, false, false]
         );
         sender.sent(GRANT, 1, now);
         assert!(sender.is_stopped_by(&blocker(Pressure::Block, 2), 1 << 20, now));
+    }
+
+    #[test]
+    fn a_client_that_connects_during_a_hold_passes_only_small_messages() {
+        let stopped = |(during_hold, bytes)| {
+            let mut sender = Sender::new(&ReaderLimits::default(), during_hold);
+            sender.is_stopped_by(&blocker(Pressure::Block, 1), bytes, Instant(0))
+        };
+        assert_eq!([(false, 200_000), (true, 200_000), (true, 10_000)].map(stopped), [false, true, false]);
     }
 
     #[test]
