@@ -338,3 +338,21 @@ fn a_light_sender_leaves_two_thirds_of_a_long_path_to_the_load() {
     }
     assert!((170..=180).contains(&(link.flood(1).0 / 1_000_000)));
 }
+
+#[test]
+fn a_limit_below_the_default_rises_soon_on_a_long_path() {
+    let limit_after_100_rotations = |is_long: bool| {
+        let mut overflow = Overflow::default();
+        (0..4).for_each(|_| overflow.on_rotation(BOUNDS.initial(), 40, Loss { frames: 36, burst: 36 }, &BOUNDS));
+        let low = overflow.limit().expect("an overflow");
+        for _ in 0..100 {
+            overflow.on_rotation(overflow.limit().unwrap_or(0), 4, Loss::default(), &BOUNDS);
+            if is_long {
+                overflow.on_long_path(&BOUNDS);
+            }
+        }
+        (low, overflow.limit().unwrap_or(0))
+    };
+    let ((low, short), (_, long)) = (limit_after_100_rotations(false), limit_after_100_rotations(true));
+    assert!(low < BOUNDS.initial() && short == low && long >= BOUNDS.initial(), "{low} {short} {long}");
+}
