@@ -445,14 +445,14 @@ fn names_are_looked_up_beside_the_loop() {
 
 /// When local clients have taken all descriptors, say.
 #[test]
-fn sockets_stay_while_nobody_can_tell_whether_the_address_does() {
+fn checking_the_local_address_needs_no_descriptor() {
     let thread = std::thread::spawn(|| {
         let mut one = start(config("127.0.0.1", &["127.0.0.2"], free_port()));
         assert!(one.is_up());
         refuse(libc::SYS_socket, Errno::EMFILE);
         one.refresh(Instant::now());
         assert!(one.is_up(), "{:?}", take_log(&mut one));
-        assert!(one.deadline().is_some(), "it looks again");
+        assert_eq!(one.deadline(), None, "the check succeeded, so no retry is due");
     });
     thread.join().expect("the test passes");
 }
