@@ -318,7 +318,8 @@ impl Congestion {
         if in_burst && self.path.is_long() && self.limit == u64::MAX {
             self.window + used
         } else {
-            used + used / 2
+            // Shares are whole frames: with one frame for each sender, half as much again would add none.
+            (used + used / 2).max((2 * used).min(self.bounds.initial()))
         }
     }
 }

@@ -340,6 +340,13 @@ fn a_light_sender_leaves_two_thirds_of_a_long_path_to_the_load() {
 }
 
 #[test]
+fn a_window_of_one_frame_for_each_sender_can_grow() {
+    let mut congestion = Congestion::new(BOUNDS);
+    congestion.window = congestion.grown(6 * BOUNDS.frame);
+    assert_eq!(congestion.share(6), 2);
+}
+
+#[test]
 fn a_limit_below_the_default_rises_soon_on_a_long_path() {
     let limit_after_100_rotations = |is_long: bool| {
         let mut overflow = Overflow::default();
