@@ -9,8 +9,8 @@ use crate::time::{Instant, Span};
 const NS_PER_BYTE: u64 = 10_000;
 /// The allowance of a new client, and the least capacity.
 const INITIAL: u64 = 256 * 1024;
-/// The allowance of a client that connects during a hold: reconnecting must not renew a whole one.
-const DURING_HOLD: u64 = 16 * 1024;
+/// The most that a client that connects during a hold takes from the node's shared allowance.
+const CREDIT: u64 = 16 * 1024;
 /// This many full allowances fit between the soft and the hard limit.
 const SENDERS: u64 = 64;
 /// A sender that is stopped again within this time has been waiting in between.
@@ -21,6 +21,8 @@ const RETRY_GAP_MAX: Span = Span::from_millis(500);
 pub struct Allowance {
     bytes: u64,
     capacity: u64,
+    /// What is left of its [`CREDIT`].
+    credit: u64,
     /// When `bytes` was computed, and whether the sender was stopped then.
     updated: Option<Instant>,
     stopped: bool,
@@ -30,17 +32,24 @@ impl Allowance {
     /// The allowance of a client that has just connected.
     pub fn new(limits: &ReaderLimits) -> Allowance {
         let capacity = (limits.hard.saturating_sub(limits.soft) / SENDERS).max(INITIAL);
-        Allowance { bytes: INITIAL, capacity, updated: None, stopped: false }
+        Allowance { bytes: INITIAL, capacity, credit: 0, updated: None, stopped: false }
     }
 
-    /// Lowers it for a client that has connected during a hold.
-    pub fn start_low(&mut self) {
-        self.bytes = DURING_HOLD;
+    /// The allowance of a client that has connected during a hold. It starts empty, or reconnecting would renew it.
+    pub fn during_hold(limits: &ReaderLimits) -> Allowance {
+        Allowance { bytes: 0, credit: CREDIT, ..Allowance::new(limits) }
     }
 
-    /// Whether it covers a message of `bytes`. If not, the sender counts as waiting.
-    pub fn covers(&mut self, bytes: u64, now: Instant) -> bool {
+    /// Whether it covers a message of `bytes`, with its credit on `shared`. If not, the sender counts as waiting.
+    pub fn covers(&mut self, bytes: u64, shared: &mut Allowance, now: Instant) -> bool {
         self.refill(now);
+        shared.refill(now);
+        let shortfall = bytes.saturating_sub(self.bytes);
+        if shortfall <= self.credit.min(shared.bytes) {
+            self.bytes += shortfall;
+            self.credit -= shortfall;
+            shared.bytes -= shortfall;
+        }
         self.stopped = bytes > self.bytes;
         !self.stopped
     }
@@ -74,7 +83,7 @@ mod tests {
     fn covered(bytes: u64) -> usize {
         let mut allowance = Allowance::new(&ReaderLimits::default());
         let send = |step: &u64| {
-            let covered = allowance.covers(bytes, at(10 * step));
+            let covered = allowance.covers(bytes, &mut Allowance::default(), at(10 * step));
             if covered {
                 allowance.charge(bytes, at(10 * step));
             }
@@ -89,16 +98,36 @@ mod tests {
     }
 
     #[test]
+    fn senders_that_reconnect_share_the_rate_of_one_light_sender() {
+        let limits = ReaderLimits::default();
+        let mut shared = Allowance::new(&limits);
+        let mut send = |bytes, ms| u64::from(Allowance::during_hold(&limits).covers(bytes, &mut shared, at(ms)));
+        let (mut large, mut small) = (0, 0);
+        for ms in 0..=10_000 {
+            small += if ms % 100 == 50 { send(300, ms) } else { 0 };
+            large += send(16_000, ms);
+        }
+        assert!((95..=100).contains(&small), "{small}");
+        assert_eq!(large, (INITIAL + 1_000_000 - 300 * small) / 16_000);
+    }
+
+    #[test]
     fn an_idle_client_saves_up_to_the_capacity() {
         let mut allowance = Allowance::new(&ReaderLimits::default());
         allowance.charge(0, at(0));
-        assert_eq!([3 << 19, (3 << 19) + 1].map(|bytes| allowance.covers(bytes, at(3_600_000))), [true, false]);
+        assert_eq!(
+            [3 << 19, (3 << 19) + 1].map(|bytes| allowance.covers(bytes, &mut Allowance::default(), at(3_600_000))),
+            [true, false]
+        );
     }
 
     #[test]
     fn a_heavy_sender_is_light_again_after_a_pause() {
         let mut allowance = Allowance::new(&ReaderLimits::default());
         allowance.charge(128 << 20, at(0));
-        assert_eq!([0, 400, 800, 1400].map(|ms| allowance.covers(300, at(ms))), [false, false, false, true]);
+        assert_eq!(
+            [0, 400, 800, 1400].map(|ms| allowance.covers(300, &mut Allowance::default(), at(ms))),
+            [false, false, false, true]
+        );
     }
 }

@@ -24,6 +24,7 @@ use evensong_proto::ids::{ClientId, GroupName, NodeId};
 use evensong_proto::text::printable;
 use evensong_proto::{saf, Part, Request, TotemConfchg};
 
+use self::allowance::Allowance;
 pub(crate) use self::context::Context;
 use self::holds::{Blocker, GroupKey, Hold, Holds};
 use self::peers::Peers;
@@ -105,6 +106,8 @@ pub(crate) struct FlowState {
     limits: ReaderLimits,
     clients: Clients<Client>,
     scheduler: Scheduler,
+    /// The allowance that clients share if they connect during a hold.
+    shared: Allowance,
     /// Until when some client counts as a heavy sender.
     heavy_until: Instant,
     /// The holds of local readers, and those of all nodes.
@@ -127,6 +130,7 @@ impl FlowState {
             limits: config.readers,
             clients: Clients::default(),
             scheduler: Scheduler::default(),
+            shared: Allowance::new(&config.readers),
             heavy_until: Instant(0),
             local: BTreeMap::new(),
             holds: Holds::default(),
@@ -272,7 +276,9 @@ impl Flow<'_> {
             }
             let held = !state.holds.is_empty() && node.ring.obeys(Mutation::Backpressure);
             let blocker = held.then(|| node.blocker(id, request, &state.holds)).flatten();
-            let stops = |blocker: &Blocker| client.sender.is_stopped_by(blocker, whole_cost(request, cost), node.now);
+            let stops = |blocker: &Blocker| {
+                client.sender.is_stopped_by(blocker, whole_cost(request, cost), &mut state.shared, node.now)
+            };
             if let Some(blocker) = blocker.filter(stops) {
                 if blocker.pressure == Pressure::Pace {
                     return Admission::Wait(Wait::Paced);

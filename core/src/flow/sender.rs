@@ -46,22 +46,19 @@ pub struct Sender {
 impl Sender {
     /// A client that has just connected.
     pub fn new(limits: &ReaderLimits, during_hold: bool) -> Sender {
-        let mut allowance = Allowance::new(limits);
-        if during_hold {
-            allowance.start_low();
-        }
+        let allowance = if during_hold { Allowance::during_hold(limits) } else { Allowance::new(limits) };
         Sender { allowance, ..Sender::default() }
     }
 
     /// Whether a hold stops its next message, which costs `bytes`.
-    pub fn is_stopped_by(&mut self, blocker: &Blocker, bytes: u64, now: Instant) -> bool {
+    pub fn is_stopped_by(&mut self, blocker: &Blocker, bytes: u64, shared: &mut Allowance, now: Instant) -> bool {
         if blocker.pressure == Pressure::Pace {
             return self.speed.exceeds(now);
         }
         if self.blocked_by.take().is_some_and(|serial| serial != blocker.serial) {
             self.grant = GRANT;
         }
-        let stopped = self.grant == 0 && !self.allowance.covers(bytes, now);
+        let stopped = self.grant == 0 && !self.allowance.covers(bytes, shared, now);
         self.blocked_by = stopped.then_some(blocker.serial);
         stopped
     }
@@ -126,6 +123,10 @@ mod tests {
     use super::*;
     use crate::flow::holds::GroupKey;
 
+    fn shared() -> Allowance {
+        Allowance::new(&ReaderLimits::default())
+    }
+
     fn blocker(pressure: Pressure, serial: u64) -> Blocker {
         Blocker { pressure, serial, group: GroupKey(1), node: NodeId(2), pid: 3 }
     }
@@ -134,18 +135,23 @@ mod tests {
     fn a_release_that_was_never_seen_still_lets_a_waiting_sender_send() {
         let (mut sender, now) = (Sender::new(&ReaderLimits::default(), false), Instant(0));
         assert_eq!(
-            [1, 1, 2, 2].map(|serial| sender.is_stopped_by(&blocker(Pressure::Block, serial), 1 << 20, now)),
+            [1, 1, 2, 2].map(|serial| sender.is_stopped_by(
+                &blocker(Pressure::Block, serial),
+                1 << 20,
+                &mut shared(),
+                now
+            )),
             [true, true, false, false]
         );
         sender.sent(GRANT, 1, now);
-        assert!(sender.is_stopped_by(&blocker(Pressure::Block, 2), 1 << 20, now));
+        assert!(sender.is_stopped_by(&blocker(Pressure::Block, 2), 1 << 20, &mut shared(), now));
     }
 
     #[test]
     fn a_client_that_connects_during_a_hold_passes_only_small_messages() {
         let stopped = |(during_hold, bytes)| {
             let mut sender = Sender::new(&ReaderLimits::default(), during_hold);
-            sender.is_stopped_by(&blocker(Pressure::Block, 1), bytes, Instant(0))
+            sender.is_stopped_by(&blocker(Pressure::Block, 1), bytes, &mut shared(), Instant(0))
         };
         assert_eq!([(false, 200_000), (true, 200_000), (true, 10_000)].map(stopped), [false, true, false]);
     }
@@ -163,7 +169,7 @@ mod tests {
         let paced = |bytes_per_ms| {
             let mut sender = Sender::default();
             (0..=100).for_each(|ms| sender.sent(bytes_per_ms, 1, Instant(ms * 1_000_000)));
-            sender.is_stopped_by(&blocker(Pressure::Pace, 1), 1, Instant(100_000_000))
+            sender.is_stopped_by(&blocker(Pressure::Pace, 1), 1, &mut shared(), Instant(100_000_000))
         };
         assert_eq!([9_000, 20_000].map(paced), [false, true]);
     }
