@@ -17,6 +17,9 @@ use crate::stats;
 /// Most reads from the sockets in one turn; clients wait meanwhile.
 const READS_PER_TURN: usize = 4;
 
+/// Time for delivering received frames to many local clients before the timers get their turn.
+const RECEIVE_BUDGET: Duration = Duration::from_millis(50);
+
 /// Most turns of clients before the token is taken: others wait for it.
 const TURNS_PER_TOKEN: usize = 64;
 
@@ -77,19 +80,22 @@ impl Network {
 impl<S: Surroundings> EventLoop<S> {
     /// Feeds the node with what other nodes sent; whether there was anything.
     pub(super) fn hear(&mut self) -> bool {
-        let mut heard = false;
+        let (mut heard, mut start, mut late) = (false, None, false);
         for read in 0..READS_PER_TURN {
             // What came meanwhile is found in the next turn.
             let more = read == 0 || self.network.as_ref().is_some_and(|network| network.more);
-            if !more || !self.anything_heard() {
+            if late || !more || !self.anything_heard() {
                 break;
             }
             heard = true;
             let now = self.now();
             let Some(network) = &mut self.network else { break };
-            let mut runs = std::mem::take(&mut network.runs);
-            runs.iter().flat_map(Run::frames).for_each(|frame| network.arrived.note(Way::In, frame));
-            for run in runs.drain(..) {
+            let (mut runs, start) = (std::mem::take(&mut network.runs), *start.get_or_insert(now.system));
+            let mut pending = runs.drain(..);
+            for run in &mut pending {
+                if let Some(network) = &mut self.network {
+                    run.frames().for_each(|frame| network.arrived.note(Way::In, frame));
+                }
                 if ends_with_token(&run) {
                     self.fill_up(now);
                 }
@@ -97,7 +103,13 @@ impl<S: Surroundings> EventLoop<S> {
                 let (network, around) = (&mut self.network, &mut self.around);
                 let send = |effects: &mut Effects| ship(effects, network, around);
                 self.outputs.route_sending(&mut self.node, &mut self.ipc, Body::of_slice(&[]), send);
+                late = self.ipc.is_over_budget() && start.elapsed() >= RECEIVE_BUDGET;
+                if late {
+                    break;
+                }
             }
+            let rest: Vec<Run> = pending.collect();
+            runs.extend(rest);
             // Other nodes wait for the token; local clients are rung after it is on its way.
             self.settle();
             if let Some(network) = &mut self.network {

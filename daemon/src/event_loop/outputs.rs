@@ -49,7 +49,7 @@ impl Outputs {
             }
             match output {
                 Output::CpgDeliver { to, node: from, pid, payload } => with_data(node, payload, body, |data| {
-                    server.deliver(to, &Event::CpgDeliver { node: from, pid, payload, data });
+                    server.deliver_message(to, payload, &Event::CpgDeliver { node: from, pid, payload, data });
                 }),
                 Output::CpgPartialDeliver { to, node: from, pid, part, total, payload } => {
                     let fragment = Fragment { from: (from, pid), part, total, payload };
@@ -60,7 +60,7 @@ impl Outputs {
                         Payload::Caller { .. } => body,
                         Payload::Frame { .. } => Body::of_slice(node.payload(payload)),
                     };
-                    server.deliver(to, &Event::EvsDeliver { node: from, data });
+                    server.deliver_message(to, payload, &Event::EvsDeliver { node: from, data });
                 }
                 Output::CpgConfchg { to, change } => server.deliver_confchg(to, &change, node.is_in_group(to)),
                 Output::CpgTotemConfchg { to, change } => server.deliver(to, &Event::CpgTotemConfchg(&change)),

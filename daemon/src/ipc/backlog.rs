@@ -1,9 +1,10 @@
 //! Events that do not fit into a client's event queue, in delivery order.
 //!
-//! Records are opaque: the client's dialect encoded them. Fragments of large messages are stored unencoded, because
-//! all recipients share them.
+//! Records are opaque: the client's dialect encoded them. Their bodies may be shared with other recipients. Fragments
+//! of large messages always are, and are stored unencoded.
 
 use std::collections::VecDeque;
+use std::rc::Rc;
 
 use evensong_shm::Body;
 
@@ -15,12 +16,14 @@ use super::reassembly::{Fragment, Stored};
 const STRETCH: u64 = 64 * 1024;
 /// Each record follows its length.
 const LENGTH: usize = size_of::<u32>();
+/// Set in the length of a record whose body is shared.
+const SHARED: u32 = 1 << 31;
 
 /// An entry on its way from the backlog to the event queue.
 #[derive(Clone, Copy, Debug)]
 pub enum Queued<'a> {
-    /// The bytes that were given to [`Backlog::push`].
-    Record(&'a [u8]),
+    /// The bytes that were given to [`Backlog::push`], in two parts. The first contains all of the head.
+    Record(&'a [u8], &'a [u8]),
     /// A fragment of a complete cpg message, and its bytes. The fragments of one message are consecutive.
     Fragment(Fragment, &'a [u8]),
 }
@@ -37,6 +40,9 @@ enum Entry {
 pub struct Backlog {
     pool: Pool,
     entries: VecDeque<Entry>,
+    /// The shared bodies of the records, in order, and that of the record that is being pushed.
+    bodies: VecDeque<Rc<Chunk>>,
+    next_body: Option<Rc<Chunk>>,
     events: usize,
     record_bytes: u64,
     fragment_bytes: u64,
@@ -53,6 +59,8 @@ impl Backlog {
         Backlog {
             pool,
             entries: VecDeque::new(),
+            bodies: VecDeque::new(),
+            next_body: None,
             events: 0,
             record_bytes: 0,
             fragment_bytes: 0,
@@ -67,9 +75,14 @@ impl Backlog {
         self.events
     }
 
-    /// Whether there are no events.
+    /// Whether there are no events, so that the next one may go straight to the event queue.
     pub fn is_empty(&self) -> bool {
-        self.events == 0
+        self.events == 0 && self.next_body.is_none()
+    }
+
+    /// While a `body` is set, the next event goes to the backlog, and refers to it instead of holding a copy.
+    pub fn share(&mut self, body: Option<Rc<Chunk>>) {
+        self.next_body = body;
     }
 
     /// Bytes of all events.
@@ -103,8 +116,11 @@ impl Backlog {
 
     /// Appends one record that consists of `head` and `body`.
     pub fn push(&mut self, head: &[u8], body: &[Body<'_>]) -> Result<(), Fault> {
-        let len = head.len() as u32 + body.iter().map(|part| part.len()).sum::<u32>();
-        let size = LENGTH + len as usize;
+        let len = head.len() + body.iter().map(|part| part.len() as usize).sum::<usize>();
+        // The record for a zero-copy buffer holds only its offset.
+        let shared = self.next_body.take().filter(|shared| head.len() + shared.len() == len);
+        let (stored, flag, body) = if shared.is_some() { (head.len(), SHARED, &[][..]) } else { (len, 0, body) };
+        let size = LENGTH + stored;
         if !matches!(self.entries.back(), Some(Entry::Records(chunk, _)) if chunk.free() >= size) {
             // Standard chunks are cached, but large records would leave too much of a long backlog unused.
             let exact = size > CHUNK / 8 && self.bytes() > 8 * CHUNK as u64;
@@ -113,12 +129,13 @@ impl Backlog {
             self.entries.push_back(Entry::Records(chunk, 0));
         }
         if let Some(Entry::Records(chunk, _)) = self.entries.back_mut() {
-            chunk.append(&[Body::of_slice(&len.to_ne_bytes()), Body::of_slice(head)]);
+            chunk.append(&[Body::of_slice(&(stored as u32 | flag).to_ne_bytes()), Body::of_slice(head)]);
             chunk.append(body);
         }
+        self.bodies.extend(shared);
         self.events += 1;
-        self.record_bytes += u64::from(len);
-        self.pushed += u64::from(len);
+        self.record_bytes += len as u64;
+        self.pushed += len as u64;
         Ok(())
     }
 
@@ -145,14 +162,19 @@ impl Backlog {
         while let Some(entry) = self.entries.front_mut() {
             match entry {
                 Entry::Records(chunk, at) => {
-                    while let Some((len, rest)) = chunk[*at..].split_first_chunk() {
-                        let len = u32::from_ne_bytes(*len);
-                        if !sink(Queued::Record(&rest[..len as usize]))? {
+                    while let Some((word, rest)) = chunk[*at..].split_first_chunk() {
+                        let word = u32::from_ne_bytes(*word);
+                        let (stored, shared) = (&rest[..(word & !SHARED) as usize], word & SHARED != 0);
+                        let body = if shared { &self.bodies[0][..] } else { &[] };
+                        if !sink(Queued::Record(stored, body))? {
                             return Ok(());
                         }
-                        *at += LENGTH + len as usize;
+                        *at += LENGTH + stored.len();
                         self.events -= 1;
-                        self.record_bytes -= u64::from(len);
+                        self.record_bytes -= (stored.len() + body.len()) as u64;
+                        if shared {
+                            self.bodies.pop_front();
+                        }
                     }
                 }
                 Entry::Fragment((fragment, data)) => {
@@ -180,6 +202,11 @@ mod tests {
         let sizes = [1, 30_000, 7, CHUNK * 2, 100].repeat(8);
         let records: Vec<Vec<u8>> = (0..).zip(sizes).map(|(byte, len)| vec![byte; len]).collect();
         for record in &records {
+            if record.len() == 30_000 {
+                let mut body = pool.allocate(record.len()).expect("memory");
+                body.append(&[Body::of_slice(&record[1..])]);
+                backlog.share(Some(Rc::new(body)));
+            }
             backlog.push(&record[..1], &[Body::of_slice(&record[1..])]).expect("memory");
             if record.len() > CHUNK {
                 backlog.mark_own(record.len() as u64);
@@ -189,8 +216,9 @@ mod tests {
         let mut taken = Vec::new();
         for limit in [0, 3, 4, records.len()] {
             let sink = |entry: Queued<'_>| match entry {
-                Queued::Record(record) if taken.len() < limit => {
-                    taken.push(record.to_vec());
+                Queued::Record(record, body) if taken.len() < limit => {
+                    assert_eq!(body.len(), if record[0] % 5 == 1 { 29_999 } else { 0 });
+                    taken.push([record, body].concat());
                     Ok(true)
                 }
                 _ => Ok(false),

@@ -60,6 +60,17 @@ pub enum Event<'a> {
     Control(&'a ControlEvent),
 }
 
+impl Event<'_> {
+    /// The bytes of its message, if it has one.
+    pub fn message(&self) -> &[Body<'_>] {
+        match self {
+            Event::CpgDeliver { data, .. } => data,
+            Event::EvsDeliver { data, .. } => std::slice::from_ref(data),
+            _ => &[],
+        }
+    }
+}
+
 /// The state of a connection's event queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QueueLevel {

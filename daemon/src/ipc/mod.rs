@@ -11,6 +11,7 @@
 mod acceptor;
 mod access;
 mod backlog;
+mod budget;
 mod burst;
 mod chunk;
 mod client;

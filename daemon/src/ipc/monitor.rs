@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use evensong_core::flow::{Flow, ReaderLevel};
 use evensong_proto::ids::ClientId;
 
+use super::budget::CopyBudget;
 use super::client::Client;
 use super::clients::Clients;
 use super::fault::Fault;
@@ -24,6 +25,10 @@ pub struct Monitor {
     watched: Vec<(ClientId, bool)>,
     /// When all of them were last polled.
     polled: Option<Instant>,
+    /// The first reader whose backlog was not drained for lack of time. The next iteration starts there.
+    resume_at: Option<ClientId>,
+    /// The id at which this iteration starts.
+    first: u32,
 }
 
 impl Monitor {
@@ -36,10 +41,12 @@ impl Monitor {
 
     /// Schedules the readers that are behind.
     pub fn schedule_watched(&mut self, now: Instant) {
+        let resume_at = self.resume_at.take();
         if self.watched.is_empty() {
             return;
         }
-        let all = self.polled.is_none_or(|at| now.duration_since(at) >= RELAXED);
+        self.first = resume_at.map_or(0, |id| id.0);
+        let all = resume_at.is_some() || self.polled.is_none_or(|at| now.duration_since(at) >= RELAXED);
         if all {
             self.polled = Some(now);
         }
@@ -54,7 +61,7 @@ impl Monitor {
 
     /// How long the event loop may sleep.
     pub fn longest_sleep(&self, multi_node: bool) -> Option<Duration> {
-        if self.is_due() {
+        if self.is_due() || self.resume_at.is_some() {
             return Some(Duration::ZERO);
         }
         self.watched.iter().any(|(_, urgent)| *urgent).then_some(if multi_node {
@@ -65,15 +72,23 @@ impl Monitor {
     }
 
     /// Measures and reports the scheduled readers. `free`: the memory that is left for backlogs.
-    pub fn report(&mut self, clients: &mut Clients, flow: &mut Flow<'_>, free: u64, multi_node: bool) {
-        self.due.sort_unstable_by_key(|(id, full)| (*id, !*full));
+    pub fn report(
+        &mut self,
+        clients: &mut Clients,
+        flow: &mut Flow<'_>,
+        budget: &mut CopyBudget,
+        free: u64,
+        multi_node: bool,
+    ) {
+        self.due.sort_unstable_by_key(|(id, full)| (id.0.wrapping_sub(self.first), !*full));
         self.due.dedup_by_key(|(id, _)| *id);
         for (id, full) in self.due.drain(..) {
             if clients.get(id).is_some_and(|client| !client.backlog.is_empty()) {
                 clients.mark_dirty(id);
+                self.resume_at = self.resume_at.or(budget.is_spent().then_some(id));
             }
             // A client that has hung up counts as caught up.
-            let level = clients.with(id, |client| measure(client, full, multi_node)).unwrap_or_default();
+            let level = clients.with(id, |client| measure(client, full, multi_node, budget)).unwrap_or_default();
             let state = flow.report(id, ReaderLevel { free, ..level });
             clients.update_flow(id, |client| client.must_read = state.must_read);
             match (self.watched.binary_search_by_key(&id, |(id, _)| *id), level.behind) {
@@ -86,15 +101,17 @@ impl Monitor {
     }
 }
 
-fn measure(client: &mut Client, full: bool, multi_node: bool) -> Result<ReaderLevel, Fault> {
+fn measure(client: &mut Client, full: bool, multi_node: bool, budget: &mut CopyBudget) -> Result<ReaderLevel, Fault> {
     let Client { connection, backlog, lag, .. } = client;
-    backlog.drain(|entry| connection.push_queued(entry))?;
+    let (before, may_copy) = (backlog.bytes(), !budget.is_spent());
+    backlog.drain(|entry| Ok(may_copy && connection.push_queued(entry)?))?;
     lag.measure(connection.level()?, full || !backlog.is_empty(), multi_node);
     if !backlog.is_empty() || (lag.is_behind() && !multi_node) {
         // Space that was freed before this request causes no notification, so everything is checked again.
         connection.notify_on_space();
-        backlog.drain(|entry| connection.push_queued(entry))?;
+        backlog.drain(|entry| Ok(may_copy && connection.push_queued(entry)?))?;
     }
+    budget.charge(before - backlog.bytes());
     let level = connection.level()?;
     lag.measure(level, !backlog.is_empty(), multi_node);
     Ok(ReaderLevel {

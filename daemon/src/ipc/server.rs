@@ -12,8 +12,9 @@ use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, Service, Status, TotemConfchg};
 use evensong_shm::Body;
 
+use super::budget::CopyBudget;
 use super::burst::{payloads, Burst};
-use super::chunk::{Chunk, Pool};
+use super::chunk::{Chunk, Pool, CHUNK};
 use super::client::Client;
 use super::clients::Clients;
 use super::connection::{Event, Load};
@@ -28,6 +29,8 @@ use super::Limits;
 const TRIM_EVERY: Duration = Duration::from_secs(1);
 /// A smaller backlog is never sacrificed for a fragment.
 const BACKLOG_SPARED: u64 = 8 << 20;
+/// Shorter messages are copied even after the budget is spent.
+const SHARED_MIN: u32 = 4096;
 
 /// The IPC server.
 #[derive(Debug)]
@@ -39,8 +42,9 @@ pub struct Server {
     /// When the cache of the pool was last emptied.
     trimmed: Instant,
     reservations: Reservations,
-    /// The fragment that is being delivered to its recipients, and its shared bytes.
-    fragment: Option<(Fragment, Option<Rc<Chunk>>)>,
+    /// The payload that is being delivered to its recipients, and the copy that they share.
+    shared: Option<(Payload, Option<Rc<Chunk>>)>,
+    budget: CopyBudget,
     /// When incomplete messages are next checked for expiry.
     expiry: Option<Instant>,
     load: Load,
@@ -58,7 +62,8 @@ impl Server {
             pool: Pool::default(),
             trimmed: Instant::now(),
             reservations: Reservations::default(),
-            fragment: None,
+            shared: None,
+            budget: CopyBudget::new(Instant::now()),
             expiry: None,
             load: Load::default(),
             monitor: Monitor::default(),
@@ -118,6 +123,7 @@ impl Server {
     pub fn tick(&mut self, now: Now) {
         self.now = now;
         let now = now.system;
+        self.budget = CopyBudget::new(now);
         self.monitor.schedule_watched(now);
         if self.expiry.take_if(|due| now >= *due).is_some() {
             self.clients.iter_mut().for_each(|client| client.reassembly.expire(now, false));
@@ -157,6 +163,38 @@ impl Server {
         }
     }
 
+    /// Whether this iteration has used up its time for copying events.
+    pub fn is_over_budget(&self) -> bool {
+        self.budget.is_spent()
+    }
+
+    /// Delivers the event for a message. Once the budget is spent, its recipients share one copy in their backlogs.
+    #[inline(always)]
+    pub fn deliver_message(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
+        if self.budget.is_spent() && payload.len() >= SHARED_MIN {
+            return self.deliver_shared(to, payload, event);
+        }
+        self.deliver(to, event);
+    }
+
+    #[cold]
+    fn deliver_shared(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
+        // A long iteration is the lesser evil where the detour could cost a client its connection.
+        let affordable = self.pool.used() + u64::from(payload.len()) + CHUNK as u64 <= self.pool_target();
+        let body = affordable.then(|| self.share(payload, event.message())).flatten();
+        self.clients.get(to).into_iter().for_each(|client| client.backlog.share(body.clone()));
+        self.deliver(to, event);
+        self.clients.get(to).into_iter().for_each(|client| client.backlog.share(None));
+    }
+
+    /// The copy of a payload that all its recipients share.
+    fn share(&mut self, payload: Payload, data: &[Body<'_>]) -> Option<Rc<Chunk>> {
+        if self.shared.as_ref().is_none_or(|(current, _)| *current != payload) {
+            self.shared = Some((payload, self.store(payload.len(), data)));
+        }
+        self.shared.as_ref()?.1.clone()
+    }
+
     /// Delivers an event.
     #[inline(always)]
     pub fn deliver(&mut self, to: ClientId, event: &Event<'_>) {
@@ -181,6 +219,7 @@ impl Server {
             client.counters.backlogged += u64::from(queued > 0);
             Ok(queued > 0)
         });
+        self.budget.charge(len.into());
         self.clients.stats.events += 1;
         self.clients.mark_dirty(to);
         if queued == Some(true) && self.pool.used() > self.pool_max() {
@@ -237,10 +276,7 @@ impl Server {
     /// Takes a fragment for a client, which gets the message once it is complete.
     #[cold]
     pub fn deliver_fragment(&mut self, to: ClientId, fragment: Fragment, data: &[Body<'_>]) {
-        if self.fragment.as_ref().is_none_or(|(current, _)| *current != fragment) {
-            self.fragment = Some((fragment, self.store(fragment.payload.len(), data)));
-        }
-        let (now, stored) = (self.now.system, self.fragment.as_ref().and_then(|(_, stored)| stored.clone()));
+        let (now, stored) = (self.now.system, self.share(fragment.payload, data));
         self.expiry.get_or_insert(now + STALE);
         self.clients.stats.events += 1;
         self.clients.with(to, |client| {
@@ -270,7 +306,7 @@ impl Server {
     /// node. True: the node may have new outputs.
     #[inline]
     pub fn end_outputs(&mut self, node: &mut Node) -> bool {
-        let due = self.fragment.is_some() || self.monitor.is_due();
+        let due = self.shared.is_some() || self.monitor.is_due();
         if due {
             self.report(node);
         }
@@ -279,9 +315,15 @@ impl Server {
 
     #[inline(never)]
     fn report(&mut self, node: &mut Node) {
-        self.fragment = None;
+        self.shared = None;
         let free = self.pool_target().saturating_sub(self.pool.used());
-        self.monitor.report(&mut self.clients, &mut node.flow(self.now.core), free, self.load.multi_node);
+        self.monitor.report(
+            &mut self.clients,
+            &mut node.flow(self.now.core),
+            &mut self.budget,
+            free,
+            self.load.multi_node,
+        );
     }
 
     /// Whether the levels of readers wait to be reported.
@@ -296,7 +338,7 @@ impl Server {
         }
     }
 
-    /// Stores a delivered fragment. Clients with a large backlog make way for it, or all recipients would lose it.
+    /// Stores a delivered payload. Clients with a large backlog make way for it, or all recipients would lose it.
     fn store(&mut self, len: u32, data: &[Body<'_>]) -> Option<Rc<Chunk>> {
         while !self.has_fragment_memory(len.into()) {
             self.close_largest_backlog(BACKLOG_SPARED)?;

@@ -83,14 +83,14 @@ impl Connection for InMemory {
         let Event::CpgDeliver { data, .. } = event else { return Ok(()) };
         let mut record = Vec::new();
         data.iter().for_each(|part| part.append_to(&mut record));
-        if backlog.is_empty() && self.push_queued(Queued::Record(&record))? {
+        if backlog.is_empty() && self.push_queued(Queued::Record(&record, &[]))? {
             return Ok(());
         }
-        backlog.push(&record, &[])
+        backlog.push(&[], data)
     }
 
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
-        let (Queued::Record(bytes) | Queued::Fragment(_, bytes)) = entry;
+        let (Queued::Record([], bytes) | Queued::Record(bytes, _) | Queued::Fragment(_, bytes)) = entry;
         let fits = self.fits(bytes.len() as u32)?;
         if fits {
             let mut wire = self.0.borrow_mut();
@@ -132,7 +132,7 @@ impl Router for CpgOnly {
             match output {
                 Output::Reply { client, reply } => server.reply(client, &reply),
                 Output::CpgDeliver { to, node, pid, payload } => {
-                    server.deliver(to, &Event::CpgDeliver { node, pid, payload, data: &[body] });
+                    server.deliver_message(to, payload, &Event::CpgDeliver { node, pid, payload, data: &[body] });
                 }
                 Output::Disconnect { client, reason } => server.clients.close(client, Fault::slow(reason)),
                 _ => {}
@@ -241,6 +241,21 @@ fn a_stalled_reader_blocks_only_its_group_and_is_then_disconnected() {
     rig.run(4 * SECOND, &[0, 2]);
     assert_eq!((rig.received(0), rig.closed()), (200, vec![(1, FaultKind::Slow)]));
     assert!(!rig.wires[0].borrow().blocked && rig.received(1) < 200);
+}
+
+#[test]
+fn a_late_iteration_leaves_copies_to_the_next_ones() {
+    let mut rig = Rig::new(Limits::default(), &["a"; 200]);
+    let complete = |rig: &Rig| (0..200).filter(|client| rig.received(*client) == 1).count();
+    rig.now.system = Instant::now() - 10 * SECOND;
+    rig.send(0, 1, 100_000);
+    let progress = [(); 5].map(|()| {
+        rig.run(Duration::from_millis(1), &[]);
+        complete(&rig)
+    });
+    // The clock is read after 4 MiB.
+    assert_eq!(progress, [42, 84, 126, 168, 200]);
+    assert_eq!(rig.closed(), []);
 }
 
 #[test]

@@ -111,9 +111,9 @@ impl EventQueue {
     /// Writes an entry of the backlog; false if it does not fit.
     pub fn push_queued(&mut self, memory: &Memory, entry: Queued<'_>) -> Result<bool, Fault> {
         match entry {
-            Queued::Record(record) => {
+            Queued::Record(record, rest) => {
                 let (header, body) = record.split_first_chunk().expect("push_record stores the header first");
-                self.write(memory, RecordHeader::from_bytes(header), &[Body::of_slice(body)])
+                self.write(memory, RecordHeader::from_bytes(header), &[body, rest].map(Body::of_slice))
             }
             Queued::Fragment(Fragment { from: (node, pid), part, total, .. }, data) => {
                 let header = event::cpg_partial_deliver(node, pid, part, data.len() as u32);

@@ -17,7 +17,7 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTime
 use super::channel::{Channel, HANG_UP};
 use super::codec::{Call, EVENT_MAX, REQUEST_MAX};
 use super::outbox::Outbox;
-use super::session::{message, must_retry, Session};
+use super::session::{must_retry, Session};
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
@@ -198,10 +198,10 @@ impl Connection for Pair {
             return Ok(());
         }
         if !backlog.is_empty() || !self.has_space() {
-            return backlog.push(&self.scratch, message(event));
+            return backlog.push(&self.scratch, event.message());
         }
         self.session.on_queued(&self.scratch);
-        self.channels[self.event_channel()].outbox.push(&self.scratch, message(event));
+        self.channels[self.event_channel()].outbox.push(&self.scratch, event.message());
         Ok(())
     }
 
@@ -212,10 +212,13 @@ impl Connection for Pair {
             Queued::Fragment(fragment, _) if fragment.part != Part::First => {}
             _ if !self.has_space() => return Ok(false),
             Queued::Fragment(first, _) => self.session.reassembled(&mut self.scratch, first)?,
-            Queued::Record(record) => self.session.on_queued(record),
+            Queued::Record(record, _) => self.session.on_queued(record),
         }
-        let (Queued::Record(bytes) | Queued::Fragment(_, bytes)) = entry;
-        self.channels[self.event_channel()].outbox.push(&self.scratch, &[Body::of_slice(bytes)]);
+        let (head, body) = match entry {
+            Queued::Record(head, body) => (head, body),
+            Queued::Fragment(_, bytes) => (&self.scratch[..], bytes),
+        };
+        self.channels[self.event_channel()].outbox.push(head, &[Body::of_slice(body)]);
         Ok(true)
     }
 

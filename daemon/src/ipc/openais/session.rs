@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::request::evs_fits;
 use evensong_proto::{Reply, ReplyBody, Request, Service, Status};
-use evensong_shm::Body;
 
 use super::codec::cpg::Cpg;
 use super::codec::evs::Evs;
@@ -24,15 +23,6 @@ const BLOCKED_MAX: Duration = Duration::from_millis(50);
 /// the call fails with `CS_ERR_TRY_AGAIN` instead; otherwise it would wait for itself or count as a slow reader.
 pub fn must_retry(events: QueueLevel, blocked_since: Instant) -> bool {
     events.unread > events.quota / 2 || (events.unread > 0 && blocked_since.elapsed() >= BLOCKED_MAX)
-}
-
-/// The bytes that follow what [`Session::event`] encodes.
-pub fn message<'a>(event: &'a Event<'a>) -> &'a [Body<'a>] {
-    match event {
-        Event::CpgDeliver { data, .. } => data,
-        Event::EvsDeliver { data, .. } => std::slice::from_ref(data),
-        _ => &[],
-    }
 }
 
 #[derive(Debug)]

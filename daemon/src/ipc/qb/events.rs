@@ -60,8 +60,8 @@ impl EventQueue {
     /// Writes an entry of the backlog; false if it does not fit.
     pub fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
         match entry {
-            Queued::Record(record) => {
-                let written = self.ring.push(record, &[])?;
+            Queued::Record(record, rest) => {
+                let written = self.ring.push(record, &[Body::of_slice(rest)])?;
                 if written {
                     self.ring_group.follow(record);
                 }

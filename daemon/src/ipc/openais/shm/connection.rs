@@ -19,7 +19,7 @@ use crate::ipc::fault::Fault;
 use crate::ipc::listener::Peer;
 use crate::ipc::openais::codec::shm::{ZeroCopy, STATUS};
 use crate::ipc::openais::codec::{Call, Headers, Library, REQUEST_MAX};
-use crate::ipc::openais::session::{message, must_retry, Session};
+use crate::ipc::openais::session::{must_retry, Session};
 use crate::ipc::shared::{intact, ZeroCopyBuffers};
 use crate::sys::mapping::Mapping;
 
@@ -218,16 +218,19 @@ impl Connection for SharedMemory {
             return Ok(());
         }
         if !backlog.is_empty() || !self.shared.ring.start(&self.scratch)? {
-            return backlog.push(&self.scratch, message(event));
+            return backlog.push(&self.scratch, event.message());
         }
         self.session.on_queued(&self.scratch);
-        self.shared.ring.append(message(event))
+        self.shared.ring.append(event.message())
     }
 
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
         match entry {
-            Queued::Record(record) if self.shared.ring.start(record)? => self.session.on_queued(record),
-            Queued::Record(_) => return Ok(false),
+            Queued::Record(record, rest) if self.shared.ring.start(record)? => {
+                self.session.on_queued(record);
+                self.shared.ring.append(&[Body::of_slice(rest)])?;
+            }
+            Queued::Record(..) => return Ok(false),
             Queued::Fragment(fragment, bytes) => {
                 // The fragments of a message form one event, and the first reserves the space for all.
                 if fragment.part == Part::First {
