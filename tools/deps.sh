@@ -85,6 +85,7 @@ tests)
 	want iproute2 'ip and tc, for multi-node tests' have_admin ip
 	want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
 	want cmake 'for the test of the pkg-config files with CMake' have cmake
+	want mold 'for the same test with other linkers' have mold
 	want meson 'for the same test with meson' have meson
 	want golang-go 'for the same test with cgo' have go
 	want xsltproc 'for corosync-xmlproc' have xsltproc

@@ -75,6 +75,27 @@ fn case_u12_cc() {
     check("cc", &[], &format!("for name in plain qb; do {build}; done"));
 }
 
+/// rustc's copy of lld.
+const LLD: &str = "-B$(rustc --print target-libdir)/../bin/gcc-ld -fuse-ld=lld";
+
+#[test]
+fn other_linkers() {
+    for (tool, linker) in [("ld.gold", "-fuse-ld=gold"), ("mold", "-fuse-ld=mold"), ("rustc", LLD)] {
+        let build = format!("cc {linker} -Wl,--no-as-needed -o out/$name $name.c $(pkg-config --cflags --libs libcpg)");
+        check(tool, &[], &format!("for name in plain qb; do {build}; done"));
+    }
+}
+
+#[test]
+fn programs_link_after_libqb_is_removed() {
+    let copy = "cp -a $(pkg-config --variable=libdir libcpg)/evensong/libqb .; ln -sf $PWD/removed libqb/libg.a";
+    let flags = "$(pkg-config \"--define-variable=libqb=-L$PWD/libqb -levensong_qb\" --cflags --libs libcpg)";
+    let links =
+        ["-fuse-ld=bfd", "-fuse-ld=mold", LLD].map(|linker| format!("cc {linker} -o out/plain plain.c {flags}"));
+    let qb = format!("if cc qb.c {flags}; then exit 1; fi; cc -o out/qb qb.c $(pkg-config --cflags --libs libcpg)");
+    check("mold", &[], &format!("{copy}; {}; {qb}", links.join("; ")));
+}
+
 #[test]
 fn case_u12_cmake() {
     check("cmake", &[("CMakeLists.txt", CMAKE)], "cmake -B out; cmake --build out");
@@ -93,7 +114,7 @@ fn case_u12_cgo() {
     check("go", &[("plain.go", &plain), ("qb.go", &qb)], &script);
 }
 
-/// The flags for linkers that cannot read the linker script.
+/// The flags for gold on a host without libqb.
 #[test]
 fn libqb_can_be_left_out() {
     let flags = shell(Path::new("/"), "pkg-config --define-variable=libqb= --libs-only-l libcpg corosync");

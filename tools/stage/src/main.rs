@@ -10,6 +10,7 @@ mod defaults;
 mod dist;
 mod foreign;
 mod lib32;
+mod libqb;
 mod packages;
 mod plan;
 mod put;
@@ -147,13 +148,14 @@ fn run(cli: &Cli) -> Result<(), String> {
         Command::StageLib32 => {
             let libraries = lib32::libraries(&root, generations)?;
             let built = lib32::build(&root, &libraries)?;
-            let items = plan::library_directory(&root, generations, &libraries, Origin::Build(&built))?;
+            let items = plan::library_directory(&root, generations, &libraries, &["-m32"], Origin::Build(&built))?;
             install("staged", put::install, &items, &staged.for_lib32())?;
             copy_tool()
         }
         Command::InstallLib32(directories) => {
             let libraries = lib32::libraries(&root, generations)?;
-            let items = plan::library_directory(&root, generations, &libraries, Origin::Stage(&staged.for_lib32()))?;
+            let items =
+                plan::library_directory(&root, generations, &libraries, &["-m32"], Origin::Stage(&staged.for_lib32()))?;
             install("installed", system::install, &items, &directories.for_lib32())
         }
         Command::Uninstall(directories) => uninstall(directories),

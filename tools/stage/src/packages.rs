@@ -2,22 +2,12 @@
 
 use std::path::Path;
 
+use crate::libqb;
 use crate::plan::{files_below, read, Generations, Item, Library, Place, Source};
-
-/// Below the library directory; holds an empty `libqb.a` (see `pkgconfig/README`).
-const FALLBACK: &str = "evensong/fallback";
-
-/// `libevensong_qb` for dynamic and static links: a linker script that links libqb if the program calls it.
-fn libqb_scripts(root: &Path) -> Result<[(&'static str, Source); 2], String> {
-    let script = read(&root.join("pkgconfig/libqb.ld.in"))?;
-    Ok(["libevensong_qb.so", "libevensong_qb.a"].map(|name| (name, Source::Template(script.clone()))))
-}
 
 /// The files of the current libraries.
 pub fn current(root: &Path, generations: Generations) -> Result<Vec<Item>, String> {
-    let empty_archive = Source::Template("!<arch>\n".to_owned());
-    let mut items = vec![Item::new(Place::Lib, format!("{FALLBACK}/libqb.a"), 0o644, empty_archive)];
-    items.extend(libqb_scripts(root)?.map(|(name, script)| Item::new(Place::Lib, name, 0o644, script)));
+    let mut items = Vec::new();
     for path in files_below(&root.join("pkgconfig"))? {
         if generations == Generations::Current && path.starts_with(root.join("pkgconfig/openais")) {
             continue;
@@ -42,9 +32,6 @@ pub fn legacy(root: &Path, libraries: &[Library]) -> Result<Vec<Item>, String> {
         let template = |file: &str| read(&templates.join(file)).map(|text| package.fill(&text));
         if soname == "-" {
             items.push(package.item(&format!("pkgconfig/{name}.pc"), Source::Template(template("corosync.pc.in")?)));
-            if package.has_libqb() {
-                items.extend(libqb_scripts(root)?.map(|(name, script)| package.item(name, script)));
-            }
             continue;
         }
         items.push(package.item(&format!("pkgconfig/lib{name}.pc"), Source::Template(template("library.pc.in")?)));
@@ -85,7 +72,7 @@ impl Package<'_> {
             .replace("@PROJECT@", if is_openais { "openais" } else { "corosync" })
             // Sources of openais also include its headers by their bare names.
             .replace("@SUBDIRECTORY@", if is_openais { " -I${includedir}/openais" } else { "" })
-            .replace("@LIBQB@", if self.has_libqb() { "-levensong_qb" } else { "" })
+            .replace("@LIBQB@", if self.has_libqb() { libqb::FLAGS } else { "" })
     }
 
     fn item(&self, name: &str, source: Source) -> Item {

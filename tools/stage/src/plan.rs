@@ -4,7 +4,7 @@
 //! from `pkgconfig/`, manual pages from `man/` and units and data files from `dist/`.
 
 use crate::build::{Built, DAEMON};
-use crate::{dist, packages, put, Directories};
+use crate::{dist, libqb, packages, put, Directories};
 use clap::ValueEnum;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -153,7 +153,7 @@ pub fn everything(
     programs: &[Program],
     origin: Origin<'_>,
 ) -> Result<Vec<Item>, String> {
-    let mut items = library_directory(root, generations, libraries, origin)?;
+    let mut items = library_directory(root, generations, libraries, &[], origin)?;
     let daemon = origin.file(DAEMON, Place::Sbin, DAEMON)?;
     for name in ALIASES.into_iter().chain([DAEMON]) {
         items.extend(dist::completions(&daemon, name)?);
@@ -174,9 +174,10 @@ pub fn library_directory(
     root: &Path,
     generations: Generations,
     libraries: &[Library],
+    cc_flags: &[&str],
     origin: Origin<'_>,
 ) -> Result<Vec<Item>, String> {
-    let mut items = Vec::new();
+    let mut items = libqb::items(cc_flags);
     for library in libraries {
         let file = |suffix, name| origin.file(&format!("lib{}.{suffix}", library.stem), Place::Lib, name);
         let archive = library.archive.as_deref().map(|name| file("a", name)).transpose()?;

@@ -1,0 +1,41 @@
+//! `libevensong_qb`, which links libqb if a program calls it, and nothing where libqb is missing.
+//!
+//! Linker scripts have no optional inputs, and only GNU ld and lld know `SEARCH_DIR`. So the script names `libg.a`, an
+//! empty archive of glibc, and a link of that name beside the script leads to libqb. While the link dangles, linkers
+//! skip it and find glibc's archive.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use crate::plan::{Item, Place, Source};
+
+/// The value of the pkg-config variable `libqb`.
+pub const FLAGS: &str = "-L@LIBDIR@/evensong/libqb -levensong_qb";
+
+/// The files for programs that are compiled with `cc_flags`.
+pub fn items(cc_flags: &[&str]) -> Vec<Item> {
+    let find = |name| find_library(name, cc_flags);
+    // A distribution's libqb that is installed later lands beside libc.
+    let shared = find("libqb.so").or_else(|| Some(find("libc.so")?.with_file_name("libqb.so")));
+    let link = |path: PathBuf| Source::Link(path.to_string_lossy().into_owned());
+    let empty_archive = || Source::Template("!<arch>\n".to_owned());
+    let files = [
+        ("libevensong_qb.so", Source::Template("INPUT(AS_NEEDED(libg.a))\n".to_owned())),
+        ("libg.a", shared.map_or_else(empty_archive, link)),
+        ("libevensong_qb.a", find("libqb.a").map_or_else(empty_archive, link)),
+    ];
+    files.map(|(name, source)| Item::new(Place::Lib, format!("evensong/libqb/{name}"), 0o644, source)).into()
+}
+
+/// Where the C compiler finds a library; for libqb, pkg-config may know another directory.
+fn find_library(name: &str, cc_flags: &[&str]) -> Option<PathBuf> {
+    let output = |command: &mut Command| Some(String::from_utf8(command.output().ok()?.stdout).ok()?.trim().to_owned());
+    let configured = (cc_flags.is_empty() && name.starts_with("libqb"))
+        .then(|| output(Command::new("pkg-config").args(["--variable=libdir", "libqb"])))
+        .flatten()
+        .map(|directory| format!("{directory}/{name}"));
+    let default = output(Command::new("cc").args(cc_flags).arg(format!("-print-file-name={name}")));
+    let mut found = configured.into_iter().chain(default).map(PathBuf::from);
+    let path = found.find(|path| path.is_absolute() && path.exists())?;
+    Some(path.parent()?.canonicalize().ok()?.join(name))
+}
