@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::ids::ClientId;
 use evensong_proto::Status;
 
 use super::guarded::is_guarded;
+use super::trackers::{Tracker, Trackers, ADD, DELETE, MODIFY, PREFIX};
 use crate::map::{Map, Refused, SECRET_KEY};
 use crate::service::context::Maps;
 use crate::stats::{cleared_by, CLEAR};
@@ -15,49 +17,8 @@ pub const CONFIG: u32 = 0;
 /// Number of the statistics map.
 pub const STATS: u32 = 1;
 
-/// `CMAP_TRACK_*`.
-pub const DELETE: u32 = 1;
-/// As above.
-pub const MODIFY: u32 = 2;
-/// As above.
-pub const ADD: u32 = 4;
-const PREFIX: u32 = 8;
-
-/// Most iterations, and most trackers, that one client may have under way.
-const UNDER_WAY_MAX: usize = 4096;
-
-/// A key, or all keys that begin alike, that a client wants to hear of.
-#[derive(Debug)]
-pub struct Tracker {
-    /// What the library calls it.
-    pub mark: u64,
-    /// Number of the map that the keys are in.
-    pub map: u32,
-    key: String,
-    events: u32,
-    /// Whether figures are read now and then for it.
-    is_read: bool,
-}
-
-impl Tracker {
-    /// Whether a figure's new value has to be told. Who tracks beginnings by cmap hears of keys alone.
-    pub fn wants_values(&self) -> bool {
-        self.is_read
-    }
-
-    /// Whether this has to be told.
-    pub fn wants(&self, event: u32, key: &str) -> bool {
-        let its = if self.events & PREFIX != 0 { key.starts_with(&self.key) } else { key == self.key };
-        its && self.events & event != 0
-    }
-}
-
-impl Client {
-    /// Keys of statistics whose changes it wants to hear of: they are read now and then.
-    pub fn watched(&self) -> impl Iterator<Item = &str> {
-        self.trackers.iter().filter(|tracker| tracker.is_read).map(|tracker| tracker.key.as_str())
-    }
-}
+/// Most open iterations of one client.
+const ITERATIONS_MAX: usize = 4096;
 
 /// An iteration: where it is.
 #[derive(Debug)]
@@ -71,9 +32,6 @@ struct Iteration {
 pub struct Client {
     /// Number of the map that it is for.
     pub map: u32,
-    /// What it tracks, in the order in which a change is told: the longest key first, of the same
-    /// key those for it alone before those for all that begin with it, as the original has it.
-    pub trackers: Vec<Tracker>,
     iterations: BTreeMap<u64, Iteration>,
     /// Whether it may read [`SECRET_KEY`].
     pub privileged: bool,
@@ -97,8 +55,10 @@ impl Client {
     /// Carries a request out.
     pub fn request(
         &mut self,
+        client: ClientId,
         request: Request,
         last_iteration: &mut u64,
+        trackers: &mut Trackers,
         maps: &mut Maps,
     ) -> Result<Option<Answer>, Status> {
         let map = if self.map == STATS { &mut maps.stats } else { &mut maps.config };
@@ -122,7 +82,7 @@ impl Client {
                 Ok(Some(Answer::Value { value }))
             }
             Request::IterationStart { prefix } => {
-                if self.iterations.len() >= UNDER_WAY_MAX {
+                if self.iterations.len() >= ITERATIONS_MAX {
                     return Err(Status::NoResources);
                 }
                 *last_iteration += 1;
@@ -142,19 +102,15 @@ impl Client {
                 Err(Status::NotSupported)
             }
             Request::TrackAdd { key, events, mark } => {
-                let is_read = self.map == STATS && events & (MODIFY | PREFIX) == MODIFY;
-                self.track(Tracker { mark, map: self.map, key, events, is_read })
+                let polls = self.map == STATS && events & (MODIFY | PREFIX) == MODIFY;
+                trackers.add(key, Tracker { client, mark, map: self.map, events, polls }).map(|()| None)
             }
             Request::TrackFigures { prefix: key, values, mark } => {
                 let events = ADD | MODIFY | DELETE | PREFIX;
-                self.track(Tracker { mark, map: STATS, key, events, is_read: values })
+                trackers.add(key, Tracker { client, mark, map: STATS, events, polls: values }).map(|()| None)
             }
-            Request::TrackDelete { mark } => {
-                let at = self.trackers.iter().position(|tracker| tracker.mark == mark).ok_or(Status::BadHandle)?;
-                self.trackers.remove(at);
-                Ok(None)
-            }
-            Request::UseMap { .. } if !self.trackers.is_empty() || !self.iterations.is_empty() => Err(Status::Busy),
+            Request::TrackDelete { mark } => trackers.remove(client, mark).map(|()| None),
+            Request::UseMap { .. } if trackers.count_of(client) > 0 || !self.iterations.is_empty() => Err(Status::Busy),
             Request::UseMap { map: map @ (CONFIG | STATS) } => {
                 self.map = map;
                 Ok(None)
@@ -171,17 +127,5 @@ impl Client {
             return self.next(iteration, map);
         }
         Ok(Answer::Item { key: key.to_owned(), value: value.clone() })
-    }
-
-    fn track(&mut self, tracker: Tracker) -> Result<Option<Answer>, Status> {
-        if self.trackers.len() >= UNDER_WAY_MAX {
-            return Err(Status::NoResources);
-        }
-        // Of those for one key the newest comes first, of those for beginnings the oldest.
-        let len = tracker.key.len();
-        let prefix = tracker.events & PREFIX != 0 && len > 0;
-        let before = |other: &Tracker| other.key.len() > len || other.key.len() == len && prefix;
-        self.trackers.insert(self.trackers.partition_point(before), tracker);
-        Ok(None)
     }
 }

@@ -9,9 +9,10 @@ mod guarded;
 mod members;
 mod notifications;
 mod settings;
+mod trackers;
 pub mod wire;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use evensong_proto::cmap::{Answer, Request};
@@ -20,9 +21,10 @@ use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{Reply, ReplyBody, Status, TotemConfchg, Value};
 
-use self::clients::{Client, Tracker};
+use self::clients::Client;
 pub use self::clients::{CONFIG, STATS};
 use self::notifications::{Notification, Notifications};
+use self::trackers::{Trackers, ADD, DELETE, MODIFY};
 use self::wire::{ConfigVersion, Reason};
 use super::clients::Clients;
 use super::context::{Context, ControlService, Outcome, Outgoing};
@@ -50,6 +52,7 @@ const FORM_ANEW: &str = "runtime.force_gather";
 #[derive(Debug, Default)]
 pub struct Cmap {
     clients: Clients<Client>,
+    trackers: Trackers,
     /// Number of the iteration started last.
     last_iteration: u64,
     /// Clients that wait for the flight recorder to be written, by number, and the last number.
@@ -79,19 +82,16 @@ fn send(message: ConfigVersion, context: &mut Context<'_>) {
 
 fn event_of(change: &Change) -> u32 {
     match (&change.old, &change.new) {
-        (None, _) => clients::ADD,
-        (_, None) => clients::DELETE,
-        _ => clients::MODIFY,
+        (None, _) => ADD,
+        (_, None) => DELETE,
+        _ => MODIFY,
     }
 }
 
 impl Cmap {
     /// Whether a change of this configuration key can cause notifications.
     fn is_tracked(&self, key: &str) -> bool {
-        let mut trackers = self.clients.iter().flat_map(|(_, state)| &state.trackers);
-        trackers.any(|tracker| {
-            tracker.map == CONFIG && tracker.wants(clients::ADD | clients::MODIFY | clients::DELETE, key)
-        })
+        self.trackers.matching(CONFIG, key, ADD | MODIFY | DELETE).next().is_some()
     }
 
     /// A request of a client.
@@ -106,8 +106,9 @@ impl Cmap {
             Request::Set { key, .. } if state.map == CONFIG => key.clone(),
             _ => String::new(),
         };
-        let answer = state.request(request, &mut self.last_iteration, context.maps);
-        if self.read_at.is_none() && state.watched().next().is_some() {
+        let tracks = matches!(request, Request::TrackAdd { .. } | Request::TrackFigures { .. });
+        let answer = state.request(client, request, &mut self.last_iteration, &mut self.trackers, context.maps);
+        if tracks && self.read_at.is_none() && self.trackers.any_in(STATS) {
             self.read_at = Some(context.now.after(READ_EVERY));
         }
         match set.as_str() {
@@ -154,7 +155,7 @@ impl Cmap {
 
     /// Whether a client wants to hear of new statistics.
     pub fn tracks_figures(&self) -> bool {
-        self.clients.iter().any(|(_, state)| state.trackers.iter().any(|tracker| tracker.map == STATS))
+        self.trackers.any_in(STATS)
     }
 
     /// Figures that programs track and that are due to be read.
@@ -169,28 +170,20 @@ impl Cmap {
         let event = event_of(&change);
         let value = change.new.or(change.old);
         let change = Change { key: change.key, old: value.clone(), new: value };
-        let wants = |tracker: &Tracker| tracker.map == STATS && (event != clients::MODIFY || tracker.wants_values());
-        self.notify_trackers(event, change, wants, context);
+        self.notify_trackers(STATS, event, change, context);
     }
 
     /// Tells those who track it that a key of the configuration has changed.
     pub fn notify(&mut self, change: &Change, context: &mut Context<'_>) {
-        self.notify_trackers(event_of(change), change.clone(), |tracker| tracker.map == CONFIG, context);
+        self.notify_trackers(CONFIG, event_of(change), change.clone(), context);
     }
 
-    fn notify_trackers(
-        &mut self,
-        event: u32,
-        change: Change,
-        wants: impl Fn(&Tracker) -> bool,
-        context: &mut Context<'_>,
-    ) {
+    fn notify_trackers(&mut self, map: u32, event: u32, change: Change, context: &mut Context<'_>) {
         let change = Arc::new(change);
-        let clients = self.clients.iter().filter(|(_, state)| state.can_see(&change.key));
-        let due = clients
-            .flat_map(|(client, state)| state.trackers.iter().map(move |tracker| (client, tracker)))
-            .filter(|(_, tracker)| wants(tracker) && tracker.wants(event, &change.key))
-            .map(|(client, tracker)| Notification { client, mark: tracker.mark, event, change: Arc::clone(&change) });
+        let due = (self.trackers.matching(map, &change.key, event))
+            .filter(|tracker| map == CONFIG || event != MODIFY || tracker.polls)
+            .filter(|tracker| self.clients.get(tracker.client).is_some_and(|state| state.can_see(&change.key)))
+            .map(|to| Notification { client: to.client, mark: to.mark, event, change: Arc::clone(&change) });
         self.notifications.add(due, context);
     }
 
@@ -274,9 +267,7 @@ impl ControlService for Cmap {
         if !self.due.is_empty() || self.read_at.is_none_or(|at| at > context.now) {
             return;
         }
-        let watched = self.clients.iter().flat_map(|(_, state)| state.watched());
-        // Each once, however many programs track it.
-        self.due = watched.collect::<BTreeSet<&str>>().into_iter().map(str::to_owned).collect();
+        self.due = self.trackers.polled(STATS).map(str::to_owned).collect();
         self.read_at = (!self.due.is_empty()).then(|| context.now.after(READ_EVERY));
     }
 
@@ -287,6 +278,7 @@ impl ControlService for Cmap {
     fn disconnect(&mut self, client: ClientId, _: &mut Context<'_>) {
         self.dumps.retain(|(_, waiting)| *waiting != client);
         self.notifications.disconnect(client);
+        self.trackers.disconnect(client);
         self.clients.remove(client);
     }
 
