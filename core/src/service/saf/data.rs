@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-pub const PAGE: usize = 64 << 10;
-static ZEROS: [u8; PAGE] = [0; PAGE];
+/// Small, because each of the 65,536 elements of a write may have to fill one.
+pub const PAGE: usize = 1 << 10;
+static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
 /// Bytes that snapshots may share.
 pub type Buffer = Arc<Vec<u8>>;
 
-/// A part of a snapshot: a range of a buffer, or up to a page of zeros.
+/// A part of a snapshot: a range of a buffer, or of [`ZEROS`].
 #[derive(Debug)]
 pub struct Piece {
     pub buffer: Option<Buffer>,
@@ -54,12 +55,15 @@ impl Data {
         &self.base
     }
 
-    /// A snapshot of a range, in pieces of at most a page.
+    /// A snapshot of a range, in pieces of at most 64 KiB.
     pub fn pieces(&self, Range { mut start, end }: Range<usize>) -> impl Iterator<Item = Piece> + '_ {
         std::iter::from_fn(move || {
             let index = (start < end).then_some(start / PAGE)?;
-            let (buffer, origin) = self.pages.get(&index).map_or((&self.base, 0), |page| (page, index * PAGE));
-            let range = start - origin..end.min((index + 1) * PAGE) - origin;
+            let (buffer, origin, limit) = match self.pages.range(index..).next() {
+                Some((next, page)) if *next == index => (page, index * PAGE, (index + 1) * PAGE),
+                next => (&self.base, 0, next.map_or(end, |(next, _)| next * PAGE).min(start + ZEROS.len())),
+            };
+            let range = start - origin..end.min(limit) - origin;
             let piece = if range.start < buffer.len() {
                 Piece { buffer: Some(Arc::clone(buffer)), range: range.start..range.end.min(buffer.len()) }
             } else {

@@ -96,7 +96,10 @@ impl Engine {
         self.replica.suspend_grants(&mut self.local);
         self.epoch.ending = true;
         if !change.transitional {
-            self.epoch = Epoch { ring: change.ring, ..Epoch::default() };
+            let ended = std::mem::replace(&mut self.epoch, Epoch { ring: change.ring, ..Epoch::default() });
+            if let Phase::Transferring(transfer) = ended.phase {
+                transfer.into_objects().for_each(|object| self.local.garbage.push(object.entries));
+            }
         }
     }
 

@@ -8,6 +8,7 @@ use evensong_proto::saf::{Answer, Event, FOREVER};
 use evensong_proto::Status;
 
 use super::collocated::Inactive;
+use super::garbage::Garbage;
 use super::group::Trackers;
 use super::id::{Handle, Id};
 use super::inbox::Inboxes;
@@ -79,6 +80,7 @@ pub struct Local {
     pub inboxes: Inboxes,
     pub trackers: Trackers,
     pub inactive: Inactive,
+    pub garbage: Garbage,
     pub rule_off: Option<Rule>,
     /// The results of the calls that are being withdrawn, by call number.
     withdrawn: BTreeMap<u64, Answer>,

@@ -100,14 +100,15 @@ fn add(merged: &mut Replica, mut object: Object, seen: &Seen, local: &mut Local)
     let is_copy = merged.store.counterpart(&object).is_some_and(|winner| winner.is_copy_of(&object));
     let is_deleted = !is_copy && merged.seen.contains(id);
     if is_deleted && object.handles.is_empty() && object.locks().is_empty() {
-        return;
+        return local.garbage.push(object.entries);
     }
     if is_deleted && merged.unlinked.contains(&id) {
         object.header.name = None;
     }
     let Some(winner) = merged.store.counterpart(&object) else { return merged.store.insert(object) };
     if winner.kind() != object.kind() || !(is_copy || winner.is_like(&object)) {
-        return object.detach_if(&|_| true, local);
+        object.detach_if(&|_| true, local);
+        return local.garbage.push(object.entries);
     }
     merged.store.amend(winner.header.id, |winner| {
         match winner.kind() {
@@ -117,6 +118,7 @@ fn add(merged: &mut Replica, mut object: Object, seen: &Seen, local: &mut Local)
         }
         winner.add_aliases(&object);
         winner.handles.extend(object.handles);
+        local.garbage.push(object.entries);
         match (&mut winner.header.body, object.header.body) {
             (Body::Resource { locks: all }, Body::Resource { locks }) => {
                 locks.into_iter().for_each(|lock| lck::enqueue(all, lock, local));

@@ -13,6 +13,7 @@ mod data;
 mod engine;
 mod entries;
 mod evt;
+mod garbage;
 mod group;
 mod id;
 mod inbox;
@@ -541,6 +542,7 @@ impl ControlService for Saf {
         let local = &self.engine.local;
         let has_work = !self.batch.events.is_empty()
             || local.inboxes.is_spent()
+            || !local.garbage.is_empty()
             || (!self.waiting.is_empty() && self.has_turn())
             || self.standing == Standing::Withdrawing;
         [has_work.then_some(local.now), self.calls.deadline(), self.engine.deadline(), local.inboxes.deadline()]
@@ -555,6 +557,7 @@ impl ControlService for Saf {
                 (saf.standing, saf.wants_new_ring) = (Standing::Withdrawn, true);
             }
             saf.engine.local.inboxes.tick(context.now);
+            saf.engine.local.garbage.collect();
             saf.start_expensive(context);
             saf.engine.local.inboxes.resume();
             saf.send_batch();

@@ -105,7 +105,7 @@ pub fn apply(store: &mut Store, senders: &mut Senders, call: Call, op: Op, local
                 if let (true, Body::Queue { queue: state }) = (empty && queue.entries.len() > 0, &mut queue.header.body)
                 {
                     state.emptied = Some(call.id);
-                    queue.entries = Entries::default();
+                    local.garbage.push(std::mem::take(&mut queue.entries));
                 }
                 announce(queue, queue.entries.len(), local);
             });

@@ -161,6 +161,7 @@ impl Store {
             return self.count(id);
         }
         let (kind, name) = (object.kind(), object.header.name.take());
+        local.garbage.push(std::mem::take(&mut object.entries));
         self.objects.remove(&id);
         if let Some(name) = name {
             self.free_name(kind, &name, local);

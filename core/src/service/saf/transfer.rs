@@ -90,6 +90,11 @@ impl Transfer {
         self.sides
     }
 
+    /// The objects that an abandoned transfer has received.
+    pub fn into_objects(self) -> impl Iterator<Item = Object> {
+        self.sides.into_iter().flat_map(|side| side.replica.store.into_objects()).chain(self.object)
+    }
+
     /// Encodes about `size` more bytes of this node's replica.
     pub fn encode(&mut self, own: &Replica, size: usize, now: u64) -> Vec<u8> {
         let mut out = Vec::with_capacity(size + 512);
