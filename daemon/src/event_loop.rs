@@ -66,6 +66,8 @@ const RETRY: Duration = Duration::from_millis(25);
 const TOKEN_SOON: Duration = Duration::from_micros(500);
 /// Longest sleep while frames wait for the ring sequence number to be stored.
 const STORE_POLL: Duration = Duration::from_millis(1);
+/// Most connections that one poll closes.
+const CLOSES_MAX: u64 = 8;
 /// Time for serving clients before the network and the timers get their turn, however many clients there are.
 const SERVE_BUDGET: Duration = Duration::from_millis(5);
 /// Most events taken from one look at the descriptors.
@@ -479,6 +481,7 @@ impl<S: Surroundings> EventLoop<S> {
         if sleeps {
             self.outputs.iterations.start(Instant::now());
         }
+        let closed = self.ipc.clients.stats().closed;
         for event in &events[..count] {
             let token = event.data();
             match token {
@@ -486,6 +489,8 @@ impl<S: Surroundings> EventLoop<S> {
                 TOKEN_SIGNALS => self.take_signals(),
                 TOKEN_NET => self.attend(),
                 TOKEN_ERRANDS => self.end_errands(),
+                // Closing a connection frees megabytes. The next poll reports the remaining ones again.
+                _ if self.ipc.clients.stats().closed >= closed + CLOSES_MAX => {}
                 token => self.on_client_ready(ClientId(token as u32)),
             }
         }

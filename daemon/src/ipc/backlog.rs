@@ -14,6 +14,8 @@ use super::reassembly::{Fragment, Stored};
 
 /// Granularity with which the client's own messages are tracked.
 const STRETCH: u64 = 64 * 1024;
+/// Chunks grow from this size.
+const FIRST_CHUNK: usize = 4096;
 /// Each record follows its length.
 const LENGTH: usize = size_of::<u32>();
 /// Set in the length of a record whose body is shared.
@@ -124,7 +126,13 @@ impl Backlog {
         if !matches!(self.entries.back(), Some(Entry::Records(chunk, _)) if chunk.free() >= size) {
             // Standard chunks are cached, but large records would leave too much of a long backlog unused.
             let exact = size > CHUNK / 8 && self.bytes() > 8 * CHUNK as u64;
-            let chunk = self.pool.allocate(if exact { size } else { size.max(CHUNK) });
+            // New pages are expensive, and a thousand backlogs may start at once.
+            let usual = match self.entries.back() {
+                _ if self.pool.has_cache() => CHUNK,
+                Some(Entry::Records(last, _)) => (4 * last.len()).clamp(FIRST_CHUNK, CHUNK),
+                _ => FIRST_CHUNK,
+            };
+            let chunk = self.pool.allocate(if exact { size } else { size.max(usual) });
             let chunk = chunk.ok_or_else(|| Fault::slow("out of memory for its unread events"))?;
             self.entries.push_back(Entry::Records(chunk, 0));
         }
