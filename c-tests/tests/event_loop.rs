@@ -28,25 +28,33 @@ fn add_interfaces(node: &Node, count: usize) {
 /// One test, so that the load of one part does not preempt the daemons of another.
 #[test]
 fn no_iteration_takes_a_tenth_of_the_token_timeout() {
-    heavy_use_of_every_service();
+    heavy_use("vector delete ckpt msg evt retained lck cpg evs evs-short cmap trackers connections", "delete");
     for transport in ["knet", "udpu"] {
         case_c01_interface_events_while_the_kernel_holds_its_lock(transport);
     }
     case_f12_unrelated_interfaces_start_no_mtu_search();
 }
 
-fn heavy_use_of_every_service() {
+#[test]
+#[ignore = "takes a minute: make verify"]
+fn nor_does_a_checkpoint_with_the_most_sections() {
+    heavy_use("sections list", "delete");
+}
+
+/// Runs the uses in `before`, transfers the SA Forum replica to a restarted node, and runs those in `after`.
+fn heavy_use(before: &str, after: &str) {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().knet().token(TOKEN_MS).realtime().section(QUORUM));
     let heavy = compile_as(&source("lab/heavy.c"), "heavy", |cc| {
         Against::Staged.arguments(&stage::usr(), cc);
         cc.args(["-lSaCkpt", "-lSaEvt", "-lSaLck", "-lSaMsg"]);
     });
-    let ring = lab.form(&[Evensong; 2]);
-    for name in ["ckpt", "msg", "evt", "lck", "cpg", "evs", "cmap", "connections"] {
-        lab.node(1).client(&heavy).arg(name).timeout(Duration::from_secs(120)).run().expect_success();
+    let run = |name| {
+        lab.node(1).client(&heavy).arg(name).timeout(Duration::from_secs(300)).run().expect_success();
         lab.nodes().iter().for_each(|node| assert_responsive(node, name));
-    }
+    };
+    let ring = lab.form(&[Evensong; 2]);
+    before.split(' ').for_each(run);
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
     // The checkpoint is still retained, so the restarted node gets it by state transfer.
     lab.node(2).stop();
@@ -54,6 +62,7 @@ fn heavy_use_of_every_service() {
     lab.wait_for_ring(&[1, 2]);
     lab.node(2).client(&heavy).arg("lck").run().expect_success();
     lab.nodes().iter().for_each(|node| assert_responsive(node, "state transfer"));
+    after.split(' ').for_each(run);
 }
 
 fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {

@@ -10,12 +10,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define LARGE 60000000
 #define TRANSFER (128 << 20)
 #define MEMBERS 4
+#define CONNECTIONS 1000
+#define SECTIONS 510000
+#define WRITERS 30
 #define VERSION (&(SaVersionT){ 'B', 1, 1 })
 #define NAME (&(SaNameT){ 5, "heavy" })
 #define REQUIRE(condition) do { if (!(condition)) { printf("line %d failed\n", __LINE__); exit(1); } } while (0)
@@ -28,12 +32,13 @@
 } while (0)
 
 static long received;
+static int worker;
 
 static void in_parallel(int count, void (*work)(void))
 {
 	int status;
 
-	for (int i = 0; i < count; i++)
+	for (worker = 0; worker < count; worker++)
 		if (fork() == 0) {
 			work();
 			exit(0);
@@ -44,7 +49,7 @@ static void in_parallel(int count, void (*work)(void))
 
 static SaCkptCheckpointHandleT open_checkpoint(void)
 {
-	SaCkptCheckpointCreationAttributesT limits = { SA_CKPT_WR_ALL_REPLICAS, LARGE, 600000000000LL, 8, LARGE, 8 };
+	SaCkptCheckpointCreationAttributesT limits = { SA_CKPT_WR_ALL_REPLICAS, LARGE, 600000000000LL, SECTIONS, 64 << 20, 8 };
 	SaCkptCheckpointHandleT checkpoint;
 	SaCkptHandleT service;
 
@@ -75,6 +80,56 @@ static void use_ckpt(void)
 {
 	in_parallel(1, create_section);
 	in_parallel(12, read_section);
+}
+
+static void delete_checkpoint(void)
+{
+	SaCkptHandleT service;
+
+	CALL(saCkptInitialize(&service, NULL, VERSION));
+	CALL(saCkptCheckpointUnlink(service, NAME));
+}
+
+/* One call fills the service's memory with single bytes, each 4 KiB from the next. */
+static void write_vector(void)
+{
+	static SaCkptIOVectorElementT elements[65000];
+	SaCkptCheckpointHandleT checkpoint = open_checkpoint();
+	static SaUint8T ids[] = "abcd";
+
+	for (int i = 0; i < 4; i++)
+		CALL(saCkptSectionCreate(checkpoint, &(SaCkptSectionCreationAttributesT){ &(SaCkptSectionIdT){ 1, ids + i }, SA_TIME_END },
+					 NULL, 0));
+	for (int i = 0; i < 65000; i++)
+		elements[i] = (SaCkptIOVectorElementT){ { 1, ids + i % 4 }, "x", 1, i / 4 * 4096 + 4095, 0 };
+	CALL(saCkptCheckpointWrite(checkpoint, elements, 65000, NULL));
+}
+
+static void create_sections(void)
+{
+	SaCkptCheckpointHandleT checkpoint = open_checkpoint();
+
+	for (int i = worker; i < SECTIONS; i += WRITERS) {
+		SaCkptSectionCreationAttributesT section = { &(SaCkptSectionIdT){ 4, (SaUint8T *)&i }, SA_TIME_END };
+
+		CALL(saCkptSectionCreate(checkpoint, &section, "x", 1));
+	}
+}
+
+static void use_sections(void)
+{
+	in_parallel(WRITERS, create_sections);
+}
+
+static void list_sections(void)
+{
+	SaCkptSectionIterationHandleT iteration;
+	SaCkptSectionDescriptorT section;
+
+	CALL(saCkptSectionIterationInitialize(open_checkpoint(), SA_CKPT_SECTIONS_ANY, 0, &iteration));
+	while (saCkptSectionIterationNext(iteration, &section) == SA_AIS_OK)
+		received++;
+	REQUIRE(received == SECTIONS);
 }
 
 static void use_msg(void)
@@ -122,6 +177,34 @@ static void use_evt(void)
 		CALL(saEvtEventPublish(event, "x", 1, &id));
 	while (received < 10000)
 		CALL(saEvtDispatch(service, SA_DISPATCH_ALL));
+}
+
+/* Each of 60 MB of retained events is copied for a subscription, and again when that and its channel handle end. */
+static void use_retained(void)
+{
+	SaEvtEventFilterArrayT all = { 0, NULL };
+	static char data[1000];
+	SaEvtChannelHandleT channel;
+	SaEvtEventHandleT event;
+	SaEvtHandleT service;
+	SaEvtEventIdT id;
+
+	CALL(saEvtInitialize(&service, &(SaEvtCallbacksT){ NULL, on_event }, VERSION));
+	CALL(saEvtChannelOpen(service, NAME, 7, SA_TIME_END, &channel));
+	CALL(saEvtEventAllocate(channel, &event));
+	CALL(saEvtEventAttributesSet(event, NULL, SA_EVT_LOWEST_PRIORITY, 600000000000LL, NAME));
+	for (int i = 0; i < 40000; i++)
+		CALL(saEvtEventPublish(event, data, sizeof(data), &id));
+	for (int i = 1; i <= 2; i++)
+		CALL(saEvtEventSubscribe(channel, &all, i));
+	CALL(saEvtEventUnsubscribe(channel, 1));
+	/* Finalizing closes all of these at once. */
+	for (int i = 0; i < 100; i++) {
+		CALL(saEvtChannelOpen(service, &(SaNameT){ 5, "empty" }, 7, SA_TIME_END, &channel));
+		CALL(saEvtEventSubscribe(channel, &all, 1));
+	}
+	CALL(saEvtChannelUnlink(service, NAME));
+	CALL(saEvtFinalize(service));
 }
 
 static void on_grant(SaInvocationT invocation, SaLckLockStatusT status, SaAisErrorT error)
@@ -186,20 +269,31 @@ static void on_evs(evs_handle_t handle, unsigned int node, const void *data, siz
 	received += len;
 }
 
-/* Each of 100 messages goes to 64 members, of which one reads. */
-static void use_evs(void)
+/* Messages go to as many members as a node admits. The last one reads. */
+static void fan_out(int count, size_t size)
 {
-	struct iovec message = { calloc(1, 100000), 100000 };
+	struct iovec message = { calloc(1, size), size };
 	evs_handle_t handle;
 
-	for (int i = 0; i < 64; i++) {
+	REQUIRE(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 4 * CONNECTIONS, 4 * CONNECTIONS }) == 0);
+	for (int i = 0; i < CONNECTIONS; i++) {
 		CALL(evs_initialize(&handle, &(evs_callbacks_t){ on_evs, NULL }));
 		CALL(evs_join(handle, &(struct evs_group){ "heavy" }, 1));
 	}
-	for (int i = 0; i < 100; i++)
+	for (int i = 0; i < count; i++)
 		CALL(evs_mcast_joined(handle, EVS_TYPE_AGREED, &message, 1));
-	while (received < 100 * 100000)
+	while (received < count * (long)size)
 		CALL(evs_dispatch(handle, CS_DISPATCH_ONE));
+}
+
+static void use_evs(void)
+{
+	fan_out(1, 1000000);
+}
+
+static void use_evs_short(void)
+{
+	fan_out(5000, 1);
 }
 
 static void on_change(cmap_handle_t handle, cmap_track_handle_t tracker, int32_t event, const char *key,
@@ -248,6 +342,22 @@ static void query_often(void)
 	}
 }
 
+/* Trackers that no change concerns, while thousands of statistics appear. */
+static void use_trackers(void)
+{
+	cmap_track_handle_t tracker;
+	cmap_handle_t stats;
+	char key[32];
+
+	for (int i = 0; i < 32 * 4096; i++) {
+		if (i % 4096 == 0)
+			CALL(cmap_initialize_map(&stats, CMAP_MAP_STATS));
+		sprintf(key, "stats.ipcs.none%d", i);
+		CALL(cmap_track_add(stats, key, CMAP_TRACK_ADD | CMAP_TRACK_DELETE | CMAP_TRACK_PREFIX, on_change, NULL, &tracker));
+	}
+	in_parallel(4, query_often);
+}
+
 static void use_cmap(void)
 {
 	in_parallel(4, track_and_change);
@@ -263,6 +373,9 @@ int main(int argc, char **argv)
 	static const struct { const char *name; void (*run)(void); } uses[] = {
 		{ "ckpt", use_ckpt }, { "msg", use_msg }, { "evt", use_evt }, { "lck", use_lck },
 		{ "cpg", use_cpg }, { "evs", use_evs }, { "cmap", use_cmap }, { "connections", use_connections },
+		{ "evs-short", use_evs_short }, { "retained", use_retained }, { "vector", write_vector },
+		{ "sections", use_sections }, { "list", list_sections }, { "delete", delete_checkpoint },
+		{ "trackers", use_trackers },
 	};
 
 	for (size_t i = 0; argc == 2 && i < sizeof(uses) / sizeof(*uses); i++)
