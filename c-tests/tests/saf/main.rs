@@ -4,6 +4,7 @@ mod client;
 mod consumers;
 mod failures;
 mod functions;
+mod memory;
 
 use c_tests::lab::{Config, Engine, Lab};
 

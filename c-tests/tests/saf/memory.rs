@@ -1,0 +1,22 @@
+//! A node with little memory survives what the clients of other nodes store.
+
+use std::time::Duration;
+
+use c_tests::compile::{compile_as, source, Against};
+use c_tests::stage;
+
+#[test]
+fn case_r07_a_large_checkpoint_ends_no_daemon() {
+    let Some(lab) = crate::stable_cluster() else { return };
+    let heavy = compile_as(&source("lab/heavy.c"), "heavy-saf", |cc| {
+        Against::Staged.arguments(&stage::usr(), cc);
+        cc.args(["-lSaCkpt", "-lSaEvt", "-lSaLck", "-lSaMsg"]);
+    });
+    let small = lab.node(3);
+    let limit = "$(awk '/VmSize/ { print $2 * 1024 + 50000000 }' /proc/$pid/status)";
+    small.shell(&format!("pid=$(pidof evensongd); prlimit --pid $pid --as={limit}"));
+    lab.node(1).client(&heavy).arg("ckpt").timeout(Duration::from_secs(120)).run().expect_success();
+    assert!(small.is_running(), "{}", small.log());
+    small.wait_for_log("Not enough memory for the SA Forum replica");
+    lab.wait_for_ring(&[1, 2, 3]);
+}
