@@ -88,11 +88,14 @@ struct Sums {
     failed: u64,
     /// Seconds in virtual time.
     time: u64,
+    /// Hash of all traces.
+    hash: u64,
 }
 
 impl Sums {
     fn add(&mut self, report: &Report) {
         self.seeds += 1;
+        self.hash = evensong_sim::trace::hash(&[self.hash.to_le_bytes(), report.hash.to_le_bytes()].concat());
         self.events += report.events;
         self.delivered += report.delivered;
         self.configs += report.configs;
@@ -141,6 +144,7 @@ fn main() -> ExitCode {
         sums.lives,
         sums.time
     );
+    println!("trace hash {:016x}", sums.hash);
     if sums.link_faults > 0 {
         println!("{} link faults", sums.link_faults);
     }
@@ -212,7 +216,8 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     match &report.outcome {
         Outcome::Ok => {
             if args.verbose {
-                println!("seed {seed}: ok, {} events, {} deliveries", report.events, report.delivered);
+                let Report { events, delivered, hash, .. } = &report;
+                println!("seed {seed}: ok, {events} events, {delivered} deliveries, trace hash {hash:016x}");
             }
         }
         Outcome::Wrong(wrong) => tell(args, seed, "WRONG", &format!("{:?}: {}", wrong.property, wrong.text), &report),
