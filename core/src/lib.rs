@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 pub mod config;
+pub mod features;
 pub mod flight;
 pub mod flow;
 pub mod frames;

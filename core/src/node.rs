@@ -20,6 +20,7 @@ use evensong_proto::request::evs_fits;
 use evensong_proto::{Guarantee, Payload, Reply, ReplyBody, Request, Service, Status};
 
 use crate::config::NodeConfig;
+use crate::features::Negotiation;
 use crate::flow::{self, Flow, FlowState};
 use crate::frames::Frames;
 use crate::input::{Input, Placement};
@@ -55,8 +56,7 @@ pub struct Node {
     in_process: Option<u32>,
     /// When the change is taken to stand still.
     stuck_at: Option<Instant>,
-    /// What the nodes of this ring said about themselves.
-    peers: changes::Peers,
+    negotiation: Negotiation,
     /// Service messages sent during synchronization and not yet delivered, except those resent in each one.
     unheard: Vec<Outgoing>,
     /// The visit of the token after which bulk traffic was last queued.
@@ -110,7 +110,7 @@ impl Node {
             steps: VecDeque::new(),
             in_process: None,
             stuck_at: None,
-            peers: changes::Peers::default(),
+            negotiation: Negotiation::default(),
             unheard: Vec::new(),
             paced_visit: Seq(0),
             refill_due: false,
@@ -150,10 +150,10 @@ impl Node {
         self.ring.number_from(start);
     }
 
-    /// Makes this a stand-in for a node of the original, for the simulator.
+    /// Makes this the simulator's stand-in for a corosync node.
     #[cfg(feature = "simulated")]
-    pub fn be_plain(&mut self) {
-        self.ring.be_plain();
+    pub fn emulate_corosync(&mut self) {
+        self.ring.emulate_corosync();
     }
 
     /// Takes one input; afterwards the caller drains the outputs.

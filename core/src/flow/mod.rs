@@ -36,6 +36,7 @@ use self::token::HeldToken;
 use self::weight::Weight;
 use self::wire::FlowMessage;
 use crate::config::{NodeConfig, ReaderLimits};
+use crate::features::RingFeatures;
 use crate::health::Fault;
 use crate::output::Output;
 use crate::ring::mutation::Mutation;
@@ -157,8 +158,8 @@ impl FlowState {
     }
 
     /// See [`Peers::on_ring`].
-    pub fn on_capabilities(&mut self, others: usize, capable: usize) {
-        self.peers.on_ring(others, capable);
+    pub fn set_features(&mut self, features: RingFeatures) {
+        self.peers.on_ring(features);
     }
 
     /// The ring delivers a message. `obeys_holds` tells whether its node has the capability.

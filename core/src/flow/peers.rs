@@ -6,13 +6,12 @@ use std::collections::BTreeSet;
 
 use super::holds::{GroupKey, Hold, HOLDS_MAX};
 use super::wire::FlowMessage;
+use crate::features::RingFeatures;
 
 /// The other members of the ring, as far as backpressure is concerned.
 #[derive(Debug, Default)]
 pub struct Peers {
-    /// Whether any of them has the capability, and whether any lacks it.
-    any_capable: bool,
-    any_incapable: bool,
+    features: RingFeatures,
     /// This node's holds have changed since they were last sent; it has ever had any.
     changed: bool,
     ever_changed: bool,
@@ -23,15 +22,14 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// A ring has formed with this many other members, `capable` of which have the capability.
-    pub fn on_ring(&mut self, others: usize, capable: usize) {
-        let (any_capable, any_incapable, ever_changed) = (capable > 0, capable < others, self.ever_changed);
-        *self = Peers { any_capable, any_incapable, changed: ever_changed, ever_changed, ..Peers::default() };
+    /// A new ring has negotiated its features.
+    pub fn on_ring(&mut self, features: RingFeatures) {
+        *self = Peers { features, changed: self.ever_changed, ever_changed: self.ever_changed, ..Peers::default() };
     }
 
     /// Whether some member ignores holds.
     pub fn any_incapable(&self) -> bool {
-        self.any_incapable
+        self.features.peer_ignores_backpressure
     }
 
     /// This node's holds have changed.
@@ -41,7 +39,7 @@ impl Peers {
 
     /// A local sender waits for this group.
     pub fn waiting(&mut self, group: GroupKey) {
-        if self.any_capable && self.waiting.len() < HOLDS_MAX {
+        if self.features.peer_obeys_backpressure && self.waiting.len() < HOLDS_MAX {
             self.waiting.insert(group);
         }
     }
@@ -54,7 +52,7 @@ impl Peers {
     /// Whether [`Peers::poll_message`] has a message.
     #[inline]
     pub fn is_due(&self) -> bool {
-        self.any_capable && !self.in_flight && (self.changed || !self.waiting.is_empty())
+        self.features.peer_obeys_backpressure && !self.in_flight && (self.changed || !self.waiting.is_empty())
     }
 
     /// The next message; `holds` gives those of this node.
@@ -80,7 +78,8 @@ mod tests {
     fn changes_are_merged_and_repeated_for_each_new_ring() {
         let mut peers = Peers::default();
         let holds = Some(FlowMessage::Holds(Vec::new()));
-        peers.on_ring(2, 2);
+        let capable = RingFeatures { peer_obeys_backpressure: true, ..RingFeatures::default() };
+        peers.on_ring(capable);
         assert!(!peers.is_due(), "unused backpressure costs nothing");
         peers.holds_changed();
         assert_eq!(peers.poll_message(Vec::new), holds);
@@ -91,9 +90,9 @@ mod tests {
             peers.delivered();
             assert_eq!(peers.poll_message(Vec::new), expected);
         }
-        peers.on_ring(2, 0);
+        peers.on_ring(RingFeatures::default());
         assert!(!peers.is_due(), "no member would understand it");
-        peers.on_ring(2, 1);
+        peers.on_ring(RingFeatures { peer_ignores_backpressure: true, ..capable });
         assert_eq!(peers.poll_message(Vec::new), holds);
     }
 }

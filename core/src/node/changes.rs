@@ -1,11 +1,10 @@
 //! A change of the ring, worked off: the synchronization's steps, and what nodes say about
 //! themselves in it (version of their configuration, what they can do).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use evensong_proto::cursor::{DecodeError, Order};
-use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::ids::NodeId;
 use evensong_proto::TotemConfchg;
 
 use super::Node;
@@ -26,19 +25,6 @@ const PATIENCE: Span = Span::from_millis(30_000);
 /// The time that a quorum device may take where this node's configuration says less, or has none: others may have one.
 const DEVICE_MS: u32 = 30_000;
 
-/// What the nodes of a ring said about themselves.
-#[derive(Debug, Default)]
-pub(super) struct Peers {
-    /// The ring of the last regular configuration.
-    ring: RingId,
-    /// What the members can do.
-    pub capabilities: BTreeMap<NodeId, Capability>,
-    /// Members that asked for the capability step. This is known before any service synchronizes.
-    evensong: BTreeSet<NodeId>,
-    /// Whether cpg messages are queued in the compact form.
-    pub compact: bool,
-}
-
 impl Node {
     pub(super) fn on_config(&mut self, change: &Arc<TotemConfchg>) {
         self.flow.on_config(change);
@@ -49,14 +35,13 @@ impl Node {
             self.steps.clear();
             self.in_process = None;
             self.stuck_at = None;
+        } else {
+            self.negotiation.start(change.ring, &change.members);
         }
         self.each_service(|service, context| service.on_config(change, context));
         if change.transitional {
             return;
         }
-        self.peers.ring = change.ring;
-        self.peers.capabilities.clear();
-        self.peers.evensong.clear();
         let services: Vec<u32> = SERVICES.into_iter().chain(self.control.in_sync()).collect();
         self.steps = self.sync.start(change.ring, &change.members, &services).into();
         self.take_steps();
@@ -84,7 +69,7 @@ impl Node {
                 }
                 Step::Process(service) => self.process(service),
                 Step::Activate(cpg::wire::SERVICE) => self.cpg.activate(&mut self.outputs),
-                Step::Activate(capability::SERVICE) => self.use_capabilities(),
+                Step::Activate(capability::SERVICE) => self.apply_features(),
                 Step::Activate(service) => self.control(|control, context| control.activate(service, context)),
                 Step::Done => {
                     self.in_process = None;
@@ -102,7 +87,7 @@ impl Node {
     }
 
     fn on_synchronized(&mut self) {
-        let mut members: Vec<_> = self.peers.capabilities.iter().map(|(node, told)| (*node, told.flags)).collect();
+        let mut members = self.negotiation.flags();
         if members.is_empty() {
             // A node that is alone has announced nothing.
             members.push((self.config.node, self.capability().flags));
@@ -155,7 +140,7 @@ impl Node {
                 | capability::BACKPRESSURE
                 | capability::CONGESTION_CONTROL
                 | capability::COMPACT_CPG,
-            ring: self.peers.ring,
+            ring: self.negotiation.ring(),
             window: self.ring.receive_window(),
             max_messages: 0,
         }
@@ -164,11 +149,8 @@ impl Node {
     /// A message of the synchronization's own group.
     pub(super) fn on_sync_message(&mut self, origin: NodeId, message: &SyncMessage) {
         if let SyncMessage::Build { ring, services } = message {
-            if *ring == self.peers.ring
-                && services.contains(&capability::SERVICE)
-                && self.ring.members().contains(&origin)
-            {
-                self.peers.evensong.insert(origin);
+            if services.contains(&capability::SERVICE) {
+                self.negotiation.on_service_listed(origin, *ring);
             }
         }
         self.steps.extend(self.sync.take(origin, message));
@@ -185,10 +167,8 @@ impl Node {
         let Incoming { service, function, bytes, .. } = *incoming;
         match service {
             capability::SERVICE if function == capability::ANNOUNCE => {
-                if let Some(told) = Capability::decode(function, bytes, order)? {
-                    if told.ring == self.peers.ring {
-                        self.peers.capabilities.insert(origin, told);
-                    }
+                if let Some(capability) = Capability::decode(function, bytes, order)? {
+                    self.negotiation.on_announcement(origin, capability);
                 }
                 Ok(true)
             }
@@ -204,35 +184,14 @@ impl Node {
         }
     }
 
-    /// Whether every member of this very ring is one of ours.
-    pub(super) fn all_ours(&self) -> bool {
-        match self.ring.members() {
-            [] => false,
-            [_] => true,
-            many if self.sync.is_running() => many.iter().all(|node| self.peers.evensong.contains(node)),
-            many => many.iter().all(|node| self.peers.capabilities.contains_key(node)),
-        }
-    }
-
-    /// What is possible when every member of this very ring is one of ours; more frames at a
-    /// time, if all said that they take them.
-    fn use_capabilities(&mut self) {
-        let told = &self.peers.capabilities;
-        let members = self.ring.members();
-        // One that is alone has told nobody.
-        let all_ours = members.len() == 1 || members.iter().all(|node| told.contains_key(node));
-        let capable =
-            told.iter().filter(|(node, told)| **node != self.config.node && told.flags & capability::BACKPRESSURE != 0);
-        self.flow.on_capabilities(members.len() - 1, capable.count());
-        let reads_compact = |node| told.get(node).is_some_and(|told| told.flags & capability::COMPACT_CPG != 0);
-        let compact = members.iter().all(reads_compact);
-        self.ring.set_all_ours(all_ours);
-        if std::mem::replace(&mut self.peers.compact, compact) && !compact {
+    /// Ends the negotiation and passes its result down.
+    fn apply_features(&mut self) {
+        let was_compact = self.negotiation.features().compact_cpg;
+        let features = self.negotiation.finish(self.config.node);
+        self.flow.set_features(features);
+        self.ring.set_features(features);
+        if was_compact && !features.compact_cpg {
             self.ring.rewrite_queued(|message| cpg::compact::expand(self.config.node, message));
-        }
-        let members = self.ring.members();
-        if let Some(window) = capability::adaptive_window(members.iter().map(|node| told.get(node))) {
-            self.ring.set_adaptive(window);
         }
     }
 }

@@ -21,12 +21,11 @@ impl Node {
     /// said on the ring.
     fn consult<T>(&mut self, work: impl FnOnce(&mut Registry, &mut Context<'_>) -> T) -> (T, Vec<Outgoing>) {
         let (mut sends, mut verdicts, mut adjusted) = (Vec::new(), Vec::new(), None);
-        let all_ours = self.all_ours();
         let mut context = Context {
             now: self.now,
             config: &self.config,
             members: self.ring.members(),
-            all_ours,
+            all_ours: self.negotiation.features().all_evensong,
             links: &self.links,
             maps: &mut self.maps,
             outputs: &mut self.outputs,

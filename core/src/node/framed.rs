@@ -81,7 +81,7 @@ impl Node {
 
     #[inline]
     fn encode_mcast(&self, group: GroupIndex, pid: u32, len: u32, head: &mut Vec<u8>) {
-        if self.peers.compact {
+        if self.negotiation.features().compact_cpg {
             cpg::compact::encode(self.cpg.name(group), pid, head);
         } else {
             cpg::wire::encode_mcast(self.config.node, self.cpg.name(group), pid, len, head);
@@ -95,8 +95,7 @@ impl Node {
         let Delivery { origin, order, .. } = *delivery;
         let Some(found) = self.ring.found(delivery) else { return Ok(()) };
         let all = self.frames.hold(found);
-        let announced = &self.peers.capabilities;
-        self.flow.on_message(|| announced.get(&origin).is_some_and(|node| node.flags & capability::BACKPRESSURE != 0));
+        self.flow.on_message(|| self.negotiation.supports(origin, capability::BACKPRESSURE));
         // Ordinary cpg messages need not be contiguous.
         let mut space = [0; cpg::wire::MCAST_HEAD];
         let (head, len) = (self.frames.head(all, &mut space), all.len() as usize);

@@ -61,6 +61,7 @@ use self::timers::{Timer, Timers};
 pub use self::vitals::Vitals;
 use self::window::{Entry, Window};
 use crate::config::{payload_limit, NodeConfig, TotemConfig};
+use crate::features::RingFeatures;
 use crate::health::Disruptions;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::pack::{Assembler, Piece};
@@ -178,13 +179,10 @@ pub struct Ring<M> {
     change_assemblers: BTreeMap<NodeId, Assembler>,
     /// Frames this node ever sent.
     sent: u32,
-    /// All members of this ring are ours.
-    all_ours: bool,
+    features: RingFeatures,
     frame_size: FrameSize,
     /// A reader on some node is blocking its senders.
     backpressure: bool,
-    /// If all members of this ring have congestion control: the frames per rotation that all can receive.
-    adaptive: Option<u32>,
     /// Bytes of the receive and send buffers of this node's sockets.
     socket_buffers: (u32, u32),
     congestion: Congestion,
@@ -237,10 +235,9 @@ impl<M> Ring<M> {
             assemblers: BTreeMap::new(),
             change_assemblers: BTreeMap::new(),
             sent: 0,
-            all_ours: false,
+            features: RingFeatures::default(),
             frame_size: FrameSize { configured: config.frame_size, datagram: None },
             backpressure: false,
-            adaptive: None,
             socket_buffers: (u32::MAX, u32::MAX),
             congestion: Congestion::new(Bounds::configured(config)),
             timers: Timers::default(),

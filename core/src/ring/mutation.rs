@@ -194,7 +194,7 @@ impl<M> super::Ring<M> {
 
     /// This node answers every sign of life from outside of its ring, as one of the original does.
     #[cfg(feature = "simulated")]
-    pub fn be_plain(&mut self) {
+    pub fn emulate_corosync(&mut self) {
         self.rules.be_plain();
     }
 

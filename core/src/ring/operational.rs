@@ -136,7 +136,7 @@ impl<M> Ring<M> {
     #[inline]
     fn report_progress(&mut self, now: Instant, outputs: &mut Outputs) {
         let report = self.flow.progress.on_frame(self.config.token, now);
-        if let Some(report) = report.filter(|_| self.adaptive.is_some() && self.is_operational()) {
+        if let Some(report) = report.filter(|_| self.features.adaptive_window.is_some() && self.is_operational()) {
             Self::send(outputs, NodeId(0), Bytes::from(frame::progress(self.me, self.ring, report)));
             self.on_progress(self.me, self.ring, report, now);
         }
@@ -175,7 +175,7 @@ impl<M> Ring<M> {
         if count > 0 {
             self.stay_awake(now);
             self.beat(now);
-            self.flow.rests_elsewhere = self.adaptive.is_some();
+            self.flow.rests_elsewhere = self.features.adaptive_window.is_some();
             let (frames, content) = (count as u32, Content::Frames(run.part(at..at + count)));
             self.window.insert(Entry { first: mcast.seq, frames, origin: mcast.from, safe: false, content });
             self.report_progress(now, outputs);

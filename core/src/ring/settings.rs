@@ -4,6 +4,7 @@ use super::congestion::{Bounds, Congestion, FRAME_MIN};
 use super::timers::Timer;
 use super::{window, Ring};
 use crate::config::{NodeConfig, ADAPTIVE_MAX};
+use crate::features::RingFeatures;
 use crate::time::Instant;
 use crate::wire::frame::MCAST_HEADER;
 
@@ -32,7 +33,7 @@ impl<M> Ring<M> {
     }
 
     fn resize_frames(&mut self) {
-        let size = self.frame_size.on_ring(self.all_ours);
+        let size = self.frame_size.on_ring(self.features.all_evensong);
         let limit = (size as usize).saturating_sub(2 * MCAST_HEADER);
         self.regular.set_limit(limit);
         self.change.set_limit(limit);
@@ -52,15 +53,9 @@ impl<M> Ring<M> {
         configured.min(bounds.frames_in(self.socket_buffers.0)).min(window::WINDOW / 4)
     }
 
-    /// All members of this ring have congestion control; `window` is their lowest [`Ring::receive_window`].
-    pub fn set_adaptive(&mut self, window: u32) {
-        self.adaptive = Some(window);
-        self.apply_bounds(self.congestion.bounds());
-    }
-
     /// A new ring has other paths and members, so nothing that was measured or announced applies.
     pub(super) fn reset_congestion(&mut self, members: usize) {
-        self.adaptive = None;
+        self.features.adaptive_window = None;
         let bounds = Bounds { receivers: members.saturating_sub(1) as u64, ..self.congestion.bounds() };
         self.congestion = Congestion::new(bounds);
         self.apply_bounds(bounds);
@@ -68,11 +63,12 @@ impl<M> Ring<M> {
 
     /// Derives the bounds for the frame size and receivers of `path`.
     fn apply_bounds(&mut self, path: Bounds) {
-        let (window, visit) = match self.adaptive {
+        let (window, visit) = match self.features.adaptive_window {
             Some(window) => (window, self.frame_size.convert(self.config.adaptive_max.1, ADAPTIVE_MAX.1)),
             None => (self.config.window_size, self.config.max_messages),
         };
-        self.congestion.use_budget(self.frame_size.is_large(self.all_ours) && !self.rules.has_fixed_window());
+        self.congestion
+            .use_budget(self.frame_size.is_large(self.features.all_evensong) && !self.rules.has_fixed_window());
         let mut smallest = path;
         if let Some(budget) = self.congestion.budget_mut() {
             budget.set_socket_buffers(self.socket_buffers);
@@ -92,12 +88,16 @@ impl<M> Ring<M> {
         self.backpressure = active;
     }
 
-    /// Whether all members of this very ring are ours. Then frames are filled across messages, and
-    /// a message that the change cut in two is begun anew, so that those who have joined get it too.
-    /// That is possible as well if all were ours before: nobody else has its beginning.
-    pub fn set_all_ours(&mut self, all: bool) {
-        if std::mem::replace(&mut self.all_ours, all) != all && self.frame_size.datagram.is_some() {
+    /// Applies the negotiated features. On a ring of evensong nodes, frames are filled across messages, and a message
+    /// that the membership change interrupted is restarted for the nodes that joined. That is also possible if the
+    /// previous ring had only evensong nodes.
+    pub fn set_features(&mut self, features: RingFeatures) {
+        let all = features.all_evensong;
+        let before = std::mem::replace(&mut self.features, features);
+        if before.all_evensong != all && self.frame_size.datagram.is_some() {
             self.resize_frames();
+        } else if features.adaptive_window.is_some() {
+            self.apply_bounds(self.congestion.bounds());
         }
         if all || self.regular.fills() {
             self.regular.restart();
@@ -106,7 +106,7 @@ impl<M> Ring<M> {
     }
 
     /// Converts the queued messages for members that cannot read them. If the previous ring had only evensong nodes,
-    /// [`Ring::set_all_ours`] has requeued a partly sent message, so that is converted too.
+    /// [`Ring::set_features`] has requeued a partly sent message, so that is converted too.
     pub fn rewrite_queued(&mut self, rewrite: impl Fn(&mut Vec<u8>)) {
         self.regular.repack(rewrite);
     }

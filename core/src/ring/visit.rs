@@ -114,7 +114,7 @@ impl<M> Ring<M> {
         self.watch_for_stall(&token, sent, now, outputs);
         self.flow.token_seq = token.token_seq;
         self.flow.asks = false;
-        self.flow.rests_elsewhere = self.adaptive.is_some() && now < self.flow.contended_until;
+        self.flow.rests_elsewhere = self.features.adaptive_window.is_some() && now < self.flow.contended_until;
         self.flow.rest.on_sent(sent, now);
         token.token_seq = token.token_seq.next();
         self.visit_in_recovery(&mut token, now, outputs);
@@ -222,14 +222,15 @@ impl<M> Ring<M> {
         if token.light != self.me && self.ring_members().contains(&token.light) {
             self.congestion.on_light_sender(now);
         } else {
-            token.light = if self.flow.light_waits && self.adaptive.is_some() { self.me } else { NodeId(0) };
+            token.light =
+                if self.flow.light_waits && self.features.adaptive_window.is_some() { self.me } else { NodeId(0) };
         }
         let own = self.congestion.overflow_limit().and_then(|bytes| u32::try_from(bytes).ok());
         let other = token.limit.filter(|limit| limit.node != self.me && self.ring_members().contains(&limit.node));
         let lowest =
             own.map(|bytes| Limit { node: self.me, bytes }).into_iter().chain(other).min_by_key(|limit| limit.bytes);
         self.congestion.set_limit(lowest.map(|limit| limit.bytes.into()));
-        token.limit = lowest.filter(|_| self.adaptive.is_some());
+        token.limit = lowest.filter(|_| self.features.adaptive_window.is_some());
     }
 
     /// Sizes the queue for the next visit, after this one sent `sent` frames.
@@ -247,7 +248,7 @@ impl<M> Ring<M> {
 
     /// This node's share of the window, in frames per visit.
     pub(super) fn share(&self) -> u32 {
-        match self.adaptive {
+        match self.features.adaptive_window {
             _ if self.rules.has_fixed_window() => self.config.max_messages,
             Some(_) if !self.rules.on(Mutation::Congestion) => self.config.adaptive_max.1,
             _ => self.congestion.share(self.flow.load.competitors + 1),
@@ -315,7 +316,7 @@ impl<M> Ring<M> {
         if self.flow.light_waits && waits <= self.congestion.extended_share(self.flow.load.competitors + 1) {
             allowed = allowed.max(waits);
         }
-        if self.adaptive.is_some() {
+        if self.features.adaptive_window.is_some() {
             return allowed;
         }
         // Nodes with a fixed window take what is unused. If all n members do, each averages 1 / (n + 1) of it.
@@ -327,7 +328,11 @@ impl<M> Ring<M> {
     fn count_sent(&mut self, token: &mut Token, sent: u32) {
         let count = token.fcc.saturating_sub(self.flow.sent).saturating_add(sent);
         // corosync takes a count above its window for an unlimited window.
-        token.fcc = if self.adaptive.is_some() { count } else { count.min(self.config.window_size.max(token.fcc)) };
+        token.fcc = if self.features.adaptive_window.is_some() {
+            count
+        } else {
+            count.min(self.config.window_size.max(token.fcc))
+        };
         self.flow.sent = sent;
         if self.backpressure && self.congestion.budget().is_some() && self.is_operational() && !self.syncing {
             // corosync ignores holds, but sends only what the count leaves of the window. It gets the bytes of a visit
@@ -545,7 +550,7 @@ impl<M> Ring<M> {
     /// something, or waits for others to have something.
     fn may_rest(&self, token: &Token) -> bool {
         let alone = token.backlog == self.flow.waited && token.rtr.is_empty() && token.aru_addr == NodeId(0);
-        self.all_ours && !self.syncing && self.is_operational() && alone && !self.window.awaits_others()
+        self.features.all_evensong && !self.syncing && self.is_operational() && alone && !self.window.awaits_others()
     }
 
     /// Lets the token rest after this visit if that pays, and returns until when.
@@ -555,7 +560,7 @@ impl<M> Ring<M> {
         }
         let only_sender = self.flow.load.frames == self.flow.load.own && !self.congestion.is_shared(now);
         let has_room = self.regular.is_empty() && self.flow.sent < self.share() && !self.flow.idle;
-        self.flow.rest.begin(self.flow.sent, self.adaptive.is_some() && only_sender && has_room, now)
+        self.flow.rest.begin(self.flow.sent, self.features.adaptive_window.is_some() && only_sender && has_room, now)
     }
 
     /// The token that stays here goes on. What came to wait meanwhile goes with it.
@@ -605,7 +610,7 @@ impl<M> Ring<M> {
     /// Something waits: whoever keeps the token of the idle ring must let it go.
     pub(super) fn wake_holder(&mut self, now: Instant, outputs: &mut Outputs) {
         self.flow.rest.on_message();
-        let may_rest = self.flow.rests_elsewhere && self.all_ours && self.flow.waited == 0;
+        let may_rest = self.flow.rests_elsewhere && self.features.all_evensong && self.flow.waited == 0;
         if self.flow.held.is_some() {
             match self.flow.rest.send_at(now).filter(|_| self.regular.has_room()) {
                 Some(at) => self.timers.set(Timer::Hold, at),
@@ -627,7 +632,7 @@ impl<M> Ring<M> {
     /// before it sends a lost token again, unless somebody asks. The original counts copies of the token, too, and may be
     /// ahead by any number: beside it a token that is late may be kept as well.
     fn may_be_kept(&self) -> bool {
-        let is_late = !self.all_ours && self.flow.resends > 0;
+        let is_late = !self.features.all_evensong && self.flow.resends > 0;
         is_late || self.flow.unchanged.saturating_add(2) > self.config.seqno_unchanged_const
     }
 

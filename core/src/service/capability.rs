@@ -64,14 +64,6 @@ pub struct Capability {
     pub max_messages: u32,
 }
 
-/// The frames per rotation that all members accept, if each has announced congestion control.
-pub fn adaptive_window<'a>(members: impl IntoIterator<Item = Option<&'a Capability>>) -> Option<u32> {
-    let window =
-        |told: Option<&Capability>| told.filter(|told| told.flags & CONGESTION_CONTROL != 0).map(|told| told.window);
-    // `None` sorts first.
-    members.into_iter().map(window).min()?
-}
-
 impl Capability {
     /// Appends group header and message, always as [`VERSION`].
     pub fn encode(&self, out: &mut Vec<u8>) {

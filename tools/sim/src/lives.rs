@@ -41,7 +41,7 @@ impl World {
         let mut node = Node::new(config);
         node.number_from(self.options.start());
         if self.hosts[at].plain {
-            node.be_plain();
+            node.emulate_corosync();
         }
         #[cfg(feature = "mutation")]
         if let Some(rule) = self.options.rule_off {

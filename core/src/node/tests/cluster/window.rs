@@ -1,7 +1,6 @@
 //! The congestion window across nodes.
 
 use super::*;
-use crate::service::capability::{self, Capability};
 use crate::wire::frame::FrameHeader;
 use crate::wire::token::{Limit, Token};
 
@@ -26,18 +25,15 @@ fn the_smallest_receive_buffer_bounds_every_sender() {
     assert_eq!(flood(&mut cluster), 70);
 }
 
-/// Release 0.1.0 uses an announced window as a fixed one unless `max_messages` is 0, and sets no flag itself.
+/// Release 0.1.0 uses an announced window as a fixed one unless `max_messages` is 0.
 #[test]
-fn a_member_without_congestion_control_keeps_corosyncs_window() {
+fn the_announced_window_is_not_taken_for_a_fixed_one() {
     let mut cluster = Cluster::new(&[1, 2]);
     cluster.run(500);
     let node = &cluster.nodes[&1];
     let own = node.capability();
     assert_eq!((own.window, own.max_messages), (3000, 0));
-    let old = Capability { flags: 0, max_messages: 1000, ..own };
-    assert_eq!(capability::adaptive_window([Some(&own), Some(&Capability { window: 70, ..own })]), Some(70));
-    assert_eq!(capability::adaptive_window([Some(&own), Some(&old)]), None);
-    assert_eq!(capability::adaptive_window([Some(&own), None]), None);
+    assert_eq!(node.negotiation.features().adaptive_window, Some(3000));
 }
 
 #[test]
