@@ -172,9 +172,6 @@ impl Node {
                 self.refill_due = false;
                 self.monitor().check();
                 self.flow(now).announce();
-                if let Some(token) = self.flow.poll_token(now) {
-                    self.receive(&token.into());
-                }
                 self.ring.tick(now, &mut self.outputs);
                 self.end_stuck_change();
                 self.control(|control, context| control.tick(context));
@@ -195,7 +192,7 @@ impl Node {
             }
             Input::Privileged { client } => self.control(|control, _| control.cmap_mut().privilege(client)),
             Input::Disconnect { client } => {
-                self.flow.disconnect(client);
+                self.flow(now).remove(client);
                 self.evs.disconnect(client);
                 self.each_service(|service, context| service.disconnect(client, context));
                 if let Some(message) = self.cpg.disconnect(client) {
@@ -257,18 +254,10 @@ impl Node {
         self.monitor().check();
         // The token may be among these frames.
         self.flow(self.now).announce();
-        if !(self.flow.wants_token() && self.ring.is_operational() && self.ring.takes_messages()) {
-            self.receive(&run);
-        } else if let Some(rest) = self.flow.hold_token(run, self.now.after(self.longest_pause())) {
-            self.receive(&rest);
-        }
-    }
-
-    fn receive(&mut self, run: &Run) {
         let waiting = self.ring.waiting().0;
         run.frames().for_each(|frame| self.meter.received(frame, waiting, self.now));
         self.ring.set_backpressure(self.flow.is_blocked());
-        self.ring.packets(run, self.now, &mut self.outputs);
+        self.ring.packets(&run, self.now, &mut self.outputs);
     }
 
     /// A cpg message of a client, for which its memory is wanted in frames ([`Node::placement`]): `fill` writes its

@@ -19,7 +19,6 @@ pub(crate) mod wire;
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use evensong_proto::ids::{ClientId, GroupName, NodeId};
 use evensong_proto::text::printable;
 use evensong_proto::{saf, Part, Request, TotemConfchg};
@@ -32,7 +31,6 @@ use self::reader::{Pressure, Reader};
 use self::scheduler::Scheduler;
 use self::sender::Sender;
 pub use self::token::ends_with_token;
-use self::token::HeldToken;
 use self::weight::Weight;
 use self::wire::FlowMessage;
 use crate::config::{NodeConfig, ReaderLimits};
@@ -40,7 +38,6 @@ use crate::features::RingFeatures;
 use crate::health::Fault;
 use crate::output::Output;
 use crate::ring::mutation::Mutation;
-use crate::run::Run;
 use crate::service::clients::Clients;
 use crate::time::{Instant, Span};
 
@@ -114,9 +111,8 @@ pub(crate) struct FlowState {
     peers: Peers,
     /// Counts the messages from nodes that ignore holds.
     uncontrolled: u64,
-    /// The reader for which the token is held.
+    /// The reader that last asked the ring to throttle the token.
     token_for: Option<ClientId>,
-    token: HeldToken,
     contention: u64,
     logged: Option<Instant>,
 }
@@ -134,7 +130,6 @@ impl FlowState {
             peers: Peers::default(),
             uncontrolled: 0,
             token_for: None,
-            token: HeldToken::default(),
             contention: 1,
             logged: None,
         }
@@ -143,12 +138,6 @@ impl FlowState {
     pub fn connect(&mut self, client: ClientId, pid: u32) {
         let sender = Sender::new(&self.limits, !self.holds.is_empty());
         self.clients.insert(client, Client { pid, sender, ..Client::default() });
-    }
-
-    pub fn disconnect(&mut self, client: ClientId) {
-        self.clients.remove(client);
-        self.token_for.take_if(|other| *other == client);
-        self.set_holds(client, Vec::new());
     }
 
     /// A configuration was delivered. A node that joins may have restarted, and the holds of its former life may have
@@ -170,10 +159,9 @@ impl FlowState {
         }
     }
 
-    /// When a message must be sent or the token released.
+    /// When a message must be sent.
     pub fn deadline(&self, now: Instant) -> Option<Instant> {
-        let token = self.token.deadline().map(|until| if self.token_for.is_some() { until } else { now });
-        self.peers.is_due().then_some(now).or(token)
+        self.peers.is_due().then_some(now)
     }
 
     #[cfg(feature = "simulated")]
@@ -192,24 +180,6 @@ impl FlowState {
         let Blocker { group, node, pid, .. } = self.holds.oldest_block?;
         let name = names.find(|name| GroupKey::cpg(name) == group).map(GroupName::bytes);
         Some(Fault::Blocked { group: name.map(|name| printable(name.strip_suffix(b"\0").unwrap_or(name))), node, pid })
-    }
-
-    /// Whether an arriving token must be held.
-    #[inline]
-    pub fn wants_token(&self) -> bool {
-        self.token_for.is_some()
-    }
-
-    /// See [`HeldToken::intercept`].
-    pub fn hold_token(&mut self, run: Run, until: Instant) -> Option<Run> {
-        self.token.intercept(run, until)
-    }
-
-    /// The held token, once it must go on. The next one is held only if the backlog grows again.
-    pub fn poll_token(&mut self, now: Instant) -> Option<Bytes> {
-        self.token.deadline().filter(|until| *until <= now || self.token_for.is_none())?;
-        self.token_for = None;
-        self.token.release()
     }
 
     /// Lets a blocked client, whose message costs `bytes`, pass the holds if its process cannot read before; see
@@ -343,11 +313,14 @@ impl Flow<'_> {
         // Growth from light senders on evensong nodes alone is no reason to delay all groups.
         let uncontrolled = state.peers.any_incapable() && self.node.now < client.uncontrolled_until;
         if !client.reader.is_near_hard_limit(&state.limits) {
-            state.token_for.take_if(|other| *other == id);
+            if state.token_for.take_if(|other| *other == id).is_some() {
+                self.node.ring.throttle_token(false, self.node.now);
+            }
         } else if grew && uncontrolled && !self.node.groups_of(id).is_empty() {
             state.token_for = Some(id);
+            self.node.ring.throttle_token(true, self.node.now);
         }
-        let holds_token = state.token_for == Some(id) && state.token.deadline().is_some();
+        let holds_token = state.token_for == Some(id) && self.node.ring.is_token_throttled();
         let must_read = client.reader.must_read(&state.limits);
         if client.reader.overflows(&state.limits) || (blocks && !self.node.ring.obeys(Mutation::ReaderLimits)) {
             let limit = state.limits.hard;
@@ -454,8 +427,17 @@ impl Flow<'_> {
         }
     }
 
+    /// Forgets a client and withdraws its holds.
+    pub(crate) fn remove(&mut self, client: ClientId) {
+        self.state.clients.remove(client);
+        self.state.set_holds(client, Vec::new());
+        if self.state.token_for.take_if(|other| *other == client).is_some() {
+            self.node.ring.throttle_token(false, self.node.now);
+        }
+    }
+
     fn disconnect(&mut self, client: ClientId, reason: String) {
-        self.state.disconnect(client);
+        self.remove(client);
         self.node.outputs.push_back(Output::Disconnect { client, reason });
     }
 

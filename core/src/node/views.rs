@@ -5,7 +5,6 @@ use evensong_proto::ids::NodeId;
 use super::{Counters, Node};
 use crate::map::Map;
 use crate::stats::{RingCounters, Stats};
-use crate::time::Span;
 
 impl Node {
     /// The statistics of the ring as of the last input.
@@ -24,12 +23,6 @@ impl Node {
     /// Its id.
     pub fn id(&self) -> NodeId {
         self.config.node
-    }
-
-    /// How long this node may keep the token for reasons of its own: together with all others that
-    /// do the same, half of what would count as its loss.
-    pub fn longest_pause(&self) -> Span {
-        Span(self.config.totem.token.0 / 2 / self.ring.members().len().max(1) as u64)
     }
 
     /// Whether the token is here and stays until clients have something to send, or for a while.

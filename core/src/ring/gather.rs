@@ -45,6 +45,7 @@ impl<M> Ring<M> {
         for timer in [Timer::Token, Timer::TokenRetransmit, Timer::Hold, Timer::Pace, Timer::Heartbeat] {
             self.timers.stop(timer);
         }
+        self.timers.stop(Timer::Throttle);
         self.timers.stop(Timer::MergeDetect);
         self.timers.stop(Timer::Probe);
         self.counters.gathered += 1;

@@ -183,6 +183,8 @@ pub struct Ring<M> {
     frame_size: FrameSize,
     /// A reader on some node is blocking its senders.
     backpressure: bool,
+    /// The next token is to be delayed for a slow reader.
+    throttle: bool,
     /// Bytes of the receive and send buffers of this node's sockets.
     socket_buffers: (u32, u32),
     congestion: Congestion,
@@ -238,6 +240,7 @@ impl<M> Ring<M> {
             features: RingFeatures::default(),
             frame_size: FrameSize { configured: config.frame_size, datagram: None },
             backpressure: false,
+            throttle: false,
             socket_buffers: (u32::MAX, u32::MAX),
             congestion: Congestion::new(Bounds::configured(config)),
             timers: Timers::default(),
@@ -339,7 +342,8 @@ impl<M> Ring<M> {
                 Timer::Heartbeat => self.on_token_loss("heartbeat timeout", now, outputs),
                 Timer::TokenRetransmit => self.resend_token(now, outputs),
                 Timer::Hold => self.on_hold_timer(now, outputs),
-                Timer::Pace => {
+                Timer::Pace | Timer::Throttle => {
+                    self.throttle &= timer == Timer::Pace;
                     if let Some(token) = self.stall.deferred.take() {
                         self.on_token(token, now, outputs);
                     }

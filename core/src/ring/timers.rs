@@ -14,6 +14,8 @@ pub enum Timer {
     Hold,
     /// The deferred token of a stalled ring is due.
     Pace,
+    /// The token was throttled for long enough.
+    Throttle,
     /// The representative of an idle ring looks for other rings.
     MergeDetect,
     /// A node that is apart from another looks for it.
@@ -26,7 +28,8 @@ pub enum Timer {
     Heartbeat,
 }
 
-const ALL: [Timer; 9] = [
+const ALL: [Timer; 10] = [
+    Timer::Throttle,
     Timer::Token,
     Timer::TokenRetransmit,
     Timer::Hold,

@@ -50,12 +50,25 @@ impl<M> Ring<M> {
             self.counters.bad_frames += 1;
             return;
         }
+        if self.throttle && self.is_operational() && self.takes_messages() {
+            // A retransmitted token does not extend the delay.
+            if !self.is_token_throttled() {
+                // All members together use at most half of the token timeout.
+                self.timers.set(Timer::Throttle, now.after(Span(self.config.token.0 / 2 / self.members.len() as u64)));
+            }
+            self.stall.deferred = Some(token);
+            self.timers.stop(Timer::TokenRetransmit);
+            self.timers.stop(Timer::Pace);
+            return;
+        }
         if let Some(due) = self.stall.defers_until(now) {
             self.stall.deferred = Some(token);
             self.timers.stop(Timer::TokenRetransmit);
             self.timers.set(Timer::Pace, due);
             return;
         }
+        self.stall.deferred = None;
+        self.timers.stop(Timer::Throttle);
         if !token.rtr.is_empty() {
             if let Some(line) = self.retransmit_log.line(token.rtr.iter().map(|(_, seq)| *seq), now) {
                 Self::log(outputs, LogLevel::Notice, line);
@@ -63,6 +76,19 @@ impl<M> Ring<M> {
         }
         self.flow.progress.on_token(self.config.token, now);
         self.visit(token, now, outputs);
+    }
+
+    /// Requests or cancels a delay of the next token: the last resort against senders that ignore backpressure.
+    pub fn throttle_token(&mut self, on: bool, now: Instant) {
+        self.throttle = on;
+        if !on {
+            self.timers.hasten(Timer::Throttle, now);
+        }
+    }
+
+    /// Whether the token waits here because of [`Ring::throttle_token`].
+    pub fn is_token_throttled(&self) -> bool {
+        self.timers.runs(Timer::Throttle)
     }
 
     fn visit(&mut self, mut token: Token, now: Instant, outputs: &mut Outputs) {
