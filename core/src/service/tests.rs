@@ -150,12 +150,12 @@ fn vote_samples() -> Vec<Sample> {
     let (short, long) = (b"QDEV".to_vec(), vec![b'x'; votequorum::DEVICE_NAME_MAX]);
     let messages = [
         (
-            Message::About { node, votes: 1, expected: 0x0506, flags: 0x81, report: None },
+            Message::NodeInfo { node, votes: 1, expected: 0x0506, flags: 0x81, report: None },
             vec![(16, 4), (20, 4), (24, 4), (28, 4)],
         ),
         (Message::Expect { node, votes: 7 }, vec![(16, 4), (20, 4)]),
         (Message::Votes { node, votes: 7 }, vec![(16, 4), (20, 4)]),
-        (Message::WaitNoLonger { node }, vec![(16, 4)]),
+        (Message::CancelWait { node }, vec![(16, 4)]),
         (Message::Device { registered: true, name: short.clone() }, vec![(16, 4)]),
         (Message::Renamed { old: short, new: long }, vec![]),
     ];

@@ -285,7 +285,7 @@ impl Described {
 
     fn votes(&mut self, message: &Message) {
         match message {
-            Message::About { node, votes, expected, flags, .. } => {
+            Message::NodeInfo { node, votes, expected, flags, .. } => {
                 let words = [("nodeid", node.0), ("votes", *votes), ("expected_votes", *expected), ("flags", *flags)];
                 self.words(16, &words);
             }
@@ -293,7 +293,7 @@ impl Described {
                 self.words(16, &[("nodeid", node.0), ("value", *votes)]);
                 self.number(24, 1, "param", if matches!(message, Message::Expect { .. }) { 1u32 } else { 2 });
             }
-            Message::WaitNoLonger { node } => {
+            Message::CancelWait { node } => {
                 self.words(16, &[("nodeid", node.0), ("value", 0)]);
                 self.number(24, 1, "param", 3u32);
             }

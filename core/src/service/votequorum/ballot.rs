@@ -1,25 +1,25 @@
 //! The verdict of a ring whose members all send a [`Report`].
 //!
 //! A ballot is a replicated state machine. Its only inputs are the ring's messages in agreed order and the end of
-//! synchronization, so all members reach the same verdicts. Nothing here may depend on local state.
+//! synchronization, so all members reach the same verdicts. They must never depend on the local state.
 
 use evensong_proto::ids::NodeId;
 
-use super::decision::{needed, Bounds, Votes};
 use super::history::{Epoch, Objections};
-use super::nodes::flag;
+use super::nodes::{flag, Votes, DEVICE_ID};
 use super::report::{claim, Report};
+use super::state::{LocalState, Recount};
 use super::wire::Message;
+use super::{log_wait, Policy};
+use crate::service::context::Context;
 
 /// A member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Entry {
-    /// Its id.
-    pub node: NodeId,
-    /// Its expected votes.
-    pub expected: u32,
+struct Entry {
+    node: NodeId,
+    expected: u32,
     /// Its report, as amended by the ring's decisions.
-    pub report: Report,
+    report: Report,
     votes: u32,
     device_flags: u32,
     quorate: bool,
@@ -33,13 +33,12 @@ pub struct Decision {
     /// The verdict.
     pub quorate: bool,
     /// Whether `wait_for_all` withholds quorum.
-    pub waiting: bool,
+    waiting: bool,
     /// Votes present.
-    pub total: u32,
+    total: u32,
     /// Votes needed without a tie-breaker.
-    pub needed: u32,
-    /// Expected votes.
-    pub expected: u32,
+    needed: u32,
+    expected: u32,
     basis: u32,
 }
 
@@ -83,20 +82,14 @@ impl Ballot {
         self.decision
     }
 
-    /// The members that have reported.
-    pub fn entries(&self) -> &[Entry] {
-        &self.entries
-    }
-
-    /// The votes of the quorum device.
-    pub fn device_votes(&self) -> u32 {
+    fn device_votes(&self) -> u32 {
         self.reports().map(|report| report.device_votes).max().unwrap_or(0)
     }
 
     /// Applies a delivered message. The caller drops reports that describe another ring.
-    pub fn deliver(&mut self, origin: NodeId, message: &Message) {
+    pub fn record(&mut self, origin: NodeId, message: &Message) {
         match *message {
-            Message::About { node, votes, expected, flags, report: Some(report) }
+            Message::NodeInfo { node, votes, expected, flags, report: Some(report) }
                 if node == origin && self.members.contains(&node) =>
             {
                 let (quorate, waiting) = (flags & flag::QUORATE != 0, flags & flag::WAITING != 0);
@@ -111,16 +104,16 @@ impl Ballot {
                 }
             }
             Message::Expect { votes, .. } if votes > 0 => self.submit(Command::Expect(votes)),
-            Message::Votes { node, votes } if node == NodeId(0) || self.members.contains(&node) => {
+            Message::Votes { node, votes } if node == DEVICE_ID || self.members.contains(&node) => {
                 self.submit(Command::Votes(node, votes));
             }
-            Message::WaitNoLonger { .. } => self.submit(Command::CancelWait),
+            Message::CancelWait { .. } => self.submit(Command::CancelWait),
             _ => {}
         }
     }
 
-    /// Synchronization has ended.
-    pub fn conclude(&mut self) {
+    /// Synchronization has ended. Reaches the first decision if all members have reported.
+    pub fn close(&mut self) {
         if self.entries.len() < self.members.len() {
             return;
         }
@@ -162,7 +155,7 @@ impl Ballot {
                     entry.report.floor = if entry.report.floor > 0 { votes } else { 0 };
                     entry.report.flags &= !claim::LOWERED;
                 }
-                Command::Votes(NodeId(0), votes) => entry.report.device_votes = votes,
+                Command::Votes(DEVICE_ID, votes) => entry.report.device_votes = votes,
                 Command::Votes(node, votes) if node == entry.node => entry.votes = votes,
                 Command::CancelWait => {
                     entry.waiting = false;
@@ -233,6 +226,59 @@ impl Ballot {
         }
         self.decision = Some(decision);
     }
+
+    /// Makes the decision the local node's state; true if the verdict has changed.
+    fn adopt(&self, state: &mut LocalState, context: &mut Context<'_>) -> bool {
+        let decision = self.decision.expect("a ballot is in charge only once it has decided");
+        for entry in &self.entries {
+            if let Some(voter) = state.nodes.get_mut(entry.node) {
+                voter.expected = entry.expected;
+            }
+            if entry.node == context.config.node {
+                state.threshold.held_basis = if entry.report.basis > entry.expected { entry.report.basis } else { 0 };
+            }
+        }
+        state.threshold.needed = decision.needed;
+        state.track_expected(context);
+        if decision.waiting {
+            log_wait(decision.total, decision.expected, context);
+        } else if decision.quorate && decision.total >= decision.needed {
+            state.record_id_range(context);
+        }
+        state.set_verdict(decision.quorate, context)
+    }
+}
+
+impl Policy for Ballot {
+    fn deliver(&mut self, state: &mut LocalState, origin: NodeId, message: &Message, context: &mut Context<'_>) {
+        let before = self.decision;
+        self.record(origin, message);
+        let updated = match *message {
+            Message::NodeInfo { node, votes, flags, .. } if node != DEVICE_ID => {
+                state.nodes.update(node, votes, None, flags)
+            }
+            _ => state.apply_command(message, context),
+        };
+        if updated {
+            state.raise_expected(context);
+        }
+        // Other messages must not undo a local change of the expected votes that is still in flight.
+        let overrides = matches!(message, Message::Expect { .. } | Message::CancelWait { .. });
+        if (overrides || self.decision != before) && self.adopt(state, context) {
+            state.announce(context);
+        }
+    }
+
+    fn conclude(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
+        state.nodes.device_votes = self.device_votes();
+        self.adopt(state, context);
+    }
+
+    fn expire_window(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
+        // As with corosync, it takes effect on this node even if the token is already lost.
+        state.update_threshold(Recount::DropAbsent, context);
+        state.send_nodeinfo(claim::WINDOW_EXPIRED, context);
+    }
 }
 
 /// One evaluation of a ballot.
@@ -276,11 +322,11 @@ impl<'a> Count<'a> {
     fn decision(&self) -> Decision {
         let ballot = self.ballot;
         let highest = ballot.highest(|_| true).unwrap_or_default();
-        let strictest = self.judge(highest, self.total);
+        let strictest = self.evaluate(highest, self.total);
         if self.lowered && self.minority {
             // Nodes that were dropped do not count towards a lowered threshold.
             let full = ballot.reports().map(|report| report.configured).fold(highest.0, u32::max);
-            let decision = self.judge((full, full), self.total);
+            let decision = self.evaluate((full, full), self.total);
             return if decision.quorate || strictest.quorate { decision } else { strictest };
         }
         let is_current = |entry: &Entry| self.latest > Epoch::START && entry.report.epoch == self.latest;
@@ -291,7 +337,7 @@ impl<'a> Count<'a> {
             ballot.highest(|entry| entry.quorate && !has_lapsed(entry)),
             ballot.highest(|entry| is_current(entry) && (entry.quorate || self.lowered)),
         ];
-        let inherited = inherited.into_iter().flatten().map(|threshold| self.judge(threshold, self.total));
+        let inherited = inherited.into_iter().flatten().map(|threshold| self.evaluate(threshold, self.total));
         // Members that would be quorate by themselves are not blocked by one with an outdated configuration.
         let by_themselves = || {
             let known = ballot.highest(is_current).map_or(0, |(basis, _)| basis);
@@ -299,7 +345,7 @@ impl<'a> Count<'a> {
             let lower = ballot.entries.iter().filter(|entry| (least..highest.0).contains(&entry.report.basis));
             let decisions = lower.map(|entry| {
                 let support = ballot.votes_of(|other| other.report.basis <= entry.report.basis);
-                self.judge((entry.report.basis, entry.expected), support.saturating_add(self.cast))
+                self.evaluate((entry.report.basis, entry.expected), support.saturating_add(self.cast))
             });
             decisions.filter(|decision| decision.quorate).max_by_key(|decision| decision.basis)
         };
@@ -307,11 +353,11 @@ impl<'a> Count<'a> {
     }
 
     /// The verdict if `support` votes count towards this threshold.
-    fn judge(&self, (basis, expected): (u32, u32), support: u32) -> Decision {
+    fn evaluate(&self, (basis, expected): (u32, u32), support: u32) -> Decision {
         let Count { ballot, total, .. } = *self;
         let nodes = ballot.entries.iter().filter(|entry| !entry.left).count() as u32;
         let votes = Votes { total, voters: nodes + u32::from(ballot.any_device(flag::DEVICE_VOTES)), expected: basis };
-        let needed = needed(votes, Bounds { two_node: ballot.all_claim(claim::TWO_NODE), ..Bounds::default() });
+        let needed = votes.needed(0, ballot.all_claim(claim::TWO_NODE));
 
         let ties = ballot.all_claim(claim::TIE_BREAKER);
         let odd_ties = ties && !basis.is_multiple_of(2) && ballot.all_claim(claim::ODD_TIES);

@@ -1,216 +1,240 @@
-//! The quorum device: a program on this node that has votes of its own and gives them to the
-//! partition that its arbiter chose.
+//! The local quorum device: a client that casts its votes for the ring that its arbiter has chosen.
 //!
-//! It registers by name, which all nodes then know, and gives signs of life. While the
-//! membership changes everybody waits for its word on the new ring, for a time.
+//! It registers under a name that is the same on all nodes, and then polls. The synchronization of a new ring waits
+//! for its next poll, up to `sync_timeout`. The caller sends the [flags](Device::flags) whenever they change.
 
-use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::ids::ClientId;
 use evensong_proto::Status;
 
 use super::nodes::flag;
-use super::wire::Message;
-use super::{say, Votequorum, DEVICE_NAME_MAX};
-use crate::output::LogLevel;
-use crate::service::context::Context;
+use super::DEVICE_NAME_MAX;
 use crate::time::Instant;
 
-/// What is known of it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Phase {
+    #[default]
+    Unregistered,
+    /// This client's registration has been sent and not yet delivered.
+    Registering(ClientId),
+    /// Registered; it has not polled yet, or has timed out.
+    Silent,
+    /// Registered and polling. `awaited`: it has not polled in the current ring.
+    Alive { vote: bool, awaited: bool, deadline: Instant },
+}
+
 #[derive(Clone, Debug, Default, Hash)]
-pub(super) struct Device {
-    /// Its name in the whole cluster; empty: none is registered.
-    pub name: Vec<u8>,
-    /// Its votes.
-    pub votes: u32,
-    /// Whether its vote alone is enough.
-    pub wins: bool,
-    /// When it counts as lost.
-    pub deadline: Option<Instant>,
-    /// Whether the change of membership waits for it.
-    awaited: bool,
-    /// Who is registering it.
-    registrar: Option<ClientId>,
+pub struct Device {
+    /// The name in the whole cluster, or empty.
+    name: Vec<u8>,
+    phase: Phase,
+    /// The latest setting of `master_wins`. It outlasts the registration.
+    master_wins: bool,
+    /// Whether the current registration has set it.
+    claims_win: bool,
 }
 
 impl Device {
-    /// There is a new ring. `until`: if the device is in use, how long it is waited for.
-    pub fn on_ring(&mut self, until: Option<Instant>) {
-        self.awaited = until.is_some();
-        self.deadline = until.or(self.deadline);
+    pub fn name(&self) -> &[u8] {
+        &self.name
     }
 
-    /// Whether the change of membership waits for it.
+    pub fn is_registered(&self) -> bool {
+        matches!(self.phase, Phase::Silent | Phase::Alive { .. })
+    }
+
+    pub fn has_voted(&self) -> bool {
+        matches!(self.phase, Phase::Alive { vote: true, .. })
+    }
+
+    /// Whether synchronization must wait for a poll.
     pub fn is_awaited(&self) -> bool {
-        self.awaited
+        matches!(self.phase, Phase::Alive { awaited: true, .. })
     }
 
-    /// A client is gone. The device stays registered: it may come back until it counts as lost.
-    pub fn forget(&mut self, client: ClientId) {
-        self.registrar.take_if(|registrar| *registrar == client);
+    pub fn master_wins(&self) -> bool {
+        self.master_wins
     }
 
-    /// It has another name, if it had this one.
-    pub fn rename(&mut self, old: &[u8], new: &[u8]) {
-        if self.name == old {
-            self.name = new.to_vec();
-        }
-    }
-}
-
-/// Whether a device can be called so.
-fn is_name(name: &[u8]) -> bool {
-    (1..=DEVICE_NAME_MAX).contains(&name.len()) && !name.contains(&0)
-}
-
-impl Votequorum {
-    fn has_device(&self) -> bool {
-        self.nodes.me().flags & flag::DEVICE != 0
+    /// When [`Device::tick`] is due.
+    pub fn deadline(&self) -> Option<Instant> {
+        let Phase::Alive { deadline, .. } = self.phase else { return None };
+        Some(deadline)
     }
 
-    /// Whether a program may speak for the device.
-    fn check_device(&self, name: &[u8]) -> Result<(), Status> {
-        match (self.has_device(), self.device.name == name) {
+    /// Its bits in the nodeinfo message.
+    pub fn flags(&self) -> u32 {
+        let bits = [
+            (self.is_registered(), flag::DEVICE),
+            (self.deadline().is_some(), flag::DEVICE_ALIVE),
+            (self.has_voted(), flag::DEVICE_VOTES),
+            (self.claims_win, flag::DEVICE_WINS),
+        ];
+        bits.into_iter().filter(|(set, _)| *set).map(|(_, bit)| bit).sum()
+    }
+
+    /// Whether a client may act for the device of this name.
+    pub fn authorize(&self, name: &[u8]) -> Result<(), Status> {
+        match (self.is_registered(), self.name == name) {
             (false, _) => Err(Status::NotExist),
             (true, false) => Err(Status::InvalidParam),
             (true, true) => Ok(()),
         }
     }
 
-    /// A program wants to be the device. `Ok(true)`: the answer comes when all have heard of it.
-    pub(super) fn register(
-        &mut self,
-        client: ClientId,
-        name: Vec<u8>,
-        context: &mut Context<'_>,
-    ) -> Result<bool, Status> {
-        if !is_name(&name) {
-            return Err(Status::InvalidParam);
+    /// `Ok(true)`: the caller sends the name to the ring, and [`Device::on_registered`] yields the reply.
+    pub fn register(&mut self, client: ClientId, name: &[u8]) -> Result<bool, Status> {
+        match self.phase {
+            Phase::Unregistered => self.enter(Phase::Registering(client)),
+            Phase::Registering(_) => return Err(Status::TryAgain),
+            _ => return if self.name == name { Ok(false) } else { Err(Status::Exist) },
         }
-        if !self.settings.device.may_vote {
-            let text = "Quorum device registration rejected: the quorum options do not allow a device";
-            context.log(LogLevel::Warning, "VOTEQ", text.to_owned());
-            return Err(Status::Access);
-        }
-        match (self.has_device(), self.device.registrar) {
-            (true, _) if self.device.name == name => Ok(false),
-            (true, _) => Err(Status::Exist),
-            (false, Some(_)) => Err(Status::TryAgain),
-            (false, None) => {
-                self.device.registrar = Some(client);
-                say(context, Message::Device { registered: true, name });
-                Ok(true)
-            }
-        }
+        Ok(true)
     }
 
-    /// Some node has a device, or has it no more.
-    pub(super) fn hear_device(&mut self, origin: NodeId, registered: bool, name: &[u8], context: &mut Context<'_>) {
-        if !registered {
-            if !self.nodes.members().any(|known| known.flags & flag::DEVICE != 0) {
-                self.device.name.clear();
-            }
-            return;
-        }
-        if self.device.name.is_empty() {
-            self.device.name = name.to_vec();
-        }
-        if origin != context.config.node || self.has_device() {
-            return;
-        }
-        // Without a registrar this node only told newcomers of the device of others.
-        let Some(registrar) = self.device.registrar.take() else { return };
-        if self.device.name == name {
-            self.nodes.me_mut().flags |= flag::DEVICE;
-            self.say_device(context);
-            self.say_own(context);
-            context.answer(registrar, Ok(None));
-        } else {
-            let text = format!(
-                "Registration of quorum device {} rejected: the cluster uses device {}",
-                name.escape_ascii(),
-                self.device.name.escape_ascii()
-            );
-            context.log(LogLevel::Warning, "VOTEQ", text);
-            context.answer(registrar, Err(Status::Exist));
-        }
+    /// A registration was delivered; the first name wins. Returns the reply to a pending local one.
+    pub fn on_registered(&mut self, name: &[u8], own: bool) -> Option<(ClientId, Result<(), Status>)> {
+        self.on_renamed(&[], name);
+        // Without a pending registration, this node has only passed the name on to new members.
+        let (Phase::Registering(client), true) = (self.phase, own) else { return None };
+        let accepted = self.name == name;
+        self.enter(if accepted { Phase::Silent } else { Phase::Unregistered });
+        Some((client, if accepted { Ok(()) } else { Err(Status::Exist) }))
     }
 
-    pub(super) fn unregister(&mut self, name: Vec<u8>, context: &mut Context<'_>) -> Result<(), Status> {
-        self.check_device(&name)?;
-        self.device.deadline = None;
-        self.device.awaited = false;
-        self.nodes.me_mut().flags &= !flag::OF_DEVICE;
-        self.say_own(context);
-        say(context, Message::Device { registered: false, name });
+    pub fn unregister(&mut self, name: &[u8]) -> Result<(), Status> {
+        self.authorize(name)?;
+        self.claims_win = false;
+        self.enter(Phase::Unregistered);
         Ok(())
     }
 
-    pub(super) fn rename_device(
-        &mut self,
-        old: Vec<u8>,
-        new: Vec<u8>,
-        context: &mut Context<'_>,
-    ) -> Result<(), Status> {
-        self.check_device(&old)?;
-        if !is_name(&new) {
-            return Err(Status::InvalidParam);
+    /// A member has unregistered its device. `in_use`: some member still has one.
+    pub fn on_unregistered(&mut self, in_use: bool) {
+        if !in_use {
+            self.name.clear();
         }
-        say(context, Message::Renamed { old, new });
+    }
+
+    pub fn on_renamed(&mut self, old: &[u8], new: &[u8]) {
+        if self.name == old {
+            self.name = new.to_vec();
+        }
+        self.assert_invariants();
+    }
+
+    /// Cancels the client's pending registration. A completed one stays, so that the client can reconnect.
+    pub fn disconnect(&mut self, client: ClientId) {
+        if self.phase == Phase::Registering(client) {
+            self.enter(Phase::Unregistered);
+        }
+    }
+
+    /// Casts or withdraws the vote, until `deadline`.
+    pub fn poll(&mut self, name: &[u8], vote: bool, deadline: Instant) -> Result<(), Status> {
+        self.authorize(name)?;
+        self.enter(Phase::Alive { vote, awaited: false, deadline });
         Ok(())
     }
 
-    /// A sign of life of the device, and its vote in this ring.
-    pub(super) fn poll(
-        &mut self,
-        name: &[u8],
-        votes: bool,
-        ring: Option<RingId>,
-        context: &mut Context<'_>,
-    ) -> Result<(), Status> {
-        if !self.settings.device.may_vote {
-            return Err(Status::Access);
-        }
-        if self.has_device() && ring.is_some_and(|ring| ring != self.ring) {
-            return Err(Status::MessageError);
-        }
-        self.check_device(name)?;
-        self.device.deadline = Some(context.now.after(self.settings.device.timeout));
-        self.device.awaited = false;
-        let vote = if votes { flag::DEVICE_VOTES } else { 0 };
-        self.set_device_flags(flag::DEVICE_ALIVE | flag::DEVICE_VOTES, flag::DEVICE_ALIVE | vote, context);
+    pub fn set_master_wins(&mut self, name: &[u8], wins: bool) -> Result<(), Status> {
+        self.authorize(name)?;
+        (self.master_wins, self.claims_win) = (wins, wins);
+        self.assert_invariants();
         Ok(())
     }
 
-    pub(super) fn set_device_wins(&mut self, name: &[u8], wins: bool, context: &mut Context<'_>) -> Result<(), Status> {
-        if !self.settings.device.may_vote {
-            return Err(Status::Access);
-        }
-        self.check_device(name)?;
-        self.set_device_flags(flag::DEVICE_WINS, if wins { flag::DEVICE_WINS } else { 0 }, context);
-        self.device.wins = wins;
-        super::show(context, "qdevice_master_wins", evensong_proto::Value::U8(u8::from(wins)));
-        Ok(())
-    }
-
-    /// No sign of life for too long: it does not vote any more, and nobody waits for it.
-    pub(super) fn lose_device(&mut self, context: &mut Context<'_>) {
-        self.device.awaited = false;
-        if self.nodes.me().flags & flag::DEVICE_ALIVE != 0 {
-            let text = format!(
-                "lost contact with quorum device {}; its votes no longer count",
-                self.device.name.escape_ascii()
-            );
-            context.log(LogLevel::Warning, "VOTEQ", text);
-            self.set_device_flags(flag::DEVICE_ALIVE | flag::DEVICE_VOTES, 0, context);
+    /// A ring has formed. A live device has until `deadline` to poll in it, and keeps its vote meanwhile.
+    pub fn on_ring(&mut self, deadline: Instant) {
+        if let Phase::Alive { vote, .. } = self.phase {
+            self.enter(Phase::Alive { vote, awaited: true, deadline });
         }
     }
 
-    /// Sets flags of the device; the others are told if that changed anything, and everybody
-    /// counts again when they are.
-    fn set_device_flags(&mut self, which: u32, to: u32, context: &mut Context<'_>) {
-        let me = self.nodes.me_mut();
-        let flags = me.flags & !which | to;
-        if std::mem::replace(&mut me.flags, flags) != flags {
-            self.say_own(context);
+    /// True if the device has just timed out, which withdraws its vote.
+    pub fn tick(&mut self, now: Instant) -> bool {
+        let expired = self.deadline().is_some_and(|deadline| deadline <= now);
+        if expired {
+            self.enter(Phase::Silent);
+        }
+        expired
+    }
+
+    fn enter(&mut self, phase: Phase) {
+        let was_registered = self.is_registered();
+        let previous = std::mem::replace(&mut self.phase, phase);
+        let was_confirmed = matches!((previous, phase), (Phase::Registering(_), Phase::Silent));
+        assert!(!self.is_registered() || was_registered || was_confirmed, "the ring must confirm a registration");
+        self.assert_invariants();
+    }
+
+    fn assert_invariants(&self) {
+        assert!(!self.claims_win || self.master_wins && self.is_registered(), "master_wins needs a registration");
+        debug_assert!(self.name.is_empty() || validate_name(&self.name).is_ok(), "the name must fit a message");
+    }
+}
+
+pub fn validate_name(name: &[u8]) -> Result<(), Status> {
+    ((1..=DEVICE_NAME_MAX).contains(&name.len()) && !name.contains(&0)).then_some(()).ok_or(Status::InvalidParam)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLIENT: ClientId = ClientId(1);
+
+    fn registered() -> Device {
+        let mut device = Device::default();
+        assert_eq!(device.register(CLIENT, b"Q"), Ok(true));
+        assert_eq!(device.register(ClientId(2), b"Q"), Err(Status::TryAgain));
+        assert_eq!(device.poll(b"Q", true, Instant(1)), Err(Status::NotExist));
+        assert_eq!(device.on_registered(b"Q", true), Some((CLIENT, Ok(()))));
+        device
+    }
+
+    #[test]
+    fn the_first_delivered_name_wins() {
+        let mut device = Device::default();
+        assert_eq!(device.register(CLIENT, b"Q"), Ok(true));
+        assert_eq!(device.on_registered(b"other", false), None);
+        assert_eq!(device.on_registered(b"Q", true), Some((CLIENT, Err(Status::Exist))));
+        assert_eq!((device.name(), device.flags()), (&b"other"[..], 0));
+    }
+
+    #[test]
+    fn a_disconnect_cancels_only_a_pending_registration() {
+        let mut device = registered();
+        device.disconnect(CLIENT);
+        assert_eq!([b"Q", b"R"].map(|name| device.register(CLIENT, name)), [Ok(false), Err(Status::Exist)]);
+        assert_eq!((device.unregister(b"Q"), device.register(CLIENT, b"Q")), (Ok(()), Ok(true)));
+        device.disconnect(CLIENT);
+        assert_eq!((device.on_registered(b"Q", true), device.flags()), (None, 0));
+    }
+
+    #[test]
+    fn a_ring_waits_for_a_live_device_until_it_polls_or_times_out() {
+        let mut device = registered();
+        device.on_ring(Instant(30));
+        assert_eq!((device.is_awaited(), device.deadline()), (false, None));
+        for now in [0, 5] {
+            assert_eq!((device.poll(b"Q", true, Instant(now + 10)), device.is_awaited()), (Ok(()), false));
+            device.on_ring(Instant(now + 30));
+            assert!(!device.tick(Instant(now + 29)) && device.is_awaited() && device.has_voted());
+        }
+        assert!(device.tick(Instant(35)) && !device.tick(Instant(36)));
+        assert_eq!((device.is_awaited(), device.flags()), (false, flag::DEVICE));
+    }
+
+    #[test]
+    fn unregistering_clears_the_flags_and_the_last_member_clears_the_name() {
+        let mut device = registered();
+        assert_eq!(device.set_master_wins(b"Q", true).and(device.poll(b"Q", true, Instant(10))), Ok(()));
+        device.on_renamed(b"Q", b"R");
+        assert_eq!((device.unregister(b"Q"), device.flags()), (Err(Status::InvalidParam), flag::OF_DEVICE));
+        assert_eq!((device.unregister(b"R"), device.flags(), device.deadline()), (Ok(()), 0, None));
+        for (in_use, name) in [(true, &b"R"[..]), (false, b"")] {
+            device.on_unregistered(in_use);
+            assert_eq!(device.name(), name);
         }
     }
 }

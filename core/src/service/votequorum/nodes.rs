@@ -1,149 +1,188 @@
-//! Every node that was ever heard of, with what it said about itself.
+//! The vote table: every node that has ever sent a nodeinfo message, and the votes of the quorum device.
 
 use evensong_proto::ids::NodeId;
 
-use super::decision::Votes;
-
-/// Bits of `flags` in a node's message about itself.
+/// Bits of `flags` in a nodeinfo message.
 pub mod flag {
-    /// It has quorum.
     pub const QUORATE: u32 = 1;
-    /// It is about to leave for good.
+    /// The node is shutting down with `allow_downscale`.
     pub const LEAVING: u32 = 2;
-    /// It waits until all were there once.
+    /// `wait_for_all` withholds quorum.
     pub const WAITING: u32 = 4;
-    /// It has never been with others.
+    /// The node has been alone since it started.
     pub const FIRST: u32 = 8;
-    /// A quorum device is registered on it.
+    /// A quorum device is registered on the node.
     pub const DEVICE: u32 = 16;
-    /// The device gives signs of life.
+    /// The device polls.
     pub const DEVICE_ALIVE: u32 = 32;
-    /// The device votes for this node's partition.
+    /// The device votes for the node's ring.
     pub const DEVICE_VOTES: u32 = 64;
-    /// A partition whose device votes for it has quorum, however few it is.
+    /// `master_wins`: the device's vote alone grants quorum.
     pub const DEVICE_WINS: u32 = 128;
-    /// All about the device.
     pub const OF_DEVICE: u32 = DEVICE | DEVICE_ALIVE | DEVICE_VOTES | DEVICE_WINS;
 }
 
-/// Most nodes that are remembered; one that is gone makes room for a new one.
+/// Stands for the quorum device in messages and requests.
+pub const DEVICE_ID: NodeId = NodeId(0);
+/// The size of the table. When it is full, a new node replaces a dead one.
 const NODES_MAX: usize = 386;
 
-/// Where a node is; the numbers are `VOTEQUORUM_NODESTATE_*`.
+/// `VOTEQUORUM_NODESTATE_*`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u32)]
-pub enum State {
-    /// On this ring.
+pub enum Presence {
     Member = 1,
-    /// Gone.
     Dead = 2,
-    /// Said that it leaves.
     Leaving = 3,
 }
 
-/// One node.
+/// A row of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Known {
-    /// The node.
+pub struct Voter {
     pub node: NodeId,
-    /// Where it is.
-    pub state: State,
-    /// Its votes.
+    pub presence: Presence,
     pub votes: u32,
-    /// How many votes it expects in the whole cluster.
     pub expected: u32,
-    /// What it said, [`flag`].
+    /// The bits of [`flag`] that it has sent.
     pub flags: u32,
 }
 
-/// All nodes; this one is always among them.
+/// The sums over a ring.
+#[derive(Clone, Copy, Debug)]
+pub struct Votes {
+    pub total: u32,
+    /// The number of nodes, plus one for the device.
+    pub voters: u32,
+    /// The highest expected votes of any member.
+    pub expected: u32,
+}
+
+impl Votes {
+    /// With other expected votes; 0 changes nothing.
+    pub fn expecting(self, votes: u32) -> Votes {
+        Votes { expected: if votes > 0 { votes } else { self.expected }, ..self }
+    }
+
+    /// The threshold: 1 under `two_node`, else a majority of both the expected and the present votes, or `least`.
+    pub fn needed(self, least: u32, two_node: bool) -> u32 {
+        if two_node && self.voters <= 2 {
+            return 1;
+        }
+        (self.expected.max(self.total) / 2 + 1).max(least)
+    }
+}
+
+/// The table. It always contains the local node.
 #[derive(Clone, Debug)]
 pub struct Nodes {
     me: NodeId,
-    list: Vec<Known>,
+    list: Vec<Voter>,
+    /// The votes of the quorum device, cast or not.
+    pub device_votes: u32,
 }
 
 impl Nodes {
-    /// This node by itself.
     pub fn new(me: NodeId) -> Nodes {
-        Nodes { me, list: vec![Known { node: me, state: State::Member, votes: 1, expected: 0, flags: flag::FIRST }] }
+        let local = Voter { node: me, presence: Presence::Member, votes: 1, expected: 0, flags: flag::FIRST };
+        Nodes { me, list: vec![local], device_votes: 0 }
     }
 
-    /// All of them, in the order that clients are told.
-    pub fn iter(&self) -> impl Iterator<Item = &Known> {
+    /// All nodes, in the order in which clients receive them.
+    pub fn iter(&self) -> impl Iterator<Item = &Voter> {
         self.list.iter()
     }
 
-    /// Those that vote.
-    pub fn members(&self) -> impl Iterator<Item = &Known> {
-        self.list.iter().filter(|known| known.state == State::Member)
+    /// The nodes whose votes count.
+    pub fn members(&self) -> impl Iterator<Item = &Voter> {
+        self.list.iter().filter(|voter| voter.presence == Presence::Member)
     }
 
-    /// Those that vote.
-    pub fn members_mut(&mut self) -> impl Iterator<Item = &mut Known> {
-        self.list.iter_mut().filter(|known| known.state == State::Member)
+    /// Whether a member has all of these flags.
+    pub fn any_member(&self, flags: u32) -> bool {
+        self.members().any(|voter| voter.flags & flags == flags)
     }
 
-    /// A node.
-    pub fn get(&self, node: NodeId) -> Option<&Known> {
-        self.list.iter().find(|known| known.node == node)
+    pub fn get(&self, node: NodeId) -> Option<&Voter> {
+        self.list.iter().find(|voter| voter.node == node)
     }
 
-    /// A node.
-    pub fn get_mut(&mut self, node: NodeId) -> Option<&mut Known> {
-        self.list.iter_mut().find(|known| known.node == node)
+    pub fn get_mut(&mut self, node: NodeId) -> Option<&mut Voter> {
+        self.list.iter_mut().find(|voter| voter.node == node)
     }
 
-    /// This node.
-    pub fn me(&self) -> &Known {
-        self.get(self.me).expect("it is put in first and never taken out")
+    pub fn me(&self) -> &Voter {
+        self.get(self.me).expect("the local node is never removed")
     }
 
-    /// This node.
-    pub fn me_mut(&mut self) -> &mut Known {
-        let me = self.me;
-        self.get_mut(me).expect("it is put in first and never taken out")
+    pub fn me_mut(&mut self) -> &mut Voter {
+        self.get_mut(self.me).expect("the local node is never removed")
     }
 
-    /// A node, which is new if it was not heard of. The original puts one with the highest id so
-    /// far before the last, not behind it, and programs get the list as it is.
-    pub fn open(&mut self, node: NodeId) -> &mut Known {
-        if let Some(at) = self.list.iter().position(|known| known.node == node) {
-            return &mut self.list[at];
-        }
+    /// Records a nodeinfo message; true if it calls for a recount. With `None` the expected votes stay.
+    pub fn update(&mut self, node: NodeId, votes: u32, expected: Option<u32>, flags: u32) -> bool {
+        let own = node == self.me;
+        let at = self.list.iter().position(|voter| voter.node == node).unwrap_or_else(|| self.insert(node));
+        let old = self.list[at];
+        let presence = if flags & flag::LEAVING != 0 { Presence::Leaving } else { Presence::Member };
+        // The local flags may be newer than the message.
+        let flags = if own { old.flags } else { flags };
+        self.list[at] = Voter { node, presence, votes, expected: expected.unwrap_or(old.expected), flags };
+        own || flags & flag::FIRST != 0 || self.list[at] != old
+    }
+
+    /// Adds a dead node. Corosync inserts the highest id so far before the last row, and clients see that order.
+    fn insert(&mut self, node: NodeId) -> usize {
         if self.list.len() >= NODES_MAX {
-            // Rings are smaller than this, so one is gone.
-            let gone = |known: &Known| known.state == State::Dead && known.node != self.me;
-            if let Some(at) = self.list.iter().position(gone) {
+            // A ring is smaller than the table, so some node is dead.
+            let is_dead = |voter: &Voter| voter.presence == Presence::Dead && voter.node != self.me;
+            if let Some(at) = self.list.iter().position(is_dead) {
                 self.list.remove(at);
             }
         }
-        let next = self.list.iter().position(|known| in_order(node) < in_order(known.node));
+        let next = self.list.iter().position(|voter| sort_key(node) < sort_key(voter.node));
         let at = next.unwrap_or(self.list.len() - 1);
-        self.list.insert(at, Known { node, state: State::Dead, votes: 0, expected: 0, flags: 0 });
-        &mut self.list[at]
+        self.list.insert(at, Voter { node, presence: Presence::Dead, votes: 0, expected: 0, flags: 0 });
+        at
     }
 
-    /// The votes of all members, and those of the device if it votes for this node.
-    pub fn votes(&self, of_device: Option<u32>) -> Votes {
-        let none = Votes { total: of_device.unwrap_or(0), voters: u32::from(of_device.is_some()), expected: 0 };
-        self.members().fold(none, |votes, known| Votes {
-            total: votes.total.saturating_add(known.votes),
-            voters: votes.voters + 1,
-            expected: votes.expected.max(known.expected),
+    pub fn mark_dead(&mut self, nodes: &[NodeId]) {
+        for voter in self.list.iter_mut().filter(|voter| nodes.contains(&voter.node)) {
+            voter.presence = Presence::Dead;
+        }
+    }
+
+    /// Sets the votes of a node or of the device and returns the old ones; `None` for an unknown node.
+    pub fn replace_votes(&mut self, node: NodeId, votes: u32) -> Option<u32> {
+        let place = if node == DEVICE_ID { &mut self.device_votes } else { &mut self.get_mut(node)?.votes };
+        Some(std::mem::replace(place, votes))
+    }
+
+    /// Sets the expected votes of all members; 0 changes nothing.
+    pub fn expect(&mut self, votes: u32) {
+        for voter in self.list.iter_mut().filter(|voter| votes > 0 && voter.presence == Presence::Member) {
+            voter.expected = votes;
+        }
+    }
+
+    pub fn votes(&self, with_device: bool) -> Votes {
+        let voters = u32::from(with_device);
+        self.members().fold(Votes { total: voters * self.device_votes, voters, expected: 0 }, |sum, voter| Votes {
+            total: sum.total.saturating_add(voter.votes),
+            voters: sum.voters + 1,
+            expected: sum.expected.max(voter.expected),
         })
     }
 
-    /// Lowest and highest id among the members.
-    pub fn ends(&self) -> (NodeId, NodeId) {
-        let ids = || self.members().map(|known| known.node).chain([self.me]);
-        let lowest = ids().min_by_key(|node| in_order(*node)).unwrap_or(self.me);
-        let highest = ids().max_by_key(|node| in_order(*node)).unwrap_or(self.me);
+    /// The lowest and highest id among the members.
+    pub fn id_range(&self) -> (NodeId, NodeId) {
+        let ids = || self.members().map(|voter| voter.node).chain([self.me]);
+        let lowest = ids().min_by_key(|node| sort_key(*node)).unwrap_or(self.me);
+        let highest = ids().max_by_key(|node| sort_key(*node)).unwrap_or(self.me);
         (lowest, highest)
     }
 }
 
-/// The original compares ids as signed numbers; all members have to agree who is lowest.
-fn in_order(node: NodeId) -> i32 {
+/// Corosync compares ids as signed numbers, and all members must agree on the lowest.
+fn sort_key(node: NodeId) -> i32 {
     node.0.cast_signed()
 }

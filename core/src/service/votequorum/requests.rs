@@ -2,12 +2,15 @@
 
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::votequorum::{Answer, Info, Request};
-use evensong_proto::Status;
+use evensong_proto::{Status, Value};
 
-use super::decision::{needed, Bounds};
+use super::device::validate_name;
 use super::nodes::flag;
+use super::state::LocalState;
+use super::subscribers::Subscription;
 use super::wire::Message;
-use super::{say, Votequorum};
+use super::{send, set_key};
+use crate::output::LogLevel;
 use crate::service::context::{Context, Outcome};
 use crate::service::track;
 
@@ -25,119 +28,117 @@ mod info {
     pub const DEVICE_WINS: u32 = 512;
 }
 
-impl Votequorum {
-    pub(super) fn carry_out(
-        &mut self,
-        client: ClientId,
-        request: Request,
-        context: &mut Context<'_>,
-    ) -> Outcome<Answer> {
-        let done = match request {
-            Request::Info { node } => return self.info(node).map(|info| Some(Answer::Info { info })).into(),
-            Request::Register { name } => match self.register(client, name, context) {
-                Ok(true) => return Outcome::Later,
-                answer => answer.map(|_| ()),
-            },
-            Request::TrackStart { context: mark, flags, lists } => {
-                self.track_start(client, mark, flags, lists, context)
+pub fn handle(
+    state: &mut LocalState,
+    client: ClientId,
+    request: Request,
+    context: &mut Context<'_>,
+) -> Result<Outcome<Answer>, Status> {
+    let device_allowed = state.settings.device.may_vote;
+    match request {
+        Request::Info { node } => return Ok(Outcome::Done(Some(Answer::Info { info: info(state, node)? }))),
+        Request::TrackStart { context: cookie, flags, lists: nodelist } => {
+            if track::starts_with_now(flags) {
+                if nodelist {
+                    context.tell(client, state.nodelist_event(cookie));
+                }
+                context.tell(client, state.quorum_event(cookie));
             }
-            Request::TrackStop => {
-                let tracks = self.clients.get_mut(client).and_then(|state| state.tracks.take());
-                tracks.map(|_| ()).ok_or(Status::NotExist)
+            state.subscribers.start(client, track::goes_on(flags).then_some(Subscription { cookie, nodelist }))?;
+        }
+        Request::TrackStop => state.subscribers.stop(client)?,
+        Request::SetExpected { votes } => set_expected(state, votes, context)?,
+        Request::SetVotes { node, votes } => set_votes(state, node, votes, context)?,
+        Request::Register { name } => {
+            validate_name(&name)?;
+            if !device_allowed {
+                let text = "Quorum device registration rejected: the quorum options do not allow a device";
+                context.log(LogLevel::Warning, "VOTEQ", text.to_owned());
+                return Err(Status::Access);
             }
-            Request::SetExpected { votes } => self.set_expected(votes, context),
-            Request::SetVotes { node, votes } => self.set_votes(node, votes, context),
-            Request::Unregister { name } => self.unregister(name, context),
-            Request::Rename { old, new } => self.rename_device(old, new, context),
-            Request::Poll { name, votes, ring } => self.poll(&name, votes, ring, context),
-            Request::MasterWins { name, wins } => self.set_device_wins(&name, wins, context),
-        };
-        done.map(|()| None).into()
-    }
-
-    fn track_start(
-        &mut self,
-        client: ClientId,
-        mark: u64,
-        flags: u32,
-        lists: bool,
-        context: &mut Context<'_>,
-    ) -> Result<(), Status> {
-        if track::starts_with_now(flags) {
-            if lists {
-                context.tell(client, self.nodes_event(mark));
+            if state.device.register(client, &name)? {
+                send(context, Message::Device { registered: true, name });
+                return Ok(Outcome::Later);
             }
-            context.tell(client, self.quorum_event(mark));
         }
-        let state = self.clients.get_mut(client).ok_or(Status::BadHandle)?;
-        if state.tracks.is_some() {
-            return Err(Status::Exist);
+        Request::Unregister { name } => {
+            state.device.unregister(&name)?;
+            state.publish_device(context);
+            send(context, Message::Device { registered: false, name });
         }
-        state.tracks = track::goes_on(flags).then_some(mark);
-        state.lists = lists;
-        Ok(())
+        Request::Rename { old, new } => {
+            state.device.authorize(&old)?;
+            validate_name(&new)?;
+            send(context, Message::Renamed { old, new });
+        }
+        Request::Poll { .. } | Request::MasterWins { .. } if !device_allowed => return Err(Status::Access),
+        Request::Poll { ring: Some(ring), .. } if state.device.is_registered() && ring != state.view.ring => {
+            return Err(Status::MessageError);
+        }
+        Request::Poll { name, votes, .. } => {
+            state.device.poll(&name, votes, context.now.after(state.settings.device.timeout))?;
+            state.publish_device(context);
+        }
+        Request::MasterWins { name, wins } => {
+            state.device.set_master_wins(&name, wins)?;
+            state.publish_device(context);
+            set_key(context, "qdevice_master_wins", Value::U8(u8::from(wins)));
+        }
     }
+    Ok(Outcome::Done(None))
+}
 
-    fn info(&self, node: NodeId) -> Result<Info, Status> {
-        let node = if node == NodeId(0) { self.nodes.me().node } else { node };
-        let known = self.nodes.get(node).ok_or(Status::NotExist)?;
-        let has = |flag: u32| known.flags & flag != 0;
-        let votes = self.nodes.votes(has(flag::DEVICE_VOTES).then_some(self.device.votes));
-        let settings = &self.settings;
-        let flags = [
-            (self.two_node(), info::TWO_NODE),
-            (self.quorate, info::QUORATE),
-            (settings.wait_for_all, info::WAIT_FOR_ALL),
-            (settings.last_man_standing, info::LAST_MAN_STANDING),
-            (settings.tie_breaker.is_some(), info::AUTO_TIE_BREAKER),
-            (settings.allow_downscale, info::ALLOW_DOWNSCALE),
-            (has(flag::DEVICE), info::DEVICE),
-            (has(flag::DEVICE_ALIVE), info::DEVICE_ALIVE),
-            (has(flag::DEVICE_VOTES), info::DEVICE_VOTES),
-            (has(flag::DEVICE_WINS), info::DEVICE_WINS),
-        ];
-        Ok(Info {
-            node,
-            state: known.state as u32,
-            votes: known.votes,
-            expected: known.expected,
-            highest_expected: votes.expected,
-            total: votes.total,
-            quorum: self.needed,
-            flags: flags.into_iter().filter(|(is, _)| *is).map(|(_, flag)| flag).sum(),
-            device_votes: self.device.votes,
-            device: self.device.name.clone(),
-        })
-    }
+/// Node 0 is the local node here.
+fn info(state: &LocalState, node: NodeId) -> Result<Info, Status> {
+    let voter = if node == NodeId(0) { state.nodes.me() } else { state.nodes.get(node).ok_or(Status::NotExist)? };
+    let has = |flag: u32| voter.flags & flag != 0;
+    let votes = state.nodes.votes(has(flag::DEVICE_VOTES));
+    let settings = &state.settings;
+    let flags = [
+        (state.two_node(), info::TWO_NODE),
+        (state.quorate, info::QUORATE),
+        (settings.wait_for_all, info::WAIT_FOR_ALL),
+        (settings.last_man_standing, info::LAST_MAN_STANDING),
+        (settings.tie_breaker.is_some(), info::AUTO_TIE_BREAKER),
+        (settings.allow_downscale, info::ALLOW_DOWNSCALE),
+        (has(flag::DEVICE), info::DEVICE),
+        (has(flag::DEVICE_ALIVE), info::DEVICE_ALIVE),
+        (has(flag::DEVICE_VOTES), info::DEVICE_VOTES),
+        (has(flag::DEVICE_WINS), info::DEVICE_WINS),
+    ];
+    Ok(Info {
+        node: voter.node,
+        state: voter.presence as u32,
+        votes: voter.votes,
+        expected: voter.expected,
+        highest_expected: votes.expected,
+        total: votes.total,
+        quorum: state.threshold.needed,
+        flags: flags.into_iter().filter(|(set, _)| *set).map(|(_, flag)| flag).sum(),
+        device_votes: state.nodes.device_votes,
+        device: state.device.name().to_vec(),
+    })
+}
 
-    /// Expecting fewer votes than are here makes no sense, and quorum must not be lost by it.
-    fn set_expected(&mut self, votes: u32, context: &mut Context<'_>) -> Result<(), Status> {
-        let here = self.nodes.votes(self.device_vote());
-        let bounds = Bounds { expected: votes, least: 0, two_node: self.two_node() };
-        if votes < here.total || self.quorate && needed(here, bounds) > here.total {
-            return Err(Status::InvalidParam);
-        }
-        self.expect(votes);
-        say(context, Message::Expect { node: context.config.node, votes });
-        Ok(())
+/// Rejects fewer votes than are present, and a value with which the ring would lose quorum.
+fn set_expected(state: &mut LocalState, votes: u32, context: &mut Context<'_>) -> Result<(), Status> {
+    let present = state.present();
+    if votes < present.total || state.quorate && present.expecting(votes).needed(0, state.two_node()) > present.total {
+        return Err(Status::InvalidParam);
     }
+    state.nodes.expect(votes);
+    send(context, Message::Expect { node: context.config.node, votes });
+    Ok(())
+}
 
-    fn set_votes(&mut self, node: NodeId, votes: u32, context: &mut Context<'_>) -> Result<(), Status> {
-        let place = match node {
-            NodeId(0) => Some(&mut self.device.votes),
-            node => self.nodes.get_mut(node).map(|known| &mut known.votes),
-        };
-        let before = std::mem::replace(place.ok_or(Status::NameNotFound)?, votes);
-        let here = self.nodes.votes(self.device_vote());
-        let needed = needed(here, Bounds { expected: 0, least: 0, two_node: self.two_node() });
-        if needed < here.total / 2 || needed > here.total {
-            match node {
-                NodeId(0) => self.device.votes = before,
-                node => self.nodes.open(node).votes = before,
-            }
-            return Err(Status::InvalidParam);
-        }
-        say(context, Message::Votes { node, votes });
-        Ok(())
+fn set_votes(state: &mut LocalState, node: NodeId, votes: u32, context: &mut Context<'_>) -> Result<(), Status> {
+    let old = state.nodes.replace_votes(node, votes).ok_or(Status::NameNotFound)?;
+    let present = state.present();
+    let needed = present.needed(0, state.two_node());
+    if needed < present.total / 2 || needed > present.total {
+        state.nodes.replace_votes(node, old);
+        return Err(Status::InvalidParam);
     }
+    send(context, Message::Votes { node, votes });
+    Ok(())
 }

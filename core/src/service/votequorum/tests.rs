@@ -9,11 +9,13 @@ mod search;
 use std::collections::{BTreeMap, VecDeque};
 
 use evensong_proto::control::ControlEvent;
+use evensong_proto::ids::RingId;
 use evensong_proto::votequorum::{Event, Info, NodeState};
 use evensong_proto::{Reply, ReplyBody};
 
+use super::settings::Settings;
 use super::*;
-use crate::config::quorum::{DeviceOptions, NodeVotes};
+use crate::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
 use crate::service::context::{Maps, Verdict};
 use crate::time::Span;
 
@@ -79,7 +81,7 @@ impl Cluster {
 
     /// Starts a node, or starts it again: what it knew is gone, but for what it stored.
     fn start(&mut self, node: u32, options: &QuorumOptions) {
-        let tracked = self.nodes.get(&node).map_or(options.tracked_votes, |old| old.service.tracked);
+        let tracked = self.nodes.get(&node).map_or(options.tracked_votes, |old| old.service.state.threshold.tracked);
         let quorum = QuorumOptions { tracked_votes: tracked, ..options.clone() };
         let config = NodeConfig { node: NodeId(node), quorum, ..NodeConfig::default() };
         let service = Votequorum::new(&config);
@@ -132,7 +134,9 @@ impl Cluster {
         loop {
             let mut said = Vec::new();
             for (node, one) in &mut self.nodes {
-                said.extend(std::mem::take(&mut one.sends).into_iter().map(|exec| (*node, one.service.ring, exec)));
+                said.extend(
+                    std::mem::take(&mut one.sends).into_iter().map(|exec| (*node, one.service.state.view.ring, exec)),
+                );
             }
             if said.is_empty() {
                 return;
@@ -142,7 +146,7 @@ impl Cluster {
                 if self.mixed && message.function == 0 {
                     message.bytes = &message.bytes[..32];
                 }
-                for one in self.nodes.values_mut().filter(|one| one.service.ring == ring) {
+                for one in self.nodes.values_mut().filter(|one| one.service.state.view.ring == ring) {
                     one.with(self.now, |service, context| service.deliver(NodeId(origin), &message, context))
                         .expect("a valid message");
                 }
@@ -191,8 +195,8 @@ impl Cluster {
     /// Whether a node has quorum; the quorum service must have been told the same.
     fn quorate(&self, node: u32) -> bool {
         let one = &self.nodes[&node];
-        assert_eq!(one.verdicts.last().is_some_and(|verdict| verdict.quorate), one.service.quorate);
-        one.service.quorate
+        assert_eq!(one.verdicts.last().is_some_and(|verdict| verdict.quorate), one.service.state.quorate);
+        one.service.state.quorate
     }
 
     /// Events that the client of a node was told since this was last asked.

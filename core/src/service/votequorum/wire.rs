@@ -2,8 +2,8 @@
 //!
 //! | function | size | fields |
 //! |---|---|---|
-//! | 0 about a node | 32 | 16 node u32, 0: the sender's device; 20 votes u32; 24 expected votes u32; 28 flags u32; then an optional [`Report`] |
-//! | 1 change | 32 | 16 node u32; 20 value u32; 24 what u8: 1 expected votes, 2 votes, 3 wait no longer |
+//! | 0 nodeinfo | 32 | 16 node u32, 0: the sender's device; 20 votes u32; 24 expected votes u32; 28 flags u32; then an optional [`Report`] |
+//! | 1 change | 32 | 16 node u32; 20 value u32; 24 what u8: 1 expected votes, 2 votes, 3 cancel `wait_for_all` |
 //! | 2 device | 280 | 16 u32: 1 registered, 0 not any more; 20 name, 255 bytes |
 //! | 3 device renamed | 528 | 16 old name, 255 bytes; 271 new name, 255 bytes |
 //!
@@ -27,8 +27,8 @@ const _: () = assert!(SHORT == 32 && DEVICE == 280 && RENAMED == 528);
 /// A message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// What a node says about itself, or, with node 0, about its device.
-    About {
+    /// The state of a node or, with node 0, the votes of its device.
+    NodeInfo {
         /// The node, or 0.
         node: NodeId,
         /// Its votes.
@@ -42,7 +42,7 @@ pub enum Message {
     },
     /// Everybody expects this many votes.
     Expect {
-        /// Who says so.
+        /// The sender.
         node: NodeId,
         /// The votes.
         votes: u32,
@@ -54,9 +54,9 @@ pub enum Message {
         /// Its votes.
         votes: u32,
     },
-    /// Nobody waits for all nodes any longer.
-    WaitNoLonger {
-        /// Who says so.
+    /// Cancels `wait_for_all` on all members.
+    CancelWait {
+        /// The sender.
         node: NodeId,
     },
     /// A device is registered, or is not any more.
@@ -87,7 +87,7 @@ impl Message {
             writer.zeros(7);
         };
         match self {
-            Message::About { node, votes, expected, flags, report } => {
+            Message::NodeInfo { node, votes, expected, flags, report } => {
                 begin(out, SERVICE, 0, SHORT + report.map_or(0, |_| Report::SIZE));
                 let mut writer = Writer::new(out, Order::NATIVE);
                 [node.0, *votes, *expected, *flags].into_iter().for_each(|value| writer.u32(value));
@@ -97,7 +97,7 @@ impl Message {
             }
             Message::Expect { node, votes } => change(out, 1, *node, *votes),
             Message::Votes { node, votes } => change(out, 2, *node, *votes),
-            Message::WaitNoLonger { node } => change(out, 3, *node, 0),
+            Message::CancelWait { node } => change(out, 3, *node, 0),
             Message::Device { registered, name } => {
                 begin(out, SERVICE, 2, DEVICE);
                 let mut writer = Writer::new(out, Order::NATIVE);
@@ -120,7 +120,7 @@ impl Message {
         let mut reader = Reader::new(bytes, order);
         reader.skip(SERVICE_HEADER, "service header")?;
         let message = match function {
-            0 => Message::About {
+            0 => Message::NodeInfo {
                 node: NodeId(reader.u32("node")?),
                 votes: reader.u32("votes")?,
                 expected: reader.u32("expected votes")?,
@@ -135,7 +135,7 @@ impl Message {
                 match what {
                     1 => Message::Expect { node, votes },
                     2 => Message::Votes { node, votes },
-                    3 => Message::WaitNoLonger { node },
+                    3 => Message::CancelWait { node },
                     _ => return Ok(None),
                 }
             }

@@ -37,8 +37,8 @@ fn last_man(nodes: u32, wait: bool) -> QuorumOptions {
 
 fn reload(cluster: &mut Cluster, node: u32, options: &QuorumOptions) {
     let one = cluster.nodes.get_mut(&node).expect("it runs");
-    one.service.options = options.clone();
-    one.with(cluster.now, Votequorum::renew);
+    one.service.state.options = options.clone();
+    one.with(cluster.now, |service, context| service.state.reload(context));
     cluster.settle();
 }
 

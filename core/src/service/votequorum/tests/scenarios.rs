@@ -254,7 +254,7 @@ fn with_device() -> QuorumOptions {
 }
 
 fn poll(cluster: &mut Cluster, node: u32, votes: bool) -> Result<Option<Answer>, Status> {
-    let ring = Some(cluster.nodes[&node].service.ring);
+    let ring = Some(cluster.nodes[&node].service.state.view.ring);
     cluster.ask(node, Request::Poll { name: DEVICE.to_vec(), votes, ring })
 }
 

@@ -64,7 +64,7 @@ impl Side {
     pub fn of<'a>(mut hosts: impl Iterator<Item = &'a Host> + Clone) -> Option<Side> {
         hosts.clone().any(|host| host.announced).then(|| Side {
             members: hosts.clone().map(|host| 1 << host.index()).sum(),
-            has_device: hosts.clone().any(|host| host.service.device_vote().is_some()),
+            has_device: hosts.clone().any(|host| host.service.state.device.has_voted()),
             exception: hosts.find_map(|host| host.exception),
         })
     }
@@ -86,13 +86,13 @@ pub struct Host {
 
 impl Host {
     pub fn index(&self) -> usize {
-        self.service.nodes.me().node.0 as usize - 1
+        self.service.state.nodes.me().node.0 as usize - 1
     }
 
     /// Its ring, once synchronized.
     pub fn ring(&self) -> Option<(RingId, Set)> {
-        let service = &self.service;
-        (!service.changing).then(|| (service.ring, service.members.iter().map(|node| 1 << (node.0 - 1)).sum()))
+        let view = &self.service.state.view;
+        (!view.synchronizing).then(|| (view.ring, view.members.iter().map(|node| 1 << (node.0 - 1)).sum()))
     }
 
     /// Whether no exception or change of configuration can justify a loss of quorum.
@@ -101,44 +101,31 @@ impl Host {
     }
 
     pub fn fingerprint(&self) -> u64 {
-        // No `..`: a new field must be added here. `before` and `had_quorum` matter only in mixed rings.
-        let Votequorum {
-            clients: _,
-            used: _,
+        // No `..`: a new field must be added here.
+        let Votequorum { enabled: _, state, ballot, counter, reported, window_end } = &self.service;
+        let LocalState {
             options: _,
-            warned: _,
+            subscribers: _,
             withheld: _,
-            before: _,
-            had_quorum: _,
             settings,
+            view,
             nodes,
             device,
-            needed,
-            quorate,
-            waits,
-            ring,
-            members,
-            changing,
-            released,
-            ends,
-            floor,
-            tracked,
-            window_end,
-            ballot,
+            threshold,
             history,
-            reported,
-            held_basis,
+            quorate,
+            waiting,
+            id_range,
             outgrown,
-            inherited,
-        } = &self.service;
+        } = state;
         let mut hasher = DefaultHasher::new();
-        (settings, device, needed, quorate, waits, ring, members, changing, released, ends).hash(&mut hasher);
-        (floor, tracked, window_end, ballot, history, reported, held_basis, outgrown, inherited).hash(&mut hasher);
-        (nodes.me(), self.file, self.announced, self.forgotten, self.exception).hash(&mut hasher);
+        (settings, view, device, threshold, history, quorate, waiting, id_range, outgrown).hash(&mut hasher);
+        (ballot, view.synchronizing.then(|| counter.inherited()), reported, window_end).hash(&mut hasher);
+        (nodes.me(), nodes.device_votes, self.file, self.announced, self.forgotten, self.exception).hash(&mut hasher);
         for node in 1..=super::NODES_MAX as u32 {
             // Of an absent node only the votes are used again.
             let known = nodes.get(NodeId(node));
-            (known.map(|known| known.votes), known.filter(|known| known.state != nodes::State::Dead)).hash(&mut hasher);
+            (known.map(|known| known.votes), known.filter(|known| known.presence != Presence::Dead)).hash(&mut hasher);
         }
         self.queue.iter().for_each(|message| message.bytes.hash(&mut hasher));
         hasher.finish()
@@ -159,7 +146,7 @@ impl<'a> Runner<'a> {
     }
 
     fn call(&mut self, host: &mut Host, work: impl FnOnce(&mut Votequorum, &mut Context<'_>)) {
-        self.config.node = host.service.nodes.me().node;
+        self.config.node = host.service.state.nodes.me().node;
         let mut verdicts = Vec::new();
         let mut context = Context {
             now: Instant(0),
@@ -183,7 +170,7 @@ impl<'a> Runner<'a> {
     }
 
     fn poll(&mut self, host: &mut Host, votes: bool) {
-        self.request(host, Request::Poll { name: DEVICE.to_vec(), votes, ring: Some(host.service.ring) });
+        self.request(host, Request::Poll { name: DEVICE.to_vec(), votes, ring: Some(host.service.state.view.ring) });
     }
 
     fn expire(&mut self, host: &mut Host) {
@@ -206,15 +193,23 @@ impl<'a> Runner<'a> {
     fn restart(&mut self, host: &mut Host) {
         let old = &host.service;
         let is_fixed = self.setup.has("single") && self.setup.nodes.is_multiple_of(2);
-        if old.settings.last_man_standing || old.settings.tie_breaker.is_some() && !is_fixed {
-            let known =
-                old.history.candidates().map(|primary| primary.epoch).chain(old.reported.then(|| Epoch::of(old.ring)));
+        if old.state.settings.last_man_standing || old.state.settings.tie_breaker.is_some() && !is_fixed {
+            let known = old
+                .state
+                .history
+                .candidates()
+                .map(|primary| primary.epoch)
+                .chain(old.reported.then(|| Epoch::of(old.state.view.ring)));
             host.forgotten = known.fold(host.forgotten, Epoch::max);
         }
-        let quorum = QuorumOptions { tracked_votes: old.tracked, ..self.setup.files[usize::from(host.file)].clone() };
-        let ring = old.ring;
-        host.service = Votequorum::new(&NodeConfig { node: old.nodes.me().node, quorum, ..NodeConfig::default() });
-        (host.service.ring, host.announced, host.queue) = (ring, false, Vec::new());
+        let quorum = QuorumOptions {
+            tracked_votes: old.state.threshold.tracked,
+            ..self.setup.files[usize::from(host.file)].clone()
+        };
+        let ring = old.state.view.ring;
+        host.service =
+            Votequorum::new(&NodeConfig { node: old.state.nodes.me().node, quorum, ..NodeConfig::default() });
+        (host.service.state.view.ring, host.announced, host.queue) = (ring, false, Vec::new());
         self.call(host, |service, context| {
             service.start(context);
             service.connect(CLIENT, context);
@@ -235,7 +230,7 @@ impl<'a> Runner<'a> {
     /// Delivers all queued messages to `receivers`, and compares the verdicts after each.
     fn deliver(&mut self, hosts: &mut [Host], receivers: Set) {
         while let Some(sender) = hosts.iter_mut().find(|host| !host.queue.is_empty()) {
-            let (origin, message) = (sender.service.nodes.me().node, sender.queue.remove(0));
+            let (origin, message) = (sender.service.state.nodes.me().node, sender.queue.remove(0));
             let message = message.as_incoming().expect("valid headers");
             for host in hosts.iter_mut().filter(|host| receivers >> host.index() & 1 == 1) {
                 self.call(host, |service, context| {
@@ -247,13 +242,15 @@ impl<'a> Runner<'a> {
     }
 
     fn compare(&mut self, hosts: &[Host]) {
-        let says = |verdict| hosts.iter().any(|host| !host.service.changing && host.announced == verdict);
-        self.agreed &= !(says(true) && says(false)) && hosts.iter().all(|host| host.announced == host.service.quorate);
+        let says =
+            |verdict| hosts.iter().any(|host| !host.service.state.view.synchronizing && host.announced == verdict);
+        self.agreed &=
+            !(says(true) && says(false)) && hosts.iter().all(|host| host.announced == host.service.state.quorate);
     }
 
     fn form(&mut self, action: Action, hosts: &mut [Host]) {
-        let members: Vec<NodeId> = hosts.iter().map(|host| host.service.nodes.me().node).collect();
-        let seq = hosts.iter().map(|host| host.service.ring.seq).max().unwrap_or(0) + 4;
+        let members: Vec<NodeId> = hosts.iter().map(|host| host.service.state.nodes.me().node).collect();
+        let seq = hosts.iter().map(|host| host.service.state.view.ring.seq).max().unwrap_or(0) + 4;
         let ring = RingId { rep: members[0], seq };
         let change =
             Arc::new(TotemConfchg { transitional: false, ring, members, left: Vec::new(), joined: Vec::new() });
@@ -264,7 +261,7 @@ impl<'a> Runner<'a> {
             Action::CompleteOn(set) => (set, set),
             _ => (Set::MAX, Set::MAX),
         };
-        let latest = hosts.iter().map(|host| host.service.history.primary().epoch).max();
+        let latest = hosts.iter().map(|host| host.service.state.history.primary().epoch).max();
         // Only a tie-breaker list without `wait_for_all` gives anything to nodes that have all just started.
         let has_claim = latest > Some(Epoch::START) || self.setup.name == "list";
         let misled = has_claim && hosts.iter().map(|host| host.forgotten).max() > latest;
@@ -274,7 +271,7 @@ impl<'a> Runner<'a> {
             self.call(host, |service, context| service.process(context));
             match action {
                 Action::FormWithVote if at > 0 => self.expire(host),
-                _ if host.service.options.device.is_some() => self.poll(host, action == Action::FormWithVote),
+                _ if host.service.state.options.device.is_some() => self.poll(host, action == Action::FormWithVote),
                 _ => {}
             }
         }
@@ -283,8 +280,8 @@ impl<'a> Runner<'a> {
         for (host, held) in hosts.iter_mut().zip(held) {
             if completers >> host.index() & 1 == 1 {
                 self.call(host, |service, context| service.activate(context));
-                let is_majority = 2 * host.service.as_primary().votes() > host.service.settings.expected;
-                if misled && host.announced && partial && (!is_majority || host.service.settings.wait_for_all) {
+                let is_majority = 2 * host.service.state.as_primary().votes() > host.service.state.settings.expected;
+                if misled && host.announced && partial && (!is_majority || host.service.state.settings.wait_for_all) {
                     host.exception.get_or_insert(Exception::ForgottenPrimary);
                 }
             }
@@ -301,17 +298,17 @@ impl<'a> Runner<'a> {
         let count = hosts.len();
         let at = hosts.iter().position(|host| host.index() == usize::from(at)).expect("a member");
         let host = &mut hosts[at];
-        let intact = !host.service.changing && host.service.members.len() == count;
-        let before = *host.service.nodes.me();
+        let intact = !host.service.state.view.synchronizing && host.service.state.view.members.len() == count;
+        let before = *host.service.state.nodes.me();
         match action {
             Action::Reload(_, file) => {
                 host.file = file;
-                host.service.options = self.setup.files[usize::from(file)].clone();
-                self.call(host, Votequorum::renew);
+                host.service.state.options = self.setup.files[usize::from(file)].clone();
+                self.call(host, |service, context| service.state.reload(context));
             }
             Action::Timeout(_) => {
                 self.expire(host);
-                if !intact && host.service.nodes.me().expected < before.expected {
+                if !intact && host.service.state.nodes.me().expected < before.expected {
                     host.exception.get_or_insert(Exception::WindowDuringSplit);
                 }
             }
@@ -319,7 +316,7 @@ impl<'a> Runner<'a> {
             Action::Leave(_) => self.call(host, |service, context| service.leave(context)),
             Action::ExpectPresent(_) => self.request(host, Request::SetExpected { votes: count as u32 }),
             Action::DoubleVotes(_) => self.request(host, Request::SetVotes { node: before.node, votes: 2 }),
-            _ => self.call(host, |_, context| say(context, Message::WaitNoLonger { node: before.node })),
+            _ => self.call(host, |_, context| send(context, Message::CancelWait { node: before.node })),
         }
         if matches!(action, Action::ExpectPresent(_) | Action::DoubleVotes(_)) {
             host.exception.get_or_insert(Exception::Operator);
@@ -366,8 +363,8 @@ impl<'a> Runner<'a> {
 
     fn exception_of(&self, host: &Host) -> Option<Exception> {
         let service = &host.service;
-        let file = &service.options;
-        let undercounts = service.nodes.me().expected < self.setup.nodes as u32;
+        let file = &service.state.options;
+        let undercounts = service.state.nodes.me().expected < self.setup.nodes as u32;
         if file.last_man_standing && file.wait_for_all != Some(true) && undercounts {
             return Some(Exception::LastManWithoutWait);
         }

@@ -1,0 +1,214 @@
+//! The verdict of a ring with members that send no report: each node counts its own vote table, as corosync does.
+
+use evensong_proto::ids::NodeId;
+
+use super::nodes::{flag, DEVICE_ID};
+use super::settings::TieBreaker;
+use super::state::{LocalState, Recount};
+use super::wire::Message;
+use super::{log_wait, Policy};
+use crate::output::LogLevel;
+use crate::service::context::Context;
+
+/// What the quorate members have announced during the current synchronization.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub struct Inherited {
+    /// Their highest expected votes.
+    expected: Option<u32>,
+    /// Whether one of them ends `wait_for_all` for this node.
+    ends_wait: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Counter {
+    /// The members of the previous synchronized ring.
+    previous: Vec<NodeId>,
+    /// The members of the latest quorate ring before the current one.
+    last_quorate: Vec<NodeId>,
+    inherited: Inherited,
+    /// Whether the log already warns about a tie-breaker list.
+    warned: bool,
+}
+
+impl Counter {
+    /// A new ring replaces the one in `state`.
+    pub fn start_ring(&mut self, state: &LocalState) {
+        if !state.view.synchronizing {
+            if state.quorate {
+                self.last_quorate.clone_from(&state.view.members);
+            }
+            self.previous.clone_from(&state.view.members);
+        }
+        self.inherited = Inherited::default();
+    }
+
+    /// The only field that can affect a cluster in which all nodes report.
+    #[cfg(test)]
+    pub fn inherited(&self) -> Inherited {
+        let Counter { inherited, previous: _, last_quorate: _, warned: _ } = self;
+        *inherited
+    }
+
+    /// Updates the threshold and, outside synchronization, the verdict.
+    pub fn count(&self, state: &mut LocalState, recount: Recount, context: &mut Context<'_>) {
+        state.update_threshold(recount, context);
+        if !state.view.synchronizing && self.decide(state, context) {
+            state.announce(context);
+        }
+    }
+
+    /// Sets the verdict; true if it has changed.
+    fn decide(&self, state: &mut LocalState, context: &mut Context<'_>) -> bool {
+        let (total, expected) = (state.present().total, state.nodes.me().expected);
+        if state.settings.wait_for_all && state.waiting {
+            if total != expected {
+                log_wait(total, expected, context);
+                return false;
+            }
+            state.set_waiting(false, context);
+        }
+        let enough = total >= state.threshold.needed;
+        if enough {
+            state.record_id_range(context);
+        }
+        let device_wins = state.device.master_wins() && state.nodes.any_member(flag::DEVICE_WINS | flag::DEVICE_VOTES);
+        let quorate = enough || device_wins || self.wins_tie(state, total, !context.all_ours);
+        state.set_verdict(quorate, context)
+    }
+
+    /// Whether the ring has half of the votes and the tie-breaker decides for it.
+    fn wins_tie(&self, state: &LocalState, total: u32, with_corosync: bool) -> bool {
+        let Some(tie_breaker) = &state.settings.tie_breaker else { return false };
+        let (nodes, members, expected) = (&state.nodes, &state.view.members, state.nodes.me().expected);
+        // With an odd total the absent nodes may be a majority. Corosync counts only their number, not their votes.
+        let absent = self.previous.iter().filter(|node| !members.contains(node)).filter_map(|node| nodes.get(*node));
+        let absent = absent.fold(0_u32, |votes, voter| votes.saturating_add(voter.votes));
+        let absent = absent.max(self.previous.len().saturating_sub(members.len()) as u32);
+        if total != expected / 2 || absent >= state.threshold.needed {
+            return false;
+        }
+        let votes = |node| nodes.members().any(|voter| voter.node == node);
+        // Corosync consults the previous ring, quorate or not. A half that it denies must not win here.
+        let may_run = |node| self.last_quorate.contains(node) || with_corosync && self.previous.contains(node);
+        match tie_breaker {
+            TieBreaker::Lowest => state.id_range.is_some_and(|(lowest, _)| votes(lowest)),
+            TieBreaker::Highest => state.id_range.is_some_and(|(_, highest)| votes(highest)),
+            TieBreaker::Nodes(list) => match list.iter().position(|node| members.contains(node)) {
+                // After a restart, only an exact half with the first listed node rules out another quorate ring.
+                // Corosync does not check this, and its verdict has to be matched.
+                Some(first) if state.id_range.is_none() && !with_corosync => first == 0 && expected.is_multiple_of(2),
+                // The first listed member decides, unless an earlier node may be running elsewhere.
+                Some(first) => !list[..first].iter().any(may_run),
+                None => false,
+            },
+        }
+    }
+
+    fn on_nodeinfo(
+        &mut self,
+        state: &mut LocalState,
+        (node, votes, expected, flags): (NodeId, u32, u32, u32),
+        context: &mut Context<'_>,
+    ) {
+        let (own, synchronizing) = (node == state.nodes.me().node, state.view.synchronizing);
+        let (quorate, leaving) = (flags & flag::QUORATE != 0, flags & flag::LEAVING != 0);
+        // An inquorate node takes the expected votes of a quorate one: at once, or at the end of synchronization.
+        let adopts = quorate && !state.quorate && !synchronizing;
+        if adopts {
+            state.nodes.me_mut().expected = expected;
+        } else if quorate && synchronizing {
+            self.inherited.expected = self.inherited.expected.max(Some(expected));
+        }
+        // Among inquorate nodes, a tracked value counts too.
+        let trusted = quorate || state.settings.tracking && !state.quorate && !own;
+        let expected = if trusted && !(own && synchronizing) { expected } else { state.nodes.me().expected };
+        if state.nodes.update(node, votes, Some(expected), flags) {
+            let recount = match (leaving, adopts) {
+                // During synchronization the members that have not reported yet would be dropped too.
+                (true, _) if !synchronizing => Recount::DropAbsent,
+                (false, true) => Recount::Exact,
+                _ => Recount::RaiseOnly,
+            };
+            self.count(state, recount, context);
+        }
+        if state.settings.wait_for_all && !own && quorate && flags & flag::WAITING == 0 {
+            // An interrupted synchronization must not end the wait: the quorate node may be lost again.
+            self.inherited.ends_wait = synchronizing;
+            if !synchronizing {
+                state.set_waiting(false, context);
+            }
+        }
+    }
+}
+
+impl Policy for Counter {
+    fn deliver(&mut self, state: &mut LocalState, origin: NodeId, message: &Message, context: &mut Context<'_>) {
+        let applied = state.apply_command(message, context);
+        match *message {
+            Message::NodeInfo { node: DEVICE_ID, votes, .. } => {
+                let quorate = state.nodes.get(origin).is_some_and(|voter| voter.flags & flag::QUORATE != 0);
+                let votes = if quorate && !state.quorate { votes } else { state.nodes.device_votes.max(votes) };
+                if state.nodes.replace_votes(DEVICE_ID, votes) != Some(votes) {
+                    self.count(state, Recount::RaiseOnly, context);
+                }
+            }
+            Message::NodeInfo { node, votes, expected, flags, .. } => {
+                self.on_nodeinfo(state, (node, votes, expected, flags), context);
+            }
+            Message::Expect { votes, .. } => {
+                self.inherited.expected = self.inherited.expected.map(|_| votes);
+                if state.settings.tracking {
+                    let me = state.nodes.me_mut();
+                    me.expected = me.expected.max(state.threshold.tracked);
+                }
+                self.count(state, Recount::Exact, context);
+            }
+            Message::Votes { .. } if applied => self.count(state, Recount::Exact, context),
+            Message::CancelWait { .. } => self.count(state, Recount::RaiseOnly, context),
+            _ => {}
+        }
+    }
+
+    fn conclude(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
+        let is_list = matches!(&state.settings.tie_breaker, Some(TieBreaker::Nodes(list)) if list.len() > 1);
+        if is_list && !std::mem::replace(&mut self.warned, true) {
+            let text = "quorum.auto_tie_breaker_node lists several nodes, and this ring has members that run corosync \
+                        or evensong 0.1.0: both halves of a split can become quorate. Upgrade all nodes, or list one node";
+            context.log(LogLevel::Warning, "VOTEQ", text.to_owned());
+        }
+        let Inherited { expected, ends_wait } = std::mem::take(&mut self.inherited);
+        if ends_wait {
+            state.set_waiting(false, context);
+        }
+        // The threshold is that of the quorate members, whatever the order in which members reported.
+        let expected = expected.filter(|_| !(state.quorate && state.settings.allow_downscale));
+        if let Some(expected) = expected {
+            state.nodes.expect(expected.max(state.nodes.votes(true).total));
+        }
+        state.update_threshold(if expected.is_some() { Recount::Exact } else { Recount::RaiseOnly }, context);
+        self.decide(state, context);
+    }
+
+    fn expire_window(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
+        self.count(state, Recount::DropAbsent, context);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::NodeConfig;
+
+    #[test]
+    fn beside_corosync_an_earlier_listed_node_in_either_remembered_ring_denies_the_tie() {
+        let mut state = LocalState::new(&NodeConfig::default());
+        state.settings.tie_breaker = Some(TieBreaker::Nodes(vec![NodeId(5), NodeId(2)]));
+        state.view.members = [1, 2, 3].map(NodeId).to_vec();
+        (state.nodes.me_mut().expected, state.threshold.needed) = (6, 4);
+        for (previous, last_quorate, wins) in [(4, 4, true), (5, 4, false), (4, 5, false)] {
+            let [previous, last_quorate] = [previous, last_quorate].map(|other| vec![NodeId(2), NodeId(other)]);
+            let counter = Counter { previous, last_quorate, ..Counter::default() };
+            assert_eq!(counter.wins_tie(&state, 3, true), wins, "{counter:?}");
+        }
+    }
+}

@@ -1,0 +1,415 @@
+//! The state of the local node that outlives a ring, and so passes from one policy to the other.
+
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::votequorum::{Event, NodeState};
+use evensong_proto::Value;
+
+use super::device::Device;
+use super::history::{Epoch, History, Primary};
+use super::nodes::{flag, Nodes, Presence, Votes, DEVICE_ID};
+use super::report::{claim, Report};
+use super::settings::{Conflict, Remark, Settings, TieBreaker};
+use super::subscribers::Subscribers;
+use super::wire::Message;
+use super::{send, set_key};
+use crate::config::quorum::QuorumOptions;
+use crate::config::NodeConfig;
+use crate::output::{LogLevel, Output};
+use crate::service::context::{Context, Verdict};
+
+/// How a recount may move the threshold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recount {
+    /// It does not fall.
+    RaiseOnly,
+    /// It follows the expected votes in either direction.
+    Exact,
+    /// Absent nodes are no longer expected.
+    DropAbsent,
+}
+
+/// The latest regular configuration.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct View {
+    pub ring: RingId,
+    pub members: Vec<NodeId>,
+    /// Until synchronization ends, the verdict of the previous ring stands.
+    pub synchronizing: bool,
+}
+
+/// The votes needed for quorum, and the lower bounds on the expected votes.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Threshold {
+    /// Votes needed without a tie-breaker.
+    pub needed: u32,
+    /// The votes of which a majority is needed, if `allow_downscale` keeps that above the expected votes; else 0.
+    pub held_basis: u32,
+    /// The lowest basis that `allow_downscale` permits.
+    pub floor: u32,
+    /// The highest expected votes ever, for `expected_votes_tracking`.
+    pub tracked: u32,
+}
+
+#[derive(Clone, Debug)]
+pub struct LocalState {
+    pub options: QuorumOptions,
+    pub settings: Settings,
+    pub view: View,
+    pub nodes: Nodes,
+    pub device: Device,
+    pub subscribers: Subscribers,
+    pub threshold: Threshold,
+    pub history: History,
+    pub quorate: bool,
+    /// Whether `wait_for_all` withholds quorum.
+    pub waiting: bool,
+    /// The lowest and highest id of the latest ring that was quorate without a tie-breaker or `master_wins`.
+    pub id_range: Option<(NodeId, NodeId)>,
+    /// Whether `two_node` is suspended because a ring had more than two members.
+    pub outgrown: bool,
+    /// The verdict by votes, until the node has bound a local address. Before that its peers may be running without
+    /// any way to reach it, so it is not quorate.
+    pub withheld: Option<bool>,
+}
+
+impl LocalState {
+    pub fn new(config: &NodeConfig) -> LocalState {
+        LocalState {
+            options: config.quorum.clone(),
+            settings: Settings::default(),
+            view: View::default(),
+            nodes: Nodes::new(config.node),
+            device: Device::default(),
+            subscribers: Subscribers::default(),
+            threshold: Threshold { tracked: config.quorum.tracked_votes, ..Threshold::default() },
+            history: History::default(),
+            quorate: false,
+            waiting: false,
+            id_range: None,
+            outgrown: false,
+            withheld: None,
+        }
+    }
+
+    /// Derives the initial settings from the options.
+    pub fn start(&mut self, context: &mut Context<'_>) -> Result<(), Conflict> {
+        let (settings, remarks) = Settings::at_start(context.config.node, &self.options)?;
+        log_remarks(&remarks, context);
+        self.settings = settings;
+        self.withheld = lacks_address(context).then_some(false);
+        set_key(context, "this_node_id", Value::U32(context.config.node.0));
+        self.apply_settings(context);
+        if self.options.auto_tie_breaker {
+            self.set_tie_breaker_key(context);
+        }
+        if self.settings.wait_for_all {
+            self.set_waiting(true, context);
+        }
+        Ok(())
+    }
+
+    /// Derives the settings from changed options, and sends the result to the ring.
+    pub fn reload(&mut self, context: &mut Context<'_>) {
+        let (me, tracked) = (*self.nodes.me(), self.threshold.tracked);
+        // The stored value does not overrule a quorate ring.
+        let tracked = if self.quorate { tracked.min(me.expected) } else { tracked };
+        let remarks = self.settings.renew(me.node, &self.options, tracked, self.device.is_registered());
+        log_remarks(&remarks, context);
+        if remarks.iter().any(|remark| remark.is_fatal()) {
+            return;
+        }
+        self.outgrown &= self.view.members.len() > 2;
+        self.apply_settings(context);
+        self.set_tie_breaker_key(context);
+        if !self.settings.wait_for_all && self.settings.wait_follows && self.waiting {
+            self.set_waiting(false, context);
+        }
+        self.send_nodeinfo(0, context);
+        self.send_device_votes(context);
+        if self.settings.votes != me.votes {
+            send(context, Message::Votes { node: me.node, votes: self.settings.votes });
+        }
+        if self.settings.expected != me.expected {
+            send(context, Message::Expect { node: me.node, votes: self.settings.expected });
+        }
+    }
+
+    fn apply_settings(&mut self, context: &mut Context<'_>) {
+        let me = self.nodes.me_mut();
+        (me.votes, me.expected) = (self.settings.votes, self.settings.expected);
+        self.nodes.device_votes = self.settings.device.votes.unwrap_or(self.nodes.device_votes);
+        self.set_floor(self.settings.expected, context);
+        self.set_outgrown(self.outgrown, context);
+        if self.options.device.is_some() {
+            set_key(context, "qdevice_can_operate", Value::U8(u8::from(self.settings.device.may_vote)));
+        }
+    }
+
+    fn set_tie_breaker_key(&self, context: &mut Context<'_>) {
+        set_key(context, "atb_type", Value::U32(self.settings.tie_breaker.as_ref().map_or(0, TieBreaker::number)));
+    }
+
+    pub fn two_node(&self) -> bool {
+        self.settings.two_node && !self.outgrown
+    }
+
+    pub fn set_outgrown(&mut self, outgrown: bool, context: &mut Context<'_>) {
+        if outgrown && self.two_node() {
+            log_remarks(&[Remark::TwoNodeOutgrown], context);
+        }
+        self.outgrown = outgrown && self.settings.two_node;
+        set_key(context, "two_node", Value::U8(u8::from(self.two_node())));
+    }
+
+    fn set_floor(&mut self, votes: u32, context: &mut Context<'_>) {
+        self.threshold.floor = votes;
+        set_key(context, "ev_barrier", Value::U32(votes));
+    }
+
+    pub fn set_waiting(&mut self, waiting: bool, context: &mut Context<'_>) {
+        self.waiting = waiting;
+        set_key(context, "wait_for_all_status", Value::U8(u8::from(waiting)));
+    }
+
+    /// Starts the synchronization of a ring; true if a member of the previous one is absent.
+    pub fn start_ring(&mut self, ring: RingId, members: &[NodeId], context: &mut Context<'_>) -> bool {
+        if members.len() > 2 && self.two_node() {
+            self.set_outgrown(true, context);
+        }
+        if members.len() > 1 {
+            self.nodes.me_mut().flags &= !flag::FIRST;
+        }
+        let mut absent = std::mem::take(&mut self.view.members);
+        absent.retain(|node| !members.contains(node));
+        self.nodes.mark_dead(&absent);
+        self.view = View { ring, members: members.to_vec(), synchronizing: true };
+        self.device.on_ring(context.now.after(self.settings.device.sync_timeout));
+        !absent.is_empty()
+    }
+
+    /// Whether the new ring starts `last_man_standing_window`.
+    pub fn starts_window(&self, shrank: bool) -> bool {
+        let (members, needed) = (self.view.members.len(), self.threshold.needed as usize);
+        let lowest = self.id_range.and_then(|(lowest, _)| self.nodes.get(lowest));
+        let may_win_tie =
+            self.settings.tie_breaker.is_some() && lowest.is_some_and(|voter| voter.presence == Presence::Member);
+        self.settings.last_man_standing && (members >= needed && shrank || members <= needed && may_win_tie)
+    }
+
+    /// Applies an operator's command to the vote table; false for other messages and for unknown nodes.
+    pub fn apply_command(&mut self, message: &Message, context: &mut Context<'_>) -> bool {
+        match *message {
+            Message::Expect { votes, .. } => {
+                self.nodes.expect(votes);
+                self.notify_expected(context);
+                self.set_floor(votes, context);
+            }
+            Message::Votes { node, votes } => return self.nodes.replace_votes(node, votes).is_some(),
+            Message::CancelWait { node } => {
+                self.set_waiting(false, context);
+                context.log(LogLevel::Notice, "VOTEQ", format!("wait_for_all was cancelled on node {}", node.0));
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// The votes of the members, with those of the device if it votes on this node.
+    pub fn present(&self) -> Votes {
+        self.nodes.votes(self.device.has_voted())
+    }
+
+    /// Raises the expected votes to those of the members and the device, and returns the latter.
+    pub fn raise_expected(&mut self, context: &mut Context<'_>) -> Votes {
+        // The device's votes belong to the cluster whether or not they are cast for this ring.
+        let all = self.nodes.votes(self.nodes.device_votes > 0);
+        if all.total > self.nodes.me().expected {
+            self.nodes.me_mut().expected = all.total;
+            self.notify_expected(context);
+        }
+        self.track_expected(context);
+        all
+    }
+
+    /// Stores the highest expected votes for the next start.
+    pub fn track_expected(&mut self, context: &mut Context<'_>) {
+        if !self.settings.tracking {
+            return;
+        }
+        let expected = self.nodes.me().expected;
+        if expected > self.threshold.tracked {
+            self.threshold.tracked = expected;
+            context.outputs.push_back(Output::StoreExpectedVotes { votes: expected });
+        }
+        set_key(context, "ev_tracking_barrier", Value::U32(self.threshold.tracked));
+    }
+
+    /// Computes the threshold from the vote table.
+    pub fn update_threshold(&mut self, recount: Recount, context: &mut Context<'_>) {
+        let all = self.raise_expected(context);
+        let voters = if recount == Recount::DropAbsent { all.voters } else { 0 };
+        let floor = if self.settings.allow_downscale && voters > 0 { self.threshold.floor } else { 0 };
+        let least = if recount == Recount::RaiseOnly { self.threshold.needed } else { 0 };
+        self.threshold.needed = self.present().expecting(voters.max(floor)).needed(least, self.two_node());
+        if recount != Recount::RaiseOnly {
+            self.threshold.held_basis = if floor > voters { floor } else { 0 };
+        }
+        self.nodes.expect(voters);
+    }
+
+    pub fn record_id_range(&mut self, context: &mut Context<'_>) {
+        let (lowest, highest) = self.nodes.id_range();
+        self.id_range = Some((lowest, highest));
+        set_key(context, "lowest_node_id", Value::U32(lowest.0));
+        set_key(context, "highest_node_id", Value::U32(highest.0));
+    }
+
+    /// Every verdict passes through here; true if it has changed.
+    pub fn set_verdict(&mut self, quorate: bool, context: &mut Context<'_>) -> bool {
+        if let Some(withheld) = &mut self.withheld {
+            *withheld = quorate;
+            return false;
+        }
+        if quorate {
+            self.history = History::starting_at(self.as_primary());
+        }
+        if self.settings.wait_for_all {
+            self.set_waiting(!quorate, context);
+        }
+        std::mem::replace(&mut self.quorate, quorate) != quorate
+    }
+
+    /// Releases a withheld verdict once the node has an address.
+    pub fn on_links(&mut self, context: &mut Context<'_>) {
+        let released = self.withheld.take_if(|_| !lacks_address(context));
+        if released == Some(true) && !self.view.synchronizing && self.set_verdict(true, context) {
+            self.announce(context);
+        }
+    }
+
+    /// The current ring as an entry of the history.
+    pub fn as_primary(&self) -> Primary {
+        let listed =
+            |node| self.options.nodes.iter().find(|listed| listed.node == node).map_or(1, |listed| listed.votes);
+        let votes = |node| self.nodes.get(node).map_or_else(|| listed(node), |voter| voter.votes);
+        let members = self.view.members.iter().map(|node| (*node, votes(*node))).collect();
+        Primary { epoch: Epoch::of(self.view.ring), members }
+    }
+
+    /// Whether the current ring could be quorate, judged without the reports of the other members.
+    pub fn could_be_quorate(&self) -> bool {
+        let (members, tie_breaker) = (&self.view.members, self.settings.tie_breaker.as_ref());
+        let lapsed = self.is_lowered() && !self.history.may_succeed(members, tie_breaker);
+        let half = if lapsed { self.settings.expected } else { self.basis() } / 2;
+        let votes = self.as_primary().votes();
+        votes > half || votes == half && self.history.may_break_tie(members, tie_breaker)
+    }
+
+    fn basis(&self) -> u32 {
+        self.nodes.me().expected.max(self.threshold.held_basis)
+    }
+
+    fn is_lowered(&self) -> bool {
+        self.settings.last_man_standing && self.basis() < self.settings.expected
+    }
+
+    fn report(&self, claims: u32) -> Report {
+        let settings = &self.settings;
+        let tie_breaker = settings.tie_breaker.as_ref();
+        let holder = tie_breaker.and_then(|_| self.as_primary().holder(tie_breaker));
+        // `Settings` checks the parity only of a nodelist.
+        let odd_ties = settings.wait_for_all || self.is_lowered() || !self.options.nodes.is_empty();
+        let flags = [
+            (self.two_node(), claim::TWO_NODE),
+            (self.outgrown, claim::OUTGROWN),
+            (settings.wait_for_all, claim::WAIT_FOR_ALL),
+            (tie_breaker.is_some(), claim::TIE_BREAKER),
+            (odd_ties, claim::ODD_TIES),
+            (holder.is_some_and(|node| self.view.members.contains(&node)), claim::KEEPS_HOLDER),
+            (self.is_lowered(), claim::LOWERED),
+        ];
+        Report {
+            flags: flags.into_iter().filter(|(set, _)| *set).fold(claims, |flags, (_, bit)| flags | bit),
+            ring: self.view.ring.seq,
+            epoch: self.history.primary().epoch,
+            objections: self.history.objections(&self.view.members, tie_breaker),
+            primary_votes: self.history.primary().votes(),
+            basis: self.basis(),
+            configured: settings.expected,
+            floor: if settings.allow_downscale { self.threshold.floor } else { 0 },
+            tracked: if settings.tracking { self.threshold.tracked } else { 0 },
+            device_votes: self.nodes.device_votes,
+        }
+    }
+
+    /// Sends this node's state, with additional bits of [`claim`].
+    pub fn send_nodeinfo(&mut self, claims: u32, context: &mut Context<'_>) {
+        let report = Some(self.report(claims));
+        let quorate = if self.quorate { flag::QUORATE } else { 0 };
+        let waiting = if self.settings.wait_for_all && self.waiting { flag::WAITING } else { 0 };
+        let me = self.nodes.me_mut();
+        me.flags = me.flags & (flag::FIRST | flag::LEAVING) | quorate | waiting | self.device.flags();
+        let (node, votes, expected, flags) = (me.node, me.votes, me.expected, me.flags);
+        send(context, Message::NodeInfo { node, votes, expected, flags, report });
+    }
+
+    pub fn send_device_votes(&self, context: &mut Context<'_>) {
+        let votes = self.nodes.device_votes;
+        send(context, Message::NodeInfo { node: DEVICE_ID, votes, expected: 0, flags: 0, report: None });
+    }
+
+    /// Sends the device's flags if they have changed. All members recount on delivery.
+    pub fn publish_device(&mut self, context: &mut Context<'_>) {
+        if self.nodes.me().flags & flag::OF_DEVICE != self.device.flags() {
+            self.send_nodeinfo(0, context);
+        }
+    }
+
+    /// A member has sent the name of its device, which may complete the local registration.
+    pub fn on_device_registered(&mut self, origin: NodeId, name: &[u8], context: &mut Context<'_>) {
+        let Some((client, result)) = self.device.on_registered(name, origin == context.config.node) else { return };
+        if result.is_ok() {
+            self.send_device_votes(context);
+            self.publish_device(context);
+        } else {
+            let (name, used) = (name.escape_ascii(), self.device.name().escape_ascii());
+            let text = format!("Registration of quorum device {name} rejected: the cluster uses device {used}");
+            context.log(LogLevel::Warning, "VOTEQ", text);
+        }
+        context.answer(client, result.map(|()| None));
+    }
+
+    /// Passes the verdict to the quorum service and to the subscribers.
+    pub fn announce(&self, context: &mut Context<'_>) {
+        let (quorate, ring, members) = (self.quorate, self.view.ring, self.view.members.clone());
+        context.verdicts.push(Verdict { quorate, ring, members });
+        self.subscribers.notify(context, |cookie| self.quorum_event(cookie));
+    }
+
+    fn notify_expected(&self, context: &mut Context<'_>) {
+        self.subscribers.notify(context, |cookie| Event::Expected { context: cookie, votes: self.nodes.me().expected });
+    }
+
+    pub fn quorum_event(&self, cookie: u64) -> Event {
+        let nodes = self.nodes.iter().map(|voter| NodeState { node: voter.node, state: voter.presence as u32 });
+        // Corosync gives the device no state.
+        let device = self.device.is_registered().then_some(NodeState { node: DEVICE_ID, state: 0 });
+        let nodes = nodes.chain(device).collect();
+        Event::Quorum { context: cookie, quorate: self.quorate, ring: self.view.ring, nodes }
+    }
+
+    pub fn nodelist_event(&self, cookie: u64) -> Event {
+        Event::Nodes { context: cookie, ring: self.view.ring, members: self.view.members.clone() }
+    }
+}
+
+fn log_remarks(remarks: &[Remark], context: &mut Context<'_>) {
+    for remark in remarks {
+        context.log(LogLevel::Error, "VOTEQ", format!("quorum.{}: {}", remark.key(), remark.text()));
+    }
+}
+
+/// Whether the local node has links, none of which is enabled.
+fn lacks_address(context: &Context<'_>) -> bool {
+    crate::links::of(context.links, context.config.node).map(|link| link.enabled).max() == Some(false)
+}
