@@ -8,7 +8,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 use super::dedup::Dedup;
 use super::event::{Event, Local, Path};
 use super::link::Link;
-use super::reassembly::Reassembly;
+use super::reassembly::PartialFrames;
 use super::settings::{PeerSettings, Policy, Settings};
 use super::wire::{Body, Data, Ping, Rejected};
 use crate::time::{Instant, Span};
@@ -60,7 +60,7 @@ pub(super) struct Host {
     /// Until data is sent to the peer, pings carry sequence number 0, which tells it that this node restarted.
     sent_data: bool,
     dedup: Dedup,
-    reassembly: Reassembly,
+    reassembly: PartialFrames,
 }
 
 impl Host {
@@ -86,7 +86,7 @@ impl Host {
             heard: None,
             sent_data: false,
             dedup: Dedup::new(),
-            reassembly: Reassembly::default(),
+            reassembly: PartialFrames::default(),
         }
     }
 
@@ -210,7 +210,7 @@ impl Host {
     }
 
     fn forget_frames(&mut self) {
-        (self.dedup, self.reassembly) = (Dedup::new(), Reassembly::default());
+        (self.dedup, self.reassembly) = (Dedup::new(), PartialFrames::default());
     }
 
     #[inline]

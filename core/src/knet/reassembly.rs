@@ -56,9 +56,9 @@ impl Partial {
 
 /// Incomplete frames, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct Reassembly(Vec<Partial>);
+pub(super) struct PartialFrames(Vec<Partial>);
 
-impl Reassembly {
+impl PartialFrames {
     /// Adds one of several fragments, and returns the frame if that completes it. A fragment that contradicts
     /// the earlier ones discards them, since either may be the damaged one.
     pub fn add(&mut self, data: Data, payload: &[u8], now: Instant) -> Result<Option<Vec<u8>>, Rejected> {
@@ -97,7 +97,7 @@ mod tests {
 
     /// The result for the last of the fragments, each given as count, number and size.
     fn feed(fragments: &[(u8, u8, usize)]) -> Result<Option<Vec<u8>>, Rejected> {
-        let mut reassembly = Reassembly::default();
+        let mut reassembly = PartialFrames::default();
         let mut result = Ok(None);
         for &(count, number, size) in fragments {
             result = reassembly.add(Data { count, number, ..Data::default() }, &vec![number; size], Instant(0));
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn unfinished_frames_are_bounded_and_expire() {
-        let mut reassembly = Reassembly::default();
+        let mut reassembly = PartialFrames::default();
         for seq in 0..100 {
             let data = Data { seq, count: 47, number: 1, ..Data::default() };
             assert_eq!(reassembly.add(data, &[0; 1400], Instant(0)), Ok(None));

@@ -1,6 +1,6 @@
 //! The addresses of the nodes on one link.
 //!
-//! The file and the resolver offer addresses, and [`Peers`] chooses among them. The two addresses of a working link
+//! The file and the resolver offer addresses, and [`AddressBook`] chooses among them. The two addresses of a working link
 //! never change: following a wrong entry in `/etc/hosts` would expel a member. Callers pass the peers with a working
 //! link as `working`.
 
@@ -101,7 +101,7 @@ impl Listed {
 
 /// All of them.
 #[derive(Debug)]
-pub struct Peers {
+pub struct AddressBook {
     own: Listed,
     /// The loopback address of a local name that has no other. It is used only if the peers are on this host too.
     own_loopback: Option<IpAddr>,
@@ -109,14 +109,14 @@ pub struct Peers {
     ip_version: IpVersion,
 }
 
-impl Peers {
+impl AddressBook {
     /// Addresses are known at once, names are not.
-    pub fn new(config: &NetConfig) -> Peers {
-        Peers::of_link(&config.own, &config.peers, config.ip_version)
+    pub fn new(config: &NetConfig) -> AddressBook {
+        AddressBook::of_link(&config.own, &config.peers, config.ip_version)
     }
 
     /// The same for one of several links.
-    pub fn of_link(own: &str, peers: &[Peer], ip_version: IpVersion) -> Peers {
+    pub fn of_link(own: &str, peers: &[Peer], ip_version: IpVersion) -> AddressBook {
         let listed = |node: NodeId, host: &str| Listed {
             node,
             host: host.to_owned(),
@@ -126,7 +126,7 @@ impl Peers {
             offered: host.parse().into_iter().collect(),
             mismatched: false,
         };
-        Peers {
+        AddressBook {
             own: listed(NodeId(0), own),
             own_loopback: None,
             list: peers.iter().map(|peer| listed(peer.node, &peer.host)).collect(),
@@ -135,7 +135,7 @@ impl Peers {
     }
 
     /// Gives `new`, which a reload has read, the addresses of working links and of names that are resolved already.
-    pub fn carried_over(&self, mut new: Peers, working: &[NodeId], reports: &mut Reports) -> Peers {
+    pub fn carried_over(&self, mut new: AddressBook, working: &[NodeId], reports: &mut Reports) -> AddressBook {
         for listed in new.list.iter_mut().chain([&mut new.own]) {
             let known = self.list.iter().chain([&self.own]).find(|known| known.host == listed.host);
             if let Some(known) = known.filter(|_| listed.address.is_none()) {
@@ -192,7 +192,7 @@ impl Peers {
     pub fn replace(&mut self, nodes: &BTreeMap<NodeId, IpAddr>) {
         let peers: Vec<Peer> =
             nodes.iter().map(|(node, address)| Peer { node: *node, host: address.to_string() }).collect();
-        self.list = Peers::of_link(&self.own.host, &peers, self.ip_version).list;
+        self.list = AddressBook::of_link(&self.own.host, &peers, self.ip_version).list;
     }
 
     /// Gives each peer the id that was discovered at its address, or 0.
@@ -304,7 +304,7 @@ mod tests {
     }
 
     /// Answers one lookup, which fails without addresses, and returns the log.
-    fn answer(peers: &mut Peers, name: &str, addresses: &str, working: &[NodeId]) -> String {
+    fn answer(peers: &mut AddressBook, name: &str, addresses: &str, working: &[NodeId]) -> String {
         let found = addresses.split(' ').map(str::parse).collect::<Result<_, _>>().map_err(|_| "unknown".to_owned());
         let mut reports = Reports::default();
         peers.found(&BTreeMap::from([(name.to_owned(), found)]), working, &mut reports);
@@ -312,13 +312,13 @@ mod tests {
     }
 
     /// The addresses in use, the local one first.
-    fn used(peers: &Peers) -> String {
+    fn used(peers: &AddressBook) -> String {
         let text = |listed: &Listed| listed.address.map_or("-".to_owned(), |address| address.to_string());
         [&peers.own].into_iter().chain(&peers.list).map(text).collect::<Vec<_>>().join(" ")
     }
 
-    fn resolved(own: &str, peer: &str) -> Peers {
-        let mut peers = Peers::new(&config("a", &["b"], 5405));
+    fn resolved(own: &str, peer: &str) -> AddressBook {
+        let mut peers = AddressBook::new(&config("a", &["b"], 5405));
         answer(&mut peers, "a", own, &[]);
         answer(&mut peers, "b", peer, &[]);
         peers
@@ -326,11 +326,11 @@ mod tests {
 
     #[test]
     fn a_local_name_falls_back_to_loopback_only_among_loopback_peers() {
-        let answer = |peers: &mut Peers, name: &str, address: &str| {
+        let answer = |peers: &mut AddressBook, name: &str, address: &str| {
             answer(peers, name, address, &[]);
             (peers.own(), peers.own_fault().is_some())
         };
-        let [mut local, mut remote] = [(); 2].map(|()| Peers::new(&config("a", &["b"], 5405)));
+        let [mut local, mut remote] = [(); 2].map(|()| AddressBook::new(&config("a", &["b"], 5405)));
         assert_eq!(answer(&mut local, "a", "127.0.1.1"), (None, false));
         assert_eq!(answer(&mut local, "b", "127.0.1.2"), (Some([127, 0, 1, 1].into()), false));
         assert_eq!(answer(&mut remote, "b", "10.0.0.2"), (None, false));
@@ -342,7 +342,7 @@ mod tests {
 
     #[test]
     fn names_get_their_addresses() {
-        let mut peers = Peers::new(&config("10.0.0.1", &["10.0.0.2", "b"], 5405));
+        let mut peers = AddressBook::new(&config("10.0.0.1", &["10.0.0.2", "b"], 5405));
         assert_eq!(peers.names(true).collect::<Vec<_>>(), ["b"]);
         for (found, logged, address) in [
             ("", "Cannot resolve b: unknown\n", "-"),
@@ -380,7 +380,7 @@ mod tests {
             ("10.0.0.1", "10.0.0.2", 0, "10.0.0.1 10.0.0.2"),
             ("10.0.1.1", "10.0.1.2", 2, "10.0.1.1 10.0.1.2"),
         ] {
-            let (new, mut reports) = (|| Peers::new(&config(own, &[peer], 5405)), Reports::default());
+            let (new, mut reports) = (|| AddressBook::new(&config(own, &[peer], 5405)), Reports::default());
             assert_eq!(used(&old.carried_over(new(), PEER, &mut reports)), "10.0.0.1 10.0.0.2");
             assert_eq!(used(&old.carried_over(new(), &[], &mut reports)), idle);
             assert_eq!(log(reports).matches("Keeping the address").count(), warnings);
@@ -396,7 +396,7 @@ mod tests {
             ("127.0.1.1 fd00::1", "10.0.0.2", "fd00::1 10.0.0.2", 1),
         ] {
             for order in [[("a", own), ("b", peer)], [("b", peer), ("a", own)]] {
-                let (mut peers, mut log) = (Peers::new(&config("a", &["b"], 5405)), String::new());
+                let (mut peers, mut log) = (AddressBook::new(&config("a", &["b"], 5405)), String::new());
                 order.iter().chain(&order).for_each(|(name, found)| log += &answer(&mut peers, name, found, &[]));
                 assert_eq!((used(&peers).as_str(), log.matches("mix IPv4 and IPv6").count()), (expected, errors));
             }

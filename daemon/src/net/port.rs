@@ -49,7 +49,7 @@ struct Place {
 }
 
 /// What leaves in one call: frames of one size, only the last may be shorter.
-struct Load<'a> {
+struct Segments<'a> {
     parts: [IoSlice<'a>; RUN_FRAMES],
     count: usize,
     frames: usize,
@@ -179,8 +179,8 @@ impl Port {
     pub fn send(&mut self, to: &Destination, runs: &[&Run], batching: bool, stats: &mut Stats) -> Vec<Run> {
         let mut at = Place { run: 0, frame: 0 };
         while at.run < runs.len() {
-            let load = self.load(runs, at, batching);
-            let sent = match self.send_load(to, &load, stats) {
+            let segments = self.next_segments(runs, at, batching);
+            let sent = match self.send_segments(to, &segments, stats) {
                 Ok(sent) => {
                     stats.sent += sent as u64;
                     sent
@@ -191,13 +191,13 @@ impl Port {
                 }
                 Err(Errno::EINTR) => 0,
                 Err(errno) => {
-                    stats.lost(errno, load.frames);
-                    load.frames
+                    stats.lost(errno, segments.frames);
+                    segments.frames
                 }
             };
             at = match sent {
                 0 => at,
-                all if all == load.frames => load.end,
+                all if all == segments.frames => segments.end,
                 _ => behind(runs, Place { frame: at.frame + sent, ..at }),
             };
         }
@@ -205,57 +205,57 @@ impl Port {
     }
 
     /// What leaves in one call, from a frame on.
-    fn load<'a>(&self, runs: &[&'a Run], from: Place, batching: bool) -> Load<'a> {
+    fn next_segments<'a>(&self, runs: &[&'a Run], from: Place, batching: bool) -> Segments<'a> {
         let first = runs[from.run].frame(from.frame);
         let end = behind(runs, Place { frame: from.frame + 1, ..from });
-        let mut load = Load { parts: [IoSlice::new(&[]); RUN_FRAMES], count: 1, frames: 1, size: first.len(), end };
-        load.parts[0] = IoSlice::new(first);
-        let size = load.size;
+        let mut segments = Segments { parts: [IoSlice::new(&[]); RUN_FRAMES], count: 1, frames: 1, size: first.len(), end };
+        segments.parts[0] = IoSlice::new(first);
+        let size = segments.size;
         if !batching || size == 0 || size > self.segment_max {
-            return load;
+            return segments;
         }
-        (load.count, load.frames, load.end) = (0, 0, from);
+        (segments.count, segments.frames, segments.end) = (0, 0, from);
         let mut room = RUN_BYTES.max(size);
-        while let Some(run) = runs.get(load.end.run) {
-            let Place { frame: start, .. } = load.end;
+        while let Some(run) = runs.get(segments.end.run) {
+            let Place { frame: start, .. } = segments.end;
             let next = run.frame(start).len();
             // Of another size only one fits behind the others, if it is shorter.
-            let most = if next == size { (room / size).min(RUN_FRAMES - load.frames) } else { 1 };
+            let most = if next == size { (room / size).min(RUN_FRAMES - segments.frames) } else { 1 };
             let frames = most.min(run.len() - start);
-            if next == 0 || next > size || next > room || frames == 0 || load.frames == RUN_FRAMES {
+            if next == 0 || next > size || next > room || frames == 0 || segments.frames == RUN_FRAMES {
                 break;
             }
             let span = run.span(start..start + frames);
-            load.parts[load.count] = IoSlice::new(span);
-            (load.count, load.frames, room) = (load.count + 1, load.frames + frames, room - span.len());
-            load.end = behind(runs, Place { frame: start + frames, ..load.end });
+            segments.parts[segments.count] = IoSlice::new(span);
+            (segments.count, segments.frames, room) = (segments.count + 1, segments.frames + frames, room - span.len());
+            segments.end = behind(runs, Place { frame: start + frames, ..segments.end });
             if span.len() < frames * size {
                 break;
             }
         }
-        load
+        segments
     }
 
     /// Sends what leaves in one call; returns how many of its frames went: all or the first.
-    fn send_load(&mut self, to: &Destination, load: &Load<'_>, stats: &mut Stats) -> nix::Result<usize> {
+    fn send_segments(&mut self, to: &Destination, segments: &Segments<'_>, stats: &mut Stats) -> nix::Result<usize> {
         let fd = self.socket.as_raw_fd();
-        let parts = &load.parts[..load.count];
-        if load.frames == 1 {
+        let parts = &segments.parts[..segments.count];
+        if segments.frames == 1 {
             return sendmsg(fd, parts, &[], MsgFlags::MSG_NOSIGNAL, Some(&to.storage)).map(|_| 1);
         }
-        let segment = u16::try_from(load.size).expect("segment_max is a u16");
+        let segment = u16::try_from(segments.size).expect("segment_max is a u16");
         let cut = [ControlMessage::UdpGsoSegments(&segment)];
         match sendmsg(fd, parts, &cut, MsgFlags::MSG_NOSIGNAL, Some(&to.storage)) {
             Ok(_) => {
                 stats.runs += 1;
-                Ok(load.frames)
+                Ok(segments.frames)
             }
             Err(refusal @ (Errno::EINVAL | Errno::EIO | Errno::EMSGSIZE | Errno::ENOPROTOOPT | Errno::EOPNOTSUPP)) => {
                 // No way to the address says EINVAL too; then a plain frame fails as well.
-                let first = [IoSlice::new(&parts[0][..load.size])];
+                let first = [IoSlice::new(&parts[0][..segments.size])];
                 sendmsg(fd, &first, &[], MsgFlags::MSG_NOSIGNAL, Some(&to.storage))?;
                 stats.refused += 1;
-                self.segment_max = if refusal == Errno::EIO { 0 } else { self.segment_max.min(load.size - 1) };
+                self.segment_max = if refusal == Errno::EIO { 0 } else { self.segment_max.min(segments.size - 1) };
                 Ok(1)
             }
             Err(errno) => Err(errno),

@@ -48,7 +48,7 @@ pub struct Rejection {
 }
 
 /// The state that a datagram is processed with.
-pub struct Context<'a> {
+pub struct Reception<'a> {
     pub engine: &'a mut Engine,
     pub keys: &'a Keyring,
     pub counters: &'a mut Counters,
@@ -113,7 +113,7 @@ impl Receiver {
     }
 
     /// Starts a read with the datagrams that waited for it or for the end of a reload. Returns whether there were any.
-    pub fn process_deferred(&mut self, context: &mut Context<'_>) -> bool {
+    pub fn process_deferred(&mut self, reception: &mut Reception<'_>) -> bool {
         self.decompressing = Duration::ZERO;
         if !self.reloading && std::mem::take(&mut self.deferred_bytes) > 0 {
             self.backlog = self.deferred.drain(..).chain(self.backlog.drain(..)).collect();
@@ -121,7 +121,7 @@ impl Receiver {
         let any = self.has_backlog();
         while self.decompressing < DECOMPRESSION_BUDGET {
             let Some((origin, datagram)) = self.backlog.pop_front() else { break };
-            self.process(origin, &datagram, datagram.len(), context);
+            self.process(origin, &datagram, datagram.len(), reception);
         }
         any
     }
@@ -132,22 +132,22 @@ impl Receiver {
     }
 
     /// Processes one read: datagrams of `stride` bytes each.
-    pub fn process(&mut self, origin: Origin, bytes: &[u8], stride: usize, context: &mut Context<'_>) {
+    pub fn process(&mut self, origin: Origin, bytes: &[u8], stride: usize, reception: &mut Reception<'_>) {
         let stride = stride.max(1);
-        if context.keys.is_clear() {
-            bytes.chunks(stride).for_each(|datagram| self.dispatch(origin, datagram, Ok(datagram), context));
+        if reception.keys.is_clear() {
+            bytes.chunks(stride).for_each(|datagram| self.dispatch(origin, datagram, Ok(datagram), reception));
         } else {
             let (start, mut opened) = (Instant::now(), std::mem::take(&mut self.opened));
-            context.keys.open_all(bytes, stride, &mut opened);
-            let (handle, valid) = (&mut context.counters.handle, opened.packets().flatten().count() as u64);
+            reception.keys.open_all(bytes, stride, &mut opened);
+            let (handle, valid) = (&mut reception.counters.handle, opened.packets().flatten().count() as u64);
             handle.rx_crypt_time.record(start.elapsed().as_nanos() as u64, valid);
             handle.rx_crypt_packets += valid;
             for (datagram, packet) in bytes.chunks(stride).zip(opened.packets()) {
-                self.dispatch(origin, datagram, packet, context);
+                self.dispatch(origin, datagram, packet, reception);
             }
             self.opened = opened;
         }
-        self.collector.finish(context.frames);
+        self.collector.finish(reception.frames);
     }
 
     fn dispatch(
@@ -155,20 +155,20 @@ impl Receiver {
         origin: Origin,
         datagram: &[u8],
         packet: Result<&[u8], OpenError>,
-        context: &mut Context<'_>,
+        reception: &mut Reception<'_>,
     ) {
         if self.decompressing >= DECOMPRESSION_BUDGET {
             return self.backlog.push_back((origin, datagram.to_vec()));
         }
-        match packet.map_err(Cause::Crypto).and_then(|packet| self.accept(origin, packet, context)) {
-            Ok(()) => self.saw_next_key |= context.keys.is_sealed_with_next(datagram),
+        match packet.map_err(Cause::Crypto).and_then(|packet| self.accept(origin, packet, reception)) {
+            Ok(()) => self.saw_next_key |= reception.keys.is_sealed_with_next(datagram),
             Err(cause) => self.reject(origin, datagram, cause),
         }
     }
 
-    fn accept(&mut self, origin: Origin, packet: &[u8], context: &mut Context<'_>) -> Result<(), Cause> {
-        let Counters { handle, stats, .. } = context.counters;
-        let received = context.engine.receive(origin.link, origin.from.ip(), packet, context.now);
+    fn accept(&mut self, origin: Origin, packet: &[u8], reception: &mut Reception<'_>) -> Result<(), Cause> {
+        let Counters { handle, stats, .. } = reception.counters;
+        let received = reception.engine.receive(origin.link, origin.from.ip(), packet, reception.now);
         let Some(frame) = received.map_err(Cause::Protocol)? else { return Ok(()) };
         let mut bytes = frame.bytes;
         if frame.compression != 0 {
@@ -182,7 +182,7 @@ impl Receiver {
         // A captured token is authentic for every node, so a replay could otherwise duplicate it.
         if is_addressed_to(bytes, self.node) {
             stats.received += 1;
-            self.collector.push(bytes, context.frames);
+            self.collector.push(bytes, reception.frames);
         }
         Ok(())
     }
@@ -217,14 +217,14 @@ mod tests {
         let mut engine = Engine::new(NodeId(1), Settings::default(), 0, CoreInstant(0));
         let (keys, mut counters, mut frames) = (Keyring::new(None), Counters::default(), Vec::new());
         let (engine, counters, frames) = (&mut engine, &mut counters, &mut frames);
-        let mut context = Context { engine, keys: &keys, counters, frames, now: CoreInstant(0) };
+        let mut reception = Reception { engine, keys: &keys, counters, frames, now: CoreInstant(0) };
         let mut receiver = Receiver { decompressing: DECOMPRESSION_BUDGET, ..Receiver::new(NodeId(1)) };
         // Invalid datagrams from three ports: the rejections show when they are processed, and in which order.
         for port in 1..=3 {
-            receiver.process(Origin { link: LinkId(0), from: ([127, 0, 0, 1], port).into() }, &[9], 1, &mut context);
+            receiver.process(Origin { link: LinkId(0), from: ([127, 0, 0, 1], port).into() }, &[9], 1, &mut reception);
         }
         assert!(receiver.has_backlog() && receiver.rejections.is_empty());
-        assert!(receiver.process_deferred(&mut context) && !receiver.has_backlog());
+        assert!(receiver.process_deferred(&mut reception) && !receiver.has_backlog());
         assert!(receiver.rejections.iter().map(|rejection| rejection.origin.from.port()).eq(1..=3));
     }
 }

@@ -15,7 +15,7 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 
 use super::transmit::Transmitter;
 use crate::net::interface::Interfaces;
-use crate::net::peers::{Listed, Peers};
+use crate::net::peers::{Listed, AddressBook};
 use crate::net::plan::{LinkConfig, NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Port};
 use crate::net::reports::Reports;
@@ -33,7 +33,7 @@ const DEFAULT_DSCP: u8 = 4;
 struct Endpoint {
     number: LinkId,
     port: u16,
-    peers: Peers,
+    peers: AddressBook,
     /// The interface that last had the local address.
     index: u32,
     bound: Option<(SocketAddr, Port)>,
@@ -134,7 +134,7 @@ impl Sockets {
     ) {
         let mut old = std::mem::take(&mut self.0);
         for LinkConfig { number, own, peers, port, .. } in &config.knet.links {
-            let (number, port, peers) = (LinkId(*number), *port, Peers::of_link(own, peers, config.ip_version));
+            let (number, port, peers) = (LinkId(*number), *port, AddressBook::of_link(own, peers, config.ip_version));
             let kept = old.iter().position(|link| link.number == number).map(|at| old.remove(at));
             self.0.push(match kept {
                 Some(kept) => {

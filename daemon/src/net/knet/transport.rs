@@ -20,7 +20,7 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTime
 use super::compress::Compressor;
 use super::crypto::Keyring;
 use super::messages::{describe, RejectionLog};
-use super::receive::{Context, Origin, Receiver};
+use super::receive::{Reception, Origin, Receiver};
 use super::rotation::{Rotation, Step, CONFIRM_TIMEOUT};
 use super::settings;
 use super::sockets::{Binding, Sockets, Working, SOCKET};
@@ -240,16 +240,16 @@ impl Knet {
         let now = Instant::now();
         let clock = self.clock(now);
         let Knet { engine, keys, counters, .. } = self;
-        let mut context = Context { engine, keys, counters, frames, now: clock };
-        let (mut any, mut more) = (self.receiver.process_deferred(&mut context), false);
+        let mut reception = Reception { engine, keys, counters, frames, now: clock };
+        let (mut any, mut more) = (self.receiver.process_deferred(&mut reception), false);
         let behind = self.receiver.has_backlog();
         for (link, port) in self.sockets.ports().filter(|_| !behind) {
             let read = port.read(&mut self.buffers, |from, bytes, stride| {
                 any = true;
-                context.counters.stats.merged += u64::from(bytes.len() > stride);
-                self.receiver.process(Origin { link, from }, bytes, stride, &mut context);
+                reception.counters.stats.merged += u64::from(bytes.len() > stride);
+                self.receiver.process(Origin { link, from }, bytes, stride, &mut reception);
             });
-            context.counters.stats.read_errors += u64::from(read.is_err());
+            reception.counters.stats.read_errors += u64::from(read.is_err());
             more |= read.unwrap_or(false);
         }
         if any {

@@ -23,7 +23,7 @@ enum Fate {
     Outage,
 }
 
-struct Ring {
+struct Harness {
     guard: OffloadGuard,
     seq: Seq,
     hops: Seq,
@@ -40,11 +40,11 @@ fn data(first: Seq, count: u32, size: usize) -> Run {
     Run::new(bytes.into(), size)
 }
 
-impl Ring {
+impl Harness {
     /// Sequence numbers wrap around early in each test.
-    fn new() -> Ring {
+    fn new() -> Harness {
         let (guard, seq) = (OffloadGuard::default(), Seq(u32::MAX - 42));
-        Ring { guard, seq, hops: Seq(0), now: Instant::now(), has_gso: true, log: Vec::new() }
+        Harness { guard, seq, hops: Seq(0), now: Instant::now(), has_gso: true, log: Vec::new() }
     }
 
     fn token(&mut self, aru: Seq, requests: &[Seq]) -> Run {
@@ -119,76 +119,76 @@ impl Ring {
 
 #[test]
 fn only_new_data_and_the_token_behind_it_are_batched() {
-    let mut ring = Ring::new();
-    ring.visit(5, FULL, Fate::Arrives);
-    let (old, new) = (ring.seq, ring.seq.next());
-    ring.seq = old.plus(9);
-    let (token, cancel) = (ring.token(old, &[]), Run::from(Bytes::from(hold_cancel(ME, RING))));
+    let mut harness = Harness::new();
+    harness.visit(5, FULL, Fate::Arrives);
+    let (old, new) = (harness.seq, harness.seq.next());
+    harness.seq = old.plus(9);
+    let (token, cancel) = (harness.token(old, &[]), Run::from(Bytes::from(hold_cancel(ME, RING))));
     let visit = [data(old.previous(), 1, FULL), data(old, 1, FULL), data(new, 9, FULL), token.clone()];
-    assert_eq!(ring.send(visit), [(2, false), (10, true)]);
-    assert_eq!(ring.send([token, cancel]), [(2, false)]);
+    assert_eq!(harness.send(visit), [(2, false), (10, true)]);
+    assert_eq!(harness.send([token, cancel]), [(2, false)]);
     // A frame of another member, known only from the token.
-    ring.seq = ring.seq.plus(2);
-    ring.receive_token(old, &[]);
-    assert_eq!(ring.send([data(ring.seq, 1, FULL), data(ring.seq.next(), 3, FULL)]), [(1, false), (3, true)]);
+    harness.seq = harness.seq.plus(2);
+    harness.receive_token(old, &[]);
+    assert_eq!(harness.send([data(harness.seq, 1, FULL), data(harness.seq.next(), 3, FULL)]), [(1, false), (3, true)]);
 }
 
 #[test]
 fn accelerated_frames_behind_the_token_are_batched() {
-    let mut ring = Ring::new();
-    let first = ring.seq.next();
-    ring.seq = ring.seq.plus(9);
-    let token = ring.token(first, &[]);
-    assert_eq!(ring.send([data(first, 4, FULL), token, data(first.plus(4), 5, FULL)]), [(10, true)]);
+    let mut harness = Harness::new();
+    let first = harness.seq.next();
+    harness.seq = harness.seq.plus(9);
+    let token = harness.token(first, &[]);
+    assert_eq!(harness.send([data(first, 4, FULL), token, data(first.plus(4), 5, FULL)]), [(10, true)]);
 }
 
 #[test]
 fn lost_batches_switch_offload_off_whichever_member_repairs_them() {
     for fate in [Fate::LostFrom(0), Fate::RepairedByPeer] {
-        let mut ring = Ring::new();
-        assert_eq!([ring.batches(Fate::Arrives), ring.batches(fate)], [100, LOSSES_MAX]);
-        assert!(matches!(&ring.log[..], [(LogLevel::Warning, text)] if text.contains("evensong.offload")));
+        let mut harness = Harness::new();
+        assert_eq!([harness.batches(Fate::Arrives), harness.batches(fate)], [100, LOSSES_MAX]);
+        assert!(matches!(&harness.log[..], [(LogLevel::Warning, text)] if text.contains("evensong.offload")));
     }
 }
 
 #[test]
 fn small_batches_that_arrive_do_not_hide_the_loss_of_large_ones() {
-    let mut ring = Ring::new();
+    let mut harness = Harness::new();
     for _ in 0..LOSSES_MAX {
-        assert!(ring.visit(1, 100, Fate::Arrives) && ring.visit(2, FULL, Fate::LostFrom(0)));
+        assert!(harness.visit(1, 100, Fate::Arrives) && harness.visit(2, FULL, Fate::LostFrom(0)));
     }
-    assert_eq!(ring.batches(Fate::Arrives), 0);
+    assert_eq!(harness.batches(Fate::Arrives), 0);
 }
 
 #[test]
 fn overflow_outages_and_occasional_loss_leave_offload_on() {
-    let mut ring = Ring::new();
-    assert_eq!([ring.batches(Fate::LostFrom(1)), ring.batches(Fate::Outage)], [100, 100]);
+    let mut harness = Harness::new();
+    assert_eq!([harness.batches(Fate::LostFrom(1)), harness.batches(Fate::Outage)], [100, 100]);
     for visit in 0..100 {
-        assert!(ring.visit(20, FULL, if visit % LOSSES_MAX == 0 { Fate::Arrives } else { Fate::LostFrom(0) }));
+        assert!(harness.visit(20, FULL, if visit % LOSSES_MAX == 0 { Fate::Arrives } else { Fate::LostFrom(0) }));
     }
-    assert_eq!(ring.log, []);
+    assert_eq!(harness.log, []);
 }
 
 #[test]
 fn loss_is_not_blamed_on_batches_that_were_never_made() {
-    let mut ring = Ring { has_gso: false, ..Ring::new() };
-    ring.batches(Fate::LostFrom(0));
-    assert_eq!(ring.log, []);
+    let mut harness = Harness { has_gso: false, ..Harness::new() };
+    harness.batches(Fate::LostFrom(0));
+    assert_eq!(harness.log, []);
 }
 
 #[test]
 fn offload_is_retried_less_and_less_often_until_batches_arrive() {
-    let mut ring = Ring::new();
+    let mut harness = Harness::new();
     for seconds in [30, 60, 120, 240, 480, 960, 960] {
-        assert_eq!(ring.batches(Fate::LostFrom(0)), LOSSES_MAX);
-        ring.now += Duration::from_secs(seconds - 1);
-        assert_eq!(ring.batches(Fate::Arrives), 0);
-        ring.now += Duration::from_secs(1);
+        assert_eq!(harness.batches(Fate::LostFrom(0)), LOSSES_MAX);
+        harness.now += Duration::from_secs(seconds - 1);
+        assert_eq!(harness.batches(Fate::Arrives), 0);
+        harness.now += Duration::from_secs(1);
     }
-    assert_eq!([ring.batches(Fate::Arrives), ring.batches(Fate::LostFrom(0))], [100, LOSSES_MAX]);
-    ring.log.retain(|(level, _)| *level != LogLevel::Info);
-    let levels: Vec<LogLevel> = ring.log.iter().map(|(level, _)| *level).collect();
+    assert_eq!([harness.batches(Fate::Arrives), harness.batches(Fate::LostFrom(0))], [100, LOSSES_MAX]);
+    harness.log.retain(|(level, _)| *level != LogLevel::Info);
+    let levels: Vec<LogLevel> = harness.log.iter().map(|(level, _)| *level).collect();
     assert_eq!(levels, [LogLevel::Warning, LogLevel::Notice, LogLevel::Warning]);
-    assert!(ring.log[2].1.contains("in 30 s"));
+    assert!(harness.log[2].1.contains("in 30 s"));
 }

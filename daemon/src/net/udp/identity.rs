@@ -11,7 +11,7 @@ use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_proto::ids::NodeId;
 
 use super::discovery::Discovery;
-use crate::net::peers::Peers;
+use crate::net::peers::AddressBook;
 
 /// What the senders have claimed. The collections are bounded by the nodelist, and the guests by the size of a ring.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Identities {
     }
 
     /// Whether a frame may reach the ring. Unlisted addresses get here only with `block_unlisted_ips: no`.
-    pub fn admit(&mut self, from: IpAddr, frame: &[u8], peers: &Peers, takes_guests: bool) -> bool {
+    pub fn admit(&mut self, from: IpAddr, frame: &[u8], peers: &AddressBook, takes_guests: bool) -> bool {
         // The ring counts and drops invalid frames.
         let Ok(FrameHeader { kind, node, .. }) = FrameHeader::decode(frame) else { return true };
         // Retransmissions carry the id of their first sender, and leave messages carry 0.
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn ids_and_addresses_must_match() {
-        let peers = Peers::new(&config("10.0.0.1", &["10.0.0.2"], 5405));
+        let peers = AddressBook::new(&config("10.0.0.1", &["10.0.0.2"], 5405));
         let (listed, other, mut identities) = (peers.list()[0].node, NodeId(77), Identities::new(NodeId(1)));
         for (case, host, node, announces, admitted) in [
             ("an unknown node", 9, other, true, false),
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn a_guest_needs_an_id_and_an_address_of_its_own() {
         let (peers, mut identities) =
-            (Peers::new(&config("10.0.0.1", &["10.0.0.2"], 5405)), Identities::new(NodeId(1)));
+            (AddressBook::new(&config("10.0.0.1", &["10.0.0.2"], 5405)), Identities::new(NodeId(1)));
         identities.guests.set_members(&[NodeId(1), NodeId(77)]);
         for (case, host, node, announces, admitted) in [
             ("traffic before an announcement", 9, 77, false, false),

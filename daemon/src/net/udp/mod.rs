@@ -27,7 +27,7 @@ use crate::net::buffers::Buffers;
 use crate::net::interface::Interfaces;
 use crate::net::names::Names;
 use crate::net::outbox::{count, Outbox};
-use crate::net::peers::Peers;
+use crate::net::peers::AddressBook;
 use crate::net::plan::{NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Destination, SOCKET_BUFFER};
 use crate::net::reports::Reports;
@@ -52,7 +52,7 @@ const ROOM: u64 = 3;
 pub struct Udp {
     node: NodeId,
     config: NetConfig,
-    peers: Peers,
+    peers: AddressBook,
     /// The other members of the ring.
     members: Vec<NodeId>,
     identities: Identities,
@@ -86,7 +86,7 @@ impl Udp {
         reports.log(LogLevel::Notice, format!("Initializing transport (UDP/IP {kind})."));
         let interfaces = Interfaces::new()?;
         epoll.add(&interfaces, EpollEvent::new(EpollFlags::EPOLLIN, WATCH))?;
-        let peers = Peers::new(&config);
+        let peers = AddressBook::new(&config);
         let mut names = None;
         if peers.names(true).next().is_some() {
             let thread = Names::new()?;
@@ -341,7 +341,7 @@ impl Udp {
 
 impl Transport for Udp {
     fn reconfigure(&mut self, config: NetConfig, now: Instant) -> io::Result<()> {
-        let peers = Peers::new(&config);
+        let peers = AddressBook::new(&config);
         if self.names.is_none() && peers.names(true).next().is_some() {
             let thread = Names::new()?;
             self.epoll.add(&thread, EpollEvent::new(EpollFlags::EPOLLIN, NAMES))?;
