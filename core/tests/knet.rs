@@ -4,7 +4,7 @@
 mod harness;
 
 use evensong_core::knet::wire::{Body, Data, Packet, Ping, Probe, DATA_HEADER};
-use evensong_core::knet::{Engine, Envelope, Rejected, Settings, REASSEMBLY_MAX};
+use evensong_core::knet::{Engine, Overhead, Rejected, Settings, REASSEMBLY_MAX};
 use evensong_core::pack::check_mcast;
 use evensong_core::run::Run;
 use evensong_core::time::{Instant, Span};
@@ -28,8 +28,7 @@ struct Node {
 
 impl Node {
     fn new(id: u8) -> Node {
-        let (engine, now) =
-            connected(id, Settings { envelope: Envelope { cipher: true, tag: 32 }, ..Settings::default() });
+        let (engine, now) = connected(id, Settings { overhead: Overhead::cbc_hmac(32), ..Settings::default() });
         Node { engine, now }
     }
 

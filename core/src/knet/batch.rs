@@ -2,8 +2,8 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::settings::Envelope;
 use super::wire::{Data, DATA_HEADER};
+use super::Overhead;
 use crate::run::Run;
 
 /// Frames with their sequence numbers and fragment size.
@@ -34,8 +34,8 @@ impl Batch {
     }
 
     /// The number of datagrams and their bytes.
-    pub(super) fn size(&self, envelope: Envelope) -> (usize, usize) {
-        let datagram = |payload| if payload == 0 { 0 } else { envelope.sealed_len(DATA_HEADER + payload) };
+    pub(super) fn size(&self, overhead: Overhead) -> (usize, usize) {
+        let datagram = |payload| if payload == 0 { 0 } else { overhead.sealed_len(DATA_HEADER + payload) };
         let bytes = |frame: usize| frame / self.fragment * datagram(self.fragment) + datagram(frame % self.fragment);
         let (all, stride) = (self.frames.bytes().len(), self.frames.stride());
         let (full, last) = (all / stride, all % stride);

@@ -61,7 +61,7 @@ impl Engine {
             local: Local { node, nonce, seq: (nonce >> 48) as u16, settings: Settings::default(), controls, events },
             hosts: Vec::new(),
             deadline: None,
-            data_mtu: settings.envelope.data_mtu(576, false),
+            data_mtu: settings.overhead.data_mtu(576, false),
             measured_mtu: None,
             last_unicast: (NodeId(0), Vec::new()),
             reassembled: Vec::new(),
@@ -82,7 +82,7 @@ impl Engine {
             self.hosts.push(host);
         }
         self.hosts.sort_by_key(|host| host.node);
-        if (settings.envelope, settings.mtu) != (self.local.settings.envelope, self.local.settings.mtu) {
+        if (settings.overhead, settings.mtu) != (self.local.settings.overhead, self.local.settings.mtu) {
             self.links_mut().for_each(|link| link.pmtu.restart());
         }
         self.local.settings = settings;
@@ -122,7 +122,7 @@ impl Engine {
         let urgent = !broadcast && self.repeats(to, frames.bytes());
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
         let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
-        let (packets, bytes) = batch.size(self.local.settings.envelope);
+        let (packets, bytes) = batch.size(self.local.settings.overhead);
         let mut ping = urgent;
         for host in self.hosts.iter_mut().filter(|host| broadcast || host.node == to) {
             let (route, known) = (host.route(self.local.settings.policy, urgent), paths.len());
@@ -228,7 +228,7 @@ impl Engine {
     pub fn poll_control(&mut self) -> Option<Control> {
         loop {
             let control = self.local.controls.pop_front()?;
-            let bytes = self.local.settings.envelope.sealed_len(control.packet.len()) as u64;
+            let bytes = self.local.settings.overhead.sealed_len(control.packet.len()) as u64;
             if control.kind == Kind::Probe {
                 self.last_probe = bytes;
             }
@@ -319,7 +319,7 @@ impl Engine {
     /// The largest frame that needs no fragmentation, leaving aside links whose MTU is still being discovered.
     /// Ethernet is assumed until the first result. `None` without peers.
     pub fn datagram_payload(&self) -> Option<u32> {
-        let mtu = self.measured_mtu.unwrap_or_else(|| self.local.settings.envelope.data_mtu(1500, false));
+        let mtu = self.measured_mtu.unwrap_or_else(|| self.local.settings.overhead.data_mtu(1500, false));
         (!self.hosts.is_empty()).then_some(mtu + SPARE)
     }
 

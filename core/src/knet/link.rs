@@ -67,7 +67,7 @@ impl Link {
     }
 
     pub fn data_mtu(&self, all: &Settings) -> u32 {
-        all.envelope.data_mtu(self.pmtu.mtu(all.mtu), self.is_ipv6())
+        all.overhead.data_mtu(self.pmtu.mtu(all.mtu), self.is_ipv6())
     }
 
     pub fn status(&self, all: &Settings) -> LinkStatus {
@@ -167,7 +167,7 @@ impl Link {
         }
         if self.probe_deadline(&local.settings).is_some_and(|due| due <= now) {
             if let Some(size) = self.pmtu.advance(now) {
-                let len = local.settings.envelope.data_mtu(size, self.is_ipv6()) as usize + HEADER_MAX;
+                let len = local.settings.overhead.data_mtu(size, self.is_ipv6()) as usize + HEADER_MAX;
                 let probe = Probe { link: self.path.link, size: size as u16 };
                 self.send(Kind::Probe, Body::Probe(probe, len - PROBE_HEADER), local);
                 ping = true;

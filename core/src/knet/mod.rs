@@ -1,6 +1,8 @@
 //! The knet (kronosnet) protocol of libknet 1.x: Totem frames over up to eight monitored links per peer.
 //!
-//! The [`Engine`] sees packets in clear text. Its caller owns sockets, time, encryption and compression.
+//! The [`Engine`] sees packets in clear text. The [`Keyring`] rotates keys, and the [`Opener`] selects the key of
+//! each datagram. The caller owns sockets, time, compression and the cryptography behind [`PacketKey`].
+//!
 //! knet neither acknowledges nor orders frames, and its deduplication is no protection against replay;
 //! Totem's sequence numbers provide all three.
 
@@ -10,7 +12,10 @@ mod engine;
 mod event;
 mod heartbeat;
 mod host;
+mod keyring;
 mod link;
+mod opener;
+mod packet_key;
 mod pmtu;
 mod reassembly;
 mod settings;
@@ -21,8 +26,11 @@ pub mod wire;
 pub use batch::Batch;
 pub use engine::{Engine, Frame};
 pub use event::{Control, Event, Kind, LinkStatus, Path};
+pub use keyring::{Activation, Keyring, CONFIRM_TIMEOUT};
+pub use opener::{OpenedPacket, Opener};
+pub use packet_key::{Overhead, PacketKey};
 pub use reassembly::REASSEMBLY_MAX;
-pub use settings::{Envelope, LinkSettings, PeerSettings, Policy, Settings};
+pub use settings::{LinkSettings, PeerSettings, Policy, Settings};
 pub use wire::Rejected;
 
 /// Links per peer.

@@ -4,12 +4,8 @@ use std::net::IpAddr;
 
 use evensong_proto::ids::{LinkId, NodeId};
 
-use super::wire::HEADER_MAX;
-use super::LINKS_MAX;
+use super::{Overhead, LINKS_MAX};
 use crate::time::Span;
-
-/// The AES block, which is also the size of the IV.
-const BLOCK: usize = 16;
 
 /// Which links carry data (`totem.link_mode`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,29 +17,6 @@ pub enum Policy {
     Active,
     /// The usable links in turn.
     RoundRobin,
-}
-
-/// What encryption adds to a packet. The default is clear text.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Envelope {
-    /// Whether AES-CBC adds an IV and padding.
-    pub cipher: bool,
-    /// Bytes of the MAC.
-    pub tag: usize,
-}
-
-impl Envelope {
-    /// Bytes of the datagram for a packet of `plain` bytes.
-    pub fn sealed_len(self, plain: usize) -> usize {
-        self.tag + if self.cipher { (plain / BLOCK + 2) * BLOCK } else { plain }
-    }
-
-    /// The payload of one packet as libknet computes it, allowing for the largest header.
-    pub fn data_mtu(self, ip_mtu: u32, ipv6: bool) -> u32 {
-        let space = (ip_mtu as usize).saturating_sub(if ipv6 { 48 } else { 28 } + self.tag);
-        let plain = if self.cipher { (space / BLOCK * BLOCK).saturating_sub(BLOCK + 1) } else { space };
-        plain.saturating_sub(HEADER_MAX) as u32
-    }
 }
 
 /// Options of one link number, the same for all peers.
@@ -95,8 +68,8 @@ pub struct Settings {
     pub mtu: Option<u32>,
     /// `block_unlisted_ips`. Data must come from one of the sender's addresses in any case.
     pub block_unlisted: bool,
-    /// The encryption used for sending.
-    pub envelope: Envelope,
+    /// The overhead of the active key.
+    pub overhead: Overhead,
 }
 
 impl Default for Settings {
@@ -108,29 +81,7 @@ impl Default for Settings {
             pmtud_interval: Span::from_millis(30_000),
             mtu: None,
             block_unlisted: true,
-            envelope: Envelope::default(),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn data_mtus_match_libknet() {
-        for (cipher, tag, mtus) in [
-            (false, 0, [522, 1446]),
-            (false, 20, [502, 1426]),
-            (true, 16, [485, 1413]),
-            (true, 20, [485, 1397]),
-            (true, 32, [469, 1397]),
-            (true, 64, [437, 1365]),
-        ] {
-            let envelope = Envelope { cipher, tag };
-            assert_eq!([576, 1500].map(|mtu| envelope.data_mtu(mtu, false)), mtus);
-            let largest = mtus[1] as usize + HEADER_MAX;
-            assert!(envelope.sealed_len(largest) <= 1472 && envelope.sealed_len(largest + 1) > 1472);
+            overhead: Overhead::NONE,
         }
     }
 }

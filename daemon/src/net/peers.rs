@@ -1,7 +1,7 @@
 //! The addresses of the nodes on one link.
 //!
-//! The file and the resolver offer addresses, and [`AddressBook`] chooses among them. The two addresses of a working link
-//! never change: following a wrong entry in `/etc/hosts` would expel a member. Callers pass the peers with a working
+//! The file and the resolver offer addresses, and [`AddressBook`] chooses among them. The two addresses of a working
+//! link never change: following a wrong entry in `/etc/hosts` would expel a member. Callers pass the peers with a working
 //! link as `working`.
 
 use std::collections::BTreeMap;

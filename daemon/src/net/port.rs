@@ -208,7 +208,8 @@ impl Port {
     fn next_segments<'a>(&self, runs: &[&'a Run], from: Place, batching: bool) -> Segments<'a> {
         let first = runs[from.run].frame(from.frame);
         let end = behind(runs, Place { frame: from.frame + 1, ..from });
-        let mut segments = Segments { parts: [IoSlice::new(&[]); RUN_FRAMES], count: 1, frames: 1, size: first.len(), end };
+        let mut segments =
+            Segments { parts: [IoSlice::new(&[]); RUN_FRAMES], count: 1, frames: 1, size: first.len(), end };
         segments.parts[0] = IoSlice::new(first);
         let size = segments.size;
         if !batching || size == 0 || size > self.segment_max {

@@ -4,11 +4,11 @@ use std::ops::Range;
 use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
-use evensong_core::knet::{Batch, Path};
+use evensong_core::knet::{Batch, PacketKey, Path};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::HandleCounters;
 
-use super::crypto::Sealer;
+use super::crypto::EnvelopeKey;
 use super::workers::Job;
 use crate::net::port::RUN_BYTES;
 
@@ -25,7 +25,7 @@ struct Part {
 /// Data packets that fill at most one GSO send once sealed.
 #[derive(Debug)]
 pub struct Burst {
-    sealer: Sealer,
+    key: EnvelopeKey,
     parts: Vec<Part>,
     paths: Vec<Path>,
     bytes: usize,
@@ -33,18 +33,14 @@ pub struct Burst {
 
 impl Burst {
     /// Adds the packets of `batch` to the last burst, and to new ones as that fills up.
-    pub fn append(bursts: &mut Vec<Burst>, batch: &Batch, paths: &[Path], sealer: &Sealer) {
-        let (overhead, mut next) = (sealer.overhead(), 0);
+    pub fn append(bursts: &mut Vec<Burst>, batch: &Batch, paths: &[Path], key: &EnvelopeKey) {
+        let (overhead, mut next) = (key.overhead(), 0);
         let sizes = batch.packets().map(|(header, payload)| overhead.sealed_len(header.len() + payload.len()));
         let mut sizes = sizes.peekable();
         while let Some(size) = sizes.next() {
             let open = bursts.pop_if(|last| last.bytes + size <= RUN_BYTES);
-            let mut burst = open.unwrap_or_else(|| Burst {
-                sealer: sealer.clone(),
-                parts: Vec::new(),
-                paths: Vec::new(),
-                bytes: 0,
-            });
+            let mut burst =
+                open.unwrap_or_else(|| Burst { key: key.clone(), parts: Vec::new(), paths: Vec::new(), bytes: 0 });
             let mut count = 1;
             while burst.bytes + (count + 1) * size <= RUN_BYTES && sizes.next_if_eq(&size).is_some() {
                 count += 1;
@@ -85,7 +81,9 @@ impl Job for Burst {
     fn run(&self, buffer: &mut BytesMut) -> Sealed {
         let packets =
             self.parts.iter().flat_map(|part| part.batch.packets().take(part.packets.end).skip(part.packets.start));
-        Sealed::new(&self.sealer, packets, buffer)
+        let sealed = Sealed::new(&self.key, packets, buffer);
+        debug_assert_eq!(sealed.datagrams.len(), self.bytes, "the key adds the overhead that it states");
+        sealed
     }
 }
 
@@ -102,16 +100,16 @@ pub struct Sealed {
 impl Sealed {
     /// Seals each header and payload into the spare capacity of `buffer`.
     pub fn new<'a, const HEADER: usize>(
-        sealer: &Sealer,
+        key: &impl PacketKey,
         packets: impl Iterator<Item = ([u8; HEADER], &'a [u8])>,
         buffer: &mut BytesMut,
     ) -> Sealed {
-        let (start, mut count, mut plain_bytes) = ((!sealer.is_clear()).then(Instant::now), 0, 0);
+        let (start, mut count, mut plain_bytes) = ((!key.is_clear()).then(Instant::now), 0, 0);
         let packets = packets.inspect(|(_, payload)| {
             count += 1;
             plain_bytes += HEADER + payload.len();
         });
-        sealer.seal(packets, buffer);
+        key.seal(packets, buffer);
         let nanos = start.map(|start| start.elapsed().as_nanos() as u64);
         Sealed { datagrams: buffer.split().freeze(), packets: count, plain_bytes, nanos }
     }

@@ -1,7 +1,7 @@
 //! The knet transport: sockets, keys and compression around the protocol engine of the core.
 //!
 //! Outgoing frames pass `transport`, the engine and `transmit`; incoming datagrams pass `receive` and the engine.
-//! `sockets` binds the links, `rotation` changes keys, `settings` translates the configuration, and `messages`
+//! `sockets` binds the links, `crypto` implements the keys, `settings` translates the configuration, and `messages`
 //! words the log lines. `transmit` groups packets with `burst`, and seals them in parallel with `workers`.
 
 mod burst;
@@ -9,7 +9,6 @@ pub mod compress;
 pub mod crypto;
 mod messages;
 mod receive;
-mod rotation;
 mod settings;
 mod sockets;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use evensong_core::knet::{Engine, Rejected};
+use evensong_core::knet::{Engine, Keyring, OpenedPacket, Opener, PacketKey, Rejected};
 use evensong_core::pack::Blocks;
 use evensong_core::run::Run;
 use evensong_core::stats::knet::DropCounters;
@@ -13,7 +13,8 @@ use evensong_core::wire::frame::is_addressed_to;
 use evensong_proto::ids::{LinkId, NodeId};
 
 use super::compress::{DecompressError, Decompressor};
-use super::crypto::{Keyring, OpenError, Opened};
+use super::crypto::{EnvelopeKey, OpenError};
+use super::sockets::Sockets;
 use super::transmit::Counters;
 use crate::net::foreign;
 
@@ -50,7 +51,8 @@ pub struct Rejection {
 /// The state that a datagram is processed with.
 pub struct Reception<'a> {
     pub engine: &'a mut Engine,
-    pub keys: &'a Keyring,
+    pub keys: &'a mut Keyring<EnvelopeKey>,
+    pub sockets: &'a Sockets,
     pub counters: &'a mut Counters,
     pub frames: &'a mut Vec<Run>,
     pub now: CoreInstant,
@@ -87,7 +89,7 @@ impl Collector {
 #[derive(Debug, Default)]
 pub struct Receiver {
     node: NodeId,
-    opened: Opened,
+    opener: Opener<EnvelopeKey>,
     decompressor: Decompressor,
     collector: Collector,
     /// corosync reloads synchronously, and may use a new key before this node has read it.
@@ -134,18 +136,21 @@ impl Receiver {
     /// Processes one read: datagrams of `stride` bytes each.
     pub fn process(&mut self, origin: Origin, bytes: &[u8], stride: usize, reception: &mut Reception<'_>) {
         let stride = stride.max(1);
-        if reception.keys.is_clear() {
-            bytes.chunks(stride).for_each(|datagram| self.dispatch(origin, datagram, Ok(datagram), reception));
+        if reception.keys.accepted().all(PacketKey::is_clear) {
+            for bytes in bytes.chunks(stride) {
+                self.dispatch(origin, bytes, Ok(OpenedPacket { bytes, has_next_key: false }), reception);
+            }
         } else {
-            let (start, mut opened) = (Instant::now(), std::mem::take(&mut self.opened));
-            reception.keys.open_all(bytes, stride, &mut opened);
-            let (handle, valid) = (&mut reception.counters.handle, opened.packets().flatten().count() as u64);
+            let sender = reception.sockets.node_at(origin.from.ip());
+            let (start, mut opener) = (Instant::now(), std::mem::take(&mut self.opener));
+            opener.open(reception.keys, sender, bytes, stride);
+            let (handle, valid) = (&mut reception.counters.handle, opener.packets().flatten().count() as u64);
             handle.rx_crypt_time.record(start.elapsed().as_nanos() as u64, valid);
             handle.rx_crypt_packets += valid;
-            for (datagram, packet) in bytes.chunks(stride).zip(opened.packets()) {
+            for (datagram, packet) in bytes.chunks(stride).zip(opener.packets()) {
                 self.dispatch(origin, datagram, packet, reception);
             }
-            self.opened = opened;
+            self.opener = opener;
         }
         self.collector.finish(reception.frames);
     }
@@ -154,14 +159,14 @@ impl Receiver {
         &mut self,
         origin: Origin,
         datagram: &[u8],
-        packet: Result<&[u8], OpenError>,
+        packet: Result<OpenedPacket<'_>, OpenError>,
         reception: &mut Reception<'_>,
     ) {
         if self.decompressing >= DECOMPRESSION_BUDGET {
             return self.backlog.push_back((origin, datagram.to_vec()));
         }
-        match packet.map_err(Cause::Crypto).and_then(|packet| self.accept(origin, packet, reception)) {
-            Ok(()) => self.saw_next_key |= reception.keys.is_sealed_with_next(datagram),
+        match packet.map_err(Cause::Crypto).and_then(|packet| self.accept(origin, packet.bytes, reception)) {
+            Ok(()) => self.saw_next_key |= packet.is_ok_and(|packet| packet.has_next_key),
             Err(cause) => self.reject(origin, datagram, cause),
         }
     }
@@ -215,9 +220,12 @@ mod tests {
     #[test]
     fn datagrams_beyond_the_decompression_budget_wait_for_the_next_read() {
         let mut engine = Engine::new(NodeId(1), Settings::default(), 0, CoreInstant(0));
-        let (keys, mut counters, mut frames) = (Keyring::new(None), Counters::default(), Vec::new());
+        let (mut keys, mut counters, mut frames) =
+            (Keyring::new(EnvelopeKey::new(None)), Counters::default(), Vec::new());
+        let sockets = Sockets::default();
         let (engine, counters, frames) = (&mut engine, &mut counters, &mut frames);
-        let mut reception = Reception { engine, keys: &keys, counters, frames, now: CoreInstant(0) };
+        let mut reception =
+            Reception { engine, keys: &mut keys, sockets: &sockets, counters, frames, now: CoreInstant(0) };
         let mut receiver = Receiver { decompressing: DECOMPRESSION_BUDGET, ..Receiver::new(NodeId(1)) };
         // Invalid datagrams from three ports: the rejections show when they are processed, and in which order.
         for port in 1..=3 {

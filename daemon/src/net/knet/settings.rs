@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use evensong_core::knet::{Envelope, LinkSettings, PeerSettings, Settings};
+use evensong_core::knet::{LinkSettings, Overhead, PeerSettings, Settings};
 use evensong_core::map::Map;
 use evensong_core::time::Span;
 use evensong_proto::ids::LinkId;
 use evensong_proto::Value;
 
 use super::compress::{Compression, Model};
-use super::crypto::Overhead;
 use crate::net::plan::{LinkConfig, NetConfig};
 
 /// The settings for the resolved `peers` and the active key.
@@ -30,7 +29,7 @@ pub fn for_engine(config: &NetConfig, peers: Vec<PeerSettings>, overhead: Overhe
         pmtud_interval: span(config.knet.pmtud_interval),
         mtu: config.knet.mtu.map(u32::from),
         block_unlisted: config.block_unlisted,
-        envelope: Envelope { cipher: overhead.block > 0, tag: overhead.tag },
+        overhead,
     }
 }
 

@@ -15,7 +15,7 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 
 use super::transmit::Transmitter;
 use crate::net::interface::Interfaces;
-use crate::net::peers::{Listed, AddressBook};
+use crate::net::peers::{AddressBook, Listed};
 use crate::net::plan::{LinkConfig, NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Port};
 use crate::net::reports::Reports;

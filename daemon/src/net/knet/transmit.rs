@@ -5,7 +5,7 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use bytes::BytesMut;
-use evensong_core::knet::{Batch, Control, Kind, Path};
+use evensong_core::knet::{Batch, Control, Kind, PacketKey, Path};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::HandleCounters;
 use evensong_proto::ids::LinkId;
@@ -13,7 +13,7 @@ use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
 use super::burst::{Burst, Sealed};
-use super::crypto::Sealer;
+use super::crypto::EnvelopeKey;
 use super::workers::Workers;
 use crate::net::outbox::count;
 use crate::net::port::{Destination, Port};
@@ -44,25 +44,25 @@ pub struct Counters {
 /// The sending side of all links. Its descriptor is readable when [`Transmitter::resume`] has work.
 #[derive(Debug)]
 pub struct Transmitter {
-    sealer: Sealer,
+    key: EnvelopeKey,
     bursts: Vec<Burst>,
     workers: Workers<Burst>,
     egress: Egress,
 }
 
 impl Transmitter {
-    pub fn new(sealer: Sealer, threads: Option<u32>) -> io::Result<Transmitter> {
+    pub fn new(key: EnvelopeKey, threads: Option<u32>) -> io::Result<Transmitter> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         Ok(Transmitter {
-            sealer,
+            key,
             bursts: Vec::new(),
             workers: Workers::new(threads.unwrap_or(DEFAULT_THREADS) as usize)?,
             egress: Egress { senders: BTreeMap::new(), destinations: BTreeMap::new(), epoll },
         })
     }
 
-    pub fn set_sealer(&mut self, sealer: Sealer) {
-        self.sealer = sealer;
+    pub fn set_key(&mut self, key: EnvelopeKey) {
+        self.key = key;
     }
 
     /// Replaces or closes the socket of a link.
@@ -87,14 +87,14 @@ impl Transmitter {
 
     /// Queues data until [`Transmitter::flush`].
     pub fn push(&mut self, batch: &Batch, paths: &[Path]) {
-        Burst::append(&mut self.bursts, batch, paths, &self.sealer);
+        Burst::append(&mut self.bursts, batch, paths, &self.key);
     }
 
     /// Sends a control packet, after all data.
     pub fn send_control(&mut self, control: Control, counters: &mut Counters) {
         self.flush(counters);
-        let mut buffer = BytesMut::with_capacity(self.sealer.overhead().sealed_len(control.packet.len()));
-        let sealed = Sealed::new(&self.sealer, [([], &control.packet[..])].into_iter(), &mut buffer);
+        let mut buffer = BytesMut::with_capacity(self.key.overhead().sealed_len(control.packet.len()));
+        let sealed = Sealed::new(&self.key, [([], &control.packet[..])].into_iter(), &mut buffer);
         let datagram = Run::from(sealed.record(&mut counters.handle));
         self.egress.send(control.path, &[&datagram], control.kind, counters);
     }
@@ -105,7 +105,7 @@ impl Transmitter {
             let datagrams = sealed.record(&mut counters.handle);
             burst.distribute(datagrams, |path, runs| self.egress.send(path, runs, Kind::Data, counters));
         };
-        if self.sealer.is_clear() {
+        if self.key.is_clear() {
             // A copy is too cheap to hand to another thread.
             self.workers.run_inline(&mut self.bursts, send);
         } else {

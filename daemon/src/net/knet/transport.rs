@@ -7,21 +7,20 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use evensong_core::flow::ends_with_token;
-use evensong_core::knet::{self, Engine, Kind, Path, Policy};
+use evensong_core::knet::{self, Activation, Engine, Keyring, Kind, PacketKey, Path, Policy, CONFIRM_TIMEOUT};
 use evensong_core::links::Link;
 use evensong_core::map::Map;
 use evensong_core::output::{CryptoPhase, LogLevel};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
-use evensong_core::time::Instant as CoreInstant;
+use evensong_core::time::{Instant as CoreInstant, Span};
 use evensong_proto::ids::NodeId;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
 use super::compress::Compressor;
-use super::crypto::Keyring;
+use super::crypto::EnvelopeKey;
 use super::messages::{describe, RejectionLog};
-use super::receive::{Reception, Origin, Receiver};
-use super::rotation::{Rotation, Step, CONFIRM_TIMEOUT};
+use super::receive::{Origin, Receiver, Reception};
 use super::settings;
 use super::sockets::{Binding, Sockets, Working, SOCKET};
 use super::transmit::{Counters, Failure, Transmitter};
@@ -52,10 +51,9 @@ pub struct Knet {
     config: NetConfig,
     engine: Engine,
     members: Vec<NodeId>,
-    /// The origin of the engine's clock.
+    /// The origin of the core's clock.
     epoch: Instant,
-    keys: Keyring,
-    rotation: Rotation,
+    keys: Keyring<EnvelopeKey>,
     compressor: Option<Compressor>,
     sockets: Sockets,
     transmitter: Transmitter,
@@ -78,14 +76,14 @@ pub struct Knet {
 impl Knet {
     /// Binds the links and starts to ping the peers.
     pub fn new(node: NodeId, config: NetConfig, now: Instant) -> io::Result<Knet> {
-        let (keys, mut reports) = (Keyring::new(config.knet.crypto.as_ref()), Reports::default());
+        let (keys, mut reports) = (Keyring::new(EnvelopeKey::new(config.knet.crypto.as_ref())), Reports::default());
         reports.log(LogLevel::Notice, "Initializing transport (Kronosnet).".to_owned());
         if let Some(crypto) = &config.knet.crypto {
             reports.log(LogLevel::Info, format!("kronosnet crypto initialized: {crypto}"));
         }
         let (epoll, transmitter) = (
             Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?,
-            Transmitter::new(keys.sealer().clone(), config.knet.threads)?,
+            Transmitter::new(keys.active().clone(), config.knet.threads)?,
         );
         epoll.add(&transmitter, EpollEvent::new(EpollFlags::EPOLLIN, WRITABLE))?;
         let interfaces = Interfaces::new()?;
@@ -96,14 +94,13 @@ impl Knet {
             config: config.clone(),
             engine: Engine::new(
                 node,
-                settings::for_engine(&config, Vec::new(), keys.overhead()),
+                settings::for_engine(&config, Vec::new(), keys.active().overhead()),
                 nonce,
                 CoreInstant(0),
             ),
             members: Vec::new(),
             epoch: now,
             keys,
-            rotation: Rotation::default(),
             compressor: None,
             sockets: Sockets::default(),
             transmitter,
@@ -144,7 +141,7 @@ impl Knet {
     }
 
     fn configure_engine(&mut self, now: Instant) {
-        let settings = settings::for_engine(&self.config, self.sockets.peers(), self.keys.overhead());
+        let settings = settings::for_engine(&self.config, self.sockets.peers(), self.keys.active().overhead());
         self.engine.reconfigure(settings, self.clock(now));
         self.drain_engine(now);
         self.report_links();
@@ -153,7 +150,7 @@ impl Knet {
     /// Sends the engine's control packets and queues its events.
     fn drain_engine(&mut self, now: Instant) {
         while let Some(control) = self.engine.poll_control() {
-            let size = self.keys.overhead().sealed_len(control.packet.len());
+            let size = self.keys.active().overhead().sealed_len(control.packet.len());
             match (control.kind == Kind::Probe).then(|| self.sockets.route(control.path)).flatten() {
                 Some((mtu, headers)) if size + headers > mtu as usize => {
                     self.engine.too_big(control.path, mtu, self.clock(now))
@@ -192,21 +189,17 @@ impl Knet {
 
     fn rotate(&mut self, now: Instant) {
         let knet = &self.config.knet;
-        let confirmed = match self.rotation.poll(knet.token_timeout, now) {
-            None => return,
-            Some(Step::Retire) => return self.keys.retire(),
-            Some(Step::Activate { confirmed }) => confirmed,
-        };
-        if !confirmed {
+        let token_timeout = Span(knet.token_timeout.as_nanos() as u64);
+        let Some(activation) = self.keys.tick(token_timeout, self.clock(now)) else { return };
+        if activation == Activation::TimedOut {
             let text = format!(
                 "Not all members confirmed the new crypto settings within {} s of the last one. A node without \
                  them will leave the ring: update its configuration and key, and reload it",
-                CONFIRM_TIMEOUT.as_secs()
+                Duration::from_nanos(CONFIRM_TIMEOUT.0).as_secs()
             );
             self.reports.log(LogLevel::Warning, text);
         }
-        self.keys.activate();
-        self.transmitter.set_sealer(self.keys.sealer().clone());
+        self.transmitter.set_key(self.keys.active().clone());
         let suite = knet.crypto.as_ref().map_or("none/none".to_owned(), ToString::to_string);
         let text =
             format!("kronosnet crypto reconfigured on index {}: {}/{suite}", self.keys.slot(), knet.crypto_model);
@@ -239,11 +232,11 @@ impl Knet {
     fn read(&mut self, frames: &mut Vec<Run>) -> bool {
         let now = Instant::now();
         let clock = self.clock(now);
-        let Knet { engine, keys, counters, .. } = self;
-        let mut reception = Reception { engine, keys, counters, frames, now: clock };
+        let Knet { engine, keys, sockets, counters, .. } = self;
+        let mut reception = Reception { engine, keys, sockets, counters, frames, now: clock };
         let (mut any, mut more) = (self.receiver.process_deferred(&mut reception), false);
         let behind = self.receiver.has_backlog();
-        for (link, port) in self.sockets.ports().filter(|_| !behind) {
+        for (link, port) in sockets.ports().filter(|_| !behind) {
             let read = port.read(&mut self.buffers, |from, bytes, stride| {
                 any = true;
                 reception.counters.stats.merged += u64::from(bytes.len() > stride);
@@ -328,8 +321,9 @@ impl Transport for Knet {
     fn deadline(&self) -> Option<Instant> {
         // Received packets cause events too, and the loop must not sleep on those.
         let events = (!self.reports.is_empty() || self.receiver.has_backlog()).then_some(self.epoch);
-        let engine = self.engine.deadline().map(|due| self.epoch + Duration::from_nanos(due.0));
-        [events, engine, self.rotation.deadline(), self.check_at, self.resolve_at].into_iter().flatten().min()
+        let core = self.engine.deadline().into_iter().chain(self.keys.deadline()).min();
+        let core = core.map(|due| self.epoch + Duration::from_nanos(due.0));
+        [events, core, self.check_at, self.resolve_at].into_iter().flatten().min()
     }
 
     fn tick(&mut self, now: Instant) {
@@ -356,12 +350,7 @@ impl Transport for Knet {
             self.epoll.add(&names, EpollEvent::new(EpollFlags::EPOLLIN, NAMES))?;
             self.names = Some(names);
         }
-        if config.knet.crypto != self.config.knet.crypto {
-            self.keys.load(config.knet.crypto.as_ref());
-            self.rotation.start(now);
-        }
-        // A cluster-wide reload resets every member's count, so a key that still waits is announced again.
-        if self.rotation.is_waiting() {
+        if self.keys.load(EnvelopeKey::new(config.knet.crypto.as_ref()), self.clock(now)) {
             self.reports.push(Event::Crypto(CryptoPhase::Loaded));
         }
         self.compressor = config.knet.compression.map(Compressor::new);
@@ -381,7 +370,7 @@ impl Transport for Knet {
     }
 
     fn confirm_crypto(&mut self, phase: CryptoPhase, now: Instant) {
-        self.rotation.confirm(phase, now);
+        self.keys.confirm(phase, self.clock(now));
         self.rotate(now);
     }
 

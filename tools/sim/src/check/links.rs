@@ -77,7 +77,7 @@ fn check_link(world: &World, knet: &Knet, at: usize, status: LinkStatus) -> Chec
     let spec = &knet.file.links[link];
     let answers = world.hosts[peer].daemon.is_some() && out > 0 && back > 0;
     let works = answers && out >= spec.minimum_mtu();
-    let mtu = knet.file.envelope.data_mtu(out, spec.ipv6);
+    let mtu = knet.file.overhead.data_mtu(out, spec.ipv6);
     let fail =
         |property, truth: &str| wrong(property, format!("node {} has {status:?}, but {truth}", world.hosts[at].id.0));
     match status.connected {

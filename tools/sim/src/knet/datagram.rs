@@ -1,9 +1,9 @@
 //! A knet packet in transit. The network carries only bytes, so a prefix stands in for the IP and UDP headers.
 
 use bytes::Bytes;
-use evensong_core::knet::Envelope;
+use evensong_core::knet::Overhead;
 
-/// The sending host (two bytes), the link, and the length of the padding that stands for the envelope.
+/// The sending host (two bytes), the link, and the length of the padding that stands for the overhead.
 const PREFIX: usize = 4;
 
 /// The prefix, the packet and the padding.
@@ -11,9 +11,9 @@ const PREFIX: usize = 4;
 pub(crate) struct Datagram(pub Bytes);
 
 impl Datagram {
-    pub fn new(from: usize, link: u8, header: &[u8], payload: &[u8], envelope: Envelope) -> Datagram {
+    pub fn new(from: usize, link: u8, header: &[u8], payload: &[u8], overhead: Overhead) -> Datagram {
         let plain = header.len() + payload.len();
-        let sealed = envelope.sealed_len(plain);
+        let sealed = overhead.sealed_len(plain);
         let mut bytes = Vec::with_capacity(PREFIX + sealed);
         bytes.extend([(from >> 8) as u8, from as u8, link, (sealed - plain) as u8]);
         bytes.extend_from_slice(header);

@@ -1,6 +1,6 @@
 //! The seeded options of runs over knet.
 
-use evensong_core::knet::{Envelope, Policy, FRAME_MAX};
+use evensong_core::knet::{Overhead, Policy, FRAME_MAX};
 use evensong_core::time::Span;
 
 use super::{KnetOptions, LinkFault};
@@ -13,12 +13,8 @@ const MILLI: u64 = 1_000_000;
 
 const POLICIES: [Policy; 4] = [Policy::Passive, Policy::Passive, Policy::Active, Policy::RoundRobin];
 pub(super) const PRIORITIES: [u8; 5] = [0, 1, 1, 5, 255];
-pub(super) const ENVELOPES: [Envelope; 4] = [
-    Envelope { cipher: false, tag: 0 },
-    Envelope { cipher: false, tag: 20 },
-    Envelope { cipher: true, tag: 32 },
-    Envelope { cipher: true, tag: 64 },
-];
+pub(super) const OVERHEADS: [Overhead; 4] =
+    [Overhead::NONE, Overhead::hmac(20), Overhead::cbc_hmac(32), Overhead::cbc_hmac(64)];
 
 /// The same run over knet. Damaged datagrams would fail authentication, so they count as lost.
 pub fn over_knet(mut options: Options, knet: KnetOptions) -> Options {
@@ -80,7 +76,7 @@ fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
     KnetOptions {
         links,
         policy: rng.pick(&POLICIES),
-        envelope: rng.pick(&ENVELOPES),
+        overhead: rng.pick(&OVERHEADS),
         pong_count: rng.pick(&[1, 2, 2, 2, 4]),
         pmtud_interval: Span(rng.pick(&[1, 3, 10]) * token),
         first_seq: rng.one_in(3).then(|| u16::MAX - rng.pick(&[10, 100, 500])),

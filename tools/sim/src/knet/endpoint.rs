@@ -50,7 +50,7 @@ impl Endpoint {
         }
         for path in &self.paths {
             for (header, payload) in batch.packets() {
-                let datagram = Datagram::new(self.host, path.link.0, &header, payload, settings.envelope);
+                let datagram = Datagram::new(self.host, path.link.0, &header, payload, settings.overhead);
                 self.data.push_back((path.node, datagram));
             }
         }
@@ -76,8 +76,8 @@ impl Endpoint {
             return Some(data);
         }
         loop {
-            let (control, envelope) = (self.engine.poll_control()?, self.engine.settings().envelope);
-            let datagram = Datagram::new(self.host, control.path.link.0, &control.packet, &[], envelope);
+            let (control, overhead) = (self.engine.poll_control()?, self.engine.settings().overhead);
+            let datagram = Datagram::new(self.host, control.path.link.0, &control.packet, &[], overhead);
             match fabric.refuses(&datagram) {
                 Some(mtu) if control.kind == Kind::Probe => self.engine.too_big(control.path, mtu, now),
                 _ => return Some((control.path.node, datagram)),

@@ -3,7 +3,7 @@
 use evensong_core::knet::wire::{Body, Packet};
 use evensong_core::knet::LINKS_MAX;
 
-use super::draw::{ENVELOPES, PRIORITIES};
+use super::draw::{OVERHEADS, PRIORITIES};
 use super::fabric::Lane;
 use super::{Datagram, Fabric, Knet, KnetOptions};
 use crate::lists::READS_WITHIN;
@@ -190,7 +190,7 @@ impl Injection<'_> {
                 self.relink(link);
             }
             LinkFault::Retune => {
-                (self.file.links[link].priority, self.file.envelope) = (rng.pick(&PRIORITIES), rng.pick(&ENVELOPES));
+                (self.file.links[link].priority, self.file.overhead) = (rng.pick(&PRIORITIES), rng.pick(&OVERHEADS));
                 self.reload();
             }
             LinkFault::Replay => {

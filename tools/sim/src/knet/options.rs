@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use evensong_core::knet::{Envelope, LinkSettings, PeerSettings, Policy, Settings, LINKS_MAX};
+use evensong_core::knet::{LinkSettings, Overhead, PeerSettings, Policy, Settings, LINKS_MAX};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::time::Span;
 use evensong_proto::ids::{LinkId, NodeId};
@@ -46,7 +46,7 @@ pub struct KnetOptions {
     /// `link_mode`.
     pub policy: Policy,
     /// What encryption adds.
-    pub envelope: Envelope,
+    pub overhead: Overhead,
     /// `knet_pong_count`; the ping timers follow from it and the token timeout.
     pub pong_count: u32,
     /// `knet_pmtud_interval`.
@@ -68,7 +68,7 @@ impl KnetOptions {
         KnetOptions {
             links: std::array::from_fn(link),
             policy: Policy::Passive,
-            envelope: Envelope { cipher: true, tag: 32 },
+            overhead: Overhead::cbc_hmac(32),
             pong_count: 2,
             pmtud_interval: Settings::default().pmtud_interval,
             first_seq: None,
@@ -112,7 +112,7 @@ impl KnetOptions {
             links: self.configured().map(link).collect(),
             peers: (0..listed.len()).filter(|host| listed[*host]).map(peer).collect(),
             pmtud_interval: unless_off(Mutation::MtuDiscovery, self.pmtud_interval),
-            envelope: self.envelope,
+            overhead: self.overhead,
             ..Settings::default()
         }
     }

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use super::cbc::BLOCK;
+use evensong_core::knet::Overhead;
+
 use super::Key;
 
 /// `totem.crypto_cipher`.
@@ -131,38 +132,15 @@ impl CryptoConfig {
     }
 
     pub(super) fn overhead(&self) -> Overhead {
-        let block = if self.cipher == Cipher::None { 0 } else { BLOCK };
-        Overhead { iv: block, block, tag: self.hash.tag_len() }
+        match self.cipher {
+            Cipher::None => Overhead::hmac(self.hash.tag_len()),
+            _ => Overhead::cbc_hmac(self.hash.tag_len()),
+        }
     }
 }
 
 impl fmt::Display for CryptoConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.cipher, self.hash)
-    }
-}
-
-/// The bytes that sealing adds to a packet. The default is clear text.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Overhead {
-    /// IV size; 0 without a cipher.
-    pub iv: usize,
-    /// Cipher block size; 0 without a cipher. Padding adds 1 to `block` bytes.
-    pub block: usize,
-    /// HMAC size.
-    pub tag: usize,
-}
-
-impl Overhead {
-    /// The size of the datagram that carries a packet of `packet_len` bytes.
-    pub fn sealed_len(self, packet_len: usize) -> usize {
-        let padding = packet_len.checked_rem(self.block).map_or(0, |partial| self.block - partial);
-        self.iv + packet_len + padding + self.tag
-    }
-
-    /// The largest packet that fits in `udp_payload` bytes once sealed.
-    pub fn max_packet_len(self, udp_payload: usize) -> usize {
-        let body = udp_payload.saturating_sub(self.iv + self.tag);
-        body.checked_rem(self.block).map_or(body, |partial| (body - partial).saturating_sub(1))
     }
 }

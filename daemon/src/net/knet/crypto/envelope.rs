@@ -1,13 +1,16 @@
 //! Sealing and opening with one key.
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::{BufMut, BytesMut};
+use evensong_core::knet::{Overhead, PacketKey};
+use evensong_proto::ids::NodeId;
 
 use super::cbc::{self, Cbc, BLOCK, LANES};
 use super::mac::{self, Authenticator};
-use super::{CryptoConfig, Overhead};
+use super::CryptoConfig;
 
 /// How much stack is wiped after key setup, which leaves copies of the key schedule there.
 const SETUP_STACK: usize = 32 << 10;
@@ -26,31 +29,36 @@ pub enum OpenError {
     Cipher,
 }
 
-/// Seals packets with one key, or copies them in clear text. Clones share the key schedule.
+/// One key in knet's envelope, or clear text. Clones share the key schedule.
 #[derive(Clone)]
-pub struct Sealer(Option<Arc<Envelope>>);
+pub struct EnvelopeKey(Option<Arc<Envelope>>);
 
-impl Sealer {
+impl EnvelopeKey {
     /// Sets up the key; `None` means clear text.
-    pub fn new(config: Option<&CryptoConfig>) -> Sealer {
-        let sealer = Sealer(config.map(Envelope::new));
+    pub fn new(config: Option<&CryptoConfig>) -> EnvelopeKey {
+        let key = EnvelopeKey(config.map(Envelope::new));
         zeroize::zeroize_stack::<SETUP_STACK>();
-        sealer
+        key
     }
 
-    /// What sealing adds to a packet.
-    pub fn overhead(&self) -> Overhead {
-        self.envelope().map(|envelope| envelope.overhead).unwrap_or_default()
+    /// The algorithms and key material; `None` for clear text.
+    pub fn config(&self) -> Option<&CryptoConfig> {
+        self.envelope().map(|envelope| &envelope.config)
     }
 
-    /// Whether packets are left unchanged.
-    pub fn is_clear(&self) -> bool {
-        self.0.is_none()
+    pub(super) fn envelope(&self) -> Option<&Envelope> {
+        self.0.as_deref()
+    }
+}
+
+impl PacketKey for EnvelopeKey {
+    type Error = OpenError;
+
+    fn overhead(&self) -> Overhead {
+        self.envelope().map_or(Overhead::NONE, |envelope| envelope.overhead)
     }
 
-    /// Appends one datagram of [`Overhead::sealed_len`] bytes for each `(header, payload)`. Batches are faster than
-    /// single packets.
-    pub fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut) {
+    fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut) {
         match self.envelope() {
             Some(envelope) => envelope.seal(packets, cbc::random_iv, out),
             None => {
@@ -62,14 +70,42 @@ impl Sealer {
         }
     }
 
-    pub(super) fn envelope(&self) -> Option<&Envelope> {
-        self.0.as_deref()
+    /// All senders share the key.
+    fn open(
+        &mut self,
+        _sender: Option<NodeId>,
+        datagrams: &[u8],
+        stride: usize,
+        out: &mut BytesMut,
+        mut report: impl FnMut(Result<Range<usize>, OpenError>),
+    ) {
+        match self.envelope() {
+            Some(envelope) => {
+                datagrams.chunks(stride * LANES).for_each(|group| envelope.open(group, stride, out, &mut report));
+            }
+            None => {
+                for datagram in datagrams.chunks(stride) {
+                    out.extend_from_slice(datagram);
+                    report(Ok(out.len() - datagram.len()..out.len()));
+                }
+            }
+        }
+    }
+
+    fn is_clear(&self) -> bool {
+        self.0.is_none()
     }
 }
 
-impl fmt::Debug for Sealer {
+impl PartialEq for EnvelopeKey {
+    fn eq(&self, other: &EnvelopeKey) -> bool {
+        self.config() == other.config()
+    }
+}
+
+impl fmt::Debug for EnvelopeKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Sealer").field("overhead", &self.overhead()).finish_non_exhaustive()
+        f.debug_struct("EnvelopeKey").field("overhead", &self.overhead()).finish_non_exhaustive()
     }
 }
 
@@ -78,6 +114,7 @@ pub(super) struct Envelope {
     cipher: Option<Box<dyn Cbc>>,
     mac: Box<dyn Authenticator>,
     overhead: Overhead,
+    config: CryptoConfig,
 }
 
 impl Envelope {
@@ -88,6 +125,7 @@ impl Envelope {
             cipher: cbc::new(config.cipher(), config.key()),
             mac: mac::new(config.hash(), config.key()).expect("a CryptoConfig has a hash"),
             overhead: config.overhead(),
+            config: config.clone(),
         })
     }
 
@@ -131,36 +169,38 @@ impl Envelope {
         self.mac.sign(&messages.map(|message| &*message)[..sizes.len()], &mut tags);
     }
 
-    /// Authenticates up to [`LANES`] datagrams.
-    pub fn verify<'a>(&'a self, datagrams: &[&'a [u8]]) -> impl Iterator<Item = Option<Authentic<'a>>> + use<'a> {
+    /// Opens up to [`LANES`] datagrams of `stride` bytes each.
+    fn open(
+        &self,
+        group: &[u8],
+        stride: usize,
+        out: &mut BytesMut,
+        mut report: impl FnMut(Result<Range<usize>, OpenError>),
+    ) {
         let (mut messages, mut tags, mut valid) = ([&[][..]; LANES], [&[][..]; LANES], [false; LANES]);
-        for (lane, datagram) in datagrams.iter().enumerate() {
+        for (lane, datagram) in group.chunks(stride).enumerate() {
             (messages[lane], tags[lane]) = datagram.split_at(datagram.len().saturating_sub(self.overhead.tag));
         }
-        self.mac.verify(&messages[..datagrams.len()], &tags, &mut valid);
-        let cipher = self.cipher.as_deref();
-        (0..datagrams.len()).map(move |lane| valid[lane].then(|| Authentic { cipher, message: messages[lane] }))
-    }
-
-    /// Authenticates `datagram`, then appends its packet to `out`. An error leaves `out` unchanged.
-    pub fn open(&self, datagram: &[u8], out: &mut BytesMut) -> Result<usize, OpenError> {
-        match self.verify(&[datagram]).next().flatten() {
-            Some(authentic) => authentic.decrypt(out),
-            None if self.cipher.is_some() && has_knet_header(datagram) => Err(OpenError::ClearText),
-            None => Err(OpenError::Authentication),
+        self.mac.verify(&messages[..group.len().div_ceil(stride)], &tags, &mut valid);
+        for (lane, datagram) in group.chunks(stride).enumerate() {
+            report(match valid[lane] {
+                true => Authentic { cipher: self.cipher.as_deref(), message: messages[lane] }.decrypt(out),
+                false if self.cipher.is_some() && has_knet_header(datagram) => Err(OpenError::ClearText),
+                false => Err(OpenError::Authentication),
+            });
         }
     }
 }
 
 /// A datagram whose tag was correct. Nothing else can be decrypted.
-pub(super) struct Authentic<'a> {
+struct Authentic<'a> {
     cipher: Option<&'a dyn Cbc>,
     message: &'a [u8],
 }
 
 impl Authentic<'_> {
-    /// Appends the packet to `out` and returns its length. An error leaves `out` unchanged.
-    pub fn decrypt(self, out: &mut BytesMut) -> Result<usize, OpenError> {
+    /// Appends the packet to `out` and returns its range. An error leaves `out` unchanged.
+    fn decrypt(self, out: &mut BytesMut) -> Result<Range<usize>, OpenError> {
         let Authentic { cipher, message } = self;
         let start = out.len();
         let len = match cipher {
@@ -179,7 +219,7 @@ impl Authentic<'_> {
         // While only the cipher is rotated, the header tells the two slots apart.
         let len = len.filter(|_| has_knet_header(&out[start..]));
         out.truncate(start + len.unwrap_or(0));
-        len.ok_or(OpenError::Cipher)
+        len.map(|len| start..start + len).ok_or(OpenError::Cipher)
     }
 }
 

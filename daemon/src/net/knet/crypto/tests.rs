@@ -4,6 +4,8 @@ use std::collections::HashSet;
 use std::io::Read;
 
 use bytes::BytesMut;
+use evensong_core::knet::{Keyring, OpenedPacket, Opener, PacketKey};
+use evensong_core::time::Instant;
 
 use super::*;
 
@@ -21,20 +23,28 @@ pub fn config(suite: &str, key: u8) -> Option<CryptoConfig> {
     CryptoConfig::new(Cipher::from_name(cipher).expect("a cipher"), Hash::from_name(hash).expect("a hash"), key)
 }
 
-fn keyring(suite: &str, key: u8) -> Keyring {
-    Keyring::new(config(suite, key).as_ref())
+fn envelope_key(suite: &str, key: u8) -> EnvelopeKey {
+    EnvelopeKey::new(config(suite, key).as_ref())
 }
 
-fn seal(keys: &Keyring, packet: &[u8]) -> Vec<u8> {
+/// Accepts both keys.
+fn rotating(active: &EnvelopeKey, next: &EnvelopeKey) -> Keyring<EnvelopeKey> {
+    let mut keys = Keyring::new(active.clone());
+    assert!(keys.load(next.clone(), Instant(0)));
+    keys
+}
+
+fn seal(key: &EnvelopeKey, packet: &[u8]) -> Vec<u8> {
     let mut out = BytesMut::new();
-    keys.sealer().seal([(packet, [])], &mut out);
+    key.seal([(packet, [])], &mut out);
     out.into()
 }
 
-fn open(keys: &Keyring, datagram: &[u8]) -> Result<Vec<u8>, OpenError> {
-    let mut out = BytesMut::from("kept");
-    let result = keys.open_into(datagram, &mut out);
-    assert_eq!((&out[..4], out.len() - 4), (&b"kept"[..], result.unwrap_or(0)));
+fn open(key: &EnvelopeKey, datagram: &[u8]) -> Result<Vec<u8>, OpenError> {
+    let (mut out, mut results) = (BytesMut::from("kept"), Vec::new());
+    key.clone().open(None, datagram, datagram.len(), &mut out, |result| results.push(result));
+    let [result] = results.try_into().expect("one result");
+    assert_eq!((&out[..4], 4..out.len()), (&b"kept"[..], result.clone().unwrap_or(4..4)));
     result.map(|_| out[4..].to_vec())
 }
 
@@ -49,14 +59,14 @@ fn captured_packets_open_and_seal_byte_for_byte() {
         ("none/sha256", "lzma"),
         ("none/sha1", "bzip2"),
     ] {
-        let keys = keyring(suite, 0);
+        let key = envelope_key(suite, 0);
         let sealed: Vec<_> = names.split(' ').map(golden).collect();
         let plain: Vec<_> = names.split(' ').map(|name| golden(&format!("{name}.plain"))).collect();
         for (sealed, plain) in sealed.iter().zip(&plain) {
-            assert_eq!(open(&keys, sealed).as_ref(), Ok(plain), "{suite}");
+            assert_eq!(open(&key, sealed).as_ref(), Ok(plain), "{suite}");
         }
         let mut ivs = sealed.iter().filter_map(|datagram| datagram.first_chunk());
-        let (envelope, mut out) = (keys.sealer().envelope().expect("a key"), BytesMut::new());
+        let (envelope, mut out) = (key.envelope().expect("a key"), BytesMut::new());
         envelope.seal(plain.iter().map(|packet| packet.split_at(6)), || *ivs.next().expect("an IV"), &mut out);
         assert_eq!(out, sealed.concat(), "{suite}");
     }
@@ -66,11 +76,11 @@ fn captured_packets_open_and_seal_byte_for_byte() {
 fn every_suite_round_trips_a_batch_of_mixed_sizes() {
     let payloads: Vec<Vec<u8>> = (0..35).chain([9000, 1, 1397]).map(|len| vec![len as u8; len]).collect();
     for (cipher, hash) in Cipher::ALL.into_iter().flat_map(|cipher| Hash::ALL.map(|hash| (cipher, hash))) {
-        let (keys, mut out) = (keyring(&format!("{cipher}/{hash}"), 7), BytesMut::new());
-        keys.sealer().seal(payloads.iter().map(|payload| ([1, 0], payload)), &mut out);
+        let (key, mut out) = (envelope_key(&format!("{cipher}/{hash}"), 7), BytesMut::new());
+        key.seal(payloads.iter().map(|payload| ([1, 0], payload)), &mut out);
         for payload in &payloads {
-            let datagram = out.split_to(keys.overhead().sealed_len(2 + payload.len()));
-            assert_eq!(open(&keys, &datagram), Ok([&[1, 0], &payload[..]].concat()), "{cipher}/{hash}");
+            let datagram = out.split_to(key.overhead().sealed_len(2 + payload.len()));
+            assert_eq!(open(&key, &datagram), Ok([&[1, 0], &payload[..]].concat()), "{cipher}/{hash}");
         }
         assert!(out.is_empty());
     }
@@ -87,46 +97,46 @@ fn overhead_gives_the_data_mtu_of_libknet() {
         ("aes256/sha384", [453, 1381]),
         ("aes256/sha512", [437, 1365]),
     ] {
-        let overhead = keyring(suite, 0).overhead();
-        assert_eq!([548, 1472].map(|udp| overhead.max_packet_len(udp) - 26), mtus, "{suite}");
-        assert_eq!(overhead.max_packet_len(0), 0);
+        let overhead = envelope_key(suite, 0).overhead();
+        assert_eq!([576, 1500].map(|mtu| overhead.data_mtu(mtu, false)), mtus, "{suite}");
     }
 }
 
 #[test]
 fn ivs_do_not_repeat() {
-    let keys = keyring("aes128/md5", 0);
-    let ivs: HashSet<_> = (0..300).map(|_| seal(&keys, &[1, 0])[..16].to_vec()).collect();
+    let key = envelope_key("aes128/md5", 0);
+    let ivs: HashSet<_> = (0..300).map(|_| seal(&key, &[1, 0])[..16].to_vec()).collect();
     assert_eq!(ivs.len(), 300);
 }
 
 #[test]
 fn damaged_and_truncated_datagrams_fail_authentication() {
     for (suite, name) in [("aes256/sha256", "join"), ("none/sha1", "bzip2")] {
-        let (keys, sealed) = (keyring(suite, 0), golden(name));
+        let (key, sealed) = (envelope_key(suite, 0), golden(name));
         for at in 0..sealed.len() {
             let mut damaged = sealed.clone();
             damaged[at] ^= 1;
-            assert_eq!(open(&keys, &damaged), Err(OpenError::Authentication));
-            assert_eq!(open(&keys, &sealed[..at]), Err(OpenError::Authentication));
+            assert_eq!(open(&key, &damaged), Err(OpenError::Authentication));
+            assert_eq!(open(&key, &sealed[..at.max(1)]), Err(OpenError::Authentication));
         }
     }
 }
 
 #[test]
 fn each_datagram_of_a_batch_is_authenticated_by_itself() {
-    let (mut keys, next, mut opened) = (keyring("aes256/sha256", 0), keyring("aes256/sha256", 1), Opened::default());
-    keys.load(config("aes256/sha256", 1).as_ref());
+    let (active, next, mut opener) =
+        (envelope_key("aes256/sha256", 0), envelope_key("aes256/sha256", 1), Opener::default());
     for count in [11, 12] {
         let packet = |n| [vec![1, 0], vec![n as u8; if n + 1 == count { 70 } else { 200 }]].concat();
         let packets: Vec<_> = (0..count).map(packet).collect();
-        let sealed: Vec<_> = (0..count).map(|n| seal(if n == 4 { &next } else { &keys }, &packets[n])).collect();
+        let sealed: Vec<_> = (0..count).map(|n| seal(if n == 4 { &next } else { &active }, &packets[n])).collect();
         for damaged in 0..count {
             let (mut bytes, stride) = (sealed.concat(), sealed[0].len());
             bytes[damaged * stride + 40] ^= 1;
-            keys.open_all(&bytes, stride, &mut opened);
+            opener.open(&mut rotating(&active, &next), None, &bytes, stride);
+            let opened = opener.packets().map(|result| result.map(|packet| packet.bytes));
             let expected = |n: usize| if n == damaged { Err(OpenError::Authentication) } else { Ok(&packets[n][..]) };
-            assert!(opened.packets().eq((0..count).map(expected)), "datagram {damaged} of {count}");
+            assert!(opened.eq((0..count).map(expected)), "datagram {damaged} of {count}");
         }
     }
 }
@@ -141,45 +151,37 @@ fn errors_name_the_mismatch() {
         ("aes256/sha256", 0, "lzma", OpenError::Cipher),
         ("aes256/sha256", 0, "clear-token", OpenError::ClearText),
     ] {
-        assert_eq!(open(&keyring(suite, key), &golden(name)), Err(error), "{suite} {name}");
+        assert_eq!(open(&envelope_key(suite, key), &golden(name)), Err(error), "{suite} {name}");
     }
-    let (signer, keys) = (keyring("none/sha256", 0), keyring("aes256/sha256", 0));
+    let (signer, key) = (envelope_key("none/sha256", 0), envelope_key("aes256/sha256", 0));
     for len in 0..50 {
-        assert_eq!(open(&keys, &seal(&signer, &vec![1; len])), Err(OpenError::Cipher));
+        assert_eq!(open(&key, &seal(&signer, &vec![1; len])), Err(OpenError::Cipher));
     }
 }
 
 #[test]
-fn rotation_accepts_both_keys_until_the_old_one_is_retired() {
-    let packet = golden("join.plain");
-    let reads = |receiver: &Keyring, sender: &Keyring| open(receiver, &seal(sender, &packet)).as_ref() == Ok(&packet);
+fn a_rotation_tells_the_two_keys_apart() {
+    let (packet, mut opener) = (golden("join.plain"), Opener::default());
     let steps = [("none/none", 0), ("aes256/sha256", 0), ("aes256/sha256", 1), ("none/sha1", 1), ("none/none", 0)];
-    let mut keys = Keyring::new(None);
-    for (pair, slot) in steps.windows(2).zip([2, 1, 2, 1]) {
-        let (old, new) = (keyring(pair[0].0, pair[0].1), keyring(pair[1].0, pair[1].1));
-        assert!(!reads(&keys, &new));
-        keys.load(config(pair[1].0, pair[1].1).as_ref());
-        keys.retire();
-        assert!(reads(&keys, &old) && reads(&keys, &new) && reads(&old, &keys) && !keys.is_clear());
-        keys.activate();
-        keys.activate();
-        assert!(reads(&keys, &old) && reads(&keys, &new) && reads(&new, &keys));
-        keys.retire();
-        assert!(!reads(&keys, &old) && reads(&keys, &new));
-        assert_eq!(keys.slot(), slot);
+    for pair in steps.map(|(suite, number)| envelope_key(suite, number)).windows(2) {
+        assert_ne!(open(&pair[0], &seal(&pair[1], &packet)).as_ref(), Ok(&packet));
+        for (sender, has_next_key) in pair.iter().zip([false, true]) {
+            let datagram = seal(sender, &packet);
+            opener.open(&mut rotating(&pair[0], &pair[1]), None, &datagram, datagram.len());
+            assert!(opener.packets().eq([Ok(OpenedPacket { bytes: &packet, has_next_key })]), "{pair:?}");
+        }
     }
-    assert!(keys.is_clear());
 }
 
 #[test]
 fn rotating_only_the_cipher_loses_no_packet() {
-    let packet = golden("ping.plain");
-    let (mut keys, sender) = (keyring("aes128/sha256", 0), keyring("aes256/sha256", 0));
-    keys.load(config("aes256/sha256", 0).as_ref());
+    let (packet, sender, mut opener) = (golden("ping.plain"), envelope_key("aes256/sha256", 0), Opener::default());
+    let mut keys = rotating(&envelope_key("aes128/sha256", 0), &sender);
     for iv in 0..2000u128 {
         let mut out = BytesMut::new();
-        sender.sealer().envelope().expect("a key").seal([(&packet, [])], || iv.to_le_bytes(), &mut out);
-        assert_eq!(open(&keys, &out).as_ref(), Ok(&packet));
+        sender.envelope().expect("a key").seal([(&packet, [])], || iv.to_le_bytes(), &mut out);
+        opener.open(&mut keys, None, &out, out.len());
+        assert!(opener.packets().eq([Ok(OpenedPacket { bytes: &packet, has_next_key: true })]));
     }
 }
 
@@ -192,6 +194,6 @@ fn keys_have_the_size_rules_of_corosync_and_are_never_printed() {
     assert_ne!(long, Key::new(&[7; 4095]).expect("a key"));
     assert_ne!(config("aes256/sha256", 0), config("aes256/sha256", 1));
     assert!(Key::from_text(&"k".repeat(127)).expect("a key").expose().ends_with(b"k\0"));
-    let printed = |key| format!("{:?}", (config("aes256/sha256", key), keyring("aes256/sha256", key)));
+    let printed = |key| format!("{:?}", (config("aes256/sha256", key), envelope_key("aes256/sha256", key)));
     assert_eq!(printed(0), printed(1));
 }
