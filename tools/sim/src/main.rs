@@ -202,7 +202,13 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     let report = run::run(options.clone(), lines);
     sums.add(&report);
     if overloaded_by_corosync(&options, &report.outcome) {
-        tell(args, seed, "LIMIT", "corosync's senders overload the network, with or without evensong", &report);
+        tell(
+            args,
+            seed,
+            "LIMIT",
+            "the stand-ins for corosync overload the network, and fail in the same way without evensong",
+            &report,
+        );
         return 0;
     }
     if args.twice && report.outcome == Outcome::Ok {
