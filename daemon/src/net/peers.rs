@@ -1,8 +1,8 @@
 //! The addresses of the nodes on one link.
 //!
 //! The file and the resolver offer addresses, and [`AddressBook`] chooses among them. The two addresses of a working
-//! link never change: following a wrong entry in `/etc/hosts` would expel a member. Callers pass the peers with a working
-//! link as `working`.
+//! link never change: following a wrong entry in `/etc/hosts` would expel a member. Callers pass the peers with a
+//! working link as `working`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -76,7 +76,7 @@ pub struct Daemon {
 impl Daemon {
     /// The next deadline of the node or its transport.
     pub fn deadline(&self) -> Option<Instant> {
-        let transport = self.knet.as_ref().and_then(|endpoint| endpoint.engine.deadline());
+        let transport = self.knet.as_ref().and_then(Endpoint::deadline);
         self.node.next_deadline().into_iter().chain(transport).min()
     }
 }

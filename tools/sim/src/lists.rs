@@ -6,9 +6,9 @@
 
 use evensong_core::config::{NodeConfig, TotemConfig};
 use evensong_core::input::Input;
-use evensong_core::knet::Settings;
 use evensong_proto::ids::NodeId;
 
+use crate::knet::Configuration;
 use crate::queue::Event;
 use crate::world::World;
 
@@ -43,9 +43,10 @@ impl World {
     }
 
     /// What its file says about knet, if the run uses it.
-    pub(crate) fn knet_settings(&self, at: usize) -> Option<Settings> {
-        let file = &self.knet.as_ref()?.file;
-        Some(file.settings(&self.options, &self.lists[at], self.config_of(at).totem.token))
+    pub(crate) fn knet_config(&self, at: usize) -> Option<Configuration> {
+        let (knet, token_timeout) = (self.knet.as_ref()?, self.config_of(at).totem.token);
+        let settings = knet.file.settings(&self.options, &self.lists[at], token_timeout);
+        Some(Configuration { settings, key: knet.rollout.file(at), token_timeout })
     }
 
     /// Takes a host out of the list, or puts it back; one stays at least. All daemons whose host is on
@@ -91,8 +92,8 @@ impl World {
             self.feed(at, Input::Reconfigure(Box::new(config)));
         }
         let now = self.local(at);
-        if let (Some(settings), Some(endpoint)) = (self.knet_settings(at), self.hosts[at].endpoint()) {
-            endpoint.engine.reconfigure(settings, now);
+        if let (Some(config), Some(endpoint)) = (self.knet_config(at), self.hosts[at].endpoint()) {
+            endpoint.reconfigure(config, now);
             self.poll_knet(at);
         }
     }

@@ -1,7 +1,6 @@
 //! The lives of daemons: they start, die, stop in order, stand still; and the end of all faults.
 
 use evensong_core::input::Input;
-use evensong_core::knet::Engine;
 use evensong_core::node::Node;
 use evensong_core::ring::number;
 
@@ -76,8 +75,7 @@ impl World {
         knet.injector.on_start(at);
         let seq = knet.file.first_seq.filter(|_| self.hosts[at].life == 1);
         let nonce = seq.map_or(nonce, |seq| u64::from(seq) << 48 | nonce >> 16);
-        let engine = Engine::new(self.hosts[at].id, self.knet_settings(at)?, nonce, self.local(at));
-        Some(Endpoint::new(engine, at, &self.options))
+        Some(Endpoint::new(self.knet_config(at)?, nonce, at, &self.options, self.local(at)))
     }
 
     /// Whether nobody is in a ring with this host any more, or on the way to one, so that it may lose its number.

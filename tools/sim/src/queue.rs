@@ -6,7 +6,7 @@ use std::collections::BinaryHeap;
 use bytes::Bytes;
 
 use crate::faults::Fault;
-use crate::knet::LinkEvent;
+use crate::knet::{KeyEvent, LinkEvent};
 use crate::options::Reshape;
 use crate::shaper::Side;
 
@@ -38,6 +38,13 @@ pub enum Event {
     Reread {
         /// Which host.
         host: usize,
+    },
+    /// A key rotation takes a step.
+    Key {
+        /// On which host.
+        host: usize,
+        /// The step.
+        event: KeyEvent,
     },
     /// A client acts.
     Client {

@@ -17,7 +17,7 @@ use crate::check::{Checker, Property, Wrong};
 use crate::clients::Client;
 use crate::faults::{Fault, Moment, Strike, Trap};
 use crate::host::{Clock, Host, NEVER};
-use crate::knet::{Datagram, Injector, Knet, LinkEvent};
+use crate::knet::{Datagram, Endpoint, Injector, Knet, LinkEvent, Rollout};
 use crate::network::Network;
 use crate::options::Options;
 use crate::queue::{Event, Queue};
@@ -250,6 +250,7 @@ impl World {
             Event::Client { client } => self.on_client(client),
             Event::Fault(fault) => self.on_fault(fault),
             Event::Link(event) => Injector::run(self, event),
+            Event::Key { host, event } => Rollout::run(self, host, event),
             Event::Start { host, life } => {
                 if self.hosts[host].life == life {
                     self.start(host);
@@ -290,7 +291,8 @@ impl World {
         let now = self.local(at);
         match (input, &self.knet, self.hosts[at].endpoint()) {
             (Input::Packet { bytes }, Some(knet), Some(endpoint)) => {
-                match endpoint.receive(&Datagram(bytes), &knet.file, now) {
+                let datagram = Datagram(bytes);
+                match endpoint.receive(&datagram, NodeId(self.options.ids[datagram.sender()]), &knet.file, now) {
                     Ok(Some(frame)) => self.feed(at, Input::Packet { bytes: self.hosts[at].disguise(frame) }),
                     Ok(None) => {}
                     Err(rejected) => self.note(&format!("{}: knet: {rejected}", self.hosts[at].id.0)),
@@ -316,7 +318,7 @@ impl World {
         self.plan_tick(at);
     }
 
-    /// The same, and tells the node of a new MTU.
+    /// The same, and tells the node of a new MTU and of progress in a key rotation.
     pub(crate) fn poll_knet(&mut self, at: usize) {
         if self.knet.is_none() {
             return;
@@ -329,8 +331,8 @@ impl World {
                 self.trace.line(self.now, &format!("{id}: knet: {event:?}"));
             }
         }
-        if let Some(bytes) = endpoint.new_payload() {
-            self.feed(at, Input::DatagramPayload(bytes));
+        while let Some(input) = self.hosts[at].endpoint().and_then(Endpoint::poll_input) {
+            self.feed(at, input);
         }
     }
 
@@ -437,7 +439,7 @@ impl World {
             return;
         }
         if let Some(endpoint) = &mut daemon.knet {
-            endpoint.engine.tick(now);
+            endpoint.tick(now);
         }
         if is_due(daemon.node.next_deadline()) {
             self.feed(at, Input::Tick);
@@ -629,6 +631,11 @@ impl World {
                 });
                 flow::check_disconnect(program, &self.options.readers, self.now, &reason)
             }
+            Output::Reload => return Rollout::on_reload(self, at),
+            Output::Crypto(phase) => {
+                let now = Instant(host.clock.local(self.now));
+                return host.endpoint().expect("only knet announces keys").confirm(phase, now);
+            }
             Output::Shutdown { .. } => {
                 self.shut_down = Some(at);
                 Ok(())
@@ -637,10 +644,8 @@ impl World {
             | Output::Follow(_)
             | Output::ReadFigure { .. }
             | Output::ClearFigures(_)
-            | Output::Reload
             | Output::ReopenLogs { .. }
             | Output::Dump { .. }
-            | Output::Crypto(_)
             | Output::TellState
             | Output::Measure(_)
             | Output::Recover(_)

@@ -1,10 +1,11 @@
 //! Link faults under knet.
 
-use evensong_core::knet::Policy;
-use evensong_sim::knet::{over_knet, KnetOptions, LinkFault};
+use evensong_core::knet::{Overhead, Policy};
+use evensong_sim::knet::{over_knet, KeyEvent, KnetOptions, LinkFault, Rollout};
 use evensong_sim::options::{Options, Profile};
 use evensong_sim::run::{run, Outcome};
 use evensong_sim::scenario::{rounds, Scenario};
+use evensong_sim::world::World;
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -36,6 +37,41 @@ fn b71_links_recover_after_hundreds_of_overlapping_cuts() {
 #[test]
 fn replayed_traffic_is_not_delivered_again() {
     survives(LinkFault::Replay, Policy::Active, false, 10);
+}
+
+#[test]
+fn key_rotation_changes_no_membership_and_loses_no_packet() {
+    for fault in [LinkFault::Rekey, LinkFault::RekeyEach] {
+        survives(fault, Policy::Passive, true, 20);
+    }
+}
+
+#[test]
+fn a_node_without_the_new_key_is_cut_off_after_30_s_and_returns_with_it() {
+    for overhead in [Overhead::cbc_hmac(32), Overhead::NONE] {
+        let mut options = over_knet(Scenario::options(3), KnetOptions::new(1));
+        (options.link.delay, options.load.think) = (SECOND / 1000, SECOND);
+        let mut world = World::new(options, 0);
+        let has_ring_at = |world: &mut World, seconds| {
+            world.run_until(seconds * SECOND);
+            assert_eq!(world.wrong, None);
+            world.missing_ring().is_none()
+        };
+        let update = |world: &mut World, host| {
+            [KeyEvent::Write, KeyEvent::Request].into_iter().for_each(|event| Rollout::run(world, host, event));
+        };
+        assert!(has_ring_at(&mut world, 5));
+        let configs = world.checker.configs.len();
+        world.knet.as_mut().expect("knet").rollout.generate(overhead);
+        update(&mut world, 0);
+        assert!(has_ring_at(&mut world, 25));
+        update(&mut world, 1);
+        assert!(has_ring_at(&mut world, 54) && world.checker.configs.len() == configs);
+        assert!(!has_ring_at(&mut world, 75) && world.hosts[2].endpoint().is_some_and(|knet| knet.unreadable > 0));
+        update(&mut world, 2);
+        assert!(has_ring_at(&mut world, 90));
+        assert_eq!(world.knet.as_ref().expect("knet").rollout.unfinished(&world), None);
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
-//! knet: redundant links hide a failure from the ring, and each node learns the true state and MTU of its links.
+//! knet: redundant links hide a failure from the ring, each node learns the true state and MTU of its links, and
+//! every key rotation ends.
 
-use evensong_core::knet::LinkStatus;
+use evensong_core::knet::{LinkStatus, PacketKey, CONFIRM_TIMEOUT};
 
 use super::{wrong, Checked, Property};
 use crate::knet::Knet;
@@ -35,9 +36,25 @@ impl Failover {
     }
 }
 
+/// Lets time pass until all nodes have only the latest key. The last announcement may have to wait for a ring.
+fn finish_rotation(world: &mut World) -> Checked {
+    let Some(knet) = &world.knet else { return Ok(()) };
+    let reloaded = world.now.max(knet.rollout.ends_at());
+    let limit = reloaded + CONFIRM_TIMEOUT.0 + crate::run::bound(world).0;
+    while world.wrong.is_none() {
+        let Some(text) = world.knet.as_ref().and_then(|knet| knet.rollout.unfinished(world)) else { break };
+        if world.now >= limit || world.events >= world.events_end {
+            return wrong(Property::KeyRotation, text);
+        }
+        world.run_until(world.now + 100 * MILLI);
+    }
+    world.wrong.clone().map_or(Ok(()), Err)
+}
+
 /// Lets time pass after the faults until all nodes know their links. A search that the faults disturbed may have to
 /// end before the next one finds the right MTU.
 pub fn converge(world: &mut World) -> Checked {
+    finish_rotation(world)?;
     let Some(knet) = &world.knet else { return Ok(()) };
     let state_by = world.now + 2 * world.totem.token.0 + SEARCH;
     let mtu_by = state_by + knet.file.pmtud_interval.0 + SEARCH;
@@ -61,6 +78,13 @@ pub fn check(world: &World) -> Checked {
     knet.failover.clone().check(world)?;
     for (at, host) in world.hosts.iter().enumerate() {
         let Some(endpoint) = host.daemon.as_ref().and_then(|daemon| daemon.knet.as_ref()) else { continue };
+        if knet.file.redundant && endpoint.unreadable + endpoint.unconfirmed > 0 {
+            let text = format!(
+                "node {} could not open {} datagrams, and switched to {} keys without confirmation",
+                host.id.0, endpoint.unreadable, endpoint.unconfirmed
+            );
+            return wrong(Property::KeyRotation, text);
+        }
         let (known, configured) = (endpoint.engine.links().count(), knet.file.configured().count());
         if known != configured * (world.hosts.len() - 1) {
             let text = format!("node {} has {known} links instead of {configured} per peer", host.id.0);
@@ -77,7 +101,7 @@ fn check_link(world: &World, knet: &Knet, at: usize, status: LinkStatus) -> Chec
     let spec = &knet.file.links[link];
     let answers = world.hosts[peer].daemon.is_some() && out > 0 && back > 0;
     let works = answers && out >= spec.minimum_mtu();
-    let mtu = knet.file.overhead.data_mtu(out, spec.ipv6);
+    let mtu = knet.rollout.latest().overhead().data_mtu(out, spec.ipv6);
     let fail =
         |property, truth: &str| wrong(property, format!("node {} has {status:?}, but {truth}", world.hosts[at].id.0));
     match status.connected {

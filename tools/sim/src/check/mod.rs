@@ -79,6 +79,7 @@ pub enum Property {
     Failover,
     LinkState,
     PathMtu,
+    KeyRotation,
     ReplicaEquality,
     LockExclusion,
     DeliveryOrder,

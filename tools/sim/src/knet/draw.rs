@@ -57,7 +57,7 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
 }
 
 fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
-    use LinkFault::{BlackHole, Cut, Flap, Loss, Mtu, Relink, Replay, Restart, Retune};
+    use LinkFault::{BlackHole, Cut, Flap, Loss, Mtu, Rekey, RekeyEach, Relink, Replay, Restart, Retune};
     let count = if rng.one_in(4) { 1 + rng.index(8) } else { rng.pick(&[1, 2, 2, 2, 2, 3]) };
     let mut links = KnetOptions::new(count).links;
     rng.shuffle(&mut links);
@@ -67,7 +67,7 @@ fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
         (link.mtu, link.delay) = (rng.pick(&[mtu, mtu, mtu, 1420]), rng.below(skew + 1));
     }
     let redundant = count > 1 && rng.one_in(2);
-    let mut kinds = vec![Cut, Cut, Flap, Loss, BlackHole, Mtu, Relink, Retune];
+    let mut kinds = vec![Cut, Cut, Flap, Loss, BlackHole, Mtu, Relink, Retune, Rekey, RekeyEach];
     if !redundant {
         kinds.extend([Replay, Restart]);
     }

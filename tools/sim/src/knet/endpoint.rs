@@ -4,20 +4,31 @@ use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use evensong_core::knet::{Engine, Kind, Path, Rejected};
+use evensong_core::input::Input;
+use evensong_core::knet::{Activation, Engine, Keyring, Kind, Opener, PacketKey, Path, Rejected, Settings};
+use evensong_core::output::CryptoPhase;
 use evensong_core::ring::mutation::Mutation;
-use evensong_core::time::Instant;
+use evensong_core::time::{Instant, Span};
 use evensong_core::wire::frame::is_addressed_to;
 use evensong_proto::ids::{LinkId, NodeId};
 
-use super::{Datagram, Fabric, KnetOptions};
+use super::{Datagram, Fabric, KnetOptions, SimKey};
 use crate::options::Options;
 
-/// An engine and the datagrams that it has produced.
+/// An engine, its keys, and the datagrams that it has produced.
 #[derive(Debug)]
 pub struct Endpoint {
     /// The protocol.
     pub engine: Engine,
+    /// Datagrams that no key opened.
+    pub unreadable: u64,
+    /// Switches to a key that not all members had confirmed.
+    pub unconfirmed: u64,
+    keys: Keyring<SimKey>,
+    opener: Opener<SimKey>,
+    /// Not yet given to the node.
+    phases: VecDeque<CryptoPhase>,
+    token_timeout: Span,
     host: usize,
     node: NodeId,
     paths: Vec<Path>,
@@ -27,18 +38,67 @@ pub struct Endpoint {
     failover: bool,
 }
 
+/// What a host's files say about knet.
+pub(crate) struct Configuration {
+    pub settings: Settings,
+    pub key: SimKey,
+    pub token_timeout: Span,
+}
+
 impl Endpoint {
-    pub(crate) fn new(engine: Engine, host: usize, options: &Options) -> Endpoint {
-        let failover = options.rule_off != Some(Mutation::Failover);
+    pub(crate) fn new(config: Configuration, nonce: u64, host: usize, options: &Options, now: Instant) -> Endpoint {
+        let (Configuration { settings, key, token_timeout }, node) = (config, NodeId(options.ids[host]));
         Endpoint {
-            engine,
+            engine: Engine::new(node, Settings { overhead: key.overhead(), ..settings }, nonce, now),
+            unreadable: 0,
+            unconfirmed: 0,
+            keys: Keyring::new(key),
+            opener: Opener::default(),
+            phases: VecDeque::new(),
+            token_timeout,
             host,
-            node: NodeId(options.ids[host]),
+            node,
             paths: Vec::new(),
             data: VecDeque::new(),
             payload: None,
-            failover,
+            failover: options.rule_off != Some(Mutation::Failover),
         }
+    }
+
+    /// The keys in use.
+    pub fn keys(&self) -> &Keyring<SimKey> {
+        &self.keys
+    }
+
+    pub(crate) fn reconfigure(&mut self, config: Configuration, now: Instant) {
+        self.token_timeout = config.token_timeout;
+        self.phases.extend(self.keys.load(config.key, now).then_some(CryptoPhase::Loaded));
+        self.configure_engine(config.settings, now);
+    }
+
+    fn configure_engine(&mut self, settings: Settings, now: Instant) {
+        self.engine.reconfigure(Settings { overhead: self.keys.active().overhead(), ..settings }, now);
+    }
+
+    /// The members have reached a phase. The step that follows is taken at the next tick.
+    pub(crate) fn confirm(&mut self, phase: CryptoPhase, now: Instant) {
+        self.keys.confirm(phase, now);
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.engine.deadline().into_iter().chain(self.keys.deadline()).min()
+    }
+
+    pub(crate) fn tick(&mut self, now: Instant) {
+        self.rotate(now);
+        self.engine.tick(now);
+    }
+
+    fn rotate(&mut self, now: Instant) {
+        let Some(activation) = self.keys.tick(self.token_timeout, now) else { return };
+        self.unconfirmed += u64::from(activation == Activation::TimedOut);
+        self.phases.push_back(CryptoPhase::Activated);
+        self.configure_engine(self.engine.settings().clone(), now);
     }
 
     pub(crate) fn send(&mut self, to: NodeId, frame: &Bytes, now: Instant) {
@@ -50,24 +110,34 @@ impl Endpoint {
         }
         for path in &self.paths {
             for (header, payload) in batch.packets() {
-                let datagram = Datagram::new(self.host, path.link.0, &header, payload, settings.overhead);
+                let datagram = Datagram::new(self.host, path.link.0, &header, payload, self.keys.active());
                 self.data.push_back((path.node, datagram));
             }
         }
     }
 
-    /// The frame that a datagram completes.
+    /// The frame that a datagram of `sender` completes.
     pub(crate) fn receive(
         &mut self,
         datagram: &Datagram,
+        sender: NodeId,
         file: &KnetOptions,
         now: Instant,
     ) -> Result<Option<Bytes>, Rejected> {
-        let from = file.address(datagram.sender(), datagram.link());
-        let frame = self.engine.receive(LinkId(datagram.link() as u8), from, datagram.packet(), now)?;
-        Ok(frame
-            .filter(|frame| is_addressed_to(frame.bytes, self.node))
-            .map(|frame| Bytes::copy_from_slice(frame.bytes)))
+        let (link, from) = (LinkId(datagram.link() as u8), file.address(datagram.sender(), datagram.link()));
+        self.opener.open(&mut self.keys, Some(sender), datagram.sealed(), datagram.sealed().len());
+        let received = self.opener.packets().next().expect("one datagram").and_then(|packet| {
+            let frame = self.engine.receive(link, from, packet.bytes, now)?;
+            let frame = frame.filter(|frame| is_addressed_to(frame.bytes, self.node));
+            Ok((frame.map(|frame| Bytes::copy_from_slice(frame.bytes)), packet.has_next_key))
+        });
+        self.unreadable += u64::from(matches!(received, Err(Rejected::Format)));
+        let (frame, has_next_key) = received?;
+        if has_next_key {
+            self.confirm(CryptoPhase::Loaded, now);
+            self.rotate(now);
+        }
+        Ok(frame)
     }
 
     /// The next datagram to send, and its destination.
@@ -76,8 +146,8 @@ impl Endpoint {
             return Some(data);
         }
         loop {
-            let (control, overhead) = (self.engine.poll_control()?, self.engine.settings().overhead);
-            let datagram = Datagram::new(self.host, control.path.link.0, &control.packet, &[], overhead);
+            let control = self.engine.poll_control()?;
+            let datagram = Datagram::new(self.host, control.path.link.0, &control.packet, &[], self.keys.active());
             match fabric.refuses(&datagram) {
                 Some(mtu) if control.kind == Kind::Probe => self.engine.too_big(control.path, mtu, now),
                 _ => return Some((control.path.node, datagram)),
@@ -85,9 +155,11 @@ impl Endpoint {
         }
     }
 
-    /// The size of the largest unfragmented frame, if it has changed.
-    pub(crate) fn new_payload(&mut self) -> Option<u32> {
-        let old = std::mem::replace(&mut self.payload, self.engine.datagram_payload());
-        self.payload.filter(|_| self.payload != old)
+    /// The next input for the node: progress in a key rotation, or a new size of the largest unfragmented frame.
+    pub(crate) fn poll_input(&mut self) -> Option<Input> {
+        self.phases.pop_front().map(Input::Crypto).or_else(|| {
+            let old = std::mem::replace(&mut self.payload, self.engine.datagram_payload());
+            self.payload.filter(|_| self.payload != old).map(Input::DatagramPayload)
+        })
     }
 }

@@ -1,11 +1,11 @@
-//! Faults of single links, replayed traffic, quick restarts and reloads.
+//! Faults of single links, replayed traffic, quick restarts, reloads and key rotations.
 
 use evensong_core::knet::wire::{Body, Packet};
 use evensong_core::knet::LINKS_MAX;
 
 use super::draw::{OVERHEADS, PRIORITIES};
 use super::fabric::Lane;
-use super::{Datagram, Fabric, Knet, KnetOptions};
+use super::{Datagram, Fabric, Knet, KnetOptions, Rollout, SimKey};
 use crate::lists::READS_WITHIN;
 use crate::queue::Event;
 use crate::rng::Rng;
@@ -30,8 +30,12 @@ pub enum LinkFault {
     Mtu,
     /// A reload adds or removes a link.
     Relink,
-    /// A reload changes a priority and the cipher.
+    /// A reload changes a priority.
     Retune,
+    /// All files get a new key, or encryption is switched on or off, and one node requests a reload.
+    Rekey,
+    /// The same, but each node gets its file and reloads by itself, seconds after the one before.
+    RekeyEach,
     /// Earlier datagrams arrive again, also those of earlier rings and daemons, and those for other hosts.
     Replay,
     /// A daemon is killed, and is back before its links time out.
@@ -101,7 +105,7 @@ impl Injector {
     /// receiver no way to tell them from those of a new frame with the same number.
     pub(crate) fn on_start(&mut self, host: usize) {
         self.recorded.retain(|(_, datagram)| {
-            let body = Packet::decode(datagram.packet()).map(|packet| packet.body);
+            let body = Packet::decode(SimKey::peek(datagram.sealed())).map(|packet| packet.body);
             datagram.sender() != host || !matches!(body, Ok(Body::Data(data, _)) if data.count > 1)
         });
     }
@@ -109,7 +113,7 @@ impl Injector {
     /// Carries out an event, unless the faults are over.
     pub(crate) fn run(world: &mut World, event: LinkEvent) {
         let Some(mut knet) = world.knet.take_if(|_| !world.calm) else { return };
-        let Knet { file, fabric, injector, failover } = &mut *knet;
+        let Knet { file, fabric, injector, rollout, failover } = &mut *knet;
         if event == LinkEvent::Random {
             world.queue.push(world.now + injector.rng.around(file.fault_every), Event::Link(event));
         }
@@ -117,7 +121,7 @@ impl Injector {
             world.wrong = failover.check(world).err();
         }
         if !file.redundant || failover.is_armed() {
-            let mut injection = Injection { world, file, fabric, injector };
+            let mut injection = Injection { world, file, fabric, injector, rollout };
             match event {
                 LinkEvent::Random => injection.draw(),
                 LinkEvent::Cut(scope, lasts) => injection.cut(scope, lasts),
@@ -141,6 +145,7 @@ struct Injection<'a> {
     file: &'a mut KnetOptions,
     fabric: &'a mut Fabric,
     injector: &'a mut Injector,
+    rollout: &'a mut Rollout,
 }
 
 impl Injection<'_> {
@@ -190,9 +195,10 @@ impl Injection<'_> {
                 self.relink(link);
             }
             LinkFault::Retune => {
-                (self.file.links[link].priority, self.file.overhead) = (rng.pick(&PRIORITIES), rng.pick(&OVERHEADS));
+                self.file.links[link].priority = rng.pick(&PRIORITIES);
                 self.reload();
             }
+            LinkFault::Rekey | LinkFault::RekeyEach => self.rekey(kind),
             LinkFault::Replay => {
                 let (share, redirect) = (rng.pick(&[1, 4, 32]), rng.one_in(3).then_some(host));
                 for (host, datagram) in self.injector.recorded.iter().filter(|_| rng.one_in(share)) {
@@ -236,6 +242,22 @@ impl Injection<'_> {
             since == 0 || since + self.world.totem.token.0 <= self.world.now
         };
         !self.file.redundant || self.file.configured().any(|other| other != link && works(other))
+    }
+
+    /// Rotations overlap only in a run whose membership may change.
+    fn rekey(&mut self, kind: LinkFault) {
+        if self.file.redundant
+            && (self.world.now <= self.rollout.ends_at() || self.rollout.unfinished(self.world).is_some())
+        {
+            return;
+        }
+        let rng = &mut self.injector.rng;
+        self.rollout.generate(rng.pick(&OVERHEADS));
+        match kind {
+            LinkFault::Rekey => self.rollout.all_at_once(self.world),
+            // The longest gap leaves a margin for fast clocks within the 30 s that are documented.
+            _ => self.rollout.one_by_one(self.world, rng.pick(&[1, 1, 3, 3, 10, 28]) * 1000 * MILLI),
+        }
     }
 
     fn relink(&mut self, link: usize) {

@@ -1,7 +1,7 @@
 //! Runs over knet: each daemon has the real protocol engine between its node and the network.
 //!
 //! A datagram passes the [`Fabric`], where single links fail, and then the [network](crate::network), whose faults and
-//! bandwidth apply to all links of a host. Encryption is modelled by its size only.
+//! bandwidth apply to all links of a host. A key is modelled by its size and an id.
 
 mod blame;
 mod datagram;
@@ -9,16 +9,21 @@ mod draw;
 mod endpoint;
 mod fabric;
 mod faults;
+mod key;
 mod options;
+mod rollout;
 
 pub use blame::overloaded_by_corosync;
 pub(crate) use datagram::Datagram;
 pub(crate) use draw::draw;
 pub use draw::over_knet;
+pub(crate) use endpoint::Configuration;
 pub use endpoint::Endpoint;
 pub use fabric::Fabric;
 pub use faults::{Injector, LinkEvent, LinkFault};
+pub use key::SimKey;
 pub use options::{KnetOptions, LinkSpec};
+pub use rollout::{KeyEvent, Rollout};
 
 use crate::check::links::Failover;
 
@@ -31,6 +36,8 @@ pub struct Knet {
     pub fabric: Fabric,
     /// The source of link faults.
     pub injector: Injector,
+    /// The key files.
+    pub rollout: Rollout,
     /// Watches the membership.
     pub failover: Failover,
 }
@@ -42,6 +49,7 @@ impl Knet {
             file: options.clone(),
             fabric: Fabric::new(options.links, hosts, seed),
             injector: Injector::new(seed),
+            rollout: Rollout::new(options.overhead, hosts, seed),
             failover: Failover::default(),
         }
     }

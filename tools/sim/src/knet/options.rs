@@ -45,7 +45,7 @@ pub struct KnetOptions {
     pub links: [LinkSpec; LINKS_MAX],
     /// `link_mode`.
     pub policy: Policy,
-    /// What encryption adds.
+    /// What the first key adds.
     pub overhead: Overhead,
     /// `knet_pong_count`; the ping timers follow from it and the token timeout.
     pub pong_count: u32,
@@ -92,7 +92,7 @@ impl KnetOptions {
         }
     }
 
-    /// The engine's settings on a host whose nodelist has the `listed` hosts.
+    /// The engine's settings on a host whose nodelist has the `listed` hosts. The endpoint adds the overhead.
     pub fn settings(&self, options: &Options, listed: &[bool], token: Span) -> Settings {
         let unless_off = |rule, span| if options.rule_off == Some(rule) { DAY } else { span };
         let timeout = token.0 / u64::from(self.pong_count);
@@ -112,7 +112,6 @@ impl KnetOptions {
             links: self.configured().map(link).collect(),
             peers: (0..listed.len()).filter(|host| listed[*host]).map(peer).collect(),
             pmtud_interval: unless_off(Mutation::MtuDiscovery, self.pmtud_interval),
-            overhead: self.overhead,
             ..Settings::default()
         }
     }

@@ -1,0 +1,76 @@
+//! A key without cryptography: it has the size of a real one, and opens only what it sealed.
+
+use std::ops::Range;
+
+use bytes::{BufMut, BytesMut};
+use evensong_core::knet::{Overhead, PacketKey, Rejected};
+use evensong_proto::ids::NodeId;
+
+/// All overhead precedes the packet: the key's id, then zeros. Its first byte is no knet version, so the engine of a
+/// node that accepts clear text rejects it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SimKey {
+    id: u32,
+    overhead: Overhead,
+}
+
+impl SimKey {
+    /// Clear text is the same key whatever its `id`.
+    pub fn new(id: u32, overhead: Overhead) -> SimKey {
+        SimKey { id: if overhead == Overhead::NONE { 0 } else { id }, overhead }
+    }
+
+    fn label(&self, added: u8) -> [u8; 6] {
+        let [a, b, c, d] = self.id.to_be_bytes();
+        [0xff, added, a, b, c, d]
+    }
+
+    /// The packet in a datagram of any key.
+    pub(super) fn peek(datagram: &[u8]) -> &[u8] {
+        match datagram {
+            [0xff, added, ..] => &datagram[usize::from(*added)..],
+            _ => datagram,
+        }
+    }
+}
+
+impl PacketKey for SimKey {
+    type Error = Rejected;
+
+    fn overhead(&self) -> Overhead {
+        self.overhead
+    }
+
+    fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut) {
+        for (header, payload) in packets {
+            let plain = header.as_ref().len() + payload.as_ref().len();
+            let added = self.overhead.sealed_len(plain) - plain;
+            if added > 0 {
+                let label = self.label(added as u8);
+                out.extend_from_slice(&label);
+                out.put_bytes(0, added - label.len());
+            }
+            out.extend_from_slice(header.as_ref());
+            out.extend_from_slice(payload.as_ref());
+        }
+    }
+
+    fn open(
+        &mut self,
+        _sender: Option<NodeId>,
+        datagrams: &[u8],
+        stride: usize,
+        out: &mut BytesMut,
+        mut report: impl FnMut(Result<Range<usize>, Rejected>),
+    ) {
+        for datagram in datagrams.chunks(stride) {
+            let packet = if self.is_clear() { datagram } else { SimKey::peek(datagram) };
+            if self.is_clear() || datagram.starts_with(&self.label((datagram.len() - packet.len()) as u8)) {
+                out.extend_from_slice(packet);
+                report(Ok(out.len() - packet.len()..out.len()));
+            } else {
+                report(Err(Rejected::Format));
+            }
+        }
+    }
+}
