@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use evensong_core::knet::{Envelope, LinkSettings, PeerSettings, Policy, Settings, LINKS_MAX};
+use evensong_core::knet::{LinkSettings, Overhead, PeerSettings, Policy, Settings, LINKS_MAX};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::time::Span;
 use evensong_proto::ids::{LinkId, NodeId};
@@ -45,8 +45,8 @@ pub struct KnetOptions {
     pub links: [LinkSpec; LINKS_MAX],
     /// `link_mode`.
     pub policy: Policy,
-    /// What encryption adds.
-    pub envelope: Envelope,
+    /// What the first key adds.
+    pub overhead: Overhead,
     /// `knet_pong_count`; the ping timers follow from it and the token timeout.
     pub pong_count: u32,
     /// `knet_pmtud_interval`.
@@ -68,7 +68,7 @@ impl KnetOptions {
         KnetOptions {
             links: std::array::from_fn(link),
             policy: Policy::Passive,
-            envelope: Envelope { cipher: true, tag: 32 },
+            overhead: Overhead::cbc_hmac(32),
             pong_count: 2,
             pmtud_interval: Settings::default().pmtud_interval,
             first_seq: None,
@@ -92,7 +92,7 @@ impl KnetOptions {
         }
     }
 
-    /// The engine's settings on a host whose nodelist has the `listed` hosts.
+    /// The engine's settings on a host whose nodelist has the `listed` hosts. The endpoint adds the overhead.
     pub fn settings(&self, options: &Options, listed: &[bool], token: Span) -> Settings {
         let unless_off = |rule, span| if options.rule_off == Some(rule) { DAY } else { span };
         let timeout = token.0 / u64::from(self.pong_count);
@@ -112,7 +112,6 @@ impl KnetOptions {
             links: self.configured().map(link).collect(),
             peers: (0..listed.len()).filter(|host| listed[*host]).map(peer).collect(),
             pmtud_interval: unless_off(Mutation::MtuDiscovery, self.pmtud_interval),
-            envelope: self.envelope,
             ..Settings::default()
         }
     }
