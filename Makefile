@@ -22,6 +22,7 @@ SOAK_SECONDS ?= 14400
 # nodes:depth:depth without interrupted synchronization
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
+VERIFY = deny mutations quorum-search fuzz test-slow test-upgrade test-packages
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -40,7 +41,8 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
 .PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
-        stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean bench-publish bench-docs
+        stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean bench-publish bench-docs \
+        verify deny test-slow sim-hashes
 
 all: stage
 
@@ -55,8 +57,12 @@ help:
 	@echo '                   (COROSYNC=1: install corosync, and fail if the comparisons with it cannot run)'
 	@echo 'make test-upgrade  build releases 0.1.0 and 0.2.0 from git history and run their clients and daemons with this build'
 	@echo '                   (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
+	@echo 'make verify        the checks that are too long for CI: $(VERIFY)'
+	@echo 'make test-slow     the tests of make verify that use this tree alone; needs root'
+	@echo 'make deny          check the licences and duplicate versions of dependencies; needs cargo-deny'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, fixed seeds, seeds from the commit id'
+	@echo 'make sim-hashes    a hash of 200 simulated runs per profile, which a pure restructuring keeps'
 	@echo 'make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
 	@echo 'make soak          the quorum search, real daemons under restarts and partitions for STORM_SECONDS=1800,'
 	@echo '                   then the simulator with new seeds for SOAK_SECONDS=14400'
@@ -123,6 +129,18 @@ test-upgrade: need stage $(addsuffix /built,$(filter $(RELEASE_BUILDS),$(RELEASE
 	    EVENSONG_RELEASE_TREE="$$tree" $(RUN_TESTS) $(CARGO) test -p c-tests --test upgrade -- --ignored || status=1; \
 	done; exit $$status
 
+# One at a time, since some measure time; each runs even if an earlier one failed.
+verify: FUZZ_SECONDS = 30
+verify:
+	EVENSONG_REQUIRE_ALL=1 $(MAKE) --no-print-directory -j1 --keep-going $(VERIFY) FUZZ_SECONDS=$(FUZZ_SECONDS)
+
+test-slow: need stage
+	$(RUN_TESTS) $(CARGO) test --workspace --test event_loop -- --ignored
+
+deny:
+	@$(CARGO) deny --version >/dev/null 2>&1 || { echo 'cargo-deny is missing: cargo install --locked cargo-deny' >&2; exit 1; }
+	$(CARGO) deny check licenses bans
+
 target/release-%/built:
 	@git cat-file -e $(COMMIT_$*) || { \
 	    echo 'release $* is not in the git history: run git fetch --unshallow, or set RELEASE_TREE' >&2; exit 1; }
@@ -145,6 +163,12 @@ sim-check:
 	done
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seeds 400 --time 10 --keep-going
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile saf --seeds 100 --time 4 --keep-going
+
+sim-hashes:
+	@for profile in mixed membership plain hostile links saf $(LOAD_PROFILES); do \
+	    report=$$($(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seeds 200) || { echo "$$report"; exit 1; }; \
+	    echo "$$profile: $$(echo "$$report" | grep '^trace hash')"; \
+	done
 
 quorum-search:
 	QUORUM_DEPTHS='$(QUORUM_DEPTHS)' $(CARGO) test --profile plain -p evensong-core --lib deep_search -- --ignored --nocapture

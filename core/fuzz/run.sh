@@ -5,15 +5,17 @@ set -eu
 cd "$(dirname "$0")"
 seconds=${1:-120}
 
-if ! cargo fuzz --version >/dev/null 2>&1; then
-    echo 'cargo-fuzz is not installed: cargo install cargo-fuzz --locked' >&2
-    exit 1
-fi
-if ! cargo +nightly --version >/dev/null 2>&1; then
-    echo 'a nightly compiler is needed: rustup toolchain install nightly --profile minimal' >&2
-    exit 1
-fi
+# libFuzzer's instrumentation works with a stable compiler. The decoders have no unsafe code, so no sanitizer is needed.
+RUSTFLAGS='--cfg fuzzing -Cdebug-assertions -Cpasses=sancov-module'
+for feature in level=4 inline-8bit-counters pc-table trace-compares; do
+    RUSTFLAGS="$RUSTFLAGS -Cllvm-args=-sanitizer-coverage-$feature"
+done
+# With an explicit target, build scripts are not instrumented.
+host=$(rustc --print host-tuple)
+RUSTFLAGS=$RUSTFLAGS cargo build -q --release --target "$host" --target-dir ../../target/fuzz
 for target in ipc_request knet_packet openais_request qb_request saf wire_frame; do
     echo "== $target, $seconds s"
-    cargo +nightly fuzz run --fuzz-dir . "$target" -- -max_total_time="$seconds" -max_len=8192 -print_final_stats=1
+    mkdir -p "corpus/$target" "artifacts/$target"
+    "../../target/fuzz/$host/release/$target" -max_total_time="$seconds" -max_len=8192 -print_final_stats=1 \
+        -verbosity=0 -artifact_prefix="artifacts/$target/" "corpus/$target"
 done
