@@ -19,7 +19,7 @@ fn sources(folder: &Path, into: &mut String) {
 #[test]
 fn every_test_in_the_table_of_cases_exists() {
     let mut text = String::new();
-    for folder in ["c-tests/tests", "core/src", "core/tests", "daemon/src", "ipc", "tools"] {
+    for folder in ["c-tests/tests", "core/src", "core/tests", "daemon/src", "ipc", "cmd", "tools"] {
         sources(&root().join(folder), &mut text);
     }
     let table = std::fs::read_to_string(root().join("docs/CASES.md")).expect("docs/CASES.md is there");

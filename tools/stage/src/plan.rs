@@ -1,6 +1,6 @@
 //! The list of everything that is installed: from where, to which directory, under which name.
 //!
-//! Libraries come from the table `ffi/abi/libraries.tsv`, commands from `tools/commands.tsv`, headers from `include/`, pkg-config files
+//! Libraries come from the table `ffi/abi/libraries.tsv`, commands from `cmd/commands.tsv`, headers from `include/`, pkg-config files
 //! from `pkgconfig/`, manual pages from `man/` and units and data files from `dist/`.
 
 use crate::build::{Built, DAEMON};
@@ -114,7 +114,7 @@ pub fn libraries(root: &Path, generations: Generations) -> Result<Vec<Library>, 
 
 /// Reads the table of commands.
 pub fn programs(root: &Path) -> Result<Vec<Program>, String> {
-    let path = root.join("tools/commands.tsv");
+    let path = root.join("cmd/commands.tsv");
     let text = read(&path)?;
     let rows = text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
     let program = |row: &str| match row.split_once('\t') {

@@ -14,10 +14,16 @@ fn may_depend(from: &str, to: &str) -> Option<bool> {
         "daemon" => matches!(to, "core" | "ipc/notify" | "ipc/proto" | "ipc/shm"),
         "c-tests" => true,
         _ if from.starts_with("ffi/") => to.starts_with("ffi/") || matches!(to, "ipc/client" | "ipc/proto"),
+        _ if from.starts_with("cmd/") => match to {
+            "ipc/client" | "ipc/notify" | "ipc/proto" | "ffi/types" | "cmd/command" => true,
+            "core" => matches!(from, "cmd/blackbox" | "cmd/evensong"),
+            "daemon" => from == "cmd/evensong",
+            _ => false,
+        },
         _ if from.starts_with("tools/") => match to {
-            "ipc/client" | "ipc/notify" | "ipc/proto" | "ffi/types" | "tools/command" => true,
-            "core" => matches!(from, "tools/sim" | "tools/blackbox" | "tools/evensong" | "tools/sendbench"),
-            "daemon" => matches!(from, "tools/evensong" | "tools/sendbench"),
+            "ipc/client" | "ipc/proto" | "ffi/types" => true,
+            "core" => matches!(from, "tools/sim" | "tools/sendbench"),
+            "daemon" => from == "tools/sendbench",
             // The multi-node benchmark runs in the test lab's network namespaces.
             "c-tests" => from == "tools/bench",
             _ => false,
@@ -86,14 +92,14 @@ mod tests {
             ("daemon", "ipc/client"),
             ("daemon", "ffi/types"),
             ("ffi/cpg/so4", "core"),
-            ("tools/command", "core"),
+            ("cmd/command", "core"),
             ("tools/sim", "daemon"),
-            ("tools/keygen", "c-tests"),
-            ("tools/cfgtool", "ffi/runtime"),
+            ("cmd/keygen", "c-tests"),
+            ("cmd/cfgtool", "ffi/runtime"),
         ] {
             assert_eq!(check_one(from, to, &json!([])), format!("{from}/Cargo.toml: must not depend on {to}"));
         }
-        assert_eq!(check_one("tools/evensong", "daemon", &json!([])), "");
+        assert_eq!(check_one("cmd/evensong", "daemon", &json!([])), "");
     }
 
     #[test]
