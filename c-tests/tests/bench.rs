@@ -10,7 +10,7 @@ use c_tests::{Daemon, Finished};
 use nix::sys::signal::Signal;
 
 fn program(name: &str) -> PathBuf {
-    compile(&source(&format!("bench/{name}.c")), Against::Staged)
+    compile(&source(&format!("../../tools/bench/c/{name}.c")), Against::Staged)
 }
 
 /// The number behind a key of a JSON line.
@@ -52,7 +52,7 @@ fn classic_lines_have_their_classic_shape() {
 fn the_evsbench_of_each_generation_has_its_classic_head() {
     let daemon = Daemon::start();
     for (generation, node, leaves) in [(EVS[0], "127.0.0.1", true), (EVS[3], "1", true), (EVS[4], "1", false)] {
-        let program = generation.compile("bench/evsbench.c", Knows::Header);
+        let program = generation.compile("../../tools/bench/c/evsbench.c", Knows::Header);
         let done = daemon.client(&program).args(["-t", "0.05", "-s", "64"]).run();
         let leave = if leaves { "Leave result 1\n" } else { "" };
         let head = format!(
@@ -69,7 +69,7 @@ fn the_evsbench_of_each_generation_has_its_classic_head() {
 fn the_evsbench_of_openais_keeps_ten_messages_outstanding() {
     let daemon = Daemon::start();
     for generation in [EVS[0], EVS[3]] {
-        let program = generation.compile("bench/evsbench.c", Knows::Header);
+        let program = generation.compile("../../tools/bench/c/evsbench.c", Knows::Header);
         let done = daemon.client(&program).args(["-t", "0.002", "-j"]).run();
         let lines: Vec<&str> = done.expect_success().stdout.lines().collect();
         assert_eq!((lines.len(), number(lines[49], "size")), (50, 49_001.0));
@@ -181,7 +181,7 @@ fn the_plain_loop_of_the_original_verifies_every_byte() {
         return c_tests::original::not_here("corosync's headers are not installed");
     }
     let daemon = Daemon::start();
-    let loop_program = compile(&source("bench/plainloop.c"), Against::System);
+    let loop_program = compile(&source("../../tools/bench/c/plainloop.c"), Against::System);
     let done = daemon.client(&loop_program).args(["-V", "-t", "0.1", "-s", "1,8,64,1400,70000,2500000", "-j"]).run();
     let lines: Vec<&str> = done.expect_success().stdout.lines().collect();
     assert_eq!(lines.len(), 6);

@@ -31,7 +31,7 @@ fn work(client: impl Fn(&Path) -> Program, against: Against) {
         assert_eq!(life::finish(member), count);
     }
     for (name, args) in BENCHES {
-        let program = compile(&source(&format!("bench/{name}.c")), against);
+        let program = compile(&source(&format!("../../tools/bench/c/{name}.c")), against);
         let done = client(&program).args(args).timeout(Duration::from_secs(60)).run();
         assert!(done.code() == Some(0) && !done.stdout.is_empty(), "{name}: {}{}", done.stdout, done.stderr);
     }

@@ -1,7 +1,7 @@
 //! `make bench`: the classic benchmarks, against evensong and, where it is installed, against the
 //! original in the same session with the same client programs.
 //!
-//! The programs that measure are C programs (`c-tests/c/bench`), linked as any application is. This
+//! The programs that measure are C programs (`tools/bench/c`), linked as any application is. This
 //! tool compiles them, starts daemons, calls them in turn on both sides and reports: the classic
 //! lines as they come, then medians and ratios, a JSON file and a plot.
 
@@ -309,7 +309,7 @@ fn compile_programs(root: &Path, session: &Session, build: Build, names: &[&str]
             continue;
         }
         let headers = if *name == "plainloop" { Headers::System } else { Headers::Staged(usr) };
-        compile::program(&root.join("c-tests/c/bench"), name, programs, headers)?;
+        compile::program(&root.join("tools/bench/c"), name, programs, headers)?;
     }
     Ok(())
 }

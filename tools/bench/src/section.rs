@@ -87,7 +87,7 @@ impl Section {
 pub struct Spec {
     pub key: &'static str,
     pub title: &'static str,
-    /// Its programs in `c-tests/c/bench`.
+    /// Its programs in `tools/bench/c`.
     pub programs: &'static [&'static str],
     /// Without these, the section is skipped.
     pub needs: &'static [Need],
