@@ -117,8 +117,8 @@ check:
 # left to make test: the two longest cases, and the integration tests that need the staged tree or take long
 CHECK_ARGS = $(TEST_ARGS) -- --skip a_ring_outlives_any_lie --skip case_b34_data_that_is_late
 check-tests:
-	$(CARGO) test --workspace --exclude c-tests --exclude evensong-bench --exclude evensong-sim --tests $(CHECK_ARGS)
-	$(CARGO) test -p c-tests -p evensong-bench -p evensong-sim --lib --bins --test prompt --test traffic $(CHECK_ARGS)
+	$(CARGO) test --workspace --exclude c-tests --exclude evensong-lab --exclude evensong-bench --exclude evensong-sim --tests $(CHECK_ARGS)
+	$(CARGO) test -p c-tests -p evensong-lab -p evensong-bench -p evensong-sim --lib --bins --test prompt --test traffic $(CHECK_ARGS)
 
 test: need stage
 	$(if $(COROSYNC),EVENSONG_REQUIRE_ORIGINAL=1 )$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS)

@@ -5,8 +5,8 @@
 
 use std::cell::Cell;
 
-use c_tests::lab::Config;
-use c_tests::Program;
+use evensong_lab::lab::Config;
+use evensong_lab::Program;
 
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
@@ -31,7 +31,7 @@ const BOOST: usize = 2;
 const COMPLETION_SECONDS: f64 = 30.0;
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    let probe = Program::new(session.program("chatbench")).env("LD_LIBRARY_PATH", c_tests::stage::lib());
+    let probe = Program::new(session.program("chatbench")).env("LD_LIBRARY_PATH", evensong_lab::stage::lib());
     let may_boost = probe.args(format!("-m tcp -r 1 -n 1 -b {BOOST}").split(' ')).run().code() == Some(0);
     if !may_boost {
         report.skip("chat with a priority boost", "it needs CAP_SYS_NICE");

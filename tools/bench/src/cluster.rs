@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use c_tests::lab::{Config, Engine, Lab};
+use evensong_lab::lab::{Config, Engine, Lab};
 use serde_json::Value;
 
 use crate::latency;
@@ -63,7 +63,7 @@ impl Cluster {
             let program = self.lab.node(number).client(session.program("ringbench"));
             program.args(arguments.split(' ')).timeout(Duration::from_secs_f64(seconds * 4.0 + 60.0))
         };
-        let others: Vec<c_tests::Running> = (2..=NODES).map(|number| call(number).spawn()).collect();
+        let others: Vec<evensong_lab::Running> = (2..=NODES).map(|number| call(number).spawn()).collect();
         let before = self.processor_time();
         let leader = call(1).run();
         let used = self.processor_time() - before;

@@ -2,7 +2,7 @@
 //!
 //! Corosync has had no evs since 2.0, so all references run on evensong.
 
-use c_tests::lab::Config;
+use evensong_lab::lab::Config;
 
 use crate::compile::OLD_EVS;
 use crate::knet::{Suite, ENCRYPTED, PLAIN};

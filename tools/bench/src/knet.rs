@@ -1,6 +1,6 @@
 //! The `knet` section: three nodes with and without encryption, beside corosync with the same file and key.
 
-use c_tests::lab::{Config, Engine, Lab};
+use evensong_lab::lab::{Config, Engine, Lab};
 
 use crate::cluster::{Cluster, Daemon, NODES};
 use crate::plan::{Extent, Goal};

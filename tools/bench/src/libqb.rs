@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use c_tests::lab::{Config, Engine, Lab};
+use evensong_lab::lab::{Config, Engine, Lab};
 use serde_json::Value;
 
 use crate::plan::{Extent, Goal};

@@ -290,7 +290,7 @@ fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &m
         baseline,
         compare: cli.vs != Versus::None,
         realtime,
-        namespaces: c_tests::lab::Lab::build(1, 1500).map(drop),
+        namespaces: evensong_lab::lab::Lab::build(1, 1500).map(drop),
         cases: cli.case.clone(),
         daemons: Default::default(),
         groups: Default::default(),

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use c_tests::lab::{Config, Engine, Lab, Link, DEEP_QUEUE, SHALLOW_QUEUE};
-use c_tests::Running;
+use evensong_lab::lab::{Config, Engine, Lab, Link, DEEP_QUEUE, SHALLOW_QUEUE};
+use evensong_lab::Running;
 use serde_json::Value;
 
 use crate::plan::{Extent, Goal};

@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn the_documentation_shows_the_published_report() {
-        let root = c_tests::stage::root();
+        let root = evensong_lab::stage::root();
         for (path, text) in docs(&root).expect("a published report") {
             assert!(read(&path) == Ok(text), "{} is out of date: run `make bench-docs`", path.display());
         }

@@ -1,7 +1,7 @@
 //! The `saf` section: checkpoint writes, event delivery and state transfer, each beside evensong's cpg on the same ring.
 
-use c_tests::lab::{Config, Lab};
-use c_tests::Finished;
+use evensong_lab::lab::{Config, Lab};
+use evensong_lab::Finished;
 use serde_json::Value;
 
 use crate::plan::{Extent, Goal};

@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use c_tests::lab::{Config, Lab, Node};
+use evensong_lab::lab::{Config, Lab, Node};
 
 use crate::knet::ENCRYPTED;
 use crate::plan::{Extent, Goal};
@@ -167,7 +167,7 @@ impl Run<'_> {
         let deadline = Instant::now() + self.limit + Duration::from_secs_f64(self.seconds);
         let options = format!("-s 1400 -w {WARM_UP_MESSAGES} -t {}", self.seconds);
         let spawn = |node, mode| target.client(node, &format!("cpgflood -m {mode} {options}")).spawn();
-        let line = |member: &mut c_tests::Running| {
+        let line = |member: &mut evensong_lab::Running| {
             let line = member.line_within(deadline.saturating_duration_since(Instant::now()));
             line.ok_or_else(|| format!("no result within {:?} {}", self.limit, member.complaints().trim()))
         };

@@ -1,6 +1,6 @@
 //! The `setups` section: one flooding sender, from the most favourable setup to the least. It is the README's headline.
 
-use c_tests::lab::Config;
+use evensong_lab::lab::Config;
 
 use crate::knet::ENCRYPTED;
 use crate::plan::{Extent, Goal};

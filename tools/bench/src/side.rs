@@ -2,7 +2,7 @@
 
 use crate::interrupt::Interrupt;
 use crate::process::{self, Owned};
-use c_tests::Program;
+use evensong_lab::Program;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use c_tests::lab::{Config, Engine, Lab, Node};
-use c_tests::{Program, Running};
+use evensong_lab::lab::{Config, Engine, Lab, Node};
+use evensong_lab::{Program, Running};
 use serde_json::Value;
 
 use crate::session::Session;

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use c_tests::lab::{Config, Engine};
+use evensong_lab::lab::{Config, Engine};
 use serde_json::Value;
 
 use crate::cluster::Cluster;

@@ -1,6 +1,6 @@
 //! The `zc` section: `cpg_zcb_mcast_joined` beside corosync's, and beside evensong's `cpg_mcast_joined`.
 
-use c_tests::lab::Config;
+use evensong_lab::lab::Config;
 
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;

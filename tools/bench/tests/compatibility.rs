@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use c_tests::json::Fields;
-use c_tests::{stage, Program};
+use evensong_lab::json::Fields;
+use evensong_lab::{stage, Program};
 
 fn fixture(name: &str) -> PathBuf {
     stage::root().join("c-tests/fixtures/0.1.0").join(name)

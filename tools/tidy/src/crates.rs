@@ -24,8 +24,7 @@ fn may_depend(from: &str, to: &str) -> Option<bool> {
             "ipc/client" | "ipc/proto" | "ffi/types" => true,
             "core" => matches!(from, "tools/sim" | "tools/sendbench"),
             "daemon" => from == "tools/sendbench",
-            // The multi-node benchmark runs in the test lab's network namespaces.
-            "c-tests" => from == "tools/bench",
+            "tools/lab" => from == "tools/bench",
             _ => false,
         },
         _ => return None,

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use c_tests::lab::Config;
+use evensong_lab::lab::Config;
 use nix::sys::signal::Signal;
 
 use super::{Bench, Cluster, Samples, NODES, SPEC};

@@ -6,7 +6,7 @@
 mod changes;
 mod load;
 
-use c_tests::lab::{Config, Engine, Lab};
+use evensong_lab::lab::{Config, Engine, Lab};
 
 use crate::cluster::{Cluster, NODES};
 use crate::plan::{Extent, Goal};

@@ -3,7 +3,7 @@
 //! Debian's corosync, both from `/etc/corosync/corosync.conf`.
 //!
 //! ```no_run
-//! use c_tests::lab::{Config, Engine, Lab};
+//! use evensong_lab::lab::{Config, Engine, Lab};
 //!
 //! let Some(lab) = Lab::new(3) else { return }; // not root: says so, the test passes
 //! lab.configure(Config::default().transport("udp"));
@@ -22,7 +22,7 @@
 //! A [`Group`] has members on the nodes that talk and check everything they get:
 //!
 //! ```no_run
-//! # use c_tests::lab::{Engine, Group, Lab};
+//! # use evensong_lab::lab::{Engine, Group, Lab};
 //! # let lab = Lab::new(3).expect("root");
 //! let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
 //! group.talk(&[0, 1], 1000, 0); // a thousand a second each, of all sizes

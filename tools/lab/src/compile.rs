@@ -141,12 +141,12 @@ pub fn sources_in(folder: &Path) -> Vec<PathBuf> {
 }
 
 fn source_folder(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("c").join(name)
+    stage::root().join("c-tests/c").join(name)
 }
 
 /// One C file below `c-tests/c`, or the C++ file that is there in its place.
 pub fn source(name: &str) -> PathBuf {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("c").join(name);
+    let source = stage::root().join("c-tests/c").join(name);
     let cpp = source.with_extension("cc");
     if cpp.exists() {
         cpp
