@@ -38,8 +38,6 @@ struct Hold {
 pub struct Coalescing {
     /// Deliveries since the last wake-up.
     delivered: Volume,
-    /// Whether those between the last two wake-ups were a stream.
-    streaming: bool,
     hold: Option<Hold>,
 }
 
@@ -58,7 +56,7 @@ impl Coalescing {
 
     /// Holds a due wake-up if the client receives a stream.
     pub fn try_hold(&mut self, now: impl FnOnce() -> Instant) -> bool {
-        if self.streaming || self.delivered.is_stream() {
+        if self.delivered.is_stream() {
             self.hold = Some(Hold { since: now(), limit: self.delivered.bytes + HOLD_BYTES, polled: None });
         }
         self.is_holding()
@@ -74,7 +72,7 @@ impl Coalescing {
 
     /// The client is being woken.
     pub fn release(&mut self) {
-        *self = Coalescing { streaming: self.delivered.is_stream(), ..Coalescing::default() };
+        *self = Coalescing::default();
     }
 }
 
@@ -83,15 +81,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn single_messages_are_held_only_right_after_a_stream() {
+    fn only_a_stream_is_held() {
         let mut coalescing = Coalescing::default();
-        let held = [(1, 1_000_000), (10, 1000), (16, 16), (1, 1), (1, 1), (2, 80_000)].map(|(messages, bytes)| {
+        let held = [(1, 1_000_000), (10, 1000), (16, 16), (1, 1), (2, 80_000)].map(|(messages, bytes)| {
             coalescing.count(messages, bytes);
             let held = coalescing.try_hold(Instant::now);
             coalescing.release();
             held
         });
-        assert_eq!(held, [false, false, true, true, false, true]);
+        assert_eq!(held, [false, false, true, false, true]);
     }
 
     #[test]
