@@ -1,12 +1,10 @@
 //! Deferred wake-ups for clients that poll their event ring buffer.
 //!
 //! Such a client takes its events without a system call on either side, so its wake-up is deferred for a moment. If
-//! it does not read in that time, its next wake-ups are sent immediately, twice as many after each further miss.
+//! it does not read in that time, its next wake-ups are sent immediately.
 
-/// Immediate wake-ups after the first miss.
-const PENALTY_MIN: u32 = 16;
-/// Most immediate wake-ups after a miss.
-const PENALTY_MAX: u32 = 4096;
+/// Immediate wake-ups after a miss.
+const PENALTY: u32 = 16;
 
 /// The wake-up state of one client.
 #[derive(Debug, Default)]
@@ -15,8 +13,6 @@ pub struct Wakeup {
     deferred_at: Option<u32>,
     /// Wake-ups that remain to be sent immediately.
     immediate: u32,
-    /// The value of `immediate` after the latest miss; 0 after a hit.
-    penalty: u32,
 }
 
 impl Wakeup {
@@ -38,11 +34,10 @@ impl Wakeup {
     pub fn missed(&mut self, head: u32, tail: u32) -> bool {
         match self.deferred_at.take() {
             None => {}
-            Some(_) if head == tail => self.penalty = 0,
+            Some(_) if head == tail => {}
             Some(before) if head != before => self.deferred_at = Some(head),
             Some(_) => {
-                self.penalty = (self.penalty * 2).clamp(PENALTY_MIN, PENALTY_MAX);
-                self.immediate = self.penalty;
+                self.immediate = PENALTY;
                 return true;
             }
         }
@@ -60,17 +55,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn misses_double_the_penalty_and_a_hit_resets_it() {
+    fn only_a_miss_suspends_deferral() {
         let mut wakeup = Wakeup::default();
-        let miss = |wakeup: &mut Wakeup| {
-            assert!(wakeup.missed(0, 64));
-            (0..).find(|_| wakeup.defer(0))
-        };
-        assert!(wakeup.defer(0));
-        assert_eq!([miss(&mut wakeup), miss(&mut wakeup)], [Some(16), Some(32)]);
+        assert!(wakeup.defer(0) && wakeup.missed(0, 64));
+        assert_eq!((0..).find(|_| wakeup.defer(0)), Some(PENALTY));
         assert!(!wakeup.missed(32, 64) && wakeup.is_deferred(), "it is reading");
         assert!(!wakeup.missed(64, 64) && !wakeup.is_deferred(), "it has read everything");
         assert!(wakeup.defer(0));
-        assert_eq!(miss(&mut wakeup), Some(16));
     }
 }
