@@ -52,8 +52,6 @@ pub struct NativeConnection {
     may_defer: bool,
     zero_copy: Option<ZeroCopy>,
     zero_copy_enabled: bool,
-    /// The latest message was delivered in place.
-    in_place: bool,
     /// The request that is being executed is an offer that was claimed.
     claimed: bool,
     load: Load,
@@ -73,7 +71,6 @@ impl NativeConnection {
             may_defer: matches!(service, Service::Cpg | Service::Evs),
             zero_copy: None,
             zero_copy_enabled: false,
-            in_place: false,
             claimed: false,
             load: Load::default(),
             quota: memory.requests().size,
@@ -135,7 +132,6 @@ impl Connection for NativeConnection {
     }
 
     fn push_burst(&mut self, burst: &Burst<'_>) -> Result<bool, Fault> {
-        self.in_place = false;
         self.coalescing.count(burst.lens.len(), burst.records.len());
         self.events.push_burst(&self.memory, burst)
     }
@@ -180,7 +176,6 @@ impl Connection for NativeConnection {
     }
 
     fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
-        self.in_place = false;
         match event {
             Event::CpgDeliver { payload, .. } => self.coalescing.count(1, payload.len()),
             Event::EvsDeliver { data, .. } => self.coalescing.count(1, data.len()),
@@ -188,7 +183,6 @@ impl Connection for NativeConnection {
         }
         if let Event::CpgDeliver { node, pid, payload: Payload::Caller { .. }, .. } = *event {
             if let Some(ZeroCopy { at, len, .. }) = self.zero_copy.take_if(|buffer| buffer.loopback) {
-                self.in_place = true;
                 let (header, place) = event::cpg_deliver_lent(node, pid, at, len);
                 return self.events.push_record(&self.memory, header, &[Body::of_slice(&place)], backlog);
             }
@@ -201,8 +195,7 @@ impl Connection for NativeConnection {
     }
 
     fn fits(&mut self, len: u32) -> Result<bool, Fault> {
-        // With zero-copy buffers a long message takes no space.
-        self.events.fits(&self.memory, if self.in_place { len.min(2 * LOAN_LEAST) } else { len })
+        self.events.fits(&self.memory, len)
     }
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {
