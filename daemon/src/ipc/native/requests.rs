@@ -37,8 +37,6 @@ pub struct RequestQueue {
     service: Service,
     /// The record that was peeked last.
     current: Record,
-    /// Whether the running batch has consumed a request.
-    in_batch: bool,
     /// Numbers of unanswered synchronous requests, oldest first.
     calls: VecDeque<u32>,
     /// Holds copied arguments, and encoded replies.
@@ -52,7 +50,6 @@ impl RequestQueue {
             consumer: Consumer::new(memory.requests(), 0),
             service,
             current: Record { header: RecordHeader::default(), at: 0, end: 0 },
-            in_batch: false,
             calls: VecDeque::new(),
             scratch: Vec::new(),
         }
@@ -67,10 +64,6 @@ impl RequestQueue {
     #[inline]
     pub fn peek(&mut self, memory: &Rc<Memory>) -> Result<Option<Incoming>, Fault> {
         let control = Control(memory);
-        // A batch ends at the tail that it first saw: following the sender would take its cache lines at every message.
-        if self.in_batch && self.consumer.is_caught_up() {
-            return Ok(None);
-        }
         let Some(record) = self.consumer.peek(memory, control.request_tail())? else { return Ok(None) };
         self.current = record;
         let header = self.current.header;
@@ -109,7 +102,7 @@ impl RequestQueue {
             Service::Evs => request::kind::EVS_MCAST_JOINED,
             _ => return None,
         };
-        if !self.in_batch && !self.has_request(memory) {
+        if !self.has_request(memory) {
             return None;
         }
         let is_short = |record: &Record| record.header.kind == kind && record.header.len < LOAN_LEAST;
@@ -131,7 +124,6 @@ impl RequestQueue {
     /// Advances past `size` bytes of the peeked burst.
     pub fn consume_burst(&mut self, size: u32) {
         self.consumer.skip(size);
-        self.in_batch |= size > 0;
     }
 
     /// Registers the peeked request for a reply if it expects one, and returns its header.
@@ -150,12 +142,10 @@ impl RequestQueue {
     /// Advances past the peeked request.
     pub fn consume(&mut self) {
         self.consumer.advance(&self.current);
-        self.in_batch = true;
     }
 
     /// Releases the consumed records, and wakes a thread that waits for space once half of `quota` is free.
     pub fn end_batch(&mut self, memory: &Memory, quota: u32) {
-        self.in_batch = false;
         self.scratch.clear();
         self.scratch.shrink_to(ARGUMENTS_KEPT);
         let control = Control(memory);
