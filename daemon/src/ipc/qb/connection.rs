@@ -12,7 +12,7 @@ use super::notifier::Notifier;
 use super::requests::RequestQueue;
 use super::ring::{self, Consumer, Producer, Ring};
 use crate::ipc::backlog::{Backlog, Queued};
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load, QueueLevel};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::listener::Peer;
 use crate::sys::mapping::page_size;
@@ -162,10 +162,6 @@ impl Connection for QbConnection {
 
     fn set_flow_control(&mut self, blocked: bool) {
         self.requests.ring.set_flow_control(blocked);
-    }
-
-    fn set_load(&mut self, load: Load) {
-        self.notifier.multi_node = load.multi_node;
     }
 
     /// The client makes its system calls anyway, and its CPU is unknown: spinning there would keep it from running.

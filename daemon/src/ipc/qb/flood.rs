@@ -5,8 +5,6 @@
 
 /// Requests per interval that make a batch.
 const BATCH: usize = 16;
-/// The same with several nodes, where messages wait for the token anyway.
-const BATCH_MULTI_NODE: usize = 4;
 /// Intervals of a probe.
 const PROBE: u32 = 2;
 /// Intervals without a batch that end a flood. The sender may only have lost its CPU.
@@ -26,9 +24,8 @@ pub struct FloodDetector {
 
 impl FloodDetector {
     /// Takes the number of requests since the last call. True: poll again after one interval.
-    pub fn floods(&mut self, requests: usize, multi_node: bool) -> bool {
-        let batch = if multi_node { BATCH_MULTI_NODE } else { BATCH };
-        if requests >= batch {
+    pub fn floods(&mut self, requests: usize) -> bool {
+        if requests >= BATCH {
             *self = FloodDetector { intervals: GRACE, ..FloodDetector::default() };
         } else if self.intervals > 0 {
             self.intervals -= 1;
@@ -49,8 +46,8 @@ mod tests {
     #[test]
     fn single_requests_are_rarely_delayed_and_polling_ends_after_a_flood() {
         let mut detector = FloodDetector::default();
-        assert!((1..100).contains(&(0..100_000).filter(|_| detector.floods(1, false)).count()));
-        assert!([BATCH, 0, 0, BATCH].into_iter().all(|requests| detector.floods(requests, false)));
-        assert_eq!((1..).find(|_| !detector.floods(0, false)), Some(GRACE));
+        assert!((1..100).contains(&(0..100_000).filter(|_| detector.floods(1)).count()));
+        assert!([BATCH, 0, 0, BATCH].into_iter().all(|requests| detector.floods(requests)));
+        assert_eq!((1..).find(|_| !detector.floods(0)), Some(GRACE));
     }
 }

@@ -38,8 +38,6 @@ pub struct Notifier {
     wants_space: bool,
     /// Requests consumed since the socket was drained.
     undrained: u32,
-    /// Whether messages wait for a token.
-    pub multi_node: bool,
     detector: Option<FloodDetector>,
     /// The end of the current interval.
     due: Option<Instant>,
@@ -58,7 +56,6 @@ impl Notifier {
             owed: 0,
             wants_space: false,
             undrained: 0,
-            multi_node: false,
             detector: may_flood.then(FloodDetector::default),
             due: None,
             timer: None,
@@ -135,7 +132,7 @@ impl Notifier {
         // Polling reports a closed socket.
         let count = recv(self.socket.as_raw_fd(), &mut [0; 2048], MsgFlags::MSG_DONTWAIT).unwrap_or(0);
         self.undrained = 0;
-        let floods = self.detector.as_mut().is_some_and(|detector| detector.floods(count, self.multi_node));
+        let floods = self.detector.as_mut().is_some_and(|detector| detector.floods(count));
         // Without a timer, every request wakes the daemon.
         self.due = (floods && self.start_timer().is_ok()).then(|| Instant::now() + INTERVAL);
         self.watch(EpollFlags::EPOLLIN, self.due.is_none());
