@@ -120,7 +120,7 @@ impl Connection for QbConnection {
     }
 
     fn end_batch(&mut self) {
-        self.notifier.consumed(self.requests.ring.release());
+        self.requests.ring.release();
     }
 
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {

@@ -20,8 +20,6 @@ use crate::ipc::connection::Liveness;
 
 /// The socket holds about 280 single bytes, after which the client spins. It must not get there in one interval.
 const INTERVAL: Duration = Duration::from_micros(200);
-/// Requests after which the socket is drained even if the event loop is too busy to poll it.
-const DRAIN_AFTER: u32 = 64;
 /// Most bytes per `send`, so that space is reported before the event ring runs empty.
 const SEND_MAX: usize = 512;
 const ALWAYS: EpollFlags = EpollFlags::EPOLLET.union(EpollFlags::EPOLLRDHUP);
@@ -36,8 +34,6 @@ pub struct Notifier {
     owed: usize,
     /// Whether the next progress of the reader must be reported.
     wants_space: bool,
-    /// Requests consumed since the socket was drained.
-    undrained: u32,
     detector: Option<FloodDetector>,
     /// The end of the current interval.
     due: Option<Instant>,
@@ -55,7 +51,6 @@ impl Notifier {
             interest,
             owed: 0,
             wants_space: false,
-            undrained: 0,
             detector: may_flood.then(FloodDetector::default),
             due: None,
             timer: None,
@@ -94,14 +89,6 @@ impl Notifier {
         true
     }
 
-    /// Counts consumed requests.
-    pub fn consumed(&mut self, count: u32) {
-        self.undrained += count;
-        if self.undrained >= DRAIN_AFTER && self.due.is_none() {
-            self.drain();
-        }
-    }
-
     /// Signals `count` published events.
     pub fn signal(&mut self, count: u32) {
         let was_full = self.owed > 0;
@@ -131,7 +118,6 @@ impl Notifier {
     fn drain(&mut self) {
         // Polling reports a closed socket.
         let count = recv(self.socket.as_raw_fd(), &mut [0; 2048], MsgFlags::MSG_DONTWAIT).unwrap_or(0);
-        self.undrained = 0;
         let floods = self.detector.as_mut().is_some_and(|detector| detector.floods(count));
         // Without a timer, every request wakes the daemon.
         self.due = (floods && self.start_timer().is_ok()).then(|| Instant::now() + INTERVAL);

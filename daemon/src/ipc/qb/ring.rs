@@ -164,14 +164,14 @@ impl Consumer {
         Ok(false)
     }
 
-    /// Frees the consumed chunks and returns their number.
-    pub fn release(&mut self) -> u32 {
+    /// Frees the consumed chunks.
+    pub fn release(&mut self) {
         if self.consumed > 0 {
             // In this order: equal positions with a positive count mean "full" to the client.
             CHUNKS.take(&self.ring.header, self.consumed);
             self.ring.header.word(READ).store(self.position / 4, Release);
+            self.consumed = 0;
         }
-        std::mem::take(&mut self.consumed)
     }
 
     pub fn set_flow_control(&self, blocked: bool) {
