@@ -164,11 +164,6 @@ impl Connection for QbConnection {
         self.requests.ring.set_flow_control(blocked);
     }
 
-    /// The client makes its system calls anyway, and its CPU is unknown: spinning there would keep it from running.
-    fn is_worth_spinning(&self) -> bool {
-        false
-    }
-
     fn prepare_to_sleep(&mut self) -> bool {
         !self.has_request()
     }
