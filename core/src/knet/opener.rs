@@ -18,11 +18,14 @@ pub struct OpenedPacket<'a> {
     pub has_next_key: bool,
 }
 
+/// The range of a packet in the buffer, and the key that opened it.
+type Located = (Range<usize>, Role);
+
 /// Opens batches of datagrams, and holds the packets of the last one.
 #[derive(Debug)]
 pub struct Opener<K: PacketKey> {
     buffer: BytesMut,
-    results: Vec<Result<(Range<usize>, Role), K::Error>>,
+    results: Vec<Result<Located, K::Error>>,
 }
 
 impl<K: PacketKey> Default for Opener<K> {
