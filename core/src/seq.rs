@@ -39,6 +39,26 @@ impl Seq {
         distance != 0 && distance < 1 << 31
     }
 
+    /// The earlier of two numbers.
+    #[must_use]
+    pub const fn earlier(self, other: Seq) -> Seq {
+        if other.is_before(self) {
+            other
+        } else {
+            self
+        }
+    }
+
+    /// The later of two numbers.
+    #[must_use]
+    pub const fn later(self, other: Seq) -> Seq {
+        if self.is_before(other) {
+            other
+        } else {
+            self
+        }
+    }
+
     /// Whether this number comes before `other` or is the same.
     pub const fn is_up_to(self, other: Seq) -> bool {
         !other.is_before(self)

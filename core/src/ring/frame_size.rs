@@ -11,7 +11,7 @@ const COUNTABLE_MAX: u32 = 9216;
 
 /// Sizes in the sense of `netmtu`: those of a full frame's recovery copy.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct FrameSize {
+pub struct FrameSize {
     pub configured: u32,
     /// The largest frame that the transport does not fragment, if it reports one.
     pub datagram: Option<u32>,

@@ -1,473 +1,609 @@
-//! The ring: who is a member, in which order messages are delivered, what everyone is told
-//! when the membership changes.
+//! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers and
+//! rules of corosync 3.1. `docs/PROTOCOL.md` lists the differences from both.
 //!
-//! Follows the single-ring Totem protocol of Amir, Moser, Melliar-Smith, Agarwal and Ciarfella (1995) with the frames,
-//! timers and rules of corosync 3.1 (`docs/PROTOCOL.md` lists where and why it differs from either). One file for each
-//! step: `gather` agrees on members, `commit` takes their agreement around, `recovery` brings those who come from the same
-//! old ring to the same messages, `install` changes over, `visit` is the regular token's work, `operational` receives,
-//! delivers, and is the ring of one, whose token never leaves the node.
+//! [`Ring`] only routes between these parts:
 //!
-//! The ring knows nothing of what messages mean: those that stay on the node pass through as
-//! values of type `M`, those for the wire as bytes. Configuration changes come out between the
-//! messages, in their place in the order.
+//! | part | decides |
+//! |---|---|
+//! | `Membership` | which ring to form |
+//! | `FailureDetector` | when the ring is suspected to have failed |
+//! | `Ordering` | sequence numbers, retransmission, recovery and delivery |
+//! | `SendPolicy` | how much of the `Outbox` a token visit sends |
+//! | `TokenHold` | when the token stays at this node |
+//! | `TokenSender` | when the token is retransmitted |
+//!
+//! Messages are opaque: values of type `M` if they stay on the node, and bytes otherwise.
 
-mod apart;
-mod backoff;
-mod commit;
-mod confchg;
 mod congestion;
-mod flow;
-mod forming;
+mod detector;
+mod env;
 mod frame_size;
-mod gather;
-mod install;
+mod hold;
+mod membership;
 pub mod mutation;
 mod notices;
 pub mod number;
-mod operational;
-mod progress;
+mod ordering;
+mod outbox;
 mod queue;
-mod recovery;
-mod rest;
-mod settings;
-mod sound;
-mod stall;
-mod timers;
-mod visit;
+mod send_policy;
+mod timer;
+mod token_sender;
 mod vitals;
-mod window;
 
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
+use std::ops::Range;
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
-use evensong_proto::TotemConfchg;
 
-use self::apart::Apart;
-use self::backoff::Backoff;
-use self::congestion::{Bounds, Congestion};
-use self::flow::Flow;
-use self::forming::Forming;
-use self::frame_size::FrameSize;
-use self::mutation::{Mutation, Switch};
-use self::notices::{Leaves, RetransmitLog};
-use self::operational::Content;
-use self::queue::Queue;
-use self::recovery::Recovery;
-use self::stall::Stall;
-use self::timers::{Timer, Timers};
+use self::congestion::Rotation;
+use self::detector::{FailureDetector, Suspicion};
+use self::env::{log, send, successor, Env, Outputs, ALL};
+use self::hold::{TokenHold, Visit};
+use self::membership::{Call, Membership, Transition};
+use self::mutation::Mutation;
+use self::notices::RetransmitLog;
+pub use self::ordering::{Delivery, Event};
+use self::ordering::{Ordering, Sent};
+use self::outbox::Outbox;
+use self::send_policy::SendPolicy;
+use self::token_sender::{Activity, TokenSender};
 pub use self::vitals::Vitals;
-use self::window::{Entry, Window};
-use crate::config::{payload_limit, NodeConfig, TotemConfig};
+use crate::config::{payload_limit, NodeConfig};
 use crate::features::RingFeatures;
-use crate::health::Disruptions;
-use crate::output::{LogEvent, LogLevel, Output};
-use crate::pack::{Assembler, Piece};
+use crate::frames::Found;
+use crate::output::LogLevel;
+use crate::pack::{check_mcast, frames_for};
 use crate::run::Run;
 use crate::seq::Seq;
 pub use crate::stats::RingCounters;
+use crate::stats::WindowStats;
 use crate::time::Instant;
-use crate::wire::frame::{FrameHeader, FrameType, MCAST_HEADER};
-
-/// What the outputs of the ring go into.
-type Outputs = VecDeque<Output>;
-
-/// Something that the ring hands up, in delivery order.
-#[derive(Debug)]
-pub enum Event<M> {
-    /// A message that never left the node.
-    Local {
-        /// Its sender.
-        origin: NodeId,
-        /// The message.
-        message: M,
-    },
-    /// A message out of frames; [`Ring::found`] says where it lies, until the next event.
-    Delivery(Delivery),
-    /// The configuration changed.
-    Config(Arc<TotemConfchg>),
-}
-
-/// A message out of frames.
-#[derive(Debug)]
-pub struct Delivery {
-    /// Its sender.
-    pub origin: NodeId,
-    /// The sender's byte order.
-    pub order: Order,
-    piece: Piece,
-}
-
-/// Frames of which the messages are being delivered.
-#[derive(Debug)]
-struct Opened {
-    origin: NodeId,
-    run: Run,
-    /// The frame that is next.
-    next: usize,
-    /// Byte order of the one before, and whether it belongs to a change of membership.
-    order: Order,
-    of_change: bool,
-}
-
-/// What comes before anything else of the ring when a new one is installed.
-#[derive(Debug)]
-enum Pending<M> {
-    /// A frame of the old ring.
-    Frame(Entry<Content<M>>),
-    /// A change of configuration.
-    Config(Arc<TotemConfchg>),
-    /// The old ring's messages are through; these nodes are gone.
-    OldRingDone(Vec<NodeId>),
-}
-
-/// The states of the membership protocol.
-#[derive(Debug)]
-enum State<M> {
-    /// Not started.
-    Idle,
-    /// Looking for agreement on who is there.
-    Gather,
-    /// The commit token goes around for these members.
-    Commit(Vec<NodeId>),
-    /// Messages of the old rings are exchanged.
-    Recovery(Box<Recovery<M>>),
-    /// Messages are ordered and delivered.
-    Operational,
-    /// Stopped.
-    Left,
-}
+use crate::wire::commit::CommitToken;
+use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY};
+use crate::wire::token::Token;
 
 /// A node's part of the ring.
 #[derive(Debug)]
 pub struct Ring<M> {
-    me: NodeId,
-    config: TotemConfig,
-    /// Whether other nodes are configured.
-    has_peers: bool,
-    honour_safe: bool,
-    always_frame: bool,
-    state: State<M>,
-    /// The ring that this node is on or has agreed to.
-    ring: RingId,
-    /// Highest number of a ring that this node has heard of.
-    seen_seq: u64,
-    /// Members of the last configuration, sorted, and its ring: where `window` belongs.
-    members: Vec<NodeId>,
-    member_ring: RingId,
-    forming: Forming,
-    apart: Apart,
-    stall: Stall,
-    backoff: Backoff,
-    /// When this node last sent a join.
-    said_at: Instant,
-    flow: Flow,
-    window: Window<Content<M>>,
-    /// Messages that wait for the token, and those that go first while a change of membership
-    /// is worked off.
-    regular: Queue,
-    change: Queue,
-    /// Whether a change of membership is being worked off: for sending, and for receiving.
-    syncing: bool,
-    /// Until then strangers are not looked at while the change is worked off.
-    settles_by: Instant,
-    receives_change: bool,
-    /// Parts of messages, by sender: ordinary ones and those about a change.
-    assemblers: BTreeMap<NodeId, Assembler>,
-    change_assemblers: BTreeMap<NodeId, Assembler>,
-    /// Frames this node ever sent.
-    sent: u32,
-    features: RingFeatures,
-    frame_size: FrameSize,
-    /// A reader on some node is blocking its senders.
-    backpressure: bool,
-    /// The next token is to be delayed for a slow reader.
-    throttle: bool,
-    /// Bytes of the receive and send buffers of this node's sockets.
-    socket_buffers: (u32, u32),
-    congestion: Congestion,
-    timers: Timers,
-    pending: VecDeque<Pending<M>>,
-    /// Frames whose turn has come.
-    opened: Option<Opened>,
-    /// When this node last did anything, to notice that it was stopped meanwhile.
-    awake: Instant,
-    /// Join messages of this moment may be old: the node was stopped.
-    dozed: Option<Instant>,
-    chance: u64,
-    rules: Switch,
-    counters: RingCounters,
+    env: Env,
+    membership: Membership,
+    detector: FailureDetector,
+    ordering: Ordering<M>,
+    outbox: Outbox,
+    policy: SendPolicy,
+    hold: TokenHold,
+    sender: TokenSender,
     retransmit_log: RetransmitLog,
-    leaves: Leaves,
-    disruptions: Disruptions,
+    bad_frames: u64,
 }
 
+/// Life cycle and configuration.
 impl<M> Ring<M> {
     /// A ring that waits for [`Ring::start`].
     pub fn new(config: &NodeConfig) -> Ring<M> {
-        let stored = Some(config.last_ring_seq).filter(|seq| number::may_be_stored(*seq));
-        // The original counts one start as a change of the number.
-        let last = stored.unwrap_or(0) + 1;
-        let ring = RingId { rep: config.node, seq: last };
+        let env = Env::new(config);
         Ring {
-            me: config.node,
-            config: config.totem,
-            has_peers: config.has_peers(),
-            honour_safe: config.honour_safe,
-            always_frame: config.always_frame,
-            state: State::Idle,
-            ring,
-            seen_seq: last,
-            members: Vec::new(),
-            member_ring: ring,
-            forming: Forming::default(),
-            apart: Apart::default(),
-            stall: Stall::default(),
-            backoff: Backoff::default(),
-            said_at: Instant(0),
-            flow: Flow::new(Seq(0)),
-            window: Window::default(),
-            regular: Queue::new(payload_limit(config)),
-            change: Queue::new(payload_limit(config)),
-            syncing: true,
-            settles_by: Instant(0),
-            receives_change: true,
-            assemblers: BTreeMap::new(),
-            change_assemblers: BTreeMap::new(),
-            sent: 0,
-            features: RingFeatures::default(),
-            frame_size: FrameSize { configured: config.frame_size, datagram: None },
-            backpressure: false,
-            throttle: false,
-            socket_buffers: (u32::MAX, u32::MAX),
-            congestion: Congestion::new(Bounds::configured(config)),
-            timers: Timers::default(),
-            pending: VecDeque::new(),
-            opened: None,
-            awake: Instant(0),
-            dozed: None,
-            chance: config.seed ^ u64::from(config.node.0) ^ 0x9e37_79b9_7f4a_7c15,
-            rules: Switch::default(),
-            counters: RingCounters::default(),
+            membership: Membership::new(config),
+            detector: FailureDetector::default(),
+            ordering: Ordering::new(&env),
+            outbox: Outbox::new(payload_limit(config)),
+            policy: SendPolicy::new(config.frame_size, &env),
+            hold: TokenHold::default(),
+            sender: TokenSender::default(),
             retransmit_log: RetransmitLog::default(),
-            leaves: Leaves::default(),
-            disruptions: Disruptions::default(),
+            bad_frames: 0,
+            env,
         }
     }
 
-    /// Looks for others; a node that is alone forms a ring by itself at once.
+    /// Forms a ring of one and looks for other nodes.
     pub fn start(&mut self, now: Instant, outputs: &mut Outputs) {
-        if matches!(self.state, State::Idle) {
-            self.awake = now;
-            self.enter_gather(now, outputs);
-        }
+        self.env.now = now;
+        self.detector.start(now);
+        self.with_membership(outputs, Membership::start);
     }
 
-    /// Leaves the ring for good, and says so.
+    /// Sends the leave message and stops for good.
     pub fn stop(&mut self, outputs: &mut Outputs) {
-        if self.has_peers && !matches!(self.state, State::Idle | State::Left) {
-            self.send_leave(outputs);
-        }
-        self.timers.stop_all();
-        self.state = State::Left;
+        self.membership.leave(&self.env, outputs);
+        self.stop_token();
     }
 
-    /// A frame arrived.
-    pub fn packet(&mut self, frame: Bytes, now: Instant, outputs: &mut Outputs) {
-        if matches!(self.state, State::Idle | State::Left) {
+    /// Replaces a working ring by a new one.
+    pub fn form_anew(&mut self, now: Instant, outputs: &mut Outputs) {
+        self.env.now = now;
+        self.with_membership(outputs, Membership::re_form);
+    }
+
+    /// Applies a new configuration with the same node id.
+    pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) {
+        self.env = Env { now, features: self.env.features, rules: self.env.rules, ..Env::new(config) };
+        self.membership.look_for_peers(&self.env);
+        self.detector.reconfigure(&self.env);
+        self.hold.reconfigure(&self.env);
+        self.policy.frame_size_mut().configured = config.frame_size;
+        self.configure(true);
+    }
+
+    /// Sets the largest frame that the transport sends in one datagram.
+    pub fn set_datagram_payload(&mut self, bytes: u32) {
+        self.policy.frame_size_mut().datagram = Some(bytes);
+        self.configure(true);
+    }
+
+    /// Sets the sizes that the kernel granted, in bytes. Other nodes learn of them with the next ring.
+    pub fn set_socket_buffers(&mut self, receive: u32, send: u32) {
+        self.policy.set_socket_buffers(receive, send);
+        self.configure(false);
+    }
+
+    /// Applies the negotiated features. On a ring of evensong nodes, frames are filled across messages, and a message
+    /// that the membership change interrupted is restarted for the nodes that joined. That is also possible if the
+    /// previous ring had only evensong nodes.
+    pub fn set_features(&mut self, features: RingFeatures) {
+        let changed = std::mem::replace(&mut self.env.features, features).all_evensong != features.all_evensong;
+        let resize = changed && self.policy.frame_size_mut().datagram.is_some();
+        if resize || self.env.is_adaptive() {
+            self.configure(resize);
+        }
+        let queue = self.outbox.regular_mut();
+        if features.all_evensong || queue.fills() {
+            queue.restart();
+        }
+        queue.set_fills(features.all_evensong);
+    }
+
+    fn configure(&mut self, resize_frames: bool) {
+        self.policy.configure(&self.env);
+        if resize_frames {
+            self.outbox.set_limit(self.policy.payload_limit());
+        }
+        let queue = self.outbox.regular_mut();
+        queue.set_target(self.policy.queued_share(queue.limit(), &self.env));
+    }
+
+    /// Converts the queued messages for members that cannot read them, including one that [`Ring::set_features`] has
+    /// restarted.
+    pub fn rewrite_queued(&mut self, rewrite: impl Fn(&mut Vec<u8>)) {
+        self.outbox.regular_mut().repack(rewrite);
+    }
+
+    /// Service synchronization has ended, and client messages are sent again.
+    pub fn sync_done(&mut self) {
+        self.outbox.set_syncing(false);
+        self.ordering.reassembler_mut().end_sync();
+    }
+
+    /// Disables a rule of the protocol.
+    #[cfg(feature = "mutation")]
+    pub fn switch_off(&mut self, rule: Mutation) {
+        self.env.rules.switch_off(rule);
+    }
+
+    /// Makes this the simulator's stand-in for a corosync node, before it starts.
+    #[cfg(feature = "simulated")]
+    pub fn emulate_corosync(&mut self) {
+        self.policy.select(|_, _| Box::new(congestion::fixed::FixedWindow));
+        Mutation::NOT_IN_COROSYNC.into_iter().for_each(|rule| self.env.rules.switch_off(rule));
+    }
+
+    /// Starts the sequence numbers of every ring here instead of at 0. All nodes must do so before they start.
+    #[cfg(feature = "simulated")]
+    pub fn number_from(&mut self, start: Seq) {
+        self.env.rules.start_at(start);
+        self.ordering = Ordering::new(&self.env);
+    }
+}
+
+/// Frames, timers and membership changes.
+impl<M> Ring<M> {
+    /// Takes received frames.
+    pub fn packets(&mut self, run: &Run, now: Instant, outputs: &mut Outputs) {
+        if !self.is_started() {
             return;
         }
-        self.stay_awake(now);
-        if self.frame(frame, now, outputs).is_none() {
-            self.counters.bad_frames += 1;
-        }
-    }
-
-    /// Several frames arrived: the same as each by itself.
-    pub fn packets(&mut self, run: &Run, now: Instant, outputs: &mut Outputs) {
+        self.env.now = now;
+        self.detector.on_input(&self.env);
         let mut at = 0;
         while at < run.len() {
-            let taken = self.take_run(run, at, now, outputs);
-            if taken == 0 {
-                self.packet(run.bytes().slice_ref(run.frame(at)), now, outputs);
+            if let Some(taken) = self.ordering.receive_run(run, at, self.membership.view(), &self.env) {
+                self.detector.on_heartbeat(&self.env);
+                self.hold.on_frames(self.env.is_adaptive());
+                self.report_progress(outputs);
+                at += taken;
+            } else {
+                self.bad_frames += u64::from(self.on_frame(run.bytes().slice_ref(run.frame(at)), outputs).is_none());
+                at += 1;
             }
-            at += taken.max(1);
         }
     }
 
-    /// Leads a frame to where it is handled; `None` if it makes no sense.
-    fn frame(&mut self, bytes: Bytes, now: Instant, outputs: &mut Outputs) -> Option<()> {
-        use crate::wire::{commit::CommitToken, frame, hearing::Surroundings, token::Token};
-        let header = FrameHeader::decode(&bytes).ok()?;
-        let order = header.order;
-        if header.kind == FrameType::Mcast {
-            return self.on_mcast(bytes, header, now, outputs);
-        }
-        let frame = &bytes[..];
+    /// `None` if the frame is malformed.
+    fn on_frame(&mut self, bytes: Bytes, outputs: &mut Outputs) -> Option<()> {
+        let header @ FrameHeader { order, .. } = FrameHeader::decode(&bytes).ok()?;
         match header.kind {
-            FrameType::Mcast => {}
-            FrameType::Token => self.on_token(Token::decode(frame, order).ok()?, now, outputs),
-            FrameType::Join => self.on_join_frame(frame, header, now, outputs)?,
-            FrameType::CommitToken => self.on_commit(CommitToken::decode(frame, order).ok()?, now, outputs),
-            FrameType::MergeDetect => {
-                let found = frame::decode_merge_detect(frame, order).ok()?;
-                if !self.backoff.ignores(found.0, frame.len() >= self.full_frame(), now) {
-                    self.on_merge_detect(found, Surroundings::decode(frame, order).as_ref(), now, outputs);
-                }
+            FrameType::Mcast => self.on_mcast(bytes, header, outputs)?,
+            FrameType::Token => self.on_token(Token::decode(&bytes, order).ok()?, outputs),
+            FrameType::Join => self.with_membership(outputs, |it, call| it.on_join(&bytes, header, call)),
+            FrameType::MergeDetect => self.with_membership(outputs, |it, call| it.on_merge_detect(&bytes, order, call)),
+            FrameType::CommitToken => {
+                let token = CommitToken::decode(&bytes, order).ok()?;
+                self.with_membership(outputs, |it, call| it.on_commit_token(token, call));
             }
             FrameType::HoldCancel => {
-                let ring = frame::decode_hold_cancel(frame, order).ok()?;
-                match frame::decode_progress(frame, order) {
-                    Some(report) => self.on_progress(header.node, ring, report, now),
-                    None => self.on_hold_cancel(ring, now, outputs),
+                let (ring, view) = (frame::decode_hold_cancel(&bytes, order).ok()?, self.membership.view());
+                match frame::decode_progress(&bytes, order) {
+                    _ if ring != view.ring || !view.operational => {}
+                    Some(report) if view.members.contains(&header.node) => self.on_report(header.node, report),
+                    Some(_) => {}
+                    None => self.on_hold_cancel(ring, outputs),
                 }
             }
         }
         Some(())
     }
 
-    /// Size of a full data frame.
-    fn full_frame(&self) -> usize {
-        self.change.limit() + MCAST_HEADER
-    }
-
-    /// Time has passed.
-    pub fn tick(&mut self, now: Instant, outputs: &mut Outputs) {
-        self.stay_awake(now);
-        while let Some(timer) = self.timers.expired(now) {
-            match timer {
-                Timer::Token => self.on_token_loss("token timeout", now, outputs),
-                Timer::Heartbeat => self.on_token_loss("heartbeat timeout", now, outputs),
-                Timer::TokenRetransmit => self.resend_token(now, outputs),
-                Timer::Hold => self.on_hold_timer(now, outputs),
-                Timer::Pace | Timer::Throttle => {
-                    self.throttle &= timer == Timer::Pace;
-                    if let Some(token) = self.stall.deferred.take() {
-                        self.on_token(token, now, outputs);
-                    }
-                }
-                Timer::MergeDetect => self.look_for_others(now, outputs),
-                Timer::Probe => self.probe(now, outputs),
-                Timer::Join => self.on_join_timer(now, outputs),
-                Timer::Consensus => self.on_consensus_timeout(now, outputs),
+    fn on_mcast(&mut self, frame: Bytes, header: FrameHeader, outputs: &mut Outputs) -> Option<()> {
+        let mcast = Mcast::decode(&frame, header.order).ok()?;
+        check_mcast(&frame).ok()?;
+        self.detector.on_heartbeat(&self.env);
+        let view = self.membership.view();
+        if mcast.from == self.env.me || mcast.from == NodeId(0) {
+            // Another member has answered a retransmit request before it got here.
+            if mcast.ring == view.ring {
+                self.policy.on_lost(mcast.seq);
+            }
+        } else if ![ORDINARY, RECOVERY].contains(&header.encapsulated) {
+            return None;
+        } else if !self.membership.accepts_frames(mcast.ring, &self.env) {
+            self.with_membership(outputs, |it, call| it.on_foreign_frame(mcast.from, mcast.ring, call));
+        } else if view.members.contains(&mcast.from) {
+            self.hold.on_frames(true);
+            if self.ordering.receive(mcast, frame, header.encapsulated == RECOVERY, &self.env) {
+                self.report_progress(outputs);
             }
         }
+        Some(())
     }
 
-    /// Notices that the node was stopped for a while: what is read then may be old.
-    fn stay_awake(&mut self, now: Instant) {
-        if now.since(self.awake).0 > self.config.token.0 / 2 {
-            self.dozed = Some(now);
+    #[inline]
+    fn report_progress(&mut self, outputs: &mut Outputs) {
+        let report = self.detector.on_new_frame(&self.env);
+        if let Some(report) = report.filter(|_| self.env.is_adaptive() && self.is_operational()) {
+            send(outputs, ALL, Bytes::from(frame::progress(self.env.me, self.membership.view().ring, report)));
+            self.on_report(self.env.me, report);
         }
-        self.awake = now;
+    }
+
+    fn on_report(&mut self, member: NodeId, report: Seq) {
+        // The reports are part of congestion control, and its mutation disables them too.
+        if self.obeys(Mutation::Congestion) {
+            self.detector.on_report(member, report, &self.env);
+        }
     }
 
     /// When [`Ring::tick`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.timers.next()
+        let token = self.detector.next_timer().min(self.sender.next_timer()).min(self.hold.next_timer());
+        token.min(self.membership.next_timer()).deadline()
     }
 
-    /// Whether the node is on a ring or on its way to one: what is sent gets its place.
-    #[inline]
-    pub fn is_started(&self) -> bool {
-        !matches!(self.state, State::Idle | State::Left)
-    }
-
-    /// Whether messages are being ordered.
-    #[inline]
-    pub fn is_operational(&self) -> bool {
-        matches!(self.state, State::Operational)
-    }
-
-    /// Whether messages of clients can be taken now.
-    #[inline]
-    pub fn has_room(&self) -> bool {
-        self.takes_messages() && self.regular.has_room()
-    }
-
-    /// Whether the ring takes messages of clients at all: not during synchronization.
-    #[inline]
-    pub fn takes_messages(&self) -> bool {
-        (!self.syncing || !self.rules.on(Mutation::HoldBack)) && self.is_started()
-    }
-
-    /// Whether a rule is in effect; only the simulator's self-test switches one off.
-    #[inline]
-    pub fn obeys(&self, rule: Mutation) -> bool {
-        self.rules.on(rule)
-    }
-
-    /// Whether a change of membership is being worked off.
-    pub fn is_changing(&self) -> bool {
-        self.syncing
-    }
-
-    /// Whether the node is alone on its ring, the change to it worked off.
-    #[inline]
-    fn is_alone(&self) -> bool {
-        self.members.len() == 1 && self.is_operational()
-    }
-
-    /// Whether the token is here, and stays for the moment.
-    pub fn has_token(&self) -> bool {
-        self.is_alone() || self.flow.held.is_some() && !self.flow.rest.lingers()
-    }
-
-    /// Whether new messages cannot leave at once but soon: the token is on its way, or waits here for a burst.
-    pub fn awaits_token(&self) -> bool {
-        self.is_operational() && self.members.len() > 1 && !self.has_token() && !self.flow.idle
-    }
-
-    /// Whether messages have to be put into frames.
-    #[inline]
-    pub fn builds_frames(&self) -> bool {
-        self.always_frame || self.syncing || !self.is_alone()
-    }
-
-    /// Highest number given to a frame of the ring; 0 while there is none.
-    pub fn seq(&self) -> Seq {
-        self.window.high()
-    }
-
-    /// What happened on the network.
-    pub fn counters(&self) -> RingCounters {
-        self.counters
-    }
-
-    /// Payloads that wait for the token, and how many more there is room for.
-    pub fn waiting(&self) -> (usize, usize) {
-        (self.regular.len() + self.change.len(), self.regular.room())
-    }
-
-    /// Members of the last configuration.
-    pub fn members(&self) -> &[NodeId] {
-        &self.members
-    }
-
-    /// The change of membership is worked off: ordinary messages go out again.
-    pub fn sync_done(&mut self) {
-        self.syncing = false;
-        self.receives_change = false;
-    }
-
-    /// Sends a message that nobody else needs; it would take `len` bytes on the wire.
-    #[inline]
-    pub fn mcast_local(&mut self, message: M, len: u64, safe: bool) {
-        debug_assert!(!self.builds_frames());
-        self.number_local(message, len, safe && self.honour_safe);
-    }
-
-    /// Sends a message, given in parts that are laid one behind the other.
-    pub fn mcast(&mut self, parts: &[&[u8]], safe: bool, now: Instant, outputs: &mut Outputs) {
-        self.regular.push(parts, safe && self.honour_safe);
-        if !self.syncing {
-            self.wake_holder(now, outputs);
+    /// Handles the expired timers, earliest first.
+    pub fn tick(&mut self, now: Instant, outputs: &mut Outputs) {
+        self.env.now = now;
+        self.detector.on_input(&self.env);
+        while let Some(due) = self.next_deadline().filter(|due| *due <= now) {
+            if let Some(suspicion) = self.detector.poll(due) {
+                self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call));
+            } else if self.sender.poll(due, self.activity(), &self.env, outputs) {
+                if self.is_operational() {
+                    self.hold.repeat_cancel(
+                        self.outbox.has_sendable(),
+                        self.membership.view().ring,
+                        &self.env,
+                        outputs,
+                    );
+                }
+            } else if self.hold.poll_hold(due) {
+                self.send_with_held_token(!self.outbox.regular().is_empty(), outputs);
+            } else if let Some(token) = self.hold.poll_deferred(due) {
+                self.on_token(token, outputs);
+            } else {
+                self.with_membership(outputs, |it, call| it.on_timer(due, call));
+            }
         }
     }
 
-    /// Sends a message of which `fill` writes the `len` bytes behind its head, a part at a time.
+    /// Gives an input to the membership protocol, and lets the other parts follow its transition.
+    fn with_membership(
+        &mut self,
+        outputs: &mut Outputs,
+        input: impl FnOnce(&mut Membership, &mut Call<'_>) -> Option<Transition>,
+    ) {
+        let mut call = Call {
+            env: &self.env,
+            outputs,
+            entry: self.ordering.commit_entry(),
+            stalled: self.detector.stalled_member(),
+            resumed: self.detector.has_resumed(self.env.now),
+            syncing: self.outbox.is_syncing(),
+            full_frame: self.outbox.full_frame(),
+        };
+        if let Some(transition) = input(&mut self.membership, &mut call) {
+            self.follow(transition, outputs);
+        }
+    }
+
+    fn follow(&mut self, transition: Transition, outputs: &mut Outputs) {
+        match transition {
+            Transition::Gather => self.stop_token(),
+            Transition::Commit(token) => {
+                self.prepare_ring(token.addrs.len());
+                self.forward_commit_token(token, outputs);
+            }
+            Transition::Recovery(token, entries) => {
+                self.ordering.start_recovery(&entries, &self.env);
+                self.forward_commit_token(token, outputs);
+            }
+            Transition::CreateToken => {
+                let token = self.ordering.create_token(self.membership.view().ring, &self.env);
+                self.detector.await_token(&self.env);
+                self.forward_token(&token, outputs);
+            }
+            Transition::Singleton(changes) => {
+                self.prepare_ring(1);
+                // This ring's synchronization ends at once, so messages of an earlier one would pass for client messages.
+                self.outbox.sync_mut().clear();
+                self.ordering.install(*changes, &self.env);
+                self.outbox.set_syncing(true);
+            }
+        }
+    }
+
+    fn stop_token(&mut self) {
+        self.detector.stop();
+        self.sender.stop();
+        self.hold.reset(&self.env);
+        self.ordering.stop(&self.env);
+    }
+
+    fn prepare_ring(&mut self, members: usize) {
+        self.stop_token();
+        // The new members have not announced a window yet.
+        self.env.features.adaptive_window = None;
+        self.sender.reset(members == 1, &self.env);
+        self.policy.reset(members, &self.env);
+        self.configure(false);
+    }
+
+    fn forward_commit_token(&mut self, mut token: CommitToken, outputs: &mut Outputs) {
+        token.token_seq = token.token_seq.next();
+        let (to, mut frame) = (successor(&token.addrs, self.env.me), Vec::new());
+        token.encode(self.env.me, to, Order::NATIVE, &mut frame);
+        self.detector.await_token(&self.env);
+        self.sender.send(to, frame, self.activity(), &self.env, outputs);
+    }
+}
+
+/// The regular token, messages and queries.
+impl<M> Ring<M> {
+    fn on_token(&mut self, token: Token, outputs: &mut Outputs) {
+        let view = self.membership.view();
+        if !self.membership.expects_token(token.ring) {
+            return;
+        }
+        if self.obeys(Mutation::TokenCopies) && self.sender.is_duplicate(token.token_seq) {
+            return self.hold.on_duplicate(token.seq, &self.env);
+        }
+        if !self.ordering.is_valid(&token, view.members) {
+            self.bad_frames += 1;
+            return;
+        }
+        let may_throttle = view.operational && self.takes_messages();
+        match self.hold.admit(token, may_throttle, view.members.len(), &self.env) {
+            Some(token) => self.visit(token, outputs),
+            None => self.sender.stop(),
+        }
+    }
+
+    /// Tells each part about the rotation that has just ended.
+    fn observe_rotation(&mut self, token: &mut Token, outputs: &mut Outputs) {
+        let env = &self.env;
+        if let Some(line) = self.retransmit_log.line(&token.rtr, env.now) {
+            log(outputs, LogLevel::Notice, line);
+        }
+        let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), env.now);
+        if let Some(line) = took.and_then(|took| notices::late_token(took, &env.config)) {
+            log(outputs, LogLevel::Warning, line);
+        }
+        let (new, quiet) = self.hold.on_token(token.seq);
+        self.membership.set_idle(new == 0, env);
+        self.policy.correct(token, new, quiet);
+        self.ordering.correct_flag(token, quiet);
+
+        let (hold, loss) = (self.hold.possible_hold(env), self.ordering.count_missing(token.seq));
+        let rotation = took.map(|took| Rotation { took, hold, loss, ..Rotation::default() });
+        self.policy.on_requests(token, self.ordering.stable());
+        let received = self.ordering.received_after(self.policy.arrived_seq());
+        if let Some((took, lossless)) = took.zip(self.policy.on_rotation(token, rotation, received, env)) {
+            self.sender.on_loaded_rotation(took, lossless && !self.hold.is_idle());
+        }
+        self.policy.exchange_feedback(token, self.membership.view(), env);
+        if let Some((_, payload)) = self.policy.budget(env) {
+            self.outbox.regular_mut().resize(payload);
+        }
+    }
+
+    /// A token visit: retransmits, sends new frames, updates the token, and forwards or holds it.
+    fn visit(&mut self, mut token: Token, outputs: &mut Outputs) {
+        self.observe_rotation(&mut token, outputs);
+        let (env, view) = (&self.env, self.membership.view());
+        self.outbox.flush(2 * self.policy.share(env) as usize);
+        let stable = self.ordering.stable();
+        let last_aru = self.ordering.on_aru(token.aru, env);
+        let backlog = self.ordering.backlog(&self.outbox);
+        let frames = self.policy.allowance(&token, backlog, view, env);
+        // Retransmissions leave half of a byte budget to new frames.
+        let budget = self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
+        let limit = Sent { frames, bytes: if self.outbox.regular().is_empty() { budget } else { budget / 2 } };
+        let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
+        let (_, late) = self.send_new(&mut token, frames, resent, outputs);
+
+        let (env, sent, queue) = (&self.env, self.policy.sent().frames, self.outbox.regular_mut());
+        queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));
+        self.hold.on_sent(sent, token.seq, env.now);
+        self.ordering.update_aru(&mut token, env);
+        let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
+        match self.detector.on_visit(lagging, env) {
+            Some(Suspicion::Stalled(member)) => {
+                let evidence = self.ordering.evidence(token.aru.next(), member, env.me);
+                if let Some(line) = evidence.diagnosis(self.outbox.full_frame()) {
+                    log(outputs, LogLevel::Warning, line);
+                }
+            }
+            Some(suspicion) => return self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call)),
+            None => {}
+        }
+        token.token_seq = token.token_seq.next();
+        if self.ordering.end_visit(&mut token, env) {
+            self.ordering.install(self.membership.finish_recovery(env, outputs), env);
+            self.outbox.set_syncing(true);
+            self.detector.on_progress(env.now);
+            self.hold.on_install();
+        }
+
+        let repairs = env.config.cancel_hold_on_retransmit && (resent.frames > 0 || !token.rtr.is_empty());
+        let may_rest = env.features.all_evensong && self.sends_regular() && token.backlog == backlog;
+        let visit = Visit {
+            frames: sent,
+            complete: token.seq.is_up_to(stable) && !repairs,
+            stalled: self.detector.is_stalled(),
+            may_rest: may_rest && self.ordering.is_settled(&token),
+            undisturbed: self.policy.is_only_sender(env.now) && self.has_spare_share(),
+            contended: self.policy.is_contended(env.now),
+        };
+        let token = self.hold.keep(token, visit, self.membership.view(), env);
+        self.end_visit(token, late, outputs);
+    }
+
+    /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns their number, and
+    /// those that an accelerated ring sends after the token.
+    fn send_new(&mut self, token: &mut Token, allowed: u32, earlier: Sent, outputs: &mut Outputs) -> (u32, Vec<Run>) {
+        let env = &self.env;
+        let mut limit = self.policy.remaining(allowed, earlier, token.seq.distance_from(self.ordering.stable()), env);
+        if limit.bytes != u64::MAX && self.is_operational() {
+            limit = self.outbox.fit(limit.frames, limit.bytes).map_or(limit, |frames| Sent { frames, bytes: u64::MAX });
+        }
+        let (new, late) = self.ordering.originate(token, limit, &mut self.outbox, env, outputs);
+        self.policy.on_sent(token, earlier, new, self.sends_regular(), env);
+        (new.frames, late)
+    }
+
+    /// Forwards the token unless it is held, and sends the frames that follow it.
+    fn end_visit(&mut self, token: Option<Token>, late: Vec<Run>, outputs: &mut Outputs) {
+        match token {
+            Some(token) => self.forward_token(&token, outputs),
+            None => self.sender.stop(),
+        }
+        late.into_iter().for_each(|frames| send(outputs, ALL, frames));
+    }
+
+    /// Continues the visit of a held token. Afterwards the token is released, unless its rest `may_continue`.
+    fn send_with_held_token(&mut self, may_continue: bool, outputs: &mut Outputs) {
+        let Some(mut token) = self.hold.take() else { return };
+        self.outbox.flush(usize::MAX);
+        self.policy.expire(self.env.now);
+        let backlog = self.ordering.backlog(&self.outbox);
+        let allowed = self.policy.allowance(&token, backlog, self.membership.view(), &self.env);
+        let (sent, late) = self.send_new(&mut token, allowed, self.policy.sent(), outputs);
+        self.hold.on_sent(sent, token.seq, self.env.now);
+        if sent > 0 {
+            self.ordering.update_aru(&mut token, &self.env);
+        }
+        let may_rest = may_continue && self.has_spare_share() && !self.ordering.awaits_safe();
+        let token = self.hold.keep_resting(token, may_rest, self.env.now);
+        self.end_visit(token, late, outputs);
+    }
+
+    fn forward_token(&mut self, token: &Token, outputs: &mut Outputs) {
+        let (to, mut frame) = (successor(self.membership.view().members, self.env.me), Vec::new());
+        token.encode(self.env.me, to, Order::NATIVE, &mut frame);
+        self.sender.send(to, frame, self.activity(), &self.env, outputs);
+    }
+
+    fn on_hold_cancel(&mut self, ring: RingId, outputs: &mut Outputs) {
+        // Only on an idle ring: otherwise two requesting nodes would keep resetting each other's backoff.
+        if self.hold.on_cancel(ring.rep == self.env.me) {
+            self.sender.hasten(self.activity(), &self.env);
+        }
+        self.send_with_held_token(false, outputs);
+    }
+
+    /// A message was queued, so a held token must move.
+    #[inline]
+    fn request_token(&mut self, now: Instant, outputs: &mut Outputs) {
+        self.env.now = now;
+        if self.hold.on_message(|| self.outbox.regular().has_room(), now) {
+            self.send_with_held_token(false, outputs);
+        } else if self.hold.needs_cancel(self.policy.backlog() > 0, self.sender.is_late(), &self.env)
+            && self.has_peers()
+        {
+            self.hold.send_cancel(self.membership.view().ring, &self.env, outputs);
+            self.sender.hasten(self.activity(), &self.env);
+        }
+    }
+
+    fn activity(&self) -> Activity {
+        match self.policy.is_loaded() {
+            _ if self.hold.is_idle() => Activity::Idle,
+            true => Activity::Loaded,
+            false => Activity::Light,
+        }
+    }
+
+    fn has_spare_share(&self) -> bool {
+        self.outbox.regular().is_empty() && self.policy.sent().frames < self.policy.share(&self.env)
+    }
+
+    fn sends_regular(&self) -> bool {
+        self.is_operational() && !self.outbox.is_syncing()
+    }
+
+    fn has_peers(&self) -> bool {
+        self.is_operational() && self.members().len() > 1
+    }
+
+    /// Requests or cancels a delay of the next token: the last resort against senders that ignore backpressure.
+    pub fn throttle_token(&mut self, on: bool, now: Instant) {
+        self.hold.set_throttle(on, now);
+    }
+
+    /// Whether the token waits here because of [`Ring::throttle_token`].
+    pub fn is_token_throttled(&self) -> bool {
+        self.hold.is_throttled()
+    }
+
+    /// Whether a reader on any node is blocking its senders.
+    pub fn set_backpressure(&mut self, active: bool) {
+        self.policy.set_backpressure(active);
+    }
+
+    /// A light local sender has queued a message. `shared_queue`: a heavy local sender is active too.
+    pub fn on_light_message(&mut self, shared_queue: bool, now: Instant) {
+        self.policy.on_light_message(shared_queue, now);
+    }
+
+    /// Sends the concatenation of `parts`.
+    pub fn mcast(&mut self, parts: &[&[u8]], safe: bool, now: Instant, outputs: &mut Outputs) {
+        self.outbox.regular_mut().push(parts, safe && self.env.honour_safe);
+        if !self.outbox.is_syncing() {
+            self.request_token(now, outputs);
+        }
+    }
+
+    /// Sends `head` and `len` further bytes, which `fill` writes a part at a time.
     pub fn mcast_filled(
         &mut self,
         head: &[u8],
@@ -477,50 +613,182 @@ impl<M> Ring<M> {
         now: Instant,
         outputs: &mut Outputs,
     ) {
-        self.regular.push_filled(head, len, fill, safe && self.honour_safe);
-        if !self.syncing {
-            self.wake_holder(now, outputs);
+        self.outbox.regular_mut().push_filled(head, len, fill, safe && self.env.honour_safe);
+        if !self.outbox.is_syncing() {
+            self.request_token(now, outputs);
         }
     }
 
-    /// Sends a message that belongs to the change of membership which is worked off.
+    /// Sends a message of service synchronization.
     pub fn mcast_change(&mut self, parts: &[&[u8]], now: Instant, outputs: &mut Outputs) {
-        self.change.push(parts, false);
-        self.wake_holder(now, outputs);
+        self.outbox.sync_mut().push(parts, false);
+        self.request_token(now, outputs);
     }
 
-    /// A number that cannot be told beforehand, below `bound`.
-    fn chance(&mut self, bound: u64) -> u64 {
-        self.chance ^= self.chance << 13;
-        self.chance ^= self.chance >> 7;
-        self.chance ^= self.chance << 17;
-        self.chance % bound.max(1)
+    /// Orders a message that stays on this node and would take `len` bytes on the wire.
+    #[inline]
+    pub fn mcast_local(&mut self, message: M, len: u64, safe: bool) {
+        debug_assert!(!self.builds_frames());
+        self.number_queued();
+        let frames = frames_for(len, self.outbox.regular().limit());
+        self.ordering.number_local(message, frames, safe && self.env.honour_safe, &self.env);
     }
 
-    fn log(outputs: &mut Outputs, level: LogLevel, text: String) {
-        outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem: "TOTEM", text })));
+    /// Numbers a local message of `len` bytes that the caller delivers itself; false if anything precedes it.
+    #[inline]
+    pub fn number_next(&mut self, len: u64) -> bool {
+        self.outbox.is_empty() && self.ordering.pass_through(frames_for(len, self.outbox.regular().limit()))
     }
 
-    fn send(outputs: &mut Outputs, to: NodeId, frames: impl Into<Run>) {
-        outputs.push_back(Output::Send { to, frames: Box::new(frames.into()) });
-    }
-
-    /// Restates all invariants.
-    pub fn check(&self) {
-        self.window.check();
-        assert!(self.members.is_sorted());
-        assert!(self.ring.seq <= self.seen_seq || matches!(self.state, State::Idle));
-        match &self.state {
-            State::Operational => {
-                assert!(self.members.contains(&self.me), "a node is on its own ring");
-                assert_eq!(self.ring, self.member_ring);
-                assert_eq!(self.flow.is_reset(), self.members.len() == 1);
-            }
-            State::Recovery(recovery) => recovery.check(self.me),
-            State::Gather => self.forming.check(),
-            State::Commit(members) => assert!(members.contains(&self.me)),
-            State::Idle | State::Left => {}
+    /// The token visit of a ring of one.
+    #[inline]
+    fn number_queued(&mut self) {
+        if self.members().len() == 1 && !self.outbox.is_empty() {
+            self.ordering.number_queued(&mut self.outbox, self.membership.view().ring, &self.env);
         }
+    }
+
+    /// The next event, in order.
+    #[inline]
+    pub fn poll_event(&mut self) -> Option<Event<M>> {
+        if self.ordering.has_pending() {
+            if let Some(event) = self.ordering.poll_pending() {
+                if matches!(event, Event::Config(_)) {
+                    self.outbox.set_syncing(true);
+                }
+                return Some(event);
+            }
+        }
+        if !self.is_operational() {
+            return None;
+        }
+        self.number_queued();
+        self.ordering.poll_window()
+    }
+
+    /// The bytes of the message that was delivered last.
+    #[inline]
+    pub fn found(&self, delivery: &Delivery) -> Option<Found<'_>> {
+        self.ordering.reassembler().found(delivery)
+    }
+
+    /// Offers the complete messages that remain in the open frame to `take`, with their memory, until it declines one.
+    #[inline]
+    pub fn take_whole_messages(&mut self, take: impl FnMut(&Bytes, Range<usize>) -> bool) {
+        self.ordering.reassembler_mut().take_whole(take);
+    }
+
+    /// Whether the node is on a ring or forming one.
+    #[inline]
+    pub fn is_started(&self) -> bool {
+        self.membership.is_started()
+    }
+
+    /// Whether messages are being ordered.
+    #[inline]
+    pub fn is_operational(&self) -> bool {
+        self.membership.is_operational()
+    }
+
+    /// Whether services are synchronizing after a membership change.
+    pub fn is_changing(&self) -> bool {
+        self.outbox.is_syncing()
+    }
+
+    /// Whether the ring takes client messages at all: not during synchronization.
+    #[inline]
+    pub fn takes_messages(&self) -> bool {
+        (!self.outbox.is_syncing() || !self.obeys(Mutation::HoldBack)) && self.is_started()
+    }
+
+    /// Whether it takes one now.
+    #[inline]
+    pub fn has_room(&self) -> bool {
+        self.takes_messages() && self.outbox.regular().has_room()
+    }
+
+    /// Whether a rule is in effect; only the simulator disables any.
+    #[inline]
+    pub fn obeys(&self, rule: Mutation) -> bool {
+        self.env.rules.on(rule)
+    }
+
+    /// Whether the token is here, and stays for the moment.
+    pub fn has_token(&self) -> bool {
+        self.membership.is_singleton() || self.hold.has_token()
+    }
+
+    /// Whether new messages cannot leave at once but soon: the token is on its way, or waits here for a burst.
+    pub fn awaits_token(&self) -> bool {
+        self.has_peers() && !self.hold.has_token() && !self.hold.is_idle()
+    }
+
+    /// Whether messages have to be put into frames.
+    #[inline]
+    pub fn builds_frames(&self) -> bool {
+        self.env.always_frame || self.outbox.is_syncing() || !self.membership.is_singleton()
+    }
+
+    /// Members of the last configuration.
+    #[inline]
+    pub fn members(&self) -> &[NodeId] {
+        self.membership.members()
+    }
+
+    /// The highest sequence number of the ring; 0 while there is none.
+    pub fn seq(&self) -> Seq {
+        self.ordering.high()
+    }
+
+    /// Identifies the last visit that sent frames. Each message sent with a resting token counts as a visit.
+    #[inline]
+    pub fn last_visit(&self) -> Seq {
+        Seq(self.ordering.originated())
+    }
+
+    /// Payloads that wait for the token, and the free space for more.
+    pub fn waiting(&self) -> (usize, usize) {
+        (self.outbox.len(), self.outbox.regular().room())
+    }
+
+    /// Bytes that one visit may send.
+    pub fn visit_bytes(&self) -> usize {
+        let payload = self.outbox.regular().limit();
+        self.policy.queued_share(payload, &self.env) as usize * payload
+    }
+
+    /// The most frames per rotation that this node accepts on a ring of evensong nodes.
+    pub fn receive_window(&self) -> u32 {
+        self.policy.receive_window(&self.env)
+    }
+
+    /// The window in use.
+    pub fn window_stats(&self) -> WindowStats {
+        self.policy.stats(self.members().len() < 2, &self.env)
+    }
+
+    /// The protocol's counters.
+    pub fn counters(&self) -> RingCounters {
+        let (membership, ordering) = (self.membership.counters(), self.ordering.counters());
+        RingCounters {
+            bad_frames: self.bad_frames + membership.bad_frames + ordering.bad_frames,
+            resent: ordering.resent,
+            asked: ordering.asked,
+            token_resent: self.sender.retransmissions(),
+            ..membership
+        }
+    }
+
+    /// Asserts the invariants of all parts.
+    pub fn check(&self) {
+        let view = self.membership.view();
+        let regular_token = self.membership.expects_token(view.ring);
+        self.membership.check(self.env.me);
+        self.detector.check(regular_token || self.membership.is_committing());
+        self.ordering.check(regular_token && !view.operational);
+        self.policy.check(&self.env);
+        self.hold.check(regular_token);
+        assert!(!view.operational || self.sender.has_sent() == regular_token);
     }
 }
 

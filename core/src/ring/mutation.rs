@@ -1,6 +1,6 @@
-//! What only the simulator can set. Rules of the protocol can be switched off, one at a time, to show that
-//! its checkers notice (feature `mutation`); numbers can start just before they wrap, and a node can stand in for one of
-//! the original (feature `simulated`). Without these features the answers are constants and cost nothing.
+//! Settings that only the simulator changes. Its self-test disables one rule at a time, to show that the checkers
+//! notice (feature `mutation`). Its stand-in for corosync lacks some rules, and sequence numbers can start just before
+//! they wrap (feature `simulated`). Without these features, every rule is a constant.
 
 use crate::seq::Seq;
 
@@ -61,10 +61,16 @@ pub enum Mutation {
     SafEventsOnce,
     /// A merge restores no consumed message.
     SafMessagesOnce,
+    /// Nodes without two-way connectivity stay excluded until it returns.
+    Exclusions,
+    /// Duplicate tokens do not count towards an idle ring.
+    IdleCount,
 }
 
 impl Mutation {
-    /// All of them.
+    /// The rules that the stand-in for corosync lacks.
+    pub const NOT_IN_COROSYNC: [Mutation; 2] = [Mutation::Exclusions, Mutation::IdleCount];
+    /// The rules of the self-test.
     pub const ALL: [Mutation; 27] = [
         Mutation::RetransmitList,
         Mutation::Asking,
@@ -96,113 +102,31 @@ impl Mutation {
     ];
 }
 
-/// Which rule is off, and where numbers start.
+/// The disabled rules, and where sequence numbers start.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Switch {
-    #[cfg(feature = "mutation")]
-    off: Option<Mutation>,
-    #[cfg(feature = "simulated")]
+pub(super) struct Rules {
+    off: u64,
     start: Seq,
-    #[cfg(feature = "simulated")]
-    plain: bool,
 }
 
-impl Switch {
-    /// Whether the rule holds.
-    #[cfg(feature = "mutation")]
-    pub fn on(self, rule: Mutation) -> bool {
-        self.off != Some(rule)
-    }
-
-    /// Whether the rule holds: always.
-    #[cfg(not(feature = "mutation"))]
+impl Rules {
     #[inline]
-    pub fn on(self, _rule: Mutation) -> bool {
-        true
+    pub fn on(self, rule: Mutation) -> bool {
+        !cfg!(any(feature = "mutation", feature = "simulated")) || self.off & 1 << rule as u32 == 0
     }
 
-    /// Switches a rule off.
-    #[cfg(feature = "mutation")]
+    #[cfg(any(feature = "mutation", feature = "simulated"))]
     pub fn switch_off(&mut self, rule: Mutation) {
-        self.off = Some(rule);
+        self.off |= 1 << rule as u32;
     }
 
     /// The number before the first frame of a ring, and that of the first hop of its token.
-    #[cfg(feature = "simulated")]
     pub fn start(self) -> Seq {
         self.start
     }
 
-    /// The same: always 0.
-    #[cfg(not(feature = "simulated"))]
-    #[inline]
-    pub fn start(self) -> Seq {
-        Seq(0)
-    }
-
-    /// Whether nodes that cannot be on this ring are passed over until they can: not by the original.
-    #[cfg(feature = "simulated")]
-    pub fn sets_apart(self) -> bool {
-        !self.plain
-    }
-
-    /// The same: always.
-    #[cfg(not(feature = "simulated"))]
-    #[inline]
-    pub fn sets_apart(self) -> bool {
-        true
-    }
-
-    /// Whether copies of the token count as visits without a new frame: with the original.
-    #[cfg(feature = "simulated")]
-    pub fn counts_copies(self) -> bool {
-        self.plain
-    }
-
-    /// The same: never.
-    #[cfg(not(feature = "simulated"))]
-    #[inline]
-    pub fn counts_copies(self) -> bool {
-        false
-    }
-
-    /// Whether this node stands in for corosync, whose window is fixed.
-    pub fn has_fixed_window(self) -> bool {
-        self.counts_copies()
-    }
-
-    /// Makes this a stand-in for a node of the original.
-    #[cfg(feature = "simulated")]
-    pub fn be_plain(&mut self) {
-        self.plain = true;
-    }
-
-    /// Lets numbers start elsewhere; all nodes must do the same.
     #[cfg(feature = "simulated")]
     pub fn start_at(&mut self, start: Seq) {
         self.start = start;
-    }
-}
-
-#[cfg(any(feature = "mutation", feature = "simulated"))]
-impl<M> super::Ring<M> {
-    /// Switches a rule of the protocol off.
-    #[cfg(feature = "mutation")]
-    pub fn switch_off(&mut self, rule: Mutation) {
-        self.rules.switch_off(rule);
-    }
-
-    /// This node answers every sign of life from outside of its ring, as one of the original does.
-    #[cfg(feature = "simulated")]
-    pub fn emulate_corosync(&mut self) {
-        self.rules.be_plain();
-    }
-
-    /// Lets the numbers of every ring start here instead of at 0; before the node starts.
-    #[cfg(feature = "simulated")]
-    pub fn number_from(&mut self, start: Seq) {
-        self.rules.start_at(start);
-        self.flow = super::flow::Flow::new(start);
-        self.window = super::window::Window::behind(start);
     }
 }

@@ -1,14 +1,47 @@
-//! State that the ring keeps only for its log lines. It never affects the protocol.
+//! The ring's log lines, and the state that is kept only for them.
 
 use std::collections::BTreeSet;
 
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{NodeId, RingId};
 
+use crate::config::TotemConfig;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
 /// Shortest interval between two logged retransmit lists. A lossy ring has thousands a second.
 const RETRANSMIT_INTERVAL: Span = Span::from_millis(1000);
+/// UDP payload that every IPv4 path carries.
+const ALWAYS_FITS: usize = 548;
+
+/// The line for a new ring, whose id is hexadecimal as in corosync.
+pub fn formed(ring: RingId, joined: &[NodeId], left: &[NodeId]) -> String {
+    format!(
+        "A new membership ({:x}.{:x}) was formed. Members{}{}",
+        ring.rep.0,
+        ring.seq,
+        list(" joined:", joined),
+        list(" left:", left)
+    )
+}
+
+/// The label and the nodes; nothing if there are none.
+fn list(label: &str, nodes: &[NodeId]) -> String {
+    let ids: String = nodes.iter().map(|node| format!(" {}", node.0)).collect();
+    if ids.is_empty() {
+        ids
+    } else {
+        format!("{label}{ids}")
+    }
+}
+
+/// The line for a rotation that exceeds `token_warning`.
+pub fn late_token(took: Span, config: &TotemConfig) -> Option<String> {
+    let percent = u64::from(config.token_warning.min(100));
+    (percent > 0 && took.0 > config.token.0 / 100 * percent).then(|| {
+        let [took, timeout] = [took, config.token].map(|span| span.0 / 1_000_000);
+        format!("Token has not been received in {took} ms (token timeout {timeout} ms)")
+    })
+}
 
 /// Rate limiter for the retransmit list.
 #[derive(Debug, Default)]
@@ -19,13 +52,14 @@ pub struct RetransmitLog {
 
 impl RetransmitLog {
     /// The line for a token with retransmit requests, unless it is suppressed. Numbers are hexadecimal, as in corosync.
-    pub fn line(&mut self, requests: impl Iterator<Item = Seq>, now: Instant) -> Option<String> {
+    pub fn line(&mut self, requests: &[(RingId, Seq)], now: Instant) -> Option<String> {
+        requests.first()?;
         if self.last.is_some_and(|last| now.since(last) < RETRANSMIT_INTERVAL) {
             self.suppressed += 1;
             return None;
         }
         self.last = Some(now);
-        let list: String = requests.map(|seq| format!(" {:x}", seq.0)).collect();
+        let list: String = requests.iter().map(|(_, seq)| format!(" {:x}", seq.0)).collect();
         Some(match std::mem::take(&mut self.suppressed) {
             0 => format!("Retransmit List:{list}"),
             count => format!("Retransmit List:{list} (earlier lists suppressed: {count})"),
@@ -46,9 +80,40 @@ impl Leaves {
     /// Ends the ring. Returns the line that names the members of `left` that sent no leave message, if any.
     pub fn finish(&mut self, left: &[NodeId]) -> Option<String> {
         let announced = std::mem::take(&mut self.0);
-        let failed = left.iter().filter(|node| !announced.contains(node));
-        let list: String = failed.map(|node| format!(" {}", node.0)).collect();
-        (!list.is_empty()).then(|| format!("Failed to receive the leave message. failed:{list}"))
+        let failed: Vec<NodeId> = left.iter().copied().filter(|node| !announced.contains(node)).collect();
+        Some(list("Failed to receive the leave message. failed:", &failed)).filter(|line| !line.is_empty())
+    }
+}
+
+/// What this node knows about the packet sizes in a confirmed stall.
+#[derive(Clone, Copy, Debug)]
+pub enum Evidence {
+    /// Another member misses a frame of this size.
+    Undelivered(NodeId, usize),
+    /// This node misses a frame. The size of the largest later frame that arrived, if any did.
+    Received(Option<usize>),
+}
+
+impl Evidence {
+    /// The log line, unless the evidence rules out packet size. `full` is the size of a full frame.
+    pub fn diagnosis(self, full: usize) -> Option<String> {
+        const REMEDY: &str = "Check the path MTU, or lower totem.netmtu on all nodes";
+        // The token is always unicast, so it proves nothing about multicast.
+        const MULTICAST: &str = "With transport udp, also check that multicast works";
+        match self {
+            Evidence::Undelivered(NodeId(node), size) if size > ALWAYS_FITS => Some(format!(
+                "Small packets arrive at node {node} but large ones do not: it receives the token, but no \
+                 retransmission of a {size}-byte frame. {REMEDY}. {MULTICAST}"
+            )),
+            Evidence::Received(Some(size)) if size < full => Some(format!(
+                "Small packets arrive but large ones do not: the largest recent frame had {size} bytes, \
+                 and a full one has {full}. {REMEDY}"
+            )),
+            Evidence::Received(None) => Some(format!(
+                "Small packets (the token) arrive but data frames do not; they may be too large. {REMEDY}. {MULTICAST}"
+            )),
+            _ => None,
+        }
     }
 }
 
@@ -57,9 +122,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn netmtu_is_named_only_if_size_can_be_the_cause() {
+        let named = |evidence: Evidence| evidence.diagnosis(1450).is_some_and(|line| line.contains("totem.netmtu"));
+        assert_eq!([1450, 200].map(|size| named(Evidence::Undelivered(NodeId(2), size))), [true, false]);
+        assert_eq!([Some(200), None, Some(1450)].map(|size| named(Evidence::Received(size))), [true, true, false]);
+    }
+
+    #[test]
     fn suppressed_retransmit_lists_are_counted() {
         let mut log = RetransmitLog::default();
-        let mut at = |ms| log.line([Seq(9), Seq(26)].into_iter(), Instant(0).after(Span::from_millis(ms)));
+        let mut at =
+            |ms| log.line(&[9, 26].map(|seq| (RingId::default(), Seq(seq))), Instant(0).after(Span::from_millis(ms)));
         assert_eq!(at(0).as_deref(), Some("Retransmit List: 9 1a"));
         assert_eq!([at(1), at(999)], [None, None]);
         assert_eq!(at(1000).as_deref(), Some("Retransmit List: 9 1a (earlier lists suppressed: 2)"));

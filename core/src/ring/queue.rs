@@ -1,9 +1,6 @@
-//! What waits for the token: messages packed into payloads, in two queues.
+//! Messages that wait for the token, packed into payloads.
 //!
-//! While a change of membership is being worked off, only what belongs to that goes out: it
-//! has a queue and a chain of fragments of its own (the original's transitional queue), so
-//! that a large message which the change cut in two can be continued afterwards.
-//!
+//! A membership change may interrupt a fragmented message.
 //! Continued, such a message is lost to those who joined by the change: they never saw its
 //! beginning, while the others deliver it. So it is begun anew where every member is known to
 //! take that well. Nodes of the original do not: they throw away frames that do not continue

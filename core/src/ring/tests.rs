@@ -1,8 +1,10 @@
 //! A ring of one: its first configuration, numbers with and without frames, order, and merging after a stall.
 
+use std::collections::VecDeque;
+
 use super::*;
-use crate::frames::Found;
-use crate::wire::frame::Mcast;
+use crate::health::Fault;
+use crate::output::Output;
 use crate::wire::join::Join;
 use proptest::prelude::*;
 
@@ -50,11 +52,12 @@ fn the_first_ring() {
 #[test]
 fn safe_frames_wait_unless_that_is_switched_off() {
     for honour_safe in [true, false] {
-        let ring = started(&NodeConfig { honour_safe, ..config(false) });
+        let env = Env::new(&NodeConfig { honour_safe, ..config(false) });
         let waits = |guarantee| {
-            let (from, ring_id) = (NodeId(9), RingId { rep: NodeId(7), seq: 5 });
-            let header = Mcast { encapsulated: 0, from, seq: Seq(1), sent: 0, ring: ring_id, guarantee };
-            ring.entry(header, operational::Content::Local(Vec::new())).safe
+            let header =
+                Mcast { encapsulated: 0, from: NodeId(9), seq: Seq(1), sent: 0, ring: RingId::default(), guarantee };
+            let mut ordering = Ordering::<()>::new(&env);
+            ordering.receive(header, Bytes::from_static(b"frame"), false, &env) && ordering.awaits_safe()
         };
         assert_eq!((waits(3), waits(2)), (honour_safe, false));
     }
@@ -73,7 +76,7 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
             let join = Join { from, leaves: false, proc: nodes.clone(), failed: Vec::new(), ring_seq: 5 };
             let mut frame = Vec::new();
             join.encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
-            ring.packet(frame.into(), now, &mut outputs);
+            ring.packets(&Bytes::from(frame).into(), now, &mut outputs);
             ring.tick(now, &mut outputs);
         }
         let joins = outputs.iter().filter(|output| matches!(output, Output::Send { .. })).count();
@@ -93,12 +96,12 @@ fn many_conflicts_are_reviewed_in_batches_and_still_resolve() {
             let join = Join { from, leaves: false, proc: nodes.clone(), failed, ring_seq: 5 };
             let mut frame = Vec::new();
             join.encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
-            ring.packet(frame.into(), now, &mut outputs);
+            ring.packets(&Bytes::from(frame).into(), now, &mut outputs);
         }
-        assert!(ring.forming.has_many_conflicts() && matches!(ring.state, State::Gather));
+        assert!(matches!(ring.membership.fault(), Some(Fault::NoConsensus(_))), "the review waits for the join timer");
         ring.tick(now, &mut outputs);
     }
-    assert!(matches!(&ring.state, State::Commit(members) if *members == nodes));
+    assert!(matches!(ring.membership.fault(), Some(Fault::NotInstalled(members)) if members == nodes));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! A read-only view of the ring for health checks.
 
-use super::{Ring, State};
+use super::Ring;
 use crate::config::TotemConfig;
 use crate::health::{Disruptions, Fault};
 use crate::time::{Instant, Span};
@@ -23,41 +23,33 @@ impl<'a, M> Vitals<'a, M> {
     #[inline]
     pub fn progress(&self) -> Option<Instant> {
         let ring = self.ring;
-        let visit = if ring.is_alone() { self.now } else { ring.flow.stuck_since };
-        (ring.is_operational() && !ring.syncing).then_some(visit)
+        let visit = if ring.membership.is_singleton() { self.now } else { ring.detector.progress_at() };
+        ring.sends_regular().then_some(visit)
     }
 
     /// Whether more time has passed since a token visit than an idle ring needs for a rotation.
     #[inline]
     pub fn is_overdue(&self, visit: Instant) -> bool {
-        let TotemConfig { token, hold, .. } = self.ring.config;
+        let TotemConfig { token, hold, .. } = self.ring.env.config;
         self.now.since(visit) > Span((token.0 / 2).max(hold.0.saturating_add(token.0 / 4)))
     }
 
     /// What keeps the ring itself from delivering; service synchronization is not its fault.
     pub fn fault(&self) -> Option<Fault> {
         let ring = self.ring;
-        let stuck = self.is_overdue(ring.flow.stuck_since);
-        let lagging = ring.stall.lagging.filter(|(_, visit)| stuck && !self.is_overdue(*visit));
-        let not_receiving = lagging.map(|(member, _)| Fault::NotReceiving(member));
-        match &ring.state {
-            State::Gather => Some(Fault::NoConsensus(ring.forming.awaited())),
-            State::Commit(members) => Some(Fault::NotInstalled(members.clone())),
-            State::Recovery(recovery) => not_receiving.or_else(|| Some(Fault::NotInstalled(recovery.members.clone()))),
-            State::Operational if stuck && !ring.is_alone() => not_receiving.or(Some(Fault::TokenLate)),
-            State::Operational | State::Idle | State::Left => None,
-        }
+        let stuck = self.is_overdue(ring.detector.progress_at());
+        let lagging = ring.detector.lagging().filter(|(_, visit)| stuck && !self.is_overdue(*visit));
+        let late = (stuck && ring.has_peers()).then_some(Fault::TokenLate);
+        lagging.map(|(member, _)| Fault::NotReceiving(member)).or_else(|| ring.membership.fault()).or(late)
     }
 
     /// Why running nodes are kept out of the ring.
     pub fn exclusion(&self) -> Option<Fault> {
-        let any = |nodes: Vec<_>| Some(nodes).filter(|nodes| !nodes.is_empty());
-        let backoff = any(self.ring.backoff.excluded(self.now)).map(Fault::MergeBackoff);
-        backoff.or_else(|| any(self.ring.apart.excluded(self.now)).map(Fault::PartialConnectivity))
+        self.ring.membership.exclusion(self.now)
     }
 
     /// Unplanned membership changes.
     pub fn disruptions(&self) -> &'a Disruptions {
-        &self.ring.disruptions
+        self.ring.membership.disruptions()
     }
 }

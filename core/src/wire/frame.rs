@@ -130,6 +130,8 @@ pub fn is_addressed_to(frame: &[u8], node: NodeId) -> bool {
 pub const ORDINARY: u8 = 2;
 /// Value of `encapsulated` in a recovery copy: the payload is a whole frame of an earlier ring.
 pub const RECOVERY: u8 = 1;
+/// The guarantee of a safe frame; that of an agreed one is 0.
+pub const SAFE: u32 = 3;
 
 /// Header of a multicast frame behind the common one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -82,6 +82,23 @@ pub struct Token {
 }
 
 impl Token {
+    /// The token that the representative creates for a ring whose sequence numbers follow `start`.
+    pub fn first(ring: RingId, start: Seq) -> Token {
+        Token {
+            seq: start,
+            token_seq: start,
+            aru: start.previous(),
+            aru_addr: ring.rep,
+            ring,
+            backlog: 0,
+            fcc: 0,
+            retrans: 0,
+            rtr: Vec::new(),
+            limit: None,
+            light: NodeId(0),
+        }
+    }
+
     /// Appends the frame of this hop.
     pub fn encode(&self, from: NodeId, target: NodeId, order: Order, out: &mut Vec<u8>) {
         debug_assert!(self.rtr.len() <= RTR_MAX);

@@ -6,9 +6,8 @@
 
 use std::collections::VecDeque;
 
-use evensong_proto::ids::NodeId;
-
-use super::{scale, Bounds, Path, Rotation, FALLBACK_RATE, VALID_FOR};
+use super::{scale, Bounds, Controller, Path, Rotation, RotationLoad, FALLBACK_RATE, VALID_FOR};
+use crate::ring::ordering::Sent;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
@@ -23,40 +22,6 @@ const BYTES_MIN: u64 = PARTS_MIN as u64 * FRAME_MIN;
 const BYTES_INITIAL: u64 = 17 * FRAME_MIN;
 /// Visits whose losses are tracked.
 const HISTORY: usize = 32;
-
-/// One token rotation.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Sample {
-    pub took: Span,
-    /// The most of that time for which the token may have been held.
-    pub hold: Span,
-    /// New bytes of all visits, of this node's, and of the largest other one.
-    pub total: u64,
-    pub own: u64,
-    pub other: u64,
-    /// All members have the frames of earlier rotations.
-    pub lossless: bool,
-}
-
-impl Sample {
-    /// `received` lists the origin and bytes of the rotation's new frames, in ring order or its reverse.
-    pub(in crate::ring) fn of(
-        me: NodeId,
-        received: impl Iterator<Item = (NodeId, u64)>,
-        rotation: &Rotation,
-        lossless: bool,
-    ) -> Sample {
-        let Rotation { took, hold, .. } = *rotation;
-        let (mut sample, mut visit) = (Sample { took, hold, lossless, ..Sample::default() }, (me, 0));
-        for (origin, bytes) in received {
-            sample.total += bytes;
-            visit = (origin, bytes + if origin == visit.0 { visit.1 } else { 0 });
-            let largest = if origin == me { &mut sample.own } else { &mut sample.other };
-            *largest = visit.1.max(*largest);
-        }
-        sample
-    }
-}
 
 /// What this node sent in one visit.
 #[derive(Debug)]
@@ -106,53 +71,49 @@ pub struct Budget {
     visits: VecDeque<Visit>,
 }
 
-impl Default for Budget {
-    fn default() -> Budget {
+impl Budget {
+    pub fn new(bounds: &Bounds) -> Budget {
         Budget {
             bytes: BYTES_INITIAL,
             matching: 0,
             limit: u64::MAX,
-            buffered: u64::MAX,
+            buffered: bounds.buffered,
             fitting: [u64::MAX; 3],
             validated: Instant(0),
             visits: VecDeque::new(),
         }
     }
-}
-
-impl Budget {
-    /// The kernel charges a datagram about twice its size, and the receive buffer takes more than one visit.
-    pub fn set_socket_buffers(&mut self, (receive, send): (u32, u32)) {
-        self.buffered = (receive / 4).min(send / 2).into();
-    }
 
     /// Bytes per visit, retransmissions included.
-    pub fn bytes(&self) -> u64 {
+    fn bytes(&self) -> u64 {
         self.bytes.max(self.matching).min(self.limit).min(self.buffered).max(BYTES_MIN)
     }
+}
 
-    /// The size at which `frames` frames hold a visit. It moves in powers of two, since a change repacks the queue.
-    pub fn frame(&self, frames: u32) -> u64 {
-        (self.bytes() / u64::from(frames.max(PARTS_MIN))).next_power_of_two().max(FRAME_MIN)
+impl Controller for Budget {
+    /// The frame size moves in powers of two, since a change repacks the queue.
+    fn budget(&self, share: u32) -> Option<(u64, u64)> {
+        Some((self.bytes(), (self.bytes() / u64::from(share.max(PARTS_MIN))).next_power_of_two().max(FRAME_MIN)))
     }
 
-    /// A visit sent `frames` new frames from `first` on.
-    pub fn on_sent(&mut self, first: Seq, frames: u32, retransmitted: u64, bytes: u64) {
+    fn on_bounds(&mut self, _old: &Bounds, new: &Bounds) {
+        self.buffered = new.buffered;
+    }
+
+    fn on_sent(&mut self, first: Seq, Sent { frames, bytes }: Sent, retransmitted: u64) {
         if bytes > BYTES_MIN {
             self.visits.truncate(HISTORY - 1);
             self.visits.push_front(Visit { first, frames, retransmitted, bytes, lost: 0 });
         }
     }
 
-    /// Some member has lost this frame.
-    pub fn on_lost(&mut self, seq: Seq) {
+    fn on_lost(&mut self, seq: Seq) {
         if let Some(visit) = self.visits.iter_mut().find(|visit| seq.distance_from(visit.first) < visit.frames) {
             visit.lost |= 1u128.checked_shl(seq.distance_from(visit.first)).unwrap_or(0);
         }
     }
 
-    /// Judges the losses of earlier visits. All members have the frames up to `stable`.
-    pub fn on_stable(&mut self, stable: Seq) {
+    fn on_stable(&mut self, stable: Seq) {
         self.visits.retain(|visit| {
             if let Some(passed) = visit.before_overflow() {
                 self.limit = self.limit.min(passed / 4 * 3).max(2 * BYTES_MIN);
@@ -167,8 +128,8 @@ impl Budget {
         });
     }
 
-    /// Forgets a rate that has not been confirmed for too long. A long path keeps what it has carried.
-    pub(super) fn expire(&mut self, path: &Path, now: Instant) {
+    /// A long path keeps what it has carried.
+    fn expire(&mut self, path: &Path, _bounds: &Bounds, now: Instant) {
         if now.since(self.validated) > VALID_FOR.max(Span(path.base().0.saturating_mul(8))) {
             self.matching = 0;
             if !path.is_long() {
@@ -177,8 +138,10 @@ impl Budget {
         }
     }
 
-    pub(super) fn on_rotation(&mut self, sample: Sample, path: &Path, bounds: &Bounds, now: Instant) {
-        let Sample { took, hold, own, other, lossless, .. } = sample;
+    fn on_rotation(&mut self, rotation: &Rotation, path: &mut Path, bounds: &Bounds, now: Instant) {
+        let Rotation { took, hold, load, lossless, .. } = *rotation;
+        let RotationLoad { own_bytes: own, other_bytes: other, .. } = load;
+        path.on_rotation(rotation, load.bytes * bounds.receivers, own.max(other) >= self.bytes() / 2);
         let (largest, timeout, base) = (own.max(other), bounds.timeout.0, path.base());
         let delay = took.0.saturating_sub(base.0).max(1);
         let least_delay = delay.saturating_sub(hold.0).max(1);
@@ -196,7 +159,7 @@ impl Budget {
             self.bytes = self.bytes.max(BYTES_INITIAL);
         }
         if largest < self.bytes.min(self.bytes()) / 8 {
-            return self.expire(path, now);
+            return self.expire(path, bounds, now);
         }
         self.validated = now;
 
@@ -227,8 +190,11 @@ impl Budget {
 mod tests {
     use super::*;
 
-    const BOUNDS: Bounds =
-        Bounds { frame: 65_536, window: 50, visit: 17, timeout: Span::from_millis(3650), receivers: 2 };
+    const BOUNDS: Bounds = Bounds { frame: 65_536, window: 50, visit: 17, ..crate::ring::congestion::tests::BOUNDS };
+
+    fn load(own_bytes: u64, other_bytes: u64) -> RotationLoad {
+        RotationLoad { largest: 17, own_bytes, other_bytes, ..RotationLoad::default() }
+    }
 
     fn path(base: Span) -> Path {
         let mut path = Path::default();
@@ -238,12 +204,12 @@ mod tests {
 
     /// After a flood beside a node that sends `other` bytes per visit.
     fn flooded(mbit: u64, base: Span, other: u64) -> Budget {
-        let mut budget = Budget::default();
+        let mut budget = Budget::new(&BOUNDS);
         for _ in 0..30 {
             let own = budget.bytes();
             let took = Span(base.0 + (own + other) * BOUNDS.receivers * 8000 / mbit);
-            let sample = Sample { took, own, other, lossless: true, ..Sample::default() };
-            budget.on_rotation(sample, &path(base), &BOUNDS, Instant(0));
+            let rotation = Rotation { took, load: load(own, other), lossless: true, ..Rotation::default() };
+            budget.on_rotation(&rotation, &mut path(base), &BOUNDS, Instant(0));
         }
         budget
     }
@@ -254,8 +220,9 @@ mod tests {
             [(10, 1, 16_384, 4096), (100, 1, 156_250, 16_384), (1000, 1, 312_500, 32_768), (1000, 30, 17 << 16, 65_536)]
         {
             let mut budget = flooded(mbit, Span::from_millis(ms), 0);
-            assert_eq!((budget.bytes(), budget.frame(17)), (bytes, frame), "{mbit} Mbit/s, {ms} ms");
-            budget.on_rotation(Sample::default(), &path(Span::from_millis(ms)), &BOUNDS, Instant(1_000_000_000));
+            assert_eq!(budget.budget(17), Some((bytes, frame)), "{mbit} Mbit/s, {ms} ms");
+            let idle = Rotation { took: Span::from_millis(ms), ..Rotation::default() };
+            budget.on_rotation(&idle, &mut path(Span::from_millis(ms)), &BOUNDS, Instant(1_000_000_000));
             assert_eq!(budget.bytes(), if ms == 1 { BYTES_INITIAL } else { bytes });
         }
     }
@@ -267,9 +234,10 @@ mod tests {
 
     #[test]
     fn a_flood_that_loses_frames_is_matched_gradually() {
-        let mut budget = Budget::default();
-        let sample = Sample { took: Span::from_millis(20), own: BYTES_INITIAL, other: 1_000_000, ..Sample::default() };
-        budget.on_rotation(sample, &Path::default(), &BOUNDS, Instant(0));
+        let mut budget = Budget::new(&BOUNDS);
+        let rotation =
+            Rotation { took: Span::from_millis(20), load: load(BYTES_INITIAL, 1_000_000), ..Rotation::default() };
+        budget.on_rotation(&rotation, &mut Path::default(), &BOUNDS, Instant(0));
         assert_eq!(budget.bytes(), BYTES_INITIAL + BYTES_INITIAL / 16);
     }
 
@@ -277,7 +245,7 @@ mod tests {
     fn only_a_lost_tail_is_an_overflow() {
         for (lost, bytes) in [(&[6, 7, 8, 9][..], 135_000), (&[1, 2, 3, 8], 312_500), (&[9, 10, 11], 312_500)] {
             let (mut budget, first) = (flooded(1000, Span(0), 0), Seq(u32::MAX - 3));
-            budget.on_sent(first, 10, 0, 300_000);
+            budget.on_sent(first, Sent { frames: 10, bytes: 300_000 }, 0);
             lost.iter().for_each(|offset| budget.on_lost(first.plus(*offset)));
             budget.on_stable(first.plus(9));
             assert_eq!((budget.bytes(), budget.visits.len()), (bytes, 0), "{lost:?}");

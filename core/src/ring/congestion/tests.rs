@@ -2,14 +2,26 @@
 
 use evensong_proto::ids::NodeId;
 
+use super::adaptive::DELAY_TARGET_SHARED;
+use super::overflow::Overflow;
 use super::*;
 
-const BOUNDS: Bounds =
-    Bounds { frame: 1500, window: 3000, visit: 1000, timeout: Span::from_millis(3650), receivers: 2 };
+pub const BOUNDS: Bounds = Bounds {
+    frame: 1500,
+    window: 3000,
+    visit: 1000,
+    timeout: Span::from_millis(3650),
+    receivers: 2,
+    buffered: u64::MAX,
+    corosync: (17, false),
+};
 
 /// One flooding sender on a link, as a receiver observes it.
 struct Link {
-    congestion: Congestion,
+    congestion: AdaptiveWindow,
+    bounds: Bounds,
+    path: Path,
+    shared: bool,
     now: Instant,
     base: Span,
     /// What the node assumes of the representative.
@@ -25,15 +37,18 @@ struct Link {
 
 impl Link {
     fn new(bounds: Bounds, mbit: u64, base: Span) -> Link {
-        let (congestion, now, loss) = (Congestion::new(bounds), Instant(0), Loss::default());
+        let bounds = bounds.draining_within(Span(bounds.timeout.0 / 3 * 2));
         let mut link = Link {
-            congestion,
-            now,
+            congestion: AdaptiveWindow::new(&bounds),
+            bounds,
+            path: Path::default(),
+            shared: false,
+            now: Instant(0),
             base,
             hold: Span(0),
             mbit,
             queue: u32::MAX,
-            loss,
+            loss: Loss::default(),
             sent: 0,
             dropped: 0,
             rotations: 0,
@@ -47,26 +62,28 @@ impl Link {
     }
 
     fn visit(&self) -> u32 {
-        self.congestion.share(1)
+        self.congestion.share(1, &self.bounds)
     }
 
     fn rotate(&mut self, frames: u32, stall: Span) -> Span {
         let lost = frames.saturating_sub(self.queue);
-        let Bounds { frame, receivers, .. } = self.congestion.bounds();
+        let Bounds { frame, receivers, .. } = self.bounds;
         let took = Span(self.base.0 + stall.0 + u64::from(frames - lost) * frame * receivers * 8000 / self.mbit);
         self.now = self.now.after(took);
         let loss = std::mem::replace(&mut self.loss, Loss { frames: lost, burst: lost });
-        let load = Load { frames, largest: frames, ..Load::default() };
+        let load = RotationLoad { frames, largest: frames, ..RotationLoad::default() };
         self.rotations += 1;
-        self.congestion.on_rotation(Rotation { took, hold: self.hold, number: self.rotations, load, loss }, self.now);
-        self.congestion.set_limit(self.congestion.overflow_limit());
+        let Link { hold, shared, rotations: number, .. } = *self;
+        let rotation = Rotation { took, hold, number, load, loss, shared, lossless: lost == 0 };
+        self.congestion.on_rotation(&rotation, &mut self.path, &self.bounds, self.now);
+        self.congestion.set_limit(self.congestion.overflow_limit().unwrap_or(u64::MAX));
         (self.sent, self.dropped) = (self.sent + frames, self.dropped + lost);
         took
     }
 
     /// What the next visit may send.
     fn allowance(&self) -> u32 {
-        if self.congestion.is_probing() {
+        if self.path.is_probing() {
             1
         } else {
             self.visit()
@@ -96,7 +113,7 @@ impl Link {
     fn flood_for(&mut self, ms: u64) -> u32 {
         let (until, mut probes) = (self.now.after(Span::from_millis(ms)), 0);
         while self.now < until {
-            probes += u32::from(self.congestion.is_probing());
+            probes += u32::from(self.path.is_probing());
             self.rotate(self.allowance(), Span(0));
         }
         probes
@@ -114,7 +131,7 @@ fn starts_at_corosyncs_default_and_grows_only_when_used() {
     for _ in 0..100 {
         link.rotate(3, Span(0));
     }
-    assert_eq!((link.congestion.window(), link.visit()), (50, 17));
+    assert_eq!((link.bounds.frames(link.congestion.window()), link.visit()), (50, 17));
     link.flood(12);
     assert_eq!(link.visit(), 1000);
 }
@@ -155,9 +172,9 @@ fn survives_a_sudden_drop_to_ten_megabits() {
 fn on_a_short_path_a_burst_after_idle_starts_at_the_default() {
     let mut link = Link::lan(20_000);
     link.flood(50);
-    link.congestion.expire(link.now.after(Span::from_millis(50)));
+    link.congestion.expire(&link.path, &link.bounds, link.now.after(Span::from_millis(50)));
     assert_eq!(link.visit(), 1000);
-    link.congestion.expire(link.now.after(Span::from_millis(150)));
+    link.congestion.expire(&link.path, &link.bounds, link.now.after(Span::from_millis(150)));
     assert_eq!(link.visit(), 17);
 }
 
@@ -196,10 +213,11 @@ fn distance_is_not_congestion() {
 fn a_light_sender_shortens_rotations_for_a_while() {
     let mut link = Link::lan(20_000);
     link.flood(50);
-    link.congestion.on_light_sender(link.now);
+    link.shared = true;
     link.flood(4);
     assert!(link.flood(30).0 <= link.base.0 + DELAY_TARGET_SHARED.0);
-    link.flood(1000);
+    link.shared = false;
+    link.flood(20);
     assert_eq!(link.visit(), 1000);
 }
 
@@ -210,9 +228,8 @@ fn bounds_hold_and_every_sender_gets_a_share() {
         link.flood(50);
         assert_eq!(link.visit(), visit.min(window));
         for senders in 1..100 {
-            let (share, extended) = (link.congestion.share(senders), link.congestion.extended_share(senders));
-            assert!(1 <= share && share <= extended && extended <= visit);
-            assert!(extended * senders <= window.max(senders));
+            let share = link.congestion.share(senders, &link.bounds);
+            assert!(1 <= share && share <= visit && share * senders <= window.max(senders));
         }
     }
 }
@@ -239,10 +256,10 @@ fn heavy_random_loss_keeps_the_default() {
 
 #[test]
 fn load_includes_lost_frames_and_light_nodes_do_not_compete() {
-    let runs = [(1, 40), (2, 64), (2, 36), (3, 1)].map(|(node, run)| (NodeId(node), run));
+    let runs = [(1, 40), (2, 64), (2, 36), (3, 1)].map(|(node, run)| (NodeId(node), run, 0));
     assert_eq!(
-        Load::of(NodeId(1), 191, runs.into_iter(), 100),
-        Load { frames: 191, own: 40, largest: 150, competitors: 1 }
+        RotationLoad::of(NodeId(1), 191, runs.into_iter(), 100),
+        RotationLoad { frames: 191, own: 40, largest: 150, competitors: 1, ..RotationLoad::default() }
     );
 }
 
@@ -324,26 +341,30 @@ fn probes_back_off_beside_a_sender_that_ignores_them() {
     link.flood(300);
     let probes = (0..1024).filter(|_| {
         link.flood(1);
-        link.congestion.is_probing()
+        link.path.is_probing()
     });
     assert_eq!(probes.count(), 16);
 }
 
 #[test]
 fn a_light_sender_leaves_two_thirds_of_a_long_path_to_the_load() {
-    let mut link = Link::new(BOUNDS, 100, LONG);
-    for _ in 0..20 {
-        link.congestion.on_light_sender(link.now.after(Span::from_millis(1000)));
-        link.flood(1);
-    }
+    let mut link = Link { shared: true, ..Link::new(BOUNDS, 100, LONG) };
+    link.flood(20);
     assert!((170..=180).contains(&(link.flood(1).0 / 1_000_000)));
 }
 
 #[test]
 fn a_window_of_one_frame_for_each_sender_can_grow() {
-    let mut congestion = Congestion::new(BOUNDS);
-    congestion.window = congestion.grown(6 * BOUNDS.frame);
-    assert_eq!(congestion.share(6), 2);
+    let mut link = Link::lan(1000);
+    link.congestion.set_limit(6 * BOUNDS.frame);
+    let load = RotationLoad { frames: 6, largest: 1, ..RotationLoad::default() };
+    link.congestion.on_rotation(
+        &Rotation { took: link.base, load, ..Rotation::default() },
+        &mut link.path,
+        &BOUNDS,
+        link.now,
+    );
+    assert_eq!(link.congestion.share(6, &BOUNDS), 2);
 }
 
 #[test]

@@ -86,11 +86,6 @@ impl Rest {
         self.until.filter(|until| now < *until && now >= self.bulk_until).map(|_| now.after(WAIT))
     }
 
-    /// Whether the token rests here.
-    pub fn is_active(&self) -> bool {
-        self.until.is_some()
-    }
-
     /// Another node asks for the token.
     pub fn on_request(&mut self) {
         self.wanted = true;

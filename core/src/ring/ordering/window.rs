@@ -8,28 +8,43 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use evensong_proto::ids::NodeId;
 
+use crate::ring::env::Env;
+use crate::ring::mutation::Mutation;
+use crate::run::Run;
 use crate::seq::Seq;
-
-/// The window that the token goes around for. A macro, because callers change other parts of the
-/// ring meanwhile.
-macro_rules! live {
-    ($ring:expr) => {
-        match &$ring.state {
-            State::Recovery(recovery) => &recovery.window,
-            _ => &$ring.window,
-        }
-    };
-}
-pub(super) use live;
+use crate::wire::frame::{Mcast, SAFE};
 
 /// Most numbers that may be under way.
 pub const WINDOW: u32 = 16384;
 
+/// What an entry carries.
+#[derive(Debug)]
+pub enum Content<M> {
+    /// Consecutive frames of one sender, with their headers.
+    Frames(Run),
+    /// A frame that encapsulates one of an old ring.
+    Copy(Bytes),
+    /// A message that stays on this node.
+    Local(M),
+}
+
+impl<M> Content<M> {
+    /// Its bytes on the network.
+    pub fn size(&self) -> u64 {
+        match self {
+            Content::Frames(run) => run.bytes().len() as u64,
+            Content::Copy(frame) => frame.len() as u64,
+            Content::Local(_) => 0,
+        }
+    }
+}
+
 /// One frame, or the run of frames of one message that were not built.
 #[derive(Debug)]
-pub struct Entry<C> {
+pub struct Entry<M> {
     /// Its first number.
     pub first: Seq,
     /// How many numbers it takes.
@@ -39,27 +54,36 @@ pub struct Entry<C> {
     /// Whether it waits for every member to have it.
     pub safe: bool,
     /// What it carries.
-    pub content: C,
+    pub content: Content<M>,
 }
 
-impl<C> Entry<C> {
+impl<M> Entry<M> {
+    /// The entry of one received frame.
+    pub fn received(mcast: Mcast, content: Content<M>, env: &Env) -> Entry<M> {
+        let safe = mcast.guarantee == SAFE && env.honour_safe && env.rules.on(Mutation::SafeWait);
+        Entry { first: mcast.seq, frames: 1, origin: mcast.from, safe, content }
+    }
+
+    /// One of its frames.
+    pub fn frame(&self, seq: Seq) -> Option<Bytes> {
+        match &self.content {
+            Content::Frames(run) => Some(run.bytes().slice_ref(run.frame(seq.distance_from(self.first) as usize))),
+            Content::Copy(frame) => Some(frame.clone()),
+            Content::Local(_) => None,
+        }
+    }
+
     #[inline]
     fn last(&self) -> Seq {
         self.first.plus(self.frames - 1)
     }
 }
 
-/// What can be delivered and kept at the same time.
-pub trait Share: Sized {
-    /// Another handle on the same content; `None` for what exists once only.
-    fn share(&self) -> Option<Self>;
-}
-
 /// What is under way on a ring.
 #[derive(Debug)]
-pub struct Window<C> {
+pub struct Window<M> {
     /// Sorted by number, without overlaps; gaps are frames that are missing.
-    entries: VecDeque<Entry<C>>,
+    entries: VecDeque<Entry<M>>,
     /// How many entries at the front were delivered and are kept for others.
     kept: usize,
     /// All numbers up to here were received.
@@ -72,15 +96,9 @@ pub struct Window<C> {
     stable: Seq,
 }
 
-impl<C> Default for Window<C> {
-    fn default() -> Window<C> {
-        Window::behind(Seq(0))
-    }
-}
-
-impl<C> Window<C> {
+impl<M> Window<M> {
     /// An empty one, whose first frame has the number behind `start`.
-    pub fn behind(start: Seq) -> Window<C> {
+    pub fn behind(start: Seq) -> Window<M> {
         Window { entries: VecDeque::new(), kept: 0, my_aru: start, high: start, delivered: start, stable: start }
     }
 
@@ -103,11 +121,7 @@ impl<C> Window<C> {
     /// All numbers up to here belong into the configuration of this ring: they were delivered, or are known to be with
     /// every member and will be.
     pub fn due(&self) -> Seq {
-        if self.delivered.is_before(self.stable) {
-            self.stable
-        } else {
-            self.delivered
-        }
+        self.delivered.later(self.stable)
     }
 
     /// All numbers up to here are with every member, and nobody will ask for them again.
@@ -137,7 +151,7 @@ impl<C> Window<C> {
     /// Takes an entry in; one that is there already, or was, is dropped. An entry of this node
     /// may be longer than the window: its frames exist in numbers only.
     #[inline(always)]
-    pub fn insert(&mut self, entry: Entry<C>) -> bool {
+    pub fn insert(&mut self, entry: Entry<M>) -> bool {
         debug_assert!(entry.frames > 0);
         if !self.my_aru.is_before(entry.first) {
             return false;
@@ -163,7 +177,7 @@ impl<C> Window<C> {
     }
 
     /// An entry behind a gap, or one that closes it.
-    fn insert_apart(&mut self, entry: Entry<C>) -> bool {
+    fn insert_apart(&mut self, entry: Entry<M>) -> bool {
         if entry.last().distance_from(self.my_aru) > WINDOW {
             return false;
         }
@@ -190,10 +204,10 @@ impl<C> Window<C> {
         self.entries.iter().skip(self.kept).any(|entry| entry.safe)
     }
 
-    /// The entry with this number, if it is here.
-    pub fn get(&self, seq: Seq) -> Option<&Entry<C>> {
+    /// The frame with this number, if it is here.
+    pub fn frame(&self, seq: Seq) -> Option<Bytes> {
         let at = self.entries.partition_point(|entry| entry.last().is_before(seq));
-        self.entries.get(at).filter(|entry| entry.first.is_up_to(seq))
+        self.entries.get(at).filter(|entry| entry.first.is_up_to(seq))?.frame(seq)
     }
 
     /// Calls `missing` for every number from all-received-up-to to `last` that is not here,
@@ -218,7 +232,7 @@ impl<C> Window<C> {
     }
 
     /// All entries in the order of their numbers.
-    pub fn entries(&self) -> impl DoubleEndedIterator<Item = &Entry<C>> {
+    pub fn entries(&self) -> impl DoubleEndedIterator<Item = &Entry<M>> {
         self.entries.iter()
     }
 
@@ -234,18 +248,16 @@ impl<C> Window<C> {
         }
         assert!(self.entries.back().is_none_or(|entry| entry.last().is_up_to(self.high)));
     }
-}
 
-impl<C: Share> Window<C> {
-    /// The next entry whose turn to be delivered has come, if it is wanted.
-    pub fn deliver_if(&mut self, wanted: impl Fn(&C) -> bool) -> Option<Entry<C>> {
-        self.entries.get(self.kept).filter(|next| wanted(&next.content))?;
+    /// The next entry in order, if it is a recovery copy.
+    pub fn deliver_copy(&mut self) -> Option<Entry<M>> {
+        self.entries.get(self.kept).filter(|next| matches!(next.content, Content::Copy(_)))?;
         self.deliver()
     }
 
     /// The next entry whose turn to be delivered has come.
     #[inline]
-    pub fn deliver(&mut self) -> Option<Entry<C>> {
+    pub fn deliver(&mut self) -> Option<Entry<M>> {
         let next = self.entries.get(self.kept)?;
         let last = next.last();
         if next.first != self.delivered.next() || next.safe && !last.is_up_to(self.stable) {
@@ -255,7 +267,11 @@ impl<C: Share> Window<C> {
         if self.kept == 0 && last.is_up_to(self.stable) {
             return self.entries.pop_front();
         }
-        let content = next.content.share()?;
+        let content = match &next.content {
+            Content::Frames(run) => Content::Frames(run.clone()),
+            Content::Copy(frame) => Content::Copy(frame.clone()),
+            Content::Local(_) => return None,
+        };
         let entry = Entry { first: next.first, frames: next.frames, origin: next.origin, safe: next.safe, content };
         self.kept += 1;
         Some(entry)
@@ -263,7 +279,7 @@ impl<C: Share> Window<C> {
 
     /// The ring is over: what is left is taken out. First what is contiguous, in any case;
     /// behind the first gap only what `wanted` says of its sender.
-    pub fn drain(&mut self, wanted: impl Fn(NodeId) -> bool) -> Vec<Entry<C>> {
+    pub fn drain(&mut self, wanted: impl Fn(NodeId) -> bool) -> Vec<Entry<M>> {
         let rest = self.entries.split_off(self.kept);
         self.entries.clear();
         self.kept = 0;
@@ -285,26 +301,20 @@ impl<C: Share> Window<C> {
 mod tests {
     use super::*;
 
-    impl Share for u32 {
-        fn share(&self) -> Option<u32> {
-            Some(*self)
-        }
-    }
-
     fn entry(first: u32, frames: u32, safe: bool) -> Entry<u32> {
-        Entry { first: Seq(first), frames, origin: NodeId(1), safe, content: first }
+        Entry { first: Seq(first), frames, origin: NodeId(1), safe, content: Content::Copy(Bytes::new()) }
     }
 
     fn delivered(window: &mut Window<u32>) -> Vec<u32> {
         window.check();
-        let out = std::iter::from_fn(|| window.deliver()).map(|entry| entry.content).collect();
+        let out = std::iter::from_fn(|| window.deliver()).map(|entry| entry.first.0).collect();
         window.check();
         out
     }
 
     #[test]
     fn order_and_gaps() {
-        let mut window = Window::default();
+        let mut window = Window::behind(Seq(0));
         assert!(window.insert(entry(3, 1, false)));
         assert!(window.insert(entry(1, 1, false)));
         assert_eq!((window.my_aru(), delivered(&mut window)), (Seq(1), vec![1]));
@@ -315,12 +325,12 @@ mod tests {
         assert_eq!((window.my_aru(), delivered(&mut window)), (Seq(4), vec![2, 3, 4]));
         assert!(!window.insert(entry(4 + WINDOW + 1, 1, false)), "too far ahead");
         window.set_stable(Seq(3));
-        assert!(window.get(Seq(3)).is_none() && window.get(Seq(4)).is_some());
+        assert!(window.frame(Seq(3)).is_none() && window.frame(Seq(4)).is_some());
     }
 
     #[test]
     fn safe_waits_for_all_and_holds_back_the_rest() {
-        let mut window = Window::default();
+        let mut window = Window::behind(Seq(0));
         for seq in 1..=3 {
             assert!(window.insert(entry(seq, 1, seq == 2)));
         }
@@ -340,7 +350,7 @@ mod tests {
 
     #[test]
     fn what_is_missing() {
-        let mut window = Window::default();
+        let mut window = Window::behind(Seq(0));
         for seq in [1, 4, 6] {
             window.insert(entry(seq, 1, false));
         }
@@ -357,12 +367,12 @@ mod tests {
 
     #[test]
     fn the_end_of_a_ring() {
-        let mut window = Window::default();
+        let mut window = Window::behind(Seq(0));
         for (seq, origin) in [(1, 1), (2, 9), (4, 9), (5, 1)] {
             window.insert(Entry { origin: NodeId(origin), ..entry(seq, 1, seq == 2) });
         }
         assert_eq!(delivered(&mut window), [1]);
-        let rest: Vec<u32> = window.drain(|origin| origin == NodeId(1)).iter().map(|entry| entry.content).collect();
+        let rest: Vec<u32> = window.drain(|origin| origin == NodeId(1)).iter().map(|entry| entry.first.0).collect();
         assert_eq!(rest, [2, 5], "2 is contiguous, 4 is behind a gap and its sender is gone");
         window.check();
     }

@@ -1,0 +1,144 @@
+//! The adaptive window: corosync's default (50 frames per rotation, 17 per visit), scaled.
+//!
+//! Each node derives it from the load and duration of the last rotation. All nodes observe the same rotations, so they
+//! arrive at about the same window. Only the receiver observes loss; its limit travels in the token. Every frame is
+//! charged at full size, since switch queues and socket buffers charge a short packet almost as much as a long one.
+
+use super::overflow::Overflow;
+use super::{scale, Bounds, Controller, Path, Rotation, DELAY_TARGET, VALID_FOR};
+use crate::config::{MAX_MESSAGES, WINDOW_SIZE};
+use crate::time::{Instant, Span};
+
+/// The delay target while a light sender shares the ring with a heavy one.
+pub(super) const DELAY_TARGET_SHARED: Span = Span(150_000);
+/// Most bytes per rotation on a path that has not been measured: corosync's default in jumbo frames.
+const UNMEASURED_MAX: u64 = WINDOW_SIZE as u64 * 9216;
+
+/// The congestion window of one ring.
+#[derive(Debug)]
+pub struct AdaptiveWindow {
+    /// Bytes per rotation.
+    window: u64,
+    /// The window limited the last rotation.
+    exhausted: bool,
+    /// The windows that would have met the delay target in the last full rotations.
+    fitting: [u64; 4],
+    /// When the load last came close to the window.
+    validated: Instant,
+    overflow: Overflow,
+    /// Some member has reported an overflow.
+    limited: bool,
+}
+
+impl AdaptiveWindow {
+    pub fn new(bounds: &Bounds) -> AdaptiveWindow {
+        AdaptiveWindow {
+            window: unmeasured(bounds),
+            exhausted: false,
+            fitting: [u64::MAX; 4],
+            validated: Instant(0),
+            overflow: Overflow::default(),
+            limited: false,
+        }
+    }
+
+    /// The most that the window may grow to after a rotation that used this much of it.
+    ///
+    /// On a long path that has never overflowed, it grows by all that a burst carries, the last partial visit included.
+    /// The next burst of that size then takes one visit.
+    fn grown(&mut self, used: u64, path: &Path, bounds: &Bounds) -> u64 {
+        let exhausted = used >= self.window / 4 * 3;
+        let in_burst = std::mem::replace(&mut self.exhausted, exhausted) || exhausted;
+        if in_burst && path.is_long() && !self.limited {
+            self.window + used
+        } else {
+            // Shares are whole frames: with one frame for each sender, half as much again would add none.
+            (used + used / 2).max((2 * used).min(bounds.initial()))
+        }
+    }
+}
+
+impl Controller for AdaptiveWindow {
+    fn window(&self) -> u64 {
+        self.window
+    }
+
+    fn overflow_limit(&self) -> Option<u64> {
+        self.overflow.limit()
+    }
+
+    fn set_limit(&mut self, limit: u64) {
+        (self.window, self.limited) = (self.window.min(limit), limit != u64::MAX);
+    }
+
+    fn on_bounds(&mut self, old: &Bounds, new: &Bounds) {
+        self.window = scale(self.window, new.frame, old.frame);
+    }
+
+    fn expire(&mut self, path: &Path, bounds: &Bounds, now: Instant) {
+        if !path.is_long() && now.since(self.validated) > VALID_FOR {
+            self.window = self.window.min(unmeasured(bounds));
+        }
+    }
+
+    fn on_rotation(&mut self, rotation: &Rotation, path: &mut Path, bounds: &Bounds, now: Instant) {
+        let Rotation { took, hold, load, loss, shared, .. } = *rotation;
+        let Bounds { frame, timeout, receivers, .. } = *bounds;
+        // The smallest window that allows this load.
+        let for_visit = (u64::from(load.largest) * bounds.initial()).div_ceil(MAX_MESSAGES.into());
+        let used = for_visit.max(u64::from(load.frames) * frame);
+        // On a long path the window runs further ahead of the load.
+        let filled = used >= self.window / if path.is_long() { 4 } else { 2 };
+        if filled {
+            self.validated = now;
+        }
+        path.on_rotation(rotation, u64::from(load.frames) * frame * receivers, filled);
+        self.expire(path, bounds, now);
+        self.overflow.on_rotation(used, load.frames - load.own, loss, bounds);
+        if path.is_long() {
+            self.overflow.on_long_path(bounds);
+        }
+        if load.frames == 0 {
+            // Whatever pushed the window below corosync's, the next burst gets a fresh start.
+            self.window = self.window.max(unmeasured(bounds));
+        }
+
+        let delay = took.0.saturating_sub(path.base().0).max(1);
+        let least_delay = delay.saturating_sub(hold.0).max(1);
+        let target = delay_target(path.base(), shared).min(timeout.0 / 8);
+        let fits = |delay: u64| {
+            // Delay takes the window below corosync's only when the token timeout is at risk.
+            let floor = if filled { scale(used, timeout.0 / 4, delay) } else { self.window };
+            scale(used, target, delay).max(floor.min(bounds.initial()))
+        };
+        // Time for which the token may have been held neither grows nor shrinks the window.
+        let fitting = self.window.clamp(fits(delay), fits(least_delay));
+        let grown = self.grown(used, path, bounds);
+        if filled {
+            self.fitting.rotate_right(1);
+            self.fitting[0] = fitting;
+        }
+        if fitting >= self.window {
+            self.window = self.window.max(fitting.min(grown));
+        } else if least_delay > (8 * target.max(DELAY_TARGET.0)).min(timeout.0 / 4) {
+            self.window = fitting;
+        } else if filled {
+            // A slow link delays every rotation; a busy CPU or a lost token only some.
+            self.window = self.window.min(self.fitting.into_iter().fold(0, u64::max));
+        }
+        self.window = self.window.max(bounds.smallest_window());
+    }
+}
+
+/// The window that a burst starts with. With a very large `netmtu`, a default visit could outlast the token timeout.
+fn unmeasured(bounds: &Bounds) -> u64 {
+    bounds.initial().min(UNMEASURED_MAX)
+}
+
+/// Nanoseconds that the load may add to a rotation. A long path needs a proportionally long burst to be used well.
+fn delay_target(Span(base): Span, shared: bool) -> u64 {
+    match shared {
+        true => DELAY_TARGET_SHARED.0.max(base / 2).max(base.saturating_mul(2).saturating_sub(DELAY_TARGET.0)),
+        false => DELAY_TARGET.0.max(base.saturating_mul(4)),
+    }
+}

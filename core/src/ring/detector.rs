@@ -1,0 +1,254 @@
+//! Failure detection: token loss, failure to receive, and pauses of this node.
+//!
+//! A visit cannot be recalled once it is queued, so on a link that suddenly slows down the token may exceed its
+//! timeout. Members that still receive new frames send progress reports, and each report postpones the timeout. After
+//! a failure no new frames arrive, so it is detected as early as without them.
+//!
+//! A ring is stalled if the token rotates but retransmissions do not bring a member the frame that it misses. The
+//! usual cause is a path that drops full-size packets.
+
+use std::collections::BTreeMap;
+
+use evensong_proto::ids::NodeId;
+
+use super::env::Env;
+use super::timer::Timer;
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+
+/// Rotations with a retransmit request for one frame that random loss does not explain.
+const FUTILE_ROTATIONS: u32 = 48;
+/// A frame may be this late on a healthy network.
+const STALL_AFTER: Span = Span::from_millis(20);
+/// A stall is confirmed after this time, or earlier if the member would leave first.
+const CONFIRM_AFTER: Span = Span::from_millis(500);
+
+/// Why the ring is suspected to have failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Suspicion {
+    TokenTimeout,
+    /// Neither a token nor a multicast arrived.
+    HeartbeatTimeout,
+    /// This node has missed one frame for too long.
+    FailedToReceive {
+        rotations: u32,
+    },
+    /// This member has missed one frame for longer than loss explains. Reported once per stall.
+    Stalled(NodeId),
+}
+
+/// Watches one ring.
+#[derive(Debug, Default)]
+pub struct FailureDetector {
+    token: Timer,
+    heartbeat: Timer,
+    /// From when a new frame is reported, the number of reports sent, and each member's latest report.
+    report_due: Option<Instant>,
+    reports_sent: u32,
+    reports: BTreeMap<NodeId, Seq>,
+    /// The last visit at which the token's aru had advanced or was complete, and the visits since.
+    progress_at: Instant,
+    aru_count: u32,
+    /// The first of those visits. The member that held the aru down in the latest one, and its time.
+    lagging_since: Instant,
+    lagging: Option<(NodeId, Instant)>,
+    /// During a stall, the rotation time before the token was paced.
+    unpaced: Option<Span>,
+    confirmed: Option<NodeId>,
+    /// The last input, and the last one that followed a pause.
+    last_input: Instant,
+    resumed_at: Option<Instant>,
+}
+
+impl FailureDetector {
+    /// Forgets the ring.
+    pub fn stop(&mut self) {
+        *self = FailureDetector { last_input: self.last_input, resumed_at: self.resumed_at, ..Self::default() };
+    }
+
+    /// Starts pause detection.
+    pub fn start(&mut self, now: Instant) {
+        self.last_input = now;
+    }
+
+    #[inline]
+    pub fn on_input(&mut self, env: &Env) {
+        if env.now.since(self.last_input).0 > env.config.token.0 / 2 {
+            self.resumed_at = Some(env.now);
+        }
+        self.last_input = env.now;
+    }
+
+    /// Whether the current input follows a pause of this node.
+    pub fn has_resumed(&self, now: Instant) -> bool {
+        self.resumed_at == Some(now)
+    }
+
+    /// Applies a shorter token timeout at once, because the token may never come again.
+    pub fn reconfigure(&mut self, env: &Env) {
+        self.token.hasten(env.now.after(env.config.token));
+    }
+
+    /// This node has sent a commit token or created the regular one.
+    pub fn await_token(&mut self, env: &Env) {
+        self.token.set(env.now.after(env.config.token));
+    }
+
+    #[inline]
+    pub fn on_heartbeat(&mut self, env: &Env) {
+        if let Some(timeout) = env.config.heartbeat {
+            self.heartbeat.set(env.now.after(timeout));
+        }
+    }
+
+    /// A new frame has arrived. Returns the number of the progress report to send, if one is due.
+    #[inline]
+    pub fn on_new_frame(&mut self, env: &Env) -> Option<Seq> {
+        self.report_due.filter(|due| *due <= env.now)?;
+        self.report_due = Some(env.now.after(Span(env.config.token.0 / 16)));
+        self.reports_sent = self.reports_sent.wrapping_add(1);
+        Some(Seq(self.reports_sent))
+    }
+
+    /// Takes a member's progress report. A replayed one must not keep a dead ring alive.
+    pub fn on_report(&mut self, member: NodeId, report: Seq, env: &Env) {
+        if self.reports.get(&member).is_none_or(|latest| latest.is_before(report)) {
+            self.reports.insert(member, report);
+            // An idle token is held for less than the other half, so the frames that follow a hold postpone nothing.
+            self.token.postpone(env.now.after(Span(env.config.token.0 / 2)));
+        }
+    }
+
+    /// Records a token visit. `lagging`: the member that has kept the token's aru unchanged since the last one.
+    pub fn on_visit(&mut self, lagging: Option<NodeId>, env: &Env) -> Option<Suspicion> {
+        let (now, config) = (env.now, &env.config);
+        self.await_token(env);
+        self.on_heartbeat(env);
+        self.report_due = Some(now.after(Span(config.token.0 / 2)));
+        match lagging {
+            Some(_) => self.aru_count += 1,
+            None => self.on_progress(now),
+        }
+        let (rotations, lasted) = (self.aru_count, now.since(self.lagging_since));
+        // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.
+        let unpaced = self.unpaced.map_or(0, |rotation| lasted.0 / rotation.0.max(1)).max(rotations.into());
+        let exceeded = unpaced > config.fail_recv_const.into() && now.since(self.progress_at) > config.fail_recv_time;
+        if exceeded && lagging == Some(env.me) {
+            return Some(Suspicion::FailedToReceive { rotations });
+        }
+        if rotations <= 1 {
+            (self.lagging_since, self.unpaced, self.confirmed) = (now, None, None);
+        }
+        self.lagging = lagging.map(|member| (member, now));
+        // corosync leaves after `fail_recv_const` rotations, however little time they took.
+        let about_to_leave = rotations >= config.fail_recv_const / 4 * 3;
+        let futile = rotations >= FUTILE_ROTATIONS.saturating_add(config.miss_count_const);
+        let member = lagging.filter(|_| futile && (lasted >= STALL_AFTER || about_to_leave))?;
+        self.unpaced.get_or_insert(Span(lasted.0 / u64::from(rotations - 1)));
+        let overdue = about_to_leave || lasted >= CONFIRM_AFTER.min(Span(config.fail_recv_time.0 / 2));
+        (overdue && self.confirmed.replace(member).is_none()).then_some(Suspicion::Stalled(member))
+    }
+
+    /// The token's aru has advanced, or the ring was installed.
+    pub fn on_progress(&mut self, now: Instant) {
+        (self.aru_count, self.progress_at) = (0, now);
+    }
+
+    #[inline]
+    pub fn progress_at(&self) -> Instant {
+        self.progress_at
+    }
+
+    /// The member without progress in the latest visit, and the time of that visit.
+    pub fn lagging(&self) -> Option<(NodeId, Instant)> {
+        self.lagging
+    }
+
+    pub fn is_stalled(&self) -> bool {
+        self.unpaced.is_some()
+    }
+
+    /// The member of a confirmed stall.
+    pub fn stalled_member(&self) -> Option<NodeId> {
+        self.confirmed
+    }
+
+    pub fn next_timer(&self) -> Timer {
+        self.token.min(self.heartbeat)
+    }
+
+    /// Returns a timeout that has expired by `now`.
+    pub fn poll(&mut self, now: Instant) -> Option<Suspicion> {
+        let token = self.token.expire(now).then_some(Suspicion::TokenTimeout);
+        token.or_else(|| self.heartbeat.expire(now).then_some(Suspicion::HeartbeatTimeout))
+    }
+
+    /// Asserts the invariants. `circulates`: a commit token or regular token is expected.
+    pub fn check(&self, circulates: bool) {
+        assert_eq!(self.token.is_running(), circulates, "every token is watched");
+        assert!(self.confirmed.is_none() || self.is_stalled());
+        assert!(self.lagging.is_some() || (self.aru_count == 0 && !self.is_stalled()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::NodeConfig;
+
+    const PEER: NodeId = NodeId(2);
+
+    fn at(ms: u64) -> Env {
+        Env { now: Instant(ms * 1_000_000), ..Env::new(&NodeConfig::default()) }
+    }
+
+    /// The suspicions of visits in which `member` lags, except in every `period`th. Stalled rotations take 4 ms.
+    fn rotate(member: NodeId, visits: u32, period: u32, rotation: Span) -> Vec<(u64, Suspicion)> {
+        let (mut detector, mut env) = (FailureDetector::default(), at(0));
+        let visit = |visit| {
+            env.now = env.now.after(if detector.is_stalled() { Span::from_millis(4) } else { rotation });
+            let suspicion = detector.on_visit((visit % period != 0).then_some(member), &env);
+            detector.check(true);
+            suspicion.map(|suspicion| (env.now.0 / 1_000_000, suspicion))
+        };
+        (0..visits).filter_map(visit).take(2).collect()
+    }
+
+    #[test]
+    fn ordinary_loss_raises_no_suspicion() {
+        assert_eq!(rotate(PEER, 1000, 300, Span(50_000)), []);
+        assert_eq!(rotate(PEER, 1000, 40, Span::from_millis(100)), []);
+    }
+
+    #[test]
+    fn a_stall_is_reported_once_and_pacing_does_not_delay_the_failure_to_receive() {
+        let me = at(0).me;
+        assert_eq!(rotate(PEER, 5000, u32::MAX, Span(100_000)), [(500, Suspicion::Stalled(PEER))]);
+        let failed = (3000, Suspicion::FailedToReceive { rotations: 946 });
+        assert_eq!(rotate(me, 5000, u32::MAX, Span(100_000)), [(500, Suspicion::Stalled(me)), failed]);
+    }
+
+    #[test]
+    fn only_new_progress_reports_postpone_the_token_timeout() {
+        let mut detector = FailureDetector::default();
+        detector.on_visit(None, &at(0));
+        let reports = [1499, 1500, 1687, 1688].map(|ms| detector.on_new_frame(&at(ms)));
+        assert_eq!(reports, [None, Some(Seq(1)), None, Some(Seq(2))]);
+        for (ms, report) in [(2000, 2), (2500, 2), (2500, 1)] {
+            detector.on_report(PEER, Seq(report), &at(ms));
+        }
+        assert_eq!([3499, 3500].map(|ms| detector.poll(at(ms).now)), [None, Some(Suspicion::TokenTimeout)]);
+    }
+
+    #[test]
+    fn a_heartbeat_timeout_and_a_pause_are_detected() {
+        let (mut detector, mut env) = (FailureDetector::default(), at(0));
+        env.config.heartbeat = Some(Span::from_millis(800));
+        detector.on_visit(None, &env);
+        assert_eq!([799, 800].map(|ms| detector.poll(at(ms).now)), [None, Some(Suspicion::HeartbeatTimeout)]);
+        for (ms, resumed) in [(1500, false), (3001, true), (3002, false)] {
+            detector.on_input(&at(ms));
+            assert_eq!(detector.has_resumed(at(ms).now), resumed);
+        }
+    }
+}

@@ -1,0 +1,314 @@
+//! Every reason for which the token stays at a node.
+//!
+//! After a visit, the representative of an idle ring holds it, and the only sender lets it [`rest`]. A hold cancel
+//! ends both. Before a visit, it is deferred to pace a stalled ring or to throttle senders that ignore backpressure.
+
+mod rest;
+
+use bytes::Bytes;
+use evensong_proto::ids::RingId;
+
+use self::rest::Rest;
+use super::env::{send, Env, Outputs, View, ALL};
+use super::mutation::Mutation;
+use super::timer::Timer;
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+use crate::wire::frame;
+use crate::wire::token::Token;
+
+/// Shortest paced rotation. It is short because corosync counts rotations before it leaves a stalled ring.
+const PACED_MIN: Span = Span::from_millis(4);
+/// Paced time for each packet sent: about ten times its CPU cost.
+const PACED_PER_PACKET: Span = Span(100_000);
+
+/// The outcome of a visit.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Visit {
+    /// Frames sent, retransmissions included.
+    pub frames: u32,
+    /// Every member knows that all frames have arrived everywhere.
+    pub complete: bool,
+    pub stalled: bool,
+    /// No other member has queued messages, misses a frame or waits for a safe one.
+    pub may_rest: bool,
+    /// This node is the only sender, and has sent its whole queue with less than its share.
+    pub undisturbed: bool,
+    /// Other nodes send heavily.
+    pub contended: bool,
+}
+
+/// Decides when the token stays at this node, and when to ask another node for it.
+#[derive(Debug, Default)]
+pub struct TokenHold {
+    /// The token after its visit.
+    held: Option<Token>,
+    hold_timer: Timer,
+    rest: Rest,
+    /// The token before its visit.
+    deferred: Option<Token>,
+    defer_timer: Timer,
+    paced_until: Instant,
+    /// The next token is to be throttled; the deferred one is.
+    throttle: bool,
+    throttled: bool,
+    /// The highest sequence number seen in the token, and the visits since it last grew.
+    seq: Seq,
+    seq_unchanged: u32,
+    /// The representative may be holding the token.
+    idle: bool,
+    /// The ring was idle, or nearly so, at the last visit. A hold cancel does not clear this.
+    was_idle: bool,
+    /// The token may be resting with another node, which has sent lately.
+    rests_elsewhere: bool,
+    /// This node has sent a hold cancel since its last visit.
+    requested: bool,
+}
+
+impl TokenHold {
+    /// Drops the token and forgets the ring.
+    pub fn reset(&mut self, env: &Env) {
+        *self = TokenHold { seq: env.rules.start(), throttle: self.throttle, ..TokenHold::default() };
+    }
+
+    /// The rotations of recovery do not make the new ring idle.
+    pub fn on_install(&mut self) {
+        self.seq_unchanged = 0;
+    }
+
+    pub fn reconfigure(&mut self, env: &Env) {
+        self.hold_timer.hasten(env.now.after(env.config.hold));
+    }
+
+    /// Returns an arriving token unless its visit is deferred. `may_throttle`: clients can send now.
+    pub fn admit(&mut self, token: Token, may_throttle: bool, members: usize, env: &Env) -> Option<Token> {
+        let was_throttled = std::mem::replace(&mut self.throttled, self.throttle && may_throttle);
+        if self.throttled {
+            // All members together use at most half of the token timeout. A retransmission does not extend that.
+            if !was_throttled {
+                self.defer_timer.set(env.now.after(Span(env.config.token.0 / 2 / members as u64)));
+            }
+        } else if env.now < self.paced_until {
+            self.defer_timer.set(self.paced_until);
+        } else {
+            (self.deferred, self.defer_timer) = (None, Timer::default());
+            return Some(token);
+        }
+        self.deferred = Some(token);
+        None
+    }
+
+    /// Returns the deferred token if it is due. Each throttled token needs a request of its own.
+    pub fn poll_deferred(&mut self, due: Instant) -> Option<Token> {
+        let token = self.deferred.take_if(|_| self.defer_timer.expire(due))?;
+        self.throttle &= !std::mem::take(&mut self.throttled);
+        Some(token)
+    }
+
+    pub fn set_throttle(&mut self, on: bool, now: Instant) {
+        self.throttle = on;
+        if self.throttled && !on {
+            self.defer_timer.hasten(now);
+        }
+    }
+
+    pub fn is_throttled(&self) -> bool {
+        self.throttled
+    }
+
+    pub fn on_duplicate(&mut self, seq: Seq, env: &Env) {
+        if !env.rules.on(Mutation::IdleCount) && seq == self.seq {
+            self.seq_unchanged = self.seq_unchanged.saturating_add(1);
+        }
+    }
+
+    /// Starts a visit. Returns the frames that others have sent since the last one; if none, also the earlier such visits.
+    pub fn on_token(&mut self, seq: Seq) -> (u32, u32) {
+        let (new, unchanged) = (seq.distance_from(self.seq), self.seq_unchanged);
+        (self.seq, self.seq_unchanged) = (seq, if new == 0 { unchanged.saturating_add(1) } else { 0 });
+        if new > 0 {
+            self.hold_timer.stop();
+        }
+        (new, self.seq_unchanged.saturating_sub(1))
+    }
+
+    /// This node has sent `frames` frames at once, which left the token at `seq`.
+    pub fn on_sent(&mut self, frames: u32, seq: Seq, now: Instant) {
+        if std::mem::replace(&mut self.seq, seq) != seq {
+            self.seq_unchanged = 0;
+        }
+        self.rest.on_sent(frames, now);
+    }
+
+    /// Ends a visit. Returns the token unless it stays here.
+    pub fn keep(&mut self, token: Token, visit: Visit, view: View<'_>, env: &Env) -> Option<Token> {
+        let (now, config, representative) = (env.now, &env.config, view.ring.rep == env.me);
+        // A stalled ring would rotate as fast as the CPUs allow.
+        let packets = u64::from(visit.frames) * (view.members.len() as u64 - 1);
+        let pause = Span(PACED_PER_PACKET.0.saturating_mul(packets)).max(PACED_MIN).min(Span(config.token.0 / 16));
+        self.paced_until = if visit.stalled { now.after(pause) } else { now };
+        (self.requested, self.rests_elsewhere) = (false, env.is_adaptive() && visit.contended);
+        // The representative's count may be one ahead, and the others must know of its hold in order to cancel it.
+        let visits = self.seq_unchanged.saturating_add(u32::from(!representative));
+        self.idle = visits > config.seqno_unchanged_const && view.operational && visit.complete;
+        self.was_idle = self.seq_unchanged > 0 && visits >= config.seqno_unchanged_const;
+        let until = if self.idle && representative {
+            self.rest.end();
+            Some(now.after(config.hold))
+        } else if visit.may_rest {
+            self.rest.begin(visit.frames, env.is_adaptive() && visit.undisturbed && !self.idle, now)
+        } else {
+            None
+        };
+        self.hold_until(token, until)
+    }
+
+    /// Continues a rest after a burst was sent, if `may_rest`. Returns the token unless it stays here.
+    pub fn keep_resting(&mut self, token: Token, may_rest: bool, now: Instant) -> Option<Token> {
+        self.hold_until(token, self.rest.resume(now).filter(|_| may_rest))
+    }
+
+    fn hold_until(&mut self, token: Token, until: Option<Instant>) -> Option<Token> {
+        let Some(until) = until else {
+            self.rest.end();
+            return Some(token);
+        };
+        self.hold_timer.set(until);
+        self.held = Some(token);
+        None
+    }
+
+    /// Takes the held token, to send with it. [`TokenHold::keep_resting`] must follow.
+    pub fn take(&mut self) -> Option<Token> {
+        self.hold_timer.stop();
+        self.held.take()
+    }
+
+    /// Whether the hold ends at `due`, or the messages queued during a rest are to be sent.
+    pub fn poll_hold(&mut self, due: Instant) -> bool {
+        self.hold_timer.expire(due)
+    }
+
+    /// A message was queued. Returns true if the token is here and must be released now.
+    #[inline]
+    pub fn on_message(&mut self, has_room: impl FnOnce() -> bool, now: Instant) -> bool {
+        self.rest.on_message();
+        if self.held.is_none() {
+            return false;
+        }
+        let send_at = self.rest.send_at(now).filter(|_| has_room());
+        match send_at {
+            Some(at) => self.hold_timer.set(at),
+            None => self.idle = false,
+        }
+        send_at.is_none()
+    }
+
+    /// Whether a new message needs a hold cancel. `announced`: the token has this node's backlog, so it does not rest.
+    #[inline]
+    pub fn needs_cancel(&self, announced: bool, token_late: bool, env: &Env) -> bool {
+        let may_rest = self.rests_elsewhere && env.features.all_evensong && !announced;
+        self.held.is_none() && (may_rest || !self.requested && self.may_be_held(token_late, env))
+    }
+
+    /// Whether the representative may hold the token before it returns. This is assumed one visit early, since nodes
+    /// count differently. corosync also counts duplicates and may be ahead by any number, so beside it a late token may
+    /// be held too.
+    #[inline]
+    fn may_be_held(&self, token_late: bool, env: &Env) -> bool {
+        token_late && !env.features.all_evensong
+            || self.seq_unchanged.saturating_add(2) > env.config.seqno_unchanged_const
+    }
+
+    pub fn send_cancel(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
+        (self.requested, self.rests_elsewhere, self.idle) = (true, false, false);
+        self.repeat_cancel(false, ring, env, outputs);
+    }
+
+    /// The token was retransmitted, and its holder may have missed the hold cancel. `queued`: messages wait.
+    pub fn repeat_cancel(&mut self, queued: bool, ring: RingId, env: &Env, outputs: &mut Outputs) {
+        self.requested |= queued && self.may_be_held(true, env);
+        if self.requested {
+            send(outputs, ALL, Bytes::from(frame::hold_cancel(env.me, ring)));
+        }
+    }
+
+    /// Another member asks for the token. Returns whether the ring was idle.
+    pub fn on_cancel(&mut self, representative: bool) -> bool {
+        if representative {
+            self.seq_unchanged = 0;
+        }
+        self.rest.on_request();
+        std::mem::take(&mut self.idle)
+    }
+
+    /// Another member has sent frames, after which the token `may_rest` with it.
+    #[inline]
+    pub fn on_frames(&mut self, may_rest: bool) {
+        self.rests_elsewhere = may_rest;
+    }
+
+    /// Whether the token is here and a new message would leave at once.
+    pub fn has_token(&self) -> bool {
+        self.held.is_some() && !self.rest.lingers()
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.idle
+    }
+
+    /// The longest time for which the representative may have held the token in the last rotation.
+    pub fn possible_hold(&self, env: &Env) -> Span {
+        // Its timer may fire a little late.
+        Span(if self.was_idle { env.config.hold.0 + env.config.hold.0 / 128 } else { 0 })
+    }
+
+    pub fn next_timer(&self) -> Timer {
+        self.hold_timer.min(self.defer_timer)
+    }
+
+    /// Asserts the invariants. `circulates`: a token is expected.
+    pub fn check(&self, circulates: bool) {
+        assert_eq!(self.deferred.is_some(), self.defer_timer.is_running(), "a deferred token gets its visit");
+        assert!(self.deferred.is_some() || !self.throttled);
+        assert!(self.held.is_some() || !self.hold_timer.is_running());
+        assert!(circulates || (self.held.is_none() && self.deferred.is_none()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_proto::ids::NodeId;
+
+    use super::*;
+    use crate::config::NodeConfig;
+
+    const VIEW: View<'_> =
+        View { ring: RingId { rep: NodeId(1), seq: 8 }, members: &[NodeId(1), NodeId(2)], operational: true };
+
+    #[test]
+    fn a_stall_is_paced_within_the_token_timeout() {
+        let (env, token) = (Env::new(&NodeConfig::default()), Token::first(VIEW.ring, Seq(0)));
+        for (frames, pause) in [(0, PACED_MIN.0), (300, 30_000_000), (100_000, env.config.token.0 / 16)] {
+            let mut hold = TokenHold::default();
+            assert!(hold
+                .keep(token.clone(), Visit { frames, stalled: true, ..Visit::default() }, VIEW, &env)
+                .is_some());
+            assert_eq!(hold.admit(token.clone(), true, 2, &env), None);
+            assert_eq!([pause - 1, pause].map(|due| hold.poll_deferred(Instant(due))), [None, Some(token.clone())]);
+        }
+    }
+
+    #[test]
+    fn a_retransmission_does_not_extend_a_throttle_and_only_one_token_is_throttled() {
+        let (mut env, token) = (Env::new(&NodeConfig::default()), Token::first(VIEW.ring, Seq(0)));
+        let (mut hold, due) = (TokenHold::default(), Instant(env.config.token.0 / 4));
+        hold.set_throttle(true, env.now);
+        for now in [0, 1000] {
+            env.now = Instant(now);
+            assert_eq!((hold.admit(token.clone(), true, 2, &env), hold.next_timer().deadline()), (None, Some(due)));
+        }
+        let deferred = hold.poll_deferred(due).expect("the token is due");
+        assert_eq!(hold.admit(deferred, true, 2, &env), Some(token));
+    }
+}

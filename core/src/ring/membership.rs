@@ -1,0 +1,680 @@
+//! The Totem membership protocol.
+//!
+//! In gather, nodes exchange join messages until they reach consensus (`forming`). The representative then sends the
+//! commit token, whose first rotation collects each member's state on its old ring and whose second distributes it.
+//! After recovery the ring is installed. `exclusions` and `backoff` keep foreign nodes out that would break it again.
+
+mod backoff;
+mod exclusions;
+mod forming;
+
+use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
+
+use self::backoff::{Announce, Backoff};
+use self::exclusions::{Exclusions, PROBE};
+use self::forming::Forming;
+use super::detector::Suspicion;
+use super::env::{log, send, Env, Outputs, View, ALL};
+use super::mutation::Mutation;
+use super::notices::{self, Leaves};
+use super::number;
+use super::timer::Timer;
+use crate::config::NodeConfig;
+use crate::health::{Disruptions, Fault};
+use crate::output::{LogLevel, Output};
+use crate::seq::Seq;
+use crate::stats::RingCounters;
+use crate::time::{Instant, Span};
+use crate::wire::commit::{CommitEntry, CommitToken};
+use crate::wire::frame::{self, FrameHeader};
+use crate::wire::hearing::{Hearing, Surroundings};
+use crate::wire::join::Join;
+
+/// Join intervals for which a node must be silent here before its failure is accepted from others.
+const JOINS_MISSED: u64 = 3;
+/// The time to send one copy of a join.
+const JOIN_COST: Span = Span(50_000);
+/// A join is repeated after one configured interval for each this many known nodes. Every join goes to every node,
+/// so this keeps the packet rate of each node constant.
+const NODES_PER_INTERVAL: u64 = 8;
+/// Fewest joins per consensus timeout.
+const JOINS_MIN: u64 = 4;
+
+#[derive(Debug, PartialEq, Eq)]
+enum State {
+    Idle,
+    Gather,
+    Commit(Vec<NodeId>),
+    /// `transitional`: the members that come from this node's old ring. `started`: the regular token was created.
+    Recovery {
+        members: Vec<NodeId>,
+        transitional: Vec<NodeId>,
+        started: bool,
+    },
+    Operational,
+    Left,
+}
+
+/// A state change that the other parts of the ring must follow.
+#[derive(Debug)]
+pub enum Transition {
+    /// The current ring, or the attempt to form one, has ended.
+    Gather,
+    /// This node has agreed to a new ring. The token must be forwarded.
+    Commit(CommitToken),
+    /// The token must be forwarded again. The entries are those of the transitional members.
+    Recovery(CommitToken, Vec<CommitEntry>),
+    /// The representative must create the regular token.
+    CreateToken,
+    /// A ring of one was installed, with these transitional and regular configurations.
+    Singleton(Box<[TotemConfchg; 2]>),
+}
+
+/// The rest of the ring during one call.
+#[derive(Debug)]
+pub struct Call<'a> {
+    pub env: &'a Env,
+    pub outputs: &'a mut Outputs,
+    /// This node's state on the installed ring.
+    pub entry: CommitEntry,
+    /// The member that does not receive, if the ring has stalled.
+    pub stalled: Option<NodeId>,
+    /// This node has just resumed from a pause, so the frames that it reads may be old.
+    pub resumed: bool,
+    pub syncing: bool,
+    /// Bytes of a full data frame.
+    pub full_frame: usize,
+}
+
+#[derive(Debug, Default)]
+struct Timers {
+    merge_detect: Timer,
+    /// Looks for excluded nodes.
+    probe: Timer,
+    join: Timer,
+    consensus: Timer,
+}
+
+/// Decides which ring to form.
+#[derive(Debug)]
+pub struct Membership {
+    state: State,
+    /// The ring that this node is on or has committed to.
+    ring: RingId,
+    /// The highest ring sequence number known.
+    ring_seq_max: u64,
+    /// The last regular configuration; its members are sorted.
+    installed: RingId,
+    members: Vec<NodeId>,
+    forming: Forming,
+    exclusions: Exclusions,
+    backoff: Backoff,
+    join_sent: Instant,
+    /// Until then, foreign nodes are ignored during service synchronization.
+    settles_by: Instant,
+    timers: Timers,
+    random: u64,
+    leaves: Leaves,
+    disruptions: Disruptions,
+    counters: RingCounters,
+}
+
+impl Membership {
+    pub fn new(config: &NodeConfig) -> Membership {
+        // As in corosync, a start consumes one sequence number.
+        let seq = Some(config.last_ring_seq).filter(|seq| number::may_be_stored(*seq)).unwrap_or(0) + 1;
+        let ring = RingId { rep: config.node, seq };
+        Membership {
+            state: State::Idle,
+            ring,
+            ring_seq_max: seq,
+            installed: ring,
+            members: Vec::new(),
+            forming: Forming::default(),
+            exclusions: Exclusions::default(),
+            backoff: Backoff::default(),
+            join_sent: Instant(0),
+            settles_by: Instant(0),
+            timers: Timers::default(),
+            random: config.seed ^ u64::from(config.node.0) ^ 0x9e37_79b9_7f4a_7c15,
+            leaves: Leaves::default(),
+            disruptions: Disruptions::default(),
+            counters: RingCounters::default(),
+        }
+    }
+
+    #[inline]
+    pub fn is_started(&self) -> bool {
+        !matches!(self.state, State::Idle | State::Left)
+    }
+
+    #[inline]
+    pub fn is_operational(&self) -> bool {
+        matches!(self.state, State::Operational)
+    }
+
+    pub fn is_committing(&self) -> bool {
+        matches!(self.state, State::Commit(_))
+    }
+
+    #[inline]
+    pub fn is_singleton(&self) -> bool {
+        self.members.len() == 1 && self.is_operational()
+    }
+
+    /// Members of the last regular configuration.
+    #[inline]
+    pub fn members(&self) -> &[NodeId] {
+        &self.members
+    }
+
+    #[inline]
+    pub fn view(&self) -> View<'_> {
+        let members = if let State::Recovery { members, .. } = &self.state { members } else { &self.members };
+        View { ring: self.ring, members, operational: self.is_operational() }
+    }
+
+    /// Whether the regular token of `ring` circulates through this node.
+    pub fn expects_token(&self, ring: RingId) -> bool {
+        let view = self.view();
+        ring == self.ring && view.members.len() > 1 && matches!(self.state, State::Recovery { .. } | State::Operational)
+    }
+
+    /// Whether multicasts of `ring` are stored. In gather, more frames of the old ring can only improve its recovery.
+    #[inline]
+    pub fn accepts_frames(&self, ring: RingId, env: &Env) -> bool {
+        match self.state {
+            State::Recovery { .. } => ring == self.ring,
+            State::Operational | State::Gather => {
+                !self.members.is_empty() && (ring == self.installed || !env.rules.on(Mutation::RingCheck))
+            }
+            _ => false,
+        }
+    }
+
+    pub fn start(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+        (self.state == State::Idle).then(|| self.gather(call, |_| {}))
+    }
+
+    /// Replaces a working ring.
+    pub fn re_form(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+        self.is_operational().then(|| self.gather(call, |_| {}))
+    }
+
+    /// Stops for good. The leave message is a join that lists its sender as failed.
+    pub fn leave(&mut self, env: &Env, outputs: &mut Outputs) {
+        if env.has_peers && self.is_started() {
+            let (mut join, _) = self.forming.say(self.ring.seq);
+            if self.is_operational() {
+                join.proc.clone_from(&self.members);
+            }
+            join.proc.retain(|node| *node != env.me);
+            join.failed.push(env.me);
+            broadcast_join(&Join { from: env.me, leaves: true, ..join }, None, outputs);
+        }
+        (self.state, self.timers) = (State::Left, Timers::default());
+    }
+
+    pub fn on_suspicion(&mut self, suspicion: Suspicion, call: &mut Call<'_>) -> Option<Transition> {
+        let reason = match suspicion {
+            Suspicion::TokenTimeout => "token timeout",
+            Suspicion::HeartbeatTimeout => "heartbeat timeout",
+            Suspicion::FailedToReceive { rotations } => return Some(self.on_failure_to_receive(rotations, call)),
+            // That member removes itself.
+            Suspicion::Stalled(_) => return None,
+        };
+        match self.state {
+            State::Operational if self.members.len() > 1 => {
+                self.counters.token_lost += 1;
+                let text = format!("A processor failed, forming new configuration ({reason})");
+                log(call.outputs, LogLevel::Warning, text);
+            }
+            State::Commit(_) => self.counters.commit_lost += 1,
+            State::Recovery { .. } => self.counters.recovery_lost += 1,
+            _ => return None,
+        }
+        Some(self.gather(call, |_| {}))
+    }
+
+    /// Declares this node failed and continues alone.
+    fn on_failure_to_receive(&mut self, rotations: u32, call: &mut Call<'_>) -> Transition {
+        let (me, RingId { rep, seq }, frame) = (call.env.me, self.ring, call.entry.aru.next());
+        let text = format!(
+            "FAILED TO RECEIVE: frame {} of ring {:x}.{seq:x} is still missing after {rotations} token rotations; \
+             leaving the ring",
+            frame.0, rep.0
+        );
+        log(call.outputs, LogLevel::Error, text);
+        let join = Join { from: me, leaves: false, proc: self.members.clone(), failed: vec![me], ring_seq: seq };
+        broadcast_join(&join, None, call.outputs);
+        self.shift_to_gather(call);
+        self.install_singleton(call)
+    }
+
+    /// Enters gather and sends the first join. `record` adds what caused this to the new state.
+    fn gather(&mut self, call: &mut Call<'_>, record: impl FnOnce(&mut Forming)) -> Transition {
+        let env = call.env;
+        self.shift_to_gather(call);
+        record(&mut self.forming);
+        self.forming.review(env.now, self.grace(env));
+        self.random ^= self.random << 13;
+        self.random ^= self.random >> 7;
+        self.random ^= self.random << 17;
+        match self.random % env.config.send_join.0.max(1) {
+            0 => self.send_join(call),
+            delay => self.timers.join.set(env.now.after(Span(delay))),
+        }
+        self.check_consensus(call).unwrap_or(Transition::Gather)
+    }
+
+    fn shift_to_gather(&mut self, call: &Call<'_>) {
+        let Env { me, now, .. } = *call.env;
+        self.counters.gathered += 1;
+        self.counters.gathered_in_vain += 1;
+        if let Some(member) = call.stalled {
+            let peers = if member == me { self.view().members.to_vec() } else { vec![member] };
+            self.backoff.stalled(peers.into_iter().filter(|node| *node != me), now);
+        }
+        match std::mem::replace(&mut self.state, State::Gather) {
+            State::Commit(_) | State::Recovery { .. } => self.forming.again(now),
+            _ => self.forming.begin(me, &self.members, now),
+        }
+        self.timers = Timers::default();
+        self.timers.consensus.set(now.after(call.env.config.consensus));
+    }
+
+    fn join_interval(&self, env: &Env) -> Span {
+        let interval = env.config.join.0 * (self.forming.known_nodes() as u64 / NODES_PER_INTERVAL);
+        Span(interval.min(env.config.consensus.0 / JOINS_MIN).max(env.config.join.0))
+    }
+
+    fn grace(&self, env: &Env) -> Span {
+        Span(JOINS_MISSED * self.join_interval(env).0)
+    }
+
+    /// Recomputes the join lists, announces a change, and checks for consensus.
+    fn review(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+        let (env, nodes) = (call.env, self.forming.known_nodes() as u64);
+        // Without a gap, each peer's first join would trigger one to all. A round of joins takes quadratic time.
+        let gap = Span((JOIN_COST.0 * nodes * (nodes / 2).max(1)).min(self.join_interval(env).0 / 4));
+        let earliest = self.join_sent.after(gap);
+        if self.forming.has_many_conflicts() {
+            // The join timer reviews everything that has arrived by then at once.
+            self.timers.join.set(earliest.max(env.now));
+            return None;
+        }
+        match self.forming.review(env.now, self.grace(env)) {
+            true if earliest <= env.now => self.send_join(call),
+            true => self.timers.join.set(earliest),
+            false => {}
+        }
+        self.check_consensus(call)
+    }
+
+    fn send_join(&mut self, call: &mut Call<'_>) {
+        self.timers.join.set(call.env.now.after(self.join_interval(call.env)));
+        self.join_sent = call.env.now;
+        if call.env.has_peers {
+            let (join, hearing) = self.forming.say(self.ring.seq);
+            broadcast_join(&join, Some(&hearing), call.outputs);
+        }
+    }
+
+    /// On consensus, the representative creates the commit token.
+    fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+        let (me, agreed) = (call.env.me, self.forming.all_agree() || !call.env.rules.on(Mutation::Consensus));
+        let members = self.forming.wanted();
+        if !agreed || members.first() != Some(&me) {
+            return None;
+        }
+        if members.len() == 1 {
+            return Some(self.install_singleton(call));
+        }
+        let (ring, addrs, entries) =
+            (self.next_ring(me), members.to_vec(), vec![CommitEntry::default(); members.len()]);
+        self.shift_to_commit(CommitToken { token_seq: Seq(0), ring, retrans: 0, memb_index: 0, addrs, entries }, call)
+    }
+
+    fn next_ring(&self, me: NodeId) -> RingId {
+        RingId { rep: me, seq: self.ring_seq_max + number::STEP }
+    }
+
+    /// Adopts a ring id. It is stored before it is sent, so that no two rings share one.
+    fn adopt(&mut self, ring: RingId, call: &mut Call<'_>) {
+        (self.ring, self.ring_seq_max, self.timers) = (ring, self.ring_seq_max.max(ring.seq), Timers::default());
+        self.counters.gathered_in_vain = 0;
+        if call.env.rules.on(Mutation::RingSeqStore) {
+            call.outputs.push_back(Output::StoreRingSeq { seq: ring.seq });
+        }
+    }
+
+    /// Takes a join or leave message.
+    pub fn on_join(&mut self, frame: &[u8], header: FrameHeader, call: &mut Call<'_>) -> Option<Transition> {
+        let Env { me, now, .. } = *call.env;
+        let gathering = self.state == State::Gather;
+        if gathering && !call.resumed && self.forming.hears_again(header.node, frame, now) {
+            return None;
+        }
+        let Ok(join) = Join::decode(frame, header.order) else {
+            self.counters.bad_frames += 1;
+            return None;
+        };
+        if join.from == me || join.from == NodeId(0) || join.ring_seq > number::MAX {
+            return None;
+        }
+        if join.leaves && join.ring_seq >= self.installed.seq && self.members.contains(&join.from) {
+            self.leaves.record(join.from);
+        }
+        if call.resumed {
+            return None;
+        }
+        self.ring_seq_max = number::follow(self.ring_seq_max, join.ring_seq);
+        let hearing = Hearing::decode(frame, &join);
+        let transition = if gathering {
+            self.forming.take(&join, hearing, now).then(|| self.review(call)).flatten()
+        } else if self.ends_ring(&join, hearing.is_none(), call) {
+            Some(self.gather(call, |forming| _ = forming.take(&join, hearing, now)))
+        } else {
+            return None;
+        };
+        self.forming.came_as(join.from, frame);
+        transition
+    }
+
+    /// Whether a join ends the ring that this node is on or has committed to.
+    fn ends_ring(&self, join: &Join, from_corosync: bool, call: &Call<'_>) -> bool {
+        let Env { me, now, .. } = *call.env;
+        let is_current = join.ring_seq >= self.ring.seq;
+        match &self.state {
+            State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
+            _ if self.backoff.ignores_join(join, me, now) => false,
+            _ if from_corosync && self.exclusions.ignores_corosync_join(join, me) => false,
+            _ if self.members.contains(&join.from) => is_current && !join.failed.contains(&me),
+            _ => {
+                // A foreign node that has marked a member failed either withdraws that or cannot join.
+                let accepts_all = !join.failed.iter().any(|node| self.members.contains(node));
+                accepts_all && !join.leaves && !self.is_settling(call) && !self.exclusions.is_stale_join(join.from, now)
+            }
+        }
+    }
+
+    /// Whether other members may still be in recovery. Foreign nodes repeat their messages, so they can wait.
+    fn is_settling(&self, call: &Call<'_>) -> bool {
+        call.syncing && call.env.now < self.settles_by
+    }
+
+    /// Takes a multicast of a ring for which [`Membership::accepts_frames`] is false.
+    pub fn on_foreign_frame(&mut self, from: NodeId, ring: RingId, call: &mut Call<'_>) -> Option<Transition> {
+        if !matches!(self.state, State::Operational | State::Gather) {
+            return None;
+        }
+        self.counters.foreign += 1;
+        let now = call.env.now;
+        if self.is_stale(from, ring) || self.excludes(from, now) || self.backoff.ignores(from, false, now) {
+            return None;
+        }
+        self.on_foreign_node(from, call)
+    }
+
+    pub fn on_merge_detect(&mut self, frame: &[u8], order: Order, call: &mut Call<'_>) -> Option<Transition> {
+        let Env { me, now, .. } = *call.env;
+        let Ok((from, ring)) = frame::decode_merge_detect(frame, order) else {
+            self.counters.bad_frames += 1;
+            return None;
+        };
+        let is_probe = frame.len() >= call.full_frame;
+        if ring == self.ring || from == me || self.is_stale(from, ring) || self.backoff.ignores(from, is_probe, now) {
+            return None;
+        }
+        if self.excludes(from, now) {
+            let report = Surroundings::decode(frame, order);
+            let restored = self.exclusions.is_restored(from, report.as_ref(), me, self.members.len() == 1);
+            if restored || self.exclusions.should_answer(from, report.is_some(), now) {
+                self.send_merge_detect(call);
+            }
+            if !restored {
+                return None;
+            }
+            self.exclusions = Exclusions::default();
+        }
+        self.on_foreign_node(from, call)
+    }
+
+    /// Whether a member's frame was in flight when this ring formed.
+    fn is_stale(&self, from: NodeId, ring: RingId) -> bool {
+        self.members.contains(&from) && ring.seq < self.ring.seq
+    }
+
+    fn excludes(&mut self, node: NodeId, now: Instant) -> bool {
+        self.is_operational() && self.exclusions.on_traffic(node, now)
+    }
+
+    fn on_foreign_node(&mut self, node: NodeId, call: &mut Call<'_>) -> Option<Transition> {
+        let now = call.env.now;
+        match self.state {
+            State::Operational if !self.is_settling(call) => {
+                Some(self.gather(call, |forming| _ = forming.hear(node, now)))
+            }
+            State::Gather if self.forming.hear(node, now) => self.review(call),
+            _ => None,
+        }
+    }
+
+    fn send_merge_detect(&mut self, call: &mut Call<'_>) {
+        let mut frame = frame::merge_detect(call.env.me, self.ring);
+        self.exclusions.append_report(&self.members, call.env.now, &mut frame);
+        match self.backoff.announce(call.env.now) {
+            Announce::Normal => {}
+            Announce::Probe => frame.resize(frame.len().max(call.full_frame), 0),
+            Announce::Silent => return,
+        }
+        send(call.outputs, ALL, Bytes::from(frame));
+    }
+
+    /// The representative sends merge-detects while the ring has no other traffic.
+    pub fn set_idle(&mut self, idle: bool, env: &Env) {
+        if !idle {
+            self.timers.merge_detect.stop();
+        } else if self.ring.rep == env.me && self.is_operational() && !self.timers.merge_detect.is_running() {
+            self.timers.merge_detect.set(env.now.after(env.config.merge));
+        }
+    }
+
+    /// A ring of one has no token visits, and is idle for as long as peers are configured.
+    pub fn look_for_peers(&mut self, env: &Env) {
+        if env.has_peers && self.is_singleton() {
+            self.set_idle(true, env);
+        }
+    }
+
+    pub fn on_commit_token(&mut self, token: CommitToken, call: &mut Call<'_>) -> Option<Transition> {
+        let (me, nodes) = (call.env.me, token.addrs.len());
+        let own = token.addrs.iter().position(|node| *node == me)?;
+        let sorted = token.addrs.is_sorted_by(|one, next| one < next);
+        if !sorted || nodes < 2 || token.addrs[0] != token.ring.rep || token.ring.seq > number::MAX {
+            return None;
+        }
+        // As with joins, a forged token must not exhaust the sequence numbers.
+        let followed = number::follow(self.ring_seq_max, token.ring.seq);
+        if followed < token.ring.seq {
+            self.ring_seq_max = followed;
+            return None;
+        }
+        // An entry with another ring was written before this node restarted.
+        let complete = token.memb_index as usize == nodes && token.entries[own].ring == self.installed;
+        match &mut self.state {
+            State::Gather if self.forming.wanted() == token.addrs && token.ring.seq > self.ring.seq => {
+                self.shift_to_commit(token, call)
+            }
+            State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
+                Some(self.shift_to_recovery(token))
+            }
+            // A retransmission of the first rotation means that the second was lost, and must be sent again.
+            State::Recovery { started: started @ false, .. }
+                if self.ring.rep == me && token.ring == self.ring && token.token_seq.0 as usize > nodes =>
+            {
+                *started = true;
+                Some(Transition::CreateToken)
+            }
+            _ => None,
+        }
+    }
+
+    fn shift_to_commit(&mut self, mut token: CommitToken, call: &mut Call<'_>) -> Option<Transition> {
+        let at = token.memb_index as usize;
+        token.addrs.get(at).filter(|node| **node == call.env.me)?;
+        token.entries[at] = CommitEntry { ring: self.installed, ..call.entry };
+        token.memb_index += 1;
+        // Members of the old ring whose aru is below the highest one need recovery.
+        let mut old: Vec<_> = token.entries[..=at].iter_mut().filter(|entry| entry.ring == self.installed).collect();
+        let highest = old.iter().map(|entry| entry.aru).reduce(Seq::later)?;
+        old.iter_mut().filter(|entry| entry.aru.is_before(highest)).for_each(|entry| entry.received = 0);
+        self.adopt(token.ring, call);
+        self.counters.committed += 1;
+        self.state = State::Commit(token.addrs.clone());
+        Some(Transition::Commit(token))
+    }
+
+    fn shift_to_recovery(&mut self, token: CommitToken) -> Transition {
+        // A member that restarted, or was on another ring meanwhile, reports another ring id.
+        let entries = token.addrs.iter().copied().zip(token.entries.iter().copied());
+        let (transitional, entries) =
+            entries.filter(|(node, entry)| entry.ring == self.installed && self.members.contains(node)).unzip();
+        self.counters.recovered += 1;
+        self.state = State::Recovery { members: token.addrs.clone(), transitional, started: false };
+        Transition::Recovery(token, entries)
+    }
+
+    fn install_singleton(&mut self, call: &mut Call<'_>) -> Transition {
+        let me = call.env.me;
+        self.adopt(self.next_ring(me), call);
+        let transitional = self.members.iter().copied().filter(|node| *node == me).collect();
+        let changes = self.install(vec![me], transitional, call.env, call.outputs);
+        self.look_for_peers(call.env);
+        Transition::Singleton(Box::new(changes))
+    }
+
+    /// Installs the ring whose recovery is complete. Returns the transitional and the regular configuration.
+    pub fn finish_recovery(&mut self, env: &Env, outputs: &mut Outputs) -> [TotemConfchg; 2] {
+        let State::Recovery { members, transitional, .. } = std::mem::replace(&mut self.state, State::Operational)
+        else {
+            unreachable!("recovery ends only in the recovery state");
+        };
+        self.settles_by = env.now.after(env.config.token);
+        self.install(members, transitional, env, outputs)
+    }
+
+    /// A node that was away between the two rings is reported as having both left and joined.
+    fn install(
+        &mut self,
+        members: Vec<NodeId>,
+        stayed: Vec<NodeId>,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) -> [TotemConfchg; 2] {
+        self.backoff.installed(&members, env.now);
+        let outside = std::mem::take(&mut self.forming).outside(&members);
+        self.exclusions = Exclusions::new(outside, members.len() == 1, env, outputs);
+        if self.exclusions.has_unreachable() {
+            self.timers.probe.set(env.now.after(PROBE));
+        }
+        let others = |nodes: &[NodeId]| nodes.iter().copied().filter(|node| !stayed.contains(node)).collect::<Vec<_>>();
+        let (ring, left, joined) = (self.ring, others(&self.members), others(&members));
+        log(outputs, LogLevel::Notice, notices::formed(ring, &joined, &left));
+        let failed = self.leaves.finish(&left);
+        if failed.is_some() || (left.is_empty() && members == self.members) {
+            self.disruptions.record(&left, &env.config, env.now);
+        }
+        if let Some(line) = failed {
+            log(outputs, LogLevel::Notice, line);
+        }
+        (self.state, self.installed, self.members) = (State::Operational, ring, members.clone());
+        self.counters.rings += 1;
+        [
+            TotemConfchg { transitional: true, ring, members: stayed, left, joined: Vec::new() },
+            TotemConfchg { transitional: false, ring, members, left: Vec::new(), joined },
+        ]
+    }
+
+    pub fn next_timer(&self) -> Timer {
+        let Timers { merge_detect, probe, join, consensus } = self.timers;
+        merge_detect.min(probe).min(join).min(consensus)
+    }
+
+    /// Handles one timer that expires at `due`.
+    pub fn on_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Transition> {
+        let env @ Env { now, config, .. } = call.env;
+        if self.timers.merge_detect.expire(due) && env.has_peers {
+            self.send_merge_detect(call);
+            self.look_for_peers(env);
+        } else if self.timers.probe.expire(due) && self.exclusions.has_unreachable() {
+            self.send_merge_detect(call);
+            self.timers.probe.set(now.after(PROBE));
+        } else if self.timers.join.expire(due) {
+            self.forming.review(*now, self.grace(env));
+            self.send_join(call);
+            return self.check_consensus(call);
+        } else if self.timers.consensus.expire(due) {
+            self.counters.disagreed += 1;
+            self.forming.expire(*now, config.consensus);
+            self.timers.consensus.set(self.forming.deadline(config.consensus).max(now.after(config.join)));
+            return self.review(call);
+        }
+        None
+    }
+
+    /// Why no ring is installed, while one is being formed.
+    pub fn fault(&self) -> Option<Fault> {
+        match &self.state {
+            State::Gather => Some(Fault::NoConsensus(self.forming.awaited())),
+            State::Commit(members) | State::Recovery { members, .. } => Some(Fault::NotInstalled(members.clone())),
+            State::Operational | State::Idle | State::Left => None,
+        }
+    }
+
+    /// Why running nodes are kept out of the ring.
+    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
+        let any = |nodes: Vec<_>| Some(nodes).filter(|nodes| !nodes.is_empty());
+        let backoff = any(self.backoff.excluded(now)).map(Fault::MergeBackoff);
+        backoff.or_else(|| any(self.exclusions.nodes(now)).map(Fault::PartialConnectivity))
+    }
+
+    #[inline]
+    pub fn disruptions(&self) -> &Disruptions {
+        &self.disruptions
+    }
+
+    pub fn counters(&self) -> RingCounters {
+        self.counters
+    }
+
+    /// Asserts the invariants.
+    pub fn check(&self, me: NodeId) {
+        assert!(self.members.is_sorted() && self.installed.seq <= self.ring.seq && self.ring.seq <= self.ring_seq_max);
+        let Timers { merge_detect, probe, join, consensus } = self.timers;
+        assert!([join, consensus].iter().all(|timer| timer.is_running() == (self.state == State::Gather)));
+        assert!(self.is_operational() || !merge_detect.min(probe).is_running());
+        match &self.state {
+            State::Operational => assert!(self.members.contains(&me) && self.ring == self.installed),
+            State::Gather => self.forming.check(),
+            State::Commit(members) => assert!(members.contains(&me) && members.is_sorted()),
+            State::Recovery { members, transitional, .. } => {
+                assert!(members.contains(&me) && members.is_sorted());
+                assert!(transitional.iter().all(|node| members.contains(node)));
+            }
+            State::Idle | State::Left => {}
+        }
+    }
+}
+
+fn broadcast_join(join: &Join, hearing: Option<&Hearing>, outputs: &mut Outputs) {
+    let mut frame = Vec::new();
+    join.encode(Order::NATIVE, &mut frame);
+    if let Some(hearing) = hearing {
+        hearing.encode(&join.proc, &mut frame);
+    }
+    send(outputs, ALL, Bytes::from(frame));
+}

@@ -1,0 +1,485 @@
+//! The Totem ordering protocol: sequence numbers, aru, retransmission, and delivery with extended virtual synchrony.
+//!
+//! A ring of one numbers its messages as soon as they are queued. It may skip building frames, but consumes the
+//! sequence numbers that they would take.
+
+mod reassembler;
+mod recovery;
+mod window;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
+
+pub use self::reassembler::Delivery;
+use self::reassembler::Reassembler;
+use self::recovery::Recovery;
+pub use self::window::WINDOW;
+use self::window::{Content, Entry, Window};
+use super::congestion::Loss;
+use super::env::{send, Env, Outputs, View, ALL};
+use super::mutation::Mutation;
+use super::notices::Evidence;
+use super::outbox::Outbox;
+use crate::pack::Packed;
+use crate::run::Run;
+use crate::seq::Seq;
+use crate::stats::RingCounters;
+use crate::wire::commit::CommitEntry;
+use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, SAFE};
+use crate::wire::token::{Token, RTR_MAX};
+
+/// Most missing frames that are tracked at a time.
+const MISSING_MAX: usize = 1024;
+
+/// What the ring delivers, in order.
+#[derive(Debug)]
+pub enum Event<M> {
+    /// A message that never left the node.
+    Local {
+        /// Its sender.
+        origin: NodeId,
+        /// The message.
+        message: M,
+    },
+    /// A message out of frames.
+    Delivery(Delivery),
+    /// The configuration changed.
+    Config(Arc<TotemConfchg>),
+}
+
+/// What is delivered before the frames of a newly installed ring.
+#[derive(Debug)]
+enum Pending<M> {
+    Frame(Entry<M>),
+    Config(Arc<TotemConfchg>),
+    /// The old ring's messages are complete; these nodes have left.
+    OldRingDone(Vec<NodeId>),
+}
+
+/// Frames that one call has sent.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sent {
+    pub frames: u32,
+    pub bytes: u64,
+}
+
+/// The frames of the installed ring and, during recovery, those of the next.
+#[derive(Debug)]
+pub struct Ordering<M> {
+    window: Window<M>,
+    recovery: Option<Box<Recovery<M>>>,
+    /// The token's aru on its last arrival.
+    last_aru: Seq,
+    /// Missing frames, and for how many visits.
+    missing: Vec<(Seq, u32)>,
+    /// Frames that the last visit retransmitted.
+    retransmitted: Vec<Seq>,
+    /// Frames that this node has originated on any ring.
+    originated: u32,
+    pending: VecDeque<Pending<M>>,
+    reassembler: Reassembler,
+    counters: RingCounters,
+}
+
+impl<M> Ordering<M> {
+    pub fn new(env: &Env) -> Ordering<M> {
+        Ordering {
+            window: Window::behind(env.rules.start()),
+            recovery: None,
+            last_aru: env.rules.start(),
+            missing: Vec::new(),
+            retransmitted: Vec::new(),
+            originated: 0,
+            pending: VecDeque::new(),
+            reassembler: Reassembler::default(),
+            counters: RingCounters::default(),
+        }
+    }
+
+    /// The window of the ring on which the token circulates.
+    #[inline]
+    fn live(&self) -> &Window<M> {
+        self.recovery.as_ref().map_or(&self.window, |recovery| recovery.window())
+    }
+
+    #[inline]
+    fn live_mut(&mut self) -> &mut Window<M> {
+        self.recovery.as_mut().map_or(&mut self.window, |recovery| recovery.window_mut())
+    }
+
+    /// Stores a received frame, a recovery copy if `is_copy`. Returns whether it is new.
+    #[inline]
+    pub fn receive(&mut self, mcast: Mcast, frame: Bytes, is_copy: bool, env: &Env) -> bool {
+        if let Some(recovery) = self.recovery.as_mut().filter(|_| is_copy) {
+            recovery.on_copy(&frame);
+        }
+        let content = if is_copy { Content::Copy(frame) } else { Content::Frames(frame.into()) };
+        self.live_mut().insert(Entry::received(mcast, content, env))
+    }
+
+    /// The fast path: stores consecutive agreed frames of a member, from frame `at` on, as one entry if no earlier
+    /// frame is missing. Returns their number.
+    pub fn receive_run(&mut self, run: &Run, at: usize, view: View<'_>, env: &Env) -> Option<usize> {
+        if !view.operational || run.len() - at < 2 {
+            return None;
+        }
+        let first = run.frame(at);
+        let order = FrameHeader::decode(first).ok().filter(|header| header.kind == FrameType::Mcast)?.order;
+        let mcast = Mcast::decode(first, order).ok()?;
+        let is_next = mcast.seq == self.window.my_aru().next() && self.window.my_aru() == self.window.high();
+        let of_peer = mcast.ring == view.ring && mcast.from != env.me && view.members.contains(&mcast.from);
+        if !of_peer || mcast.encapsulated != ORDINARY || mcast.guarantee == SAFE || !is_next {
+            return None;
+        }
+        let follows = |(nth, frame): &(usize, &[u8])| {
+            frame::follows(first, frame, order, *nth as u32) && Packed::decode(&frame[MCAST_HEADER..], order).is_ok()
+        };
+        let count = (at..run.len()).map(|at| run.frame(at)).enumerate().take_while(follows).count();
+        let (frames, content) = (count as u32, Content::Frames((count > 0).then(|| run.part(at..at + count))?));
+        self.window.insert(Entry { first: mcast.seq, frames, origin: mcast.from, safe: false, content });
+        Some(count)
+    }
+
+    /// Whether a token fits this node's frames. Its fields are never recomputed, so one damaged value could stall the
+    /// ring without a token timeout. A dropped token is retransmitted intact. If this node holds a forged frame
+    /// instead, the ring ends and recovery brings all members to the same frames.
+    pub fn is_valid(&self, token: &Token, members: &[NodeId]) -> bool {
+        let window = self.live();
+        (token.aru_addr == NodeId(0) || members.contains(&token.aru_addr))
+            && token.rtr.len() <= RTR_MAX
+            && token.seq.distance_from(window.stable()) <= 2 * WINDOW
+            && token.aru.is_up_to(token.seq)
+            && window.high().is_up_to(token.seq)
+    }
+
+    /// Counts this visit for the frames up to `last` that are missing. A frame is lost at its second visit: at the
+    /// first, the token may just have overtaken it.
+    pub fn count_missing(&mut self, last: Seq) -> Loss {
+        let (mut loss, mut burst, mut missing) = (Loss::default(), 0, Vec::new());
+        let mut old = self.missing.iter().peekable();
+        self.live().each_missing(last, MISSING_MAX, |seq| {
+            while old.next_if(|(other, _)| other.is_before(seq)).is_some() {}
+            let visits = old.next_if(|(other, _)| *other == seq).map_or(0, |(_, visits)| *visits) + 1;
+            if visits == 2 {
+                burst = if missing.last() == Some(&(seq.previous(), 2)) { burst + 1 } else { 1 };
+                loss = Loss { frames: loss.frames + 1, burst: loss.burst.max(burst) };
+            }
+            missing.push((seq, visits));
+        });
+        self.missing = missing;
+        loss
+    }
+
+    /// Origin, frames and bytes of the entries after `seq`, newest first.
+    pub fn received_after(&self, seq: Seq) -> impl Iterator<Item = (NodeId, u32, u64)> + '_ {
+        let entries = self.live().entries().rev().take_while(move |entry| seq.is_before(entry.first));
+        entries.map(|entry| (entry.origin, entry.frames, entry.content.size()))
+    }
+
+    /// Every member is known to have the frames up to here.
+    pub fn stable(&self) -> Seq {
+        self.live().stable()
+    }
+
+    /// Takes the aru of an arriving token, and returns that of the previous one. Frames are stable once both cover them.
+    pub fn on_aru(&mut self, aru: Seq, env: &Env) -> Seq {
+        let last = std::mem::replace(&mut self.last_aru, aru);
+        self.live_mut().set_stable(if env.rules.on(Mutation::TwoRotations) { aru.earlier(last) } else { aru });
+        if let Some(recovery) = &mut self.recovery {
+            recovery.unwrap_copies(&mut self.window, env);
+        }
+        last
+    }
+
+    /// Lowers the token's aru to this node's. Only the node that lowered it last may raise it.
+    pub fn update_aru(&self, token: &mut Token, env: &Env) {
+        let my_aru = self.live().my_aru();
+        let lowers = my_aru.is_before(token.aru) && env.rules.on(Mutation::LowerAru);
+        if lowers || token.aru_addr == env.me || token.aru_addr == NodeId(0) {
+            token.aru = my_aru;
+            token.aru_addr = if my_aru == token.seq { NodeId(0) } else { env.me };
+        }
+    }
+
+    /// Answers the token's retransmit requests within `limit`, and adds this node's own.
+    pub fn retransmit(
+        &mut self,
+        token: &mut Token,
+        limit: Sent,
+        view: View<'_>,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) -> Sent {
+        let (window, mut sent, mut answered) = (self.live(), Sent::default(), Vec::new());
+        token.rtr.retain(|&(ring, seq)| {
+            // A request for a stable or unsent frame would stay in the list for ever.
+            if ring != view.ring || seq.is_up_to(window.stable()) || token.seq.is_before(seq) {
+                return false;
+            }
+            // If the last retransmission did not arrive, another member may have a route to the requester.
+            let failed = view.members.len() > 2 && self.retransmitted.contains(&seq);
+            let fits = sent.frames < limit.frames && sent.bytes < limit.bytes;
+            let Some(frame) = window.frame(seq).filter(|_| fits && !failed && env.rules.on(Mutation::RetransmitList))
+            else {
+                return true;
+            };
+            sent = Sent { frames: sent.frames + 1, bytes: sent.bytes + frame.len() as u64 };
+            send(outputs, ALL, frame);
+            answered.push(seq);
+            false
+        });
+        self.retransmitted = answered;
+        self.counters.resent += u64::from(sent.frames);
+        for &(seq, visits) in self.missing.iter().filter(|_| env.rules.on(Mutation::Asking)) {
+            let request = (view.ring, seq);
+            if visits >= env.config.miss_count_const && token.rtr.len() < RTR_MAX && !token.rtr.contains(&request) {
+                token.rtr.push(request);
+                self.counters.asked += 1;
+            }
+        }
+        sent
+    }
+
+    /// Frames that wait for the token.
+    pub fn backlog(&self, outbox: &Outbox) -> u32 {
+        let frames = self.recovery.as_ref().map_or(outbox.backlog(), |recovery| recovery.backlog());
+        u32::try_from(frames).unwrap_or(u32::MAX)
+    }
+
+    /// Sends new frames within `limit`, at least one if it allows any. Also returns those that an accelerated ring
+    /// sends after the token.
+    pub fn originate(
+        &mut self,
+        token: &mut Token,
+        limit: Sent,
+        outbox: &mut Outbox,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) -> (Sent, Vec<Run>) {
+        let (mut sent, mut runs) = (Sent::default(), Vec::new());
+        while sent.frames < limit.frames && (sent.frames == 0 || sent.bytes < limit.bytes) {
+            let header = self.header(token.seq.next(), token.ring, env);
+            let (content, run, safe) = if let Some(recovery) = &mut self.recovery {
+                let Some(copy) = recovery.next_copy(header) else { break };
+                (Content::Copy(copy.clone()), copy.into(), false)
+            } else {
+                let Some((run, safe)) = outbox.pop(header, (limit.frames - sent.frames) as usize, env) else { break };
+                (Content::Frames(run.clone()), run, safe)
+            };
+            let frames = run.len() as u32;
+            sent = Sent { frames: sent.frames + frames, bytes: sent.bytes + content.size() };
+            token.seq = token.seq.plus(frames);
+            self.originated = self.originated.wrapping_add(frames);
+            self.live_mut().insert(Entry { first: header.seq, frames, origin: env.me, safe, content });
+            runs.push(run);
+        }
+        let mut early =
+            sent.frames.saturating_sub(if self.recovery.is_none() { env.config.accelerated } else { 0 }) as usize;
+        let mut late = Vec::new();
+        for run in runs {
+            let split = early.min(run.len());
+            early -= split;
+            if split > 0 {
+                send(outputs, ALL, run.part(0..split));
+            }
+            if split < run.len() {
+                late.push(run.part(split..run.len()));
+            }
+        }
+        (sent, late)
+    }
+
+    fn header(&self, seq: Seq, ring: RingId, env: &Env) -> Mcast {
+        Mcast { encapsulated: ORDINARY, from: env.me, seq, sent: self.originated, ring, guarantee: 0 }
+    }
+
+    /// Whether no member misses a frame or waits for a safe one to become stable.
+    pub fn is_settled(&self, token: &Token) -> bool {
+        self.retransmitted.is_empty() && token.rtr.is_empty() && token.aru_addr == NodeId(0) && !self.awaits_safe()
+    }
+
+    pub fn awaits_safe(&self) -> bool {
+        self.window.awaits_others()
+    }
+
+    /// The sizes of the frames from `missing` on, which is the first that `member` lacks.
+    pub fn evidence(&self, missing: Seq, member: NodeId, me: NodeId) -> Evidence {
+        let window = self.live();
+        if let Some(frame) = window.frame(missing) {
+            return Evidence::Undelivered(member, frame.len());
+        }
+        let later = window.entries().filter(|entry| entry.origin != me && missing.is_before(entry.first));
+        Evidence::Received(later.filter_map(|entry| Some(entry.frame(entry.first)?.len())).max())
+    }
+
+    /// On a ring of one, numbers everything that is queued.
+    pub fn number_queued(&mut self, outbox: &mut Outbox, ring: RingId, env: &Env) {
+        outbox.flush(usize::MAX);
+        while let Some((run, safe)) = outbox.pop(self.header(self.window.high().next(), ring, env), usize::MAX, env) {
+            self.append(run.len() as u32, safe, Content::Frames(run), env);
+        }
+    }
+
+    /// On a ring of one, numbers a message that would take `frames` frames.
+    #[inline]
+    pub fn number_local(&mut self, message: M, frames: u32, safe: bool, env: &Env) {
+        self.append(frames, safe, Content::Local(message), env);
+    }
+
+    #[inline]
+    fn append(&mut self, frames: u32, safe: bool, content: Content<M>, env: &Env) {
+        self.originated = self.originated.wrapping_add(frames);
+        let taken =
+            self.window.insert(Entry { first: self.window.high().next(), frames, origin: env.me, safe, content });
+        debug_assert!(taken, "own frames come in order");
+        self.window.set_stable(self.window.my_aru());
+    }
+
+    /// On a ring of one, numbers a message that the caller delivers. False if anything precedes it.
+    #[inline]
+    pub fn pass_through(&mut self, frames: u32) -> bool {
+        let is_next = !self.has_pending() && self.window.pass_through(frames);
+        if is_next {
+            self.originated = self.originated.wrapping_add(frames);
+        }
+        is_next
+    }
+
+    /// The token has stopped. An incomplete recovery is abandoned.
+    pub fn stop(&mut self, env: &Env) {
+        (self.recovery, self.last_aru) = (None, env.rules.start());
+        self.missing.clear();
+        self.retransmitted.clear();
+    }
+
+    /// This node's entry for the commit token, without the ring id.
+    pub fn commit_entry(&self) -> CommitEntry {
+        let (aru, high_delivered) = (self.window.my_aru(), self.window.due());
+        CommitEntry { aru, high_delivered, received: u32::from(aru == self.window.high()), ring: RingId::default() }
+    }
+
+    /// `entries` are those of the members that come from this node's ring.
+    pub fn start_recovery(&mut self, entries: &[CommitEntry], env: &Env) {
+        self.recovery = Some(Box::new(Recovery::new(&self.window, entries, env)));
+    }
+
+    /// The first regular token of the ring in recovery.
+    pub fn create_token(&mut self, ring: RingId, env: &Env) -> Token {
+        let mut token = Token::first(ring, env.rules.start());
+        self.recovery.iter_mut().for_each(|recovery| recovery.update_flag(&mut token));
+        token
+    }
+
+    /// Corrects the retransmit flag of a token that has brought no new frame for `quiet` visits.
+    pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
+        self.recovery.iter().for_each(|recovery| recovery.correct_flag(token, quiet));
+    }
+
+    /// Ends a visit. Returns whether it completes a recovery.
+    pub fn end_visit(&mut self, token: &mut Token, env: &Env) -> bool {
+        self.recovery.as_mut().is_some_and(|recovery| recovery.end_visit(token, env))
+    }
+
+    /// Queues the rest of the old ring and both configurations, in the order of extended virtual synchrony.
+    pub fn install(&mut self, [transitional, regular]: [TotemConfchg; 2], env: &Env) {
+        let (delivered, next) = match self.recovery.take() {
+            Some(recovery) => recovery.finish(&mut self.window, env),
+            None => (self.window.delivered(), Window::behind(env.rules.start())),
+        };
+        let mut old = std::mem::replace(&mut self.window, next);
+        // What any transitional member has delivered belongs to the old configuration.
+        old.set_stable(delivered.earlier(old.high()));
+        self.pending.extend(std::iter::from_fn(|| old.deliver()).map(Pending::Frame));
+        // After a gap, an earlier message of a node outside the transitional configuration may be missing.
+        let rest =
+            old.drain(|node| transitional.members.contains(&node) || !env.rules.on(Mutation::TransitionalFilter));
+        let left = transitional.left.iter().copied().filter(|_| env.rules.on(Mutation::ForgetParts)).collect();
+        self.pending.push_back(Pending::Config(Arc::new(transitional)));
+        self.pending.extend(rest.into_iter().map(Pending::Frame));
+        self.pending.extend([Pending::OldRingDone(left), Pending::Config(Arc::new(regular))]);
+        self.last_aru = env.rules.start();
+        self.missing.clear();
+    }
+
+    /// Whether [`Ordering::poll_pending`] may have an event.
+    #[inline]
+    pub fn has_pending(&self) -> bool {
+        self.reassembler.is_open() || !self.pending.is_empty()
+    }
+
+    /// The next message of the open frames, or the next event of an installation.
+    #[inline]
+    pub fn poll_pending(&mut self) -> Option<Event<M>> {
+        loop {
+            if let Some(delivery) = self.reassembler.next_message() {
+                return Some(Event::Delivery(delivery));
+            }
+            match self.pending.pop_front()? {
+                Pending::Frame(entry) => {
+                    if let Some(event) = self.open(entry) {
+                        return Some(event);
+                    }
+                }
+                Pending::Config(change) => return Some(Event::Config(change)),
+                Pending::OldRingDone(left) => self.reassembler.start_sync(&left),
+            }
+        }
+    }
+
+    /// The next event of the installed ring.
+    #[inline]
+    pub fn poll_window(&mut self) -> Option<Event<M>> {
+        loop {
+            let entry = self.window.deliver()?;
+            if let Some(event) = self.open(entry) {
+                return Some(event);
+            }
+        }
+    }
+
+    /// The first message of an entry.
+    #[inline]
+    fn open(&mut self, entry: Entry<M>) -> Option<Event<M>> {
+        match entry.content {
+            Content::Local(message) => Some(Event::Local { origin: entry.origin, message }),
+            Content::Frames(run) => self.reassembler.open(entry.origin, run).map(Event::Delivery),
+            Content::Copy(_) => None,
+        }
+    }
+
+    #[inline]
+    pub fn reassembler(&self) -> &Reassembler {
+        &self.reassembler
+    }
+
+    #[inline]
+    pub fn reassembler_mut(&mut self) -> &mut Reassembler {
+        &mut self.reassembler
+    }
+
+    /// The highest sequence number of the installed ring.
+    pub fn high(&self) -> Seq {
+        self.window.high()
+    }
+
+    #[inline]
+    pub fn originated(&self) -> u32 {
+        self.originated
+    }
+
+    pub fn counters(&self) -> RingCounters {
+        RingCounters { bad_frames: self.reassembler.bad_frames(), ..self.counters }
+    }
+
+    /// Asserts the invariants.
+    pub fn check(&self, recovering: bool) {
+        assert_eq!(self.recovery.is_some(), recovering);
+        self.window.check();
+        self.recovery.iter().for_each(|recovery| recovery.window().check());
+        assert!(self.missing.len() <= MISSING_MAX && self.retransmitted.len() <= RTR_MAX);
+    }
+}

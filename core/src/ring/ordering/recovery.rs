@@ -1,0 +1,150 @@
+//! Recovery: the new ring carries copies of old-ring frames until all members of an old ring have the same ones.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
+
+use super::window::{Content, Entry, Window};
+use crate::ring::env::Env;
+use crate::ring::mutation::Mutation;
+use crate::seq::Seq;
+use crate::wire::commit::CommitEntry;
+use crate::wire::frame::{FrameHeader, Mcast, MCAST_HEADER, RECOVERY};
+use crate::wire::token::Token;
+
+/// Visits without a new frame after which no member can have copies left to send.
+const QUIET: u32 = 10;
+
+/// The state of one recovery.
+#[derive(Debug)]
+pub struct Recovery<M> {
+    /// `None` if this node has not been on a ring.
+    old_ring: Option<RingId>,
+    /// The highest old-ring frame that a transitional member has delivered.
+    high_delivered: Seq,
+    /// The frames of the new ring.
+    window: Window<M>,
+    /// Old-ring frames that this node still has to copy, and those that another member has copied.
+    copies: VecDeque<(Seq, Bytes)>,
+    copied: BTreeSet<u32>,
+    /// This node has set the token's retransmit flag.
+    set_flag: bool,
+    /// Consecutive visits with the flag clear.
+    flag_clear: u32,
+    /// The last copy, and the consecutive visits at which all members had it.
+    install_seq: Seq,
+    complete: u32,
+}
+
+impl<M> Recovery<M> {
+    /// `entries` are those of the transitional members.
+    pub fn new(old: &Window<M>, entries: &[CommitEntry], env: &Env) -> Recovery<M> {
+        let low = entries.iter().map(|entry| entry.aru).fold(old.high(), Seq::earlier);
+        let mut copies = VecDeque::new();
+        if entries.iter().any(|entry| entry.received == 0) && env.rules.on(Mutation::RecoveryCopies) {
+            for entry in old.entries().filter(|entry| matches!(entry.content, Content::Frames(_))) {
+                let numbers = (0..entry.frames).map(|nth| entry.first.plus(nth)).filter(|seq| low.is_before(*seq));
+                copies.extend(numbers.filter_map(|seq| Some((seq, entry.frame(seq)?))));
+            }
+        }
+        Recovery {
+            old_ring: entries.first().map(|entry| entry.ring),
+            high_delivered: entries.iter().map(|entry| entry.high_delivered).fold(old.delivered(), Seq::later),
+            window: Window::behind(env.rules.start()),
+            copies,
+            copied: BTreeSet::new(),
+            set_flag: false,
+            flag_clear: 0,
+            install_seq: env.rules.start(),
+            complete: 0,
+        }
+    }
+
+    pub fn window(&self) -> &Window<M> {
+        &self.window
+    }
+
+    pub fn window_mut(&mut self) -> &mut Window<M> {
+        &mut self.window
+    }
+
+    pub fn backlog(&self) -> usize {
+        self.copies.len()
+    }
+
+    /// Another member's copy has arrived, so this node need not send its own.
+    pub fn on_copy(&mut self, copy: &Bytes) {
+        if let Some((_, mcast)) = decapsulate(copy).filter(|(_, mcast)| Some(mcast.ring) == self.old_ring) {
+            self.copied.insert(mcast.seq.0);
+        }
+    }
+
+    fn skip_copied(&mut self) {
+        while self.copies.front().is_some_and(|(seq, _)| self.copied.contains(&seq.0)) {
+            self.copies.pop_front();
+        }
+    }
+
+    /// The next old-ring frame, encapsulated behind `header`.
+    pub fn next_copy(&mut self, header: Mcast) -> Option<Bytes> {
+        self.skip_copied();
+        let (_, old) = self.copies.pop_front()?;
+        let mut copy = Vec::with_capacity(MCAST_HEADER + old.len());
+        Mcast { encapsulated: RECOVERY, ..header }.encode(Order::NATIVE, &mut copy);
+        copy.extend_from_slice(&old);
+        Some(copy.into())
+    }
+
+    /// Moves the frames out of the copies that have arrived without a gap.
+    pub fn unwrap_copies(&mut self, old: &mut Window<M>, env: &Env) {
+        while let Some(Entry { content: Content::Copy(copy), .. }) = self.window.deliver_copy() {
+            let Some((frame, mcast)) = decapsulate(&copy) else { continue };
+            if (Some(mcast.ring) == self.old_ring || !env.rules.on(Mutation::RingCheck)) && mcast.from != NodeId(0) {
+                old.insert(Entry::received(mcast, Content::Frames(frame.into()), env));
+            }
+        }
+    }
+
+    /// Clears a damaged retransmit flag. A member with copies left sends some in every rotation.
+    pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
+        if quiet > QUIET && token.rtr.is_empty() && self.copies.is_empty() {
+            token.retrans = 0;
+        }
+    }
+
+    /// Sets the retransmit flag while this node has copies left. Only the node that set it clears it.
+    pub fn update_flag(&mut self, token: &mut Token) {
+        if !self.copies.is_empty() && token.retrans == 0 {
+            (token.retrans, self.set_flag) = (1, true);
+        } else if self.copies.is_empty() && token.retrans != 0 && self.set_flag {
+            (token.retrans, self.set_flag) = (0, false);
+        }
+    }
+
+    /// Returns whether the ring can be installed.
+    pub fn end_visit(&mut self, token: &mut Token, env: &Env) -> bool {
+        self.skip_copied();
+        self.update_flag(token);
+        self.flag_clear = if token.retrans == 0 { self.flag_clear + 1 } else { 0 };
+        if self.flag_clear == 2 {
+            self.install_seq = token.seq;
+        }
+        self.complete =
+            if self.flag_clear >= 3 && self.install_seq.is_up_to(token.aru) { self.complete + 1 } else { 0 };
+        self.complete == 2 || !env.rules.on(Mutation::InstallWait)
+    }
+
+    /// Completes the `old` window. Returns how far any transitional member has delivered it, and the new window.
+    pub fn finish(mut self, old: &mut Window<M>, env: &Env) -> (Seq, Window<M>) {
+        self.unwrap_copies(old, env);
+        (self.high_delivered, self.window)
+    }
+}
+
+fn decapsulate(copy: &Bytes) -> Option<(Bytes, Mcast)> {
+    let frame = copy.slice(MCAST_HEADER..);
+    let mcast = Mcast::decode(&frame, FrameHeader::decode(&frame).ok()?.order).ok()?;
+    Some((frame, mcast))
+}

@@ -1,0 +1,453 @@
+//! How much a token visit sends: the congestion controller's allowance, shared with other members and light senders.
+
+use evensong_proto::ids::NodeId;
+
+use super::congestion::{AdaptiveWindow, Bounds, Budget, Controller, Path, Rotation, RotationLoad, FRAME_MIN};
+use super::env::{Env, View};
+use super::frame_size::FrameSize;
+use super::mutation::Mutation;
+use super::ordering::{Sent, WINDOW};
+use crate::config::ADAPTIVE_MAX;
+use crate::seq::Seq;
+use crate::stats::WindowStats;
+use crate::time::{Instant, Span};
+use crate::wire::frame::MCAST_HEADER;
+use crate::wire::token::{Limit, Token, RTR_MAX};
+
+/// Frames from which a rotation counts as loaded.
+const LOADED: u32 = 8;
+/// Gaps in a flood that are shorter than this do not end it.
+const CONTENDED_FOR: Span = Span::from_millis(100);
+/// A light sender counts as active for twice the interval of its messages, within these bounds.
+const SHARED_MIN: Span = Span::from_millis(20);
+const SHARED_MAX: Span = Span::from_millis(500);
+/// Frames of a visit that heavy local senders leave to light ones.
+const LIGHT_RESERVE: u32 = 3;
+/// corosync's default `netmtu` on udpu.
+const UDPU_FRAME: u32 = 1500;
+
+/// Creates a controller. The flag is set if frames may span many datagrams.
+pub type Selector = fn(&Bounds, bool) -> Box<dyn Controller>;
+
+/// Light senders, whose latency comes before the throughput of heavy ones.
+#[derive(Debug, Default)]
+struct LightSenders {
+    last_message: Option<Instant>,
+    /// Until then, one is expected to wait for a heavy sender on any node, and for one on this node.
+    shared_until: Instant,
+    queue_shared_until: Instant,
+    /// A local one has queued a message since the last visit.
+    waiting: bool,
+    /// Frames that visits sent beyond this node's share in order to include such messages.
+    debt: u32,
+}
+
+impl LightSenders {
+    fn on_message(&mut self, now: Instant) {
+        let twice = self.last_message.replace(now).map(|last| Span(now.since(last).0.saturating_mul(2)));
+        let lasts = twice.filter(|twice| *twice <= SHARED_MAX).unwrap_or_default().max(SHARED_MIN);
+        self.shared_until = self.shared_until.max(now.after(lasts));
+    }
+}
+
+/// The flow control of one node.
+#[derive(Debug)]
+pub struct SendPolicy {
+    selector: Selector,
+    controller: Box<dyn Controller>,
+    frame_size: FrameSize,
+    /// Bytes of the receive and send buffers.
+    socket_buffers: (u32, u32),
+    bounds: Bounds,
+    /// The argument with which the controller was selected.
+    large_frames: bool,
+    path: Path,
+    /// The lowest overflow limit of any member, in bytes per rotation.
+    limit: u64,
+    /// The token's sequence number on its last arrival, and the load of the rotation that ended then.
+    arrived_seq: Seq,
+    load: RotationLoad,
+    /// Until then, other nodes count as sending heavily.
+    contended_until: Instant,
+    /// The latest visit and the backlog that it found: this node's part of the token's sums.
+    sent: Sent,
+    backlog: u32,
+    light: LightSenders,
+    /// A reader on some node is blocking its senders.
+    backpressure: bool,
+}
+
+impl SendPolicy {
+    pub fn new(netmtu: u32, env: &Env) -> SendPolicy {
+        let selector: Selector = |bounds, large_frames| match large_frames {
+            true => Box::new(Budget::new(bounds)),
+            false => Box::new(AdaptiveWindow::new(bounds)),
+        };
+        SendPolicy::with(selector, FrameSize { configured: netmtu, datagram: None }, (u32::MAX, u32::MAX), 1, env)
+    }
+
+    fn with(selector: Selector, frame_size: FrameSize, buffers: (u32, u32), receivers: u64, env: &Env) -> SendPolicy {
+        let (bounds, large_frames) = bounds(frame_size, buffers, receivers, env);
+        SendPolicy {
+            selector,
+            controller: selector(&bounds, large_frames),
+            frame_size,
+            socket_buffers: buffers,
+            bounds,
+            large_frames,
+            path: Path::default(),
+            limit: u64::MAX,
+            arrived_seq: env.rules.start(),
+            load: RotationLoad::default(),
+            contended_until: Instant(0),
+            sent: Sent::default(),
+            backlog: 0,
+            light: LightSenders::default(),
+            backpressure: false,
+        }
+    }
+
+    /// Replaces the controller, from the next ring on.
+    #[cfg(feature = "simulated")]
+    pub fn select(&mut self, selector: Selector) {
+        self.selector = selector;
+    }
+
+    /// A new ring has other paths and members, so nothing that was measured applies.
+    pub fn reset(&mut self, members: usize, env: &Env) {
+        let policy = SendPolicy::with(self.selector, self.frame_size, self.socket_buffers, members as u64 - 1, env);
+        *self = SendPolicy { backpressure: self.backpressure, ..policy };
+    }
+
+    /// Derives the bounds again. This must follow any change of the configuration, the features or the sizes.
+    pub fn configure(&mut self, env: &Env) {
+        let (bounds, large_frames) = bounds(self.frame_size, self.socket_buffers, self.bounds.receivers, env);
+        if std::mem::replace(&mut self.large_frames, large_frames) == large_frames {
+            self.controller.on_bounds(&self.bounds, &bounds);
+        } else {
+            (self.controller, self.limit) = ((self.selector)(&bounds, large_frames), u64::MAX);
+        }
+        self.bounds = bounds;
+    }
+
+    pub fn frame_size_mut(&mut self) -> &mut FrameSize {
+        &mut self.frame_size
+    }
+
+    pub fn set_socket_buffers(&mut self, receive: u32, send: u32) {
+        self.socket_buffers = (receive, send);
+    }
+
+    pub fn set_backpressure(&mut self, active: bool) {
+        self.backpressure = active;
+    }
+
+    /// The most frames per rotation that this node accepts on a ring of evensong nodes.
+    pub fn receive_window(&self, env: &Env) -> u32 {
+        receive_window(self.frame_size, self.socket_buffers.0, env)
+    }
+
+    /// The payload of a full frame.
+    pub fn payload_limit(&self) -> usize {
+        (self.bounds.frame as usize).saturating_sub(2 * MCAST_HEADER)
+    }
+
+    /// The bytes per visit and the payload of new frames, if bytes are limited.
+    pub fn budget(&self, env: &Env) -> Option<(u64, usize)> {
+        let (bytes, frame) = self.controller.budget(self.share(env))?;
+        Some((bytes, frame.min(self.bounds.frame) as usize - 2 * MCAST_HEADER))
+    }
+
+    /// This node's share of the window, in frames per visit.
+    pub fn share(&self, env: &Env) -> u32 {
+        if !env.rules.on(Mutation::Congestion) && env.is_adaptive() {
+            return env.config.adaptive_max.1;
+        }
+        self.controller.share(self.load.competitors + 1, &self.bounds)
+    }
+
+    /// Frames to which a visit may be extended if this empties the queue. Only the delay target yields.
+    fn extended_share(&self) -> u32 {
+        let senders = self.load.competitors + 1;
+        let bound = self.bounds.visit_of(self.limit).min(self.bounds.window / senders);
+        bound.min(2 * self.controller.share(senders, &self.bounds)).max(1)
+    }
+
+    /// The part of the share that a byte budget can use if frames of `payload` bytes are half full.
+    pub fn queued_share(&self, payload: usize, env: &Env) -> u32 {
+        let frames = self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes.div_ceil(payload as u64 / 2));
+        frames.min(self.share(env).into()) as u32
+    }
+
+    /// Corrects the sums of a token that brings `new` frames after `quiet` visits without any. A damaged sum would
+    /// otherwise circulate for as long as the ring lasts.
+    pub fn correct(&self, token: &mut Token, new: u32, quiet: u32) {
+        let observed = new.saturating_add(self.sent.frames);
+        // The count also includes retransmissions.
+        if token.rtr.is_empty() || token.fcc > observed.saturating_add(RTR_MAX as u32) {
+            token.fcc = self.controller.reconcile_fcc(token.fcc, observed, &self.bounds);
+        }
+        if quiet > 0 {
+            token.backlog = self.backlog;
+        }
+    }
+
+    /// The token's sequence number on its last arrival.
+    pub fn arrived_seq(&self) -> Seq {
+        self.arrived_seq
+    }
+
+    /// Takes the retransmit requests of an arriving token. All members have the frames up to `stable`.
+    pub fn on_requests(&mut self, token: &Token, stable: Seq) {
+        token.rtr.iter().filter(|(ring, _)| *ring == token.ring).for_each(|(_, seq)| self.controller.on_lost(*seq));
+        self.controller.on_stable(stable);
+    }
+
+    /// Another member has retransmitted a frame of this node.
+    pub fn on_lost(&mut self, seq: Seq) {
+        self.controller.on_lost(seq);
+    }
+
+    /// Takes the rotation that `token` ends, unless it is the first. Its times and loss are given, and `received` lists
+    /// its frames as for [`RotationLoad::of`]. Returns whether it was lossless, if it was loaded.
+    pub fn on_rotation(
+        &mut self,
+        token: &Token,
+        rotation: Option<Rotation>,
+        received: impl Iterator<Item = (NodeId, u32, u64)>,
+        env: &Env,
+    ) -> Option<bool> {
+        let since = std::mem::replace(&mut self.arrived_seq, token.seq);
+        let (rotation, lossless) = (rotation?, since.is_up_to(token.aru));
+        let load = RotationLoad::of(env.me, token.seq.distance_from(since).min(WINDOW), received, self.share(env));
+        if load.frames - load.own >= LOADED {
+            self.contended_until = env.now.after(CONTENDED_FOR);
+        }
+        self.load = load;
+        let (number, shared) =
+            (token.token_seq.0 / (self.bounds.receivers as u32 + 1), env.now < self.light.shared_until);
+        let rotation = Rotation { number, load, lossless, shared, ..rotation };
+        self.controller.on_rotation(&rotation, &mut self.path, &self.bounds, env.now);
+        (load.frames >= LOADED).then_some(lossless)
+    }
+
+    /// Applies the other members' feedback in the token, and replaces this node's.
+    pub fn exchange_feedback(&mut self, token: &mut Token, view: View<'_>, env: &Env) {
+        let is_peer = |node: NodeId| node != env.me && view.members.contains(&node);
+        if is_peer(token.light) {
+            self.light.on_message(env.now);
+        } else {
+            token.light = if self.light.waiting && env.is_adaptive() { env.me } else { NodeId(0) };
+        }
+        let own = self.controller.overflow_limit().and_then(|bytes| u32::try_from(bytes).ok());
+        let own = own.map(|bytes| Limit { node: env.me, bytes });
+        let lowest =
+            own.into_iter().chain(token.limit.filter(|limit| is_peer(limit.node))).min_by_key(|limit| limit.bytes);
+        self.limit = lowest.map_or(u64::MAX, |limit| self.bounds.smallest_window().max(limit.bytes.into()));
+        self.controller.set_limit(self.limit);
+        token.limit = lowest.filter(|_| env.is_adaptive());
+    }
+
+    /// Frames that a visit with this `backlog` may send, retransmissions included.
+    pub fn allowance(&self, token: &Token, backlog: u32, view: View<'_>, env: &Env) -> u32 {
+        if self.path.is_probing() && view.operational {
+            return 1;
+        }
+        // A light sender's message is at the end of the queue.
+        let extends = self.light.waiting && backlog <= self.extended_share();
+        let allowed = self.share(env).max(if extends { backlog } else { 0 });
+        if env.is_adaptive() {
+            return allowed;
+        }
+        let guaranteed = self.controller.guaranteed(env.config.window_size, view.members.len() as u32);
+        allowed.min(env.config.window_size.saturating_sub(token.fcc).max(guaranteed))
+    }
+
+    /// Forgets a rate that has become stale while this node held the token.
+    pub fn expire(&mut self, now: Instant) {
+        self.controller.expire(&self.path, &self.bounds, now);
+    }
+
+    /// The new frames and bytes that remain of `allowed` frames after `earlier` ones in the same visit, while some
+    /// member may lack `unstable` frames.
+    pub fn remaining(&self, allowed: u32, earlier: Sent, unstable: u32, env: &Env) -> Sent {
+        let (allowed, window) = (allowed.saturating_sub(earlier.frames), self.bounds.frames(self.controller.window()));
+        let repairable = self.controller.repairable(env.config.miss_count_const, &self.bounds);
+        let frames = match unstable {
+            _ if unstable > WINDOW.saturating_sub(allowed).saturating_sub(window) => 0,
+            _ if unstable > repairable && env.rules.on(Mutation::Congestion) => allowed.div_ceil(4),
+            _ => allowed,
+        };
+        Sent { frames, bytes: self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes.saturating_sub(earlier.bytes)) }
+    }
+
+    /// Records `new` frames that followed `earlier` ones in the same visit, and replaces this node's part of the
+    /// token's frame count. `regular`: client messages are being sent.
+    pub fn on_sent(&mut self, token: &mut Token, earlier: Sent, new: Sent, regular: bool, env: &Env) {
+        let config = &env.config;
+        self.controller.on_sent(Seq(token.seq.0.wrapping_sub(new.frames)).next(), new, earlier.bytes);
+        let sent = Sent { frames: earlier.frames + new.frames, bytes: earlier.bytes + new.bytes };
+        let count = token.fcc.saturating_sub(self.sent.frames).saturating_add(sent.frames);
+        // corosync takes a count above its window for an unlimited window.
+        token.fcc = if env.is_adaptive() { count } else { count.min(config.window_size.max(token.fcc)) };
+        self.sent = sent;
+        if self.backpressure && regular && self.budget(env).is_some() {
+            // corosync ignores holds, but sends only what the count leaves of the window. It gets the bytes of a visit
+            // on udpu, which throttling the token can slow to a reader's pace. The next evensong node corrects the count.
+            let frames = config.max_messages.saturating_mul(UDPU_FRAME).div_ceil(self.frame_size.configured);
+            token.fcc = config.window_size.saturating_sub(frames);
+        }
+    }
+
+    /// Puts the `backlog` that this visit found into the token. Returns the frames of `payload` bytes to queue for
+    /// the next one.
+    pub fn end_visit(&mut self, token: &mut Token, backlog: u32, payload: usize, env: &Env) -> u32 {
+        token.backlog = token.backlog.wrapping_add(backlog).wrapping_sub(std::mem::replace(&mut self.backlog, backlog));
+        let share = self.share(env);
+        self.light.waiting = false;
+        self.light.debt = (self.light.debt + self.sent.frames).saturating_sub(share).min(share.saturating_sub(1));
+        let target = (share - self.light.debt).min(self.queued_share(payload, env));
+        if env.now >= self.light.queue_shared_until {
+            return target;
+        }
+        let extended = self.extended_share();
+        target.min(extended - LIGHT_RESERVE.min(extended / 4))
+    }
+
+    /// A light local sender has queued a message. `shared_queue`: a heavy local sender is active too.
+    #[inline]
+    pub fn on_light_message(&mut self, shared_queue: bool, now: Instant) {
+        if shared_queue || self.is_contended(now) {
+            self.light.waiting = true;
+            self.light.on_message(now);
+        }
+        if shared_queue {
+            self.light.queue_shared_until = self.light.shared_until;
+        }
+    }
+
+    /// Whether other nodes send heavily.
+    #[inline]
+    pub fn is_contended(&self, now: Instant) -> bool {
+        now < self.contended_until
+    }
+
+    pub fn is_only_sender(&self, now: Instant) -> bool {
+        self.load.frames == self.load.own && now >= self.light.shared_until
+    }
+
+    /// Whether the last rotation or visit carried enough to delay the token.
+    pub fn is_loaded(&self) -> bool {
+        self.load.frames.max(self.sent.frames) >= LOADED
+    }
+
+    /// What the latest visit has sent.
+    pub fn sent(&self) -> Sent {
+        self.sent
+    }
+
+    /// This node's part of the token's backlog.
+    #[inline]
+    pub fn backlog(&self) -> u32 {
+        self.backlog
+    }
+
+    /// The window in use. A node that is alone uses none, and reports its configuration.
+    pub fn stats(&self, alone: bool, env: &Env) -> WindowStats {
+        let (frames, visit_frames) = match alone {
+            true => (env.config.window_size, env.config.max_messages),
+            false => (self.bounds.frames(self.controller.window()), self.controller.share(1, &self.bounds)),
+        };
+        let frame = self.controller.budget(visit_frames).map_or(u64::MAX, |(_, frame)| frame).min(self.bounds.frame);
+        WindowStats { bytes: u64::from(frames) * frame, frames, visit_frames }
+    }
+
+    /// Asserts the invariants.
+    pub fn check(&self, env: &Env) {
+        let Bounds { window, visit, .. } = self.bounds;
+        assert!(1 <= visit && visit <= window && window <= WINDOW / 4);
+        assert!(self.share(env) >= 1, "every member may send");
+        assert!(self.extended_share() <= visit && self.load.own <= self.load.frames);
+    }
+}
+
+/// How many frames a socket buffer holds. The kernel charges each its allocation and metadata.
+fn frames_in(buffer: u32, frame: u64) -> u32 {
+    (u64::from(buffer) / (frame + frame.max(1024))).max(1) as u32
+}
+
+fn receive_window(size: FrameSize, buffer: u32, env: &Env) -> u32 {
+    let configured = size.convert(env.config.adaptive_max.0, ADAPTIVE_MAX.0);
+    configured.min(frames_in(buffer, size.on_ring(true).into())).min(WINDOW / 4)
+}
+
+/// The bounds of a ring, and whether its frames may span many datagrams.
+fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, env: &Env) -> (Bounds, bool) {
+    let (config, large_frames) = (&env.config, size.is_large(env.features.all_evensong));
+    let (window, visit) = match env.features.adaptive_window {
+        Some(window) => (window, size.convert(config.adaptive_max.1, ADAPTIVE_MAX.1)),
+        None => (config.window_size, config.max_messages),
+    };
+    let frame = size.on_ring(env.features.all_evensong).into();
+    let smallest = if large_frames { FRAME_MIN } else { frame };
+    let bounds = Bounds {
+        frame,
+        window: window.min(receive_window(size, receive, env)).min(frames_in(receive, smallest)),
+        visit: visit.min(frames_in(send, smallest)),
+        // The kernel charges a datagram about twice its size, and the receive buffer takes more than one visit.
+        buffered: (receive / 4).min(send / 2).into(),
+        timeout: config.heartbeat.unwrap_or(config.token),
+        receivers,
+        corosync: (config.max_messages, size.is_large(false)),
+    };
+    (bounds.draining_within(Span(bounds.timeout.0 / 3 * 2)), large_frames)
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_proto::ids::RingId;
+
+    use super::*;
+    use crate::config::NodeConfig;
+
+    const VIEW: View<'_> = View {
+        ring: RingId { rep: NodeId(1), seq: 8 },
+        members: &[NodeId(1), NodeId(2), NodeId(3)],
+        operational: true,
+    };
+
+    fn ring(adaptive_window: Option<u32>) -> (SendPolicy, Token, Env) {
+        let mut env = Env::new(&NodeConfig::default());
+        env.features.adaptive_window = adaptive_window;
+        let mut policy = SendPolicy::new(1500, &env);
+        policy.reset(VIEW.members.len(), &env);
+        (policy, Token::first(VIEW.ring, Seq(0)), env)
+    }
+
+    #[test]
+    fn beside_corosync_a_visit_gets_the_unused_window_or_a_guaranteed_part() {
+        let (mut policy, mut token, env) = ring(None);
+        let allowance = |fcc| policy.allowance(&Token { fcc, ..token.clone() }, 100, VIEW, &env);
+        assert_eq!([0, 35, 50].map(allowance), [17, 15, 12]);
+        token.fcc = 50;
+        policy.on_sent(&mut token, Sent::default(), Sent { frames: 12, bytes: 0 }, true, &env);
+        assert_eq!(token.fcc, 50, "corosync would take more for an unlimited window");
+    }
+
+    #[test]
+    fn a_visit_is_extended_for_a_light_sender_and_the_next_one_repays_that() {
+        let (mut policy, mut token, env) = ring(Some(3000));
+        policy.on_light_message(true, env.now);
+        assert_eq!([30, 35].map(|backlog| policy.allowance(&token, backlog, VIEW, &env)), [30, 17]);
+        policy.on_sent(&mut token, Sent::default(), Sent { frames: 30, bytes: 0 }, true, &env);
+        assert_eq!((policy.end_visit(&mut token, 30, 1400, &env), token.backlog), (4, 30));
+        policy.check(&env);
+    }
+
+    #[test]
+    fn new_frames_yield_to_retransmissions() {
+        let (policy, _, env) = ring(Some(3000));
+        let remaining = |unstable| policy.remaining(17, Sent { frames: 1, bytes: 0 }, unstable, &env).frames;
+        assert_eq!([650, 651, WINDOW].map(remaining), [16, 4, 0]);
+    }
+}

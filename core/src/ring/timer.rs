@@ -1,0 +1,64 @@
+//! A one-shot timer. Each part of the ring owns its timers and reports the earliest.
+
+use crate::time::Instant;
+
+/// A deadline. A stopped timer sorts after all others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Timer(Instant);
+
+impl Default for Timer {
+    fn default() -> Timer {
+        Timer(Instant(u64::MAX))
+    }
+}
+
+impl Timer {
+    pub fn set(&mut self, at: Instant) {
+        self.0 = at;
+    }
+
+    pub fn stop(&mut self) {
+        *self = Timer::default();
+    }
+
+    pub fn is_running(self) -> bool {
+        self != Timer::default()
+    }
+
+    pub fn deadline(self) -> Option<Instant> {
+        self.is_running().then_some(self.0)
+    }
+
+    /// Makes a running timer expire no later than `at`.
+    pub fn hasten(&mut self, at: Instant) {
+        if self.is_running() {
+            self.0 = self.0.min(at);
+        }
+    }
+
+    /// Makes a running timer expire no earlier than `at`.
+    pub fn postpone(&mut self, at: Instant) {
+        self.0 = self.0.max(at);
+    }
+
+    /// Stops the timer and returns true if it is due at `now`.
+    pub fn expire(&mut self, now: Instant) -> bool {
+        self.0 <= now && std::mem::take(self).is_running()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_running_timer_moves_and_it_expires_once() {
+        let mut timer = Timer::default();
+        timer.hasten(Instant(4));
+        timer.postpone(Instant(4));
+        assert_eq!(timer.deadline(), None);
+        timer.set(Instant(9));
+        [12, 4, 6].into_iter().for_each(|at| timer.hasten(Instant(at)));
+        assert_eq!([3, 4, 4].map(|now| timer.expire(Instant(now))), [false, true, false]);
+    }
+}

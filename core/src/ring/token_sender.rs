@@ -1,0 +1,192 @@
+//! Forwards the token and retransmits it until the next one arrives.
+
+use bytes::Bytes;
+use evensong_proto::ids::NodeId;
+
+use super::env::{send, Env, Outputs};
+use super::timer::Timer;
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+
+/// Rotation times before the first retransmission. Duplicates are dropped, and waiting for `token_retransmit` would
+/// stall a lossy ring for a quarter of a second at every lost token.
+const QUICK_ROTATIONS: u64 = 4;
+const QUICK_MIN: Span = Span::from_millis(2);
+/// The wait while the rotation time is unknown.
+const QUICK_START: Span = Span::from_millis(100);
+
+/// What may delay the token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// The representative may hold it.
+    Idle,
+    Light,
+    /// It may wait behind data.
+    Loaded,
+}
+
+/// The last token sent, and the rotation time from which its retransmission timeout follows.
+#[derive(Debug, Default)]
+pub struct TokenSender {
+    /// The sequence number and time of the last token that arrived.
+    token_seq: Seq,
+    arrived: Option<Instant>,
+    /// Smoothed; zero if unknown.
+    rotation: Span,
+    /// The last loaded rotations, newest last; zero for those that lost frames.
+    loaded: [Span; 3],
+    last: Option<(NodeId, Bytes)>,
+    timer: Timer,
+    /// Retransmissions of the last token, and of all.
+    retries: u32,
+    total: u64,
+}
+
+impl TokenSender {
+    /// Starts a ring. Unless it is a ring of one, its rotations will take about as long as before.
+    pub fn reset(&mut self, singleton: bool, env: &Env) {
+        let rotation = if singleton { Span(0) } else { self.rotation };
+        *self = TokenSender { token_seq: env.rules.start().previous(), rotation, total: self.total, ..Self::default() };
+    }
+
+    pub fn is_duplicate(&self, token_seq: Seq) -> bool {
+        !self.token_seq.is_before(token_seq)
+    }
+
+    /// Starts a visit. Returns the time since the previous one.
+    pub fn on_token(&mut self, token_seq: Seq, idle: bool, now: Instant) -> Option<Span> {
+        self.token_seq = token_seq;
+        let took = now.since(self.arrived.replace(now)?);
+        if !idle {
+            self.rotation = smoothed(self.rotation, took);
+        }
+        Some(took)
+    }
+
+    /// Records a loaded rotation. `clean`: it was prolonged by neither loss nor a hold.
+    pub fn on_loaded_rotation(&mut self, took: Span, clean: bool) {
+        self.loaded = [self.loaded[1], self.loaded[2], if clean { took } else { Span(0) }];
+    }
+
+    pub fn send(&mut self, to: NodeId, token: Vec<u8>, activity: Activity, env: &Env, outputs: &mut Outputs) {
+        (self.last, self.retries) = (Some((to, token.into())), 0);
+        self.transmit(activity, env, outputs);
+    }
+
+    /// Retransmits the token if the timer expires at `due`.
+    pub fn poll(&mut self, due: Instant, activity: Activity, env: &Env, outputs: &mut Outputs) -> bool {
+        let expired = self.timer.expire(due);
+        if expired {
+            (self.retries, self.total) = (self.retries + 1, self.total + 1);
+            self.transmit(activity, env, outputs);
+        }
+        expired
+    }
+
+    fn transmit(&mut self, activity: Activity, env: &Env, outputs: &mut Outputs) {
+        if let Some((to, token)) = self.last.clone() {
+            self.timer.set(env.now.after(self.timeout(activity, env.config.token_retransmit)));
+            send(outputs, to, token);
+        }
+    }
+
+    /// The ring is no longer idle, so a lost token must not cost the whole configured time.
+    pub fn hasten(&mut self, activity: Activity, env: &Env) {
+        self.retries = 0;
+        self.timer.hasten(env.now.after(self.timeout(activity, env.config.token_retransmit)));
+    }
+
+    /// The token is back at this node, or the ring has ended.
+    pub fn stop(&mut self) {
+        self.timer.stop();
+    }
+
+    /// Doubles with each retransmission, up to the `configured` time.
+    fn timeout(&self, activity: Activity, configured: Span) -> Span {
+        let first = match self.rotation.0 {
+            _ if activity == Activity::Idle => return configured,
+            0 => QUICK_START,
+            rotation => Span(rotation.saturating_mul(QUICK_ROTATIONS)).max(QUICK_MIN),
+        };
+        // On a slow link the token waits behind the data, and copies would only join that queue.
+        let loaded = self.loaded.iter().min().filter(|_| activity == Activity::Loaded);
+        let first = first.max(Span(loaded.map_or(0, |took| took.0.saturating_add(took.0 / 2))));
+        Span(first.0.checked_shl(self.retries.min(20)).unwrap_or(u64::MAX)).min(configured)
+    }
+
+    /// Whether the last token had to be retransmitted.
+    #[inline]
+    pub fn is_late(&self) -> bool {
+        self.retries > 0
+    }
+
+    /// Whether a token was sent since the last [`TokenSender::reset`].
+    pub fn has_sent(&self) -> bool {
+        self.last.is_some()
+    }
+
+    pub fn retransmissions(&self) -> u64 {
+        self.total
+    }
+
+    pub fn next_timer(&self) -> Timer {
+        self.timer
+    }
+}
+
+/// Estimates the rotation time without loss. Short samples weigh more than long ones, because a rotation with a lost
+/// token includes the timeout that follows from this estimate.
+fn smoothed(rotation: Span, took: Span) -> Span {
+    let (old, took) = (rotation.0, took.0);
+    Span(match old {
+        0 => took,
+        // The first sample may have been an outage, which must be forgotten before the ring goes idle.
+        _ if took < old / 64 => old / 4,
+        _ if took < old => old - (old - took) / 4,
+        _ => old + (took.min(old.saturating_mul(2)) - old) / 16,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CONFIGURED: Span = Span::from_millis(1300);
+
+    /// Every second rotation waits for a lost token, as with 5 % loss on a ring of nine.
+    #[test]
+    fn lost_tokens_do_not_inflate_the_estimate() {
+        let (mut sender, mut now) = (TokenSender::default(), Instant(0));
+        for round in 0..1000 {
+            let stall = if round % 2 == 0 { sender.timeout(Activity::Light, CONFIGURED) } else { Span(0) };
+            now = now.after(Span::from_millis(36)).after(stall);
+            sender.on_token(Seq(round), false, now);
+        }
+        assert!(sender.rotation < Span::from_millis(72), "{sender:?}");
+    }
+
+    #[test]
+    fn the_estimate_forgets_an_outage_and_follows_a_slower_ring() {
+        let after = |first, samples, took| (0..samples).fold(first, |estimate, _| smoothed(estimate, took));
+        assert!(after(Span::from_millis(5000), 25, Span(300_000)) < Span(400_000));
+        assert!(after(Span(50_000), 300, Span(5_000_000)) > Span(4_750_000));
+    }
+
+    #[test]
+    fn a_token_that_waits_behind_data_is_not_retransmitted() {
+        let mut sender = TokenSender { rotation: Span(100_000), ..TokenSender::default() };
+        (0..3).for_each(|_| sender.on_loaded_rotation(Span::from_millis(80), true));
+        assert_eq!(sender.timeout(Activity::Loaded, CONFIGURED), Span::from_millis(120));
+        sender.on_loaded_rotation(Span::from_millis(80), false);
+        assert_eq!(sender.timeout(Activity::Loaded, CONFIGURED), QUICK_MIN);
+    }
+
+    #[test]
+    fn the_timeout_doubles_and_an_idle_ring_uses_the_configured_one() {
+        assert_eq!(TokenSender::default().timeout(Activity::Light, CONFIGURED), QUICK_START);
+        let sender = |retries| TokenSender { rotation: Span(100_000), retries, ..TokenSender::default() };
+        let timeouts = [0, 3, 30].map(|retries| sender(retries).timeout(Activity::Light, CONFIGURED));
+        assert_eq!(timeouts, [QUICK_MIN, Span::from_millis(16), CONFIGURED]);
+        assert_eq!(sender(0).timeout(Activity::Idle, CONFIGURED), CONFIGURED);
+    }
+}
