@@ -1,9 +1,11 @@
 //! Quorum: members of a ring agree, and separate rings are not both quorate.
 //!
 //! A client on each node receives every verdict. Agreement is checked for all options. With a fixed majority, any
-//! two rings that were ever quorate share a member. Otherwise no two are quorate at
-//! once, unless an exception in docs/QUORUM.md may apply; the core's exhaustive search delimits those more tightly.
+//! two rings that were ever quorate share a member. Otherwise no two are quorate at once, unless a condition in
+//! docs/QUORUM.md has occurred (`splits`).
 //! A quorum device moves its vote, so with one, each quorate ring must have had enough votes at the time.
+
+mod splits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +14,7 @@ use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::quorum::Event;
 
+use self::splits::Splits;
 use super::{wrong, Checked, Checker, Property};
 use crate::quorum_options::Rule;
 
@@ -21,7 +24,6 @@ pub const OBSERVER: ClientId = ClientId(0);
 /// The latest verdict of a host.
 #[derive(Debug)]
 struct Last {
-    life: u32,
     ring: RingId,
     members: Vec<NodeId>,
     quorate: bool,
@@ -38,11 +40,9 @@ pub struct Verdicts {
     chosen: BTreeSet<(RingId, Vec<NodeId>)>,
     /// The members of quorate rings that had its vote. `quorate` has the others.
     quorate_with_device: BTreeSet<Vec<NodeId>>,
-    restarted: bool,
     /// The first two disjoint rings that were ever quorate.
     disjoint: Option<String>,
-    /// The first two that were intact and quorate at once, before any restart.
-    concurrent: Option<String>,
+    splits: Splits,
 }
 
 impl Checker {
@@ -64,10 +64,15 @@ impl Checker {
             return Ok(());
         }
         let (node, life) = (self.views[host].node.0, self.views[host].life);
+        // A member may have restarted since the ring was installed.
+        let installed = self.views[host].config.map_or(&[][..], |config| &self.configs[config].lives);
+        let incarnations = self.views.iter().enumerate().filter(|(_, view)| members.contains(&view.node));
+        let incarnations = incarnations.map(|(at, view)| {
+            (view.node, installed.iter().find(|(host, _)| *host == at).map_or(view.life, |(_, life)| *life))
+        });
         let verdicts = &mut self.verdicts;
-        let before =
-            verdicts.last.insert(host, Last { life, ring: *ring, members: members.clone(), quorate: *quorate });
-        verdicts.restarted |= before.as_ref().is_some_and(|before| before.life != life);
+        verdicts.splits.on_verdict((NodeId(node), life), *ring, incarnations.collect(), *quorate);
+        let before = verdicts.last.insert(host, Last { ring: *ring, members: members.clone(), quorate: *quorate });
         // Later verdicts in a ring alternate, so it is enough to compare the first and, in `check_quorum`, the last.
         let is_first = members.len() > 1 && before.is_none_or(|before| before.ring != *ring);
         if is_first && verdicts.rings.entry((*ring, members.clone())).or_insert(*quorate) != quorate {
@@ -78,15 +83,8 @@ impl Checker {
             verdicts.quorate_with_device.insert(members.clone());
         } else if *quorate {
             verdicts.quorate.insert(members.clone());
-            let is_intact = |ring: &[NodeId]| {
-                verdicts.last.values().filter(|last| last.quorate && last.members == ring).count() == ring.len()
-            };
-            for other in verdicts.quorate.iter().filter(|other| !other.iter().any(|node| members.contains(node))) {
-                let text = || format!("{members:?} and {other:?} both had quorum");
-                verdicts.disjoint.get_or_insert_with(text);
-                if !verdicts.restarted && is_intact(members) && is_intact(other) {
-                    verdicts.concurrent.get_or_insert_with(text);
-                }
+            if let Some(other) = verdicts.quorate.iter().find(|other| !other.iter().any(|id| members.contains(id))) {
+                verdicts.disjoint.get_or_insert_with(|| format!("{members:?} and {other:?} both had quorum"));
             }
         }
         Ok(())
@@ -100,12 +98,10 @@ impl Checker {
             return Ok(());
         }
         let (settings, _) = Settings::at_start(self.views[0].node, &options).expect("only valid options are drawn");
-        let unguarded = settings.two_node || settings.last_man_standing && !settings.wait_for_all;
         let fixed = !settings.two_node && !settings.last_man_standing && settings.tie_breaker.is_none();
-        let split = if fixed { &self.verdicts.disjoint } else { &self.verdicts.concurrent };
-        // A window that expires during a split matters only if the others are still a majority of the cluster.
-        let racy = settings.last_man_standing && (self.views.len() > 3 || settings.tie_breaker.is_some());
-        if let Some(text) = split.as_ref().filter(|_| !unguarded && !racy) {
+        let split =
+            if fixed { self.verdicts.disjoint.clone() } else { self.verdicts.splits.unexplained(&options, &settings) };
+        if let Some(text) = split {
             return wrong(Property::Quorum, format!("{text} with {options:?}"));
         }
         let listed: u32 = options.nodes.iter().map(|node| node.votes).sum();

@@ -1,0 +1,161 @@
+//! Finds disjoint rings that are quorate at once, and checks each pair against the conditions of "When two partitions
+//! can be quorate" in docs/QUORUM.md.
+//!
+//! A condition excuses splits only until a ring of all nodes is quorate on each of them. The expiry of
+//! `last_man_standing_window` is not visible to a client, so any quorate ring that lacks a node may have lowered
+//! its threshold.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evensong_core::config::quorum::QuorumOptions;
+use evensong_core::service::votequorum::settings::{Settings, TieBreaker};
+use evensong_proto::ids::{NodeId, RingId};
+
+/// A node and the number of its current start.
+pub type Incarnation = (NodeId, u32);
+
+/// A ring that was quorate on some member.
+#[derive(Debug)]
+struct Primary {
+    ring: RingId,
+    members: Vec<Incarnation>,
+    /// The members on which it was quorate.
+    witnesses: BTreeSet<Incarnation>,
+    /// Whether a witness lost some of its members and gained other nodes in one membership change.
+    regrouped: bool,
+}
+
+impl Primary {
+    fn nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.members.iter().map(|(node, _)| *node)
+    }
+
+    fn overlaps(&self, other: &Primary) -> bool {
+        self.nodes().any(|node| other.nodes().any(|member| member == node))
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Splits {
+    /// In the order of their first verdicts.
+    primaries: Vec<Primary>,
+    /// The primary of each node whose latest verdict is "quorate".
+    current: BTreeMap<NodeId, usize>,
+    /// The earlier and the later primary of each split.
+    found: BTreeSet<(usize, usize)>,
+}
+
+impl Splits {
+    pub fn on_verdict(&mut self, witness: Incarnation, ring: RingId, members: Vec<Incarnation>, quorate: bool) {
+        if let Some(old) = self.current.remove(&witness.0).map(|at| &mut self.primaries[at]) {
+            let kept = members.iter().filter(|member| old.members.contains(member)).count();
+            old.regrouped |= old.witnesses.contains(&witness) && kept < old.members.len() && kept < members.len();
+        }
+        if !quorate {
+            return;
+        }
+        let known = self.primaries.iter().rposition(|primary| primary.ring == ring && primary.members == members);
+        let at = known.unwrap_or_else(|| {
+            self.primaries.push(Primary { ring, members, witnesses: BTreeSet::new(), regrouped: false });
+            self.primaries.len() - 1
+        });
+        self.primaries[at].witnesses.insert(witness);
+        self.current.insert(witness.0, at);
+        if self.is_intact(at) {
+            let rivals = self.current.values().filter(|other| **other != at && self.is_intact(**other));
+            let pairs: Vec<_> = rivals.map(|other| (at.min(*other), at.max(*other))).collect();
+            self.found.extend(pairs);
+        }
+    }
+
+    /// Whether it is quorate on all members. A member that has since joined another primary only has a stale verdict.
+    fn is_intact(&self, at: usize) -> bool {
+        let primary = &self.primaries[at];
+        primary.nodes().all(|node| self.current.get(&node) == Some(&at))
+            && !self.primaries[at + 1..].iter().any(|later| later.overlaps(primary))
+    }
+
+    /// Describes the first split that no documented condition explains.
+    pub fn unexplained(&self, options: &QuorumOptions, settings: &Settings) -> Option<String> {
+        let (one, other) = self.found.iter().find(|pair| !self.is_documented(**pair, options, settings))?;
+        let name = |at: usize| {
+            let primary = &self.primaries[at];
+            format!("{:?} in ring {}", primary.nodes().map(|node| node.0).collect::<Vec<_>>(), primary.ring.seq)
+        };
+        Some(format!("{} and {} were quorate at once", name(*one), name(*other)))
+    }
+
+    fn is_documented(&self, (one, other): (usize, usize), options: &QuorumOptions, settings: &Settings) -> bool {
+        let size = options.nodes.len();
+        let since = self.primaries[..one].iter().rposition(|primary| primary.witnesses.len() == size).unwrap_or(0);
+        let mut partial = (since..=other).filter(|at| self.primaries[*at].members.len() < size);
+        let may_have_lowered = |at: usize| settings.last_man_standing && at != one && at != other;
+        settings.two_node
+            || partial.any(|at| {
+                may_have_lowered(at) && (!settings.wait_for_all || self.primaries[at].regrouped)
+                    || self.follows_forgotten_primary(at, options, settings)
+            })
+    }
+
+    /// Whether a restart erased a member's memory of a later primary than any member remembers, and that mattered.
+    fn follows_forgotten_primary(&self, at: usize, options: &QuorumOptions, settings: &Settings) -> bool {
+        let ring = &self.primaries[at];
+        let listed = match &settings.tie_breaker {
+            Some(TieBreaker::Nodes(list)) => BTreeSet::from_iter(list).len(),
+            _ => 0,
+        };
+        let has_fixed_holder = listed == 1 && settings.expected.is_multiple_of(2);
+        let needs_memory = settings.last_man_standing || settings.tie_breaker.is_some() && !has_fixed_holder;
+        let voters = options.nodes.iter().filter(|listed| ring.nodes().any(|node| node == listed.node));
+        let is_majority = 2 * voters.map(|listed| listed.votes).sum::<u32>() > settings.expected;
+
+        let earlier = || self.primaries[..at].iter();
+        let remembered = earlier().rposition(|old| ring.members.iter().any(|member| old.witnesses.contains(member)));
+        let restarted = |(node, life): &Incarnation| ring.members.iter().any(|now| now.0 == *node && now.1 != *life);
+        let forgotten = earlier().rposition(|old| old.members.iter().any(restarted));
+        let has_claim = remembered.is_some() || listed > 1 && !settings.wait_for_all;
+        needs_memory && (!is_majority || settings.wait_for_all) && has_claim && forgotten > remembered
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_core::config::quorum::NodeVotes;
+
+    use super::*;
+
+    /// Whether the splits of a history of five nodes are documented. `123` is a quorate ring and `r1` a restart.
+    fn is_excused(options: &QuorumOptions, history: &str) -> bool {
+        let (mut splits, mut lives) = (Splits::default(), [0; 6]);
+        for (seq, step) in (0..).zip(history.split(' ')) {
+            let nodes = step.chars().filter_map(|digit| digit.to_digit(10));
+            nodes.clone().for_each(|node| lives[node as usize] += u32::from(step.starts_with('r')));
+            let members: Vec<Incarnation> = nodes.map(|node| (NodeId(node), lives[node as usize])).collect();
+            for member in &members {
+                splits.on_verdict(*member, RingId { rep: members[0].0, seq }, members.clone(), !step.starts_with('r'));
+            }
+        }
+        assert!(!splits.found.is_empty(), "{history} has no split");
+        let nodes = (1..=5).map(|node| NodeVotes { node: NodeId(node), votes: 1 }).collect();
+        let options = QuorumOptions { nodes, ..options.clone() };
+        let (settings, _) = Settings::at_start(NodeId(1), &options).expect("valid options");
+        splits.unexplained(&options, &settings).is_none()
+    }
+
+    #[test]
+    fn a_restart_excuses_a_split_only_if_it_erased_the_latest_primary() {
+        let options = QuorumOptions { auto_tie_breaker: true, wait_for_all: Some(true), ..QuorumOptions::default() };
+        assert!(is_excused(&options, "12345 123 12 r3 345"));
+        assert!(!is_excused(&options, "12345 12 r3 345"), "4 and 5 remember what 3 has forgotten");
+        assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "the complete ring ends the excuse");
+    }
+
+    #[test]
+    fn last_man_standing_excuses_a_split_only_after_a_smaller_primary() {
+        let options = |wait| QuorumOptions { last_man_standing: true, wait_for_all: Some(wait), ..Default::default() };
+        assert!(is_excused(&options(false), "12345 1234 123 12 3"));
+        assert!(!is_excused(&options(false), "12345 12 345"));
+        assert!(is_excused(&options(true), "12345 123 12 345"), "3 may have missed the end of the window");
+        assert!(!is_excused(&options(true), "12345 1234 123 12 3"));
+    }
+}
