@@ -3,6 +3,7 @@
 mod agreement;
 mod cases;
 mod news;
+mod stall;
 mod table;
 
 use std::time::{Duration, Instant};

@@ -1,9 +1,9 @@
-//! Options of votequorum and the ways in which a cluster falls apart: our nodes, the original's, and both in
-//! one ring come to the same verdicts, and never do two parts have quorum but with `two_node`.
+//! Options of votequorum against partitions and restarts: evensong, corosync and mixed clusters reach the same
+//! verdicts, and two partitions are never quorate except with `two_node`.
 //!
-//! Verdicts depend on the sequence of rings, and a daemon that is starved of CPU adds rings of its own. After those,
-//! corosync can make both halves quorate (see `agreement`). Only runs that followed the script are therefore compared.
-//! A cluster of evensong nodes must agree and have at most one quorate partition in every run.
+//! Verdicts depend on the sequence of rings, so only runs that followed the script are compared. Each step is checked
+//! for a split first. An unplanned ring of evensong nodes then fails the test, unless the host stalled. After a stall,
+//! or if the ring has a corosync member, the row is repeated with a longer token timeout.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use std::time::Duration;
 use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Engine, Lab};
 
+use crate::stall::StallMonitor;
 use crate::{config, view_unless};
 
 /// With this option what each member expects of the others depends on who introduced themselves first, once a
@@ -88,6 +89,11 @@ fn planned_rings(before: &[Vec<usize>], part: &[usize]) -> Option<usize> {
     before.iter().find(|old| part.iter().all(|node| old.contains(node))).map(|old| usize::from(old != part))
 }
 
+/// Whether `auto_tie_breaker_node` lists several ids.
+fn has_tie_breaker_list(options: &str) -> bool {
+    options.lines().any(|line| line.strip_prefix("auto_tie_breaker_node: ").is_some_and(|ids| ids.contains(' ')))
+}
+
 /// What all parts say after each step, in a run without unplanned rings.
 fn verdicts(engines: [Engine; 2], row: &Row) -> Option<String> {
     for token in TOKENS {
@@ -101,7 +107,7 @@ fn verdicts(engines: [Engine; 2], row: &Row) -> Option<String> {
     panic!("{engines:?}, {row:?}: unplanned rings in every attempt");
 }
 
-/// Runs a row once. The error is the step in which an unplanned ring formed.
+/// Runs a row once. The error is the step in which a stall or a corosync node caused an unplanned ring.
 fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<String, &'static str> {
     let (count, options, steps) = *row;
     let waits = options.contains("last_man_standing").then_some(Duration::from_millis(WINDOW * 2));
@@ -113,6 +119,8 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
     let mut parts = vec![(1..=count).collect::<Vec<_>>()];
     let (mut before, mut counts) = (Vec::new(), ring_counts(lab));
     let mut returned = false;
+    let mut monitor = StallMonitor::start(lab, Duration::from_millis(token.into()));
+    let is_evensong = |node: &usize| engines[node - 1] == Engine::Evensong;
     let mut seen = format!("{count} nodes, {}\n", options.replace('\n', ", "));
     for step in std::iter::once("").chain(steps.split(' ')) {
         let number = step.get(1..).and_then(|digits| digits.parse().ok()).unwrap_or_default();
@@ -137,27 +145,37 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         present.iter().for_each(|part| _ = lab.wait_for_ring(part));
         waits.into_iter().for_each(std::thread::sleep);
         let unplanned = |now: &[usize]| {
-            present.iter().any(|part| {
-                planned_rings(&before, part)
-                    .is_some_and(|most| part.iter().any(|node| now[node - 1] > counts[node - 1] + most))
-            })
+            let exceeds = |part: &[usize], most| part.iter().any(|node| now[node - 1] > counts[node - 1] + most);
+            let is_unplanned =
+                |part: &&Vec<usize>| planned_rings(&before, part).is_some_and(|most| exceeds(part, most));
+            present.iter().filter(is_unplanned).collect::<Vec<_>>()
         };
-        let is_void = || engines.contains(&Engine::Corosync) && unplanned(&ring_counts(lab));
+        // Evensong members must agree after any sequence of rings.
+        let may_disagree = |part: &[usize]| !part.iter().all(is_evensong) && !unplanned(&ring_counts(lab)).is_empty();
         let look = |part: &Vec<usize>| match (options.contains(DOWNSCALE), returned) {
-            (true, true) => Some(without_expected(&each(lab, part))),
-            (true, false) => Some(each(lab, part)),
-            (false, _) => view_unless(lab, part, is_void),
+            (true, true) => without_expected(&each(lab, part)),
+            (true, false) => each(lab, part),
+            (false, _) => view_unless(lab, part, || may_disagree(part)).unwrap_or_else(|| each(lab, part)),
         };
-        let said = present.iter().map(look).collect::<Option<Vec<_>>>().filter(|_| !is_void()).ok_or(step)?;
-        let quorate = said.iter().filter(|line| line.starts_with("quorate 1")).count();
-        assert!(
-            quorate < 2 || options.contains("two_node"),
-            "{seen}{step}: two parts have quorum on {engines:?}:\n{}\n{}",
-            said.join("\n"),
-            lab.log_tails()
-        );
+        let said: Vec<String> = present.iter().map(look).collect();
         let now = ring_counts(lab);
-        if unplanned(&now) {
+        let unplanned = unplanned(&now);
+        let failure =
+            |what: &str| format!("{seen}{step}: {what} on {engines:?}:\n{}\n{}", said.join("\n"), lab.log_tails());
+        // With a list, the corosync members of the losing half become quorate when it re-forms (docs/QUORUM.md).
+        let counts_as_split = |node| is_evensong(node) || unplanned.is_empty() || !has_tie_breaker_list(options);
+        let quorate = present.iter().zip(&said).filter(|(part, lines)| {
+            // Members that agree share one line.
+            part.iter()
+                .zip(lines.lines().cycle())
+                .any(|(node, line)| line.starts_with("quorate 1") && counts_as_split(node))
+        });
+        assert!(quorate.count() < 2 || options.contains("two_node"), "{}", failure("two partitions are quorate"));
+        let stalled = monitor.end_step();
+        if let Some(part) = unplanned.iter().find(|part| part.iter().all(is_evensong)) {
+            assert!(stalled, "{}", failure(&format!("{part:?} formed an unplanned ring without a stall of the host")));
+        }
+        if !unplanned.is_empty() {
             return Err(step);
         }
         (before, counts) = (present, now);
