@@ -1,11 +1,12 @@
 //! What one message costs in the core: nanoseconds for a `CpgMcast` whose bytes stay with the
-//! caller, outputs drained. Run with `cargo run --release --example mcast_cost`.
+//! caller, with admission and outputs drained. Run with `cargo run --release --example mcast_cost`.
 
 use std::hint::black_box;
 
 use evensong_core::config::NodeConfig;
 use evensong_core::input::Input;
 use evensong_core::node::Node;
+use evensong_core::submit::{SliceSource, Submission};
 use evensong_core::time::Instant;
 use evensong_proto::ids::{ClientId, GroupName, NodeId};
 use evensong_proto::{Guarantee, Payload, Request, Service};
@@ -30,7 +31,8 @@ fn main() {
             node.handle(Input::Connect { client, service: Service::Cpg, pid }, Instant(0));
             let name = format!("group {}", number % groups);
             let group = Box::new(GroupName::new(name.as_bytes()).expect("short enough"));
-            node.handle(Input::Request { client, request: Request::CpgJoin { pid, group, flags: 0 } }, Instant(0));
+            let request = Request::CpgJoin { pid, group, flags: 0 };
+            node.submit(client, Submission::Request(request, &mut SliceSource::new(&[])), Instant(0));
         }
         while node.poll_output().is_some() {}
         let messages = MESSAGES * u64::from(groups) / u64::from(clients);
@@ -41,7 +43,12 @@ fn main() {
             let payload = Payload::Caller { key, len: 64 };
             let request = Request::CpgMcast { guarantee: Guarantee::Agreed, payload };
             let client = ClientId((key % u64::from(clients)) as u32);
-            node.handle(black_box(Input::Request { client, request }), Instant(key));
+            let source = &mut SliceSource::new(&[0; 64]);
+            while node.submit(client, Submission::Request(black_box(request.clone()), source), Instant(key)).executed
+                == 0
+            {
+                node.handle(Input::EndOfPass { active: clients as usize }, Instant(key));
+            }
             while let Some(output) = node.poll_output() {
                 black_box(&output);
                 delivered += 1;

@@ -1,10 +1,7 @@
-//! Memory for the bytes of messages.
+//! The payloads of messages that arrived in frames.
 //!
-//! A pure core cannot borrow the shared memory of its clients, so it hands out memory that
-//! the caller fills before the request. Once the request is in, the bytes are immutable.
-//! Messages that arrived in frames are held as parts of the memory that the frames came in, which may
-//! be shared with the retransmission window. Everything is held until the outputs that name it are
-//! drained: what one input brought is let go when the next one comes.
+//! They are held as parts of the memory that the frames came in, which may be shared with the retransmission window,
+//! until the outputs that name them are drained.
 
 use std::cell::OnceCell;
 use std::ops::Range;
@@ -32,16 +29,10 @@ struct Part {
 }
 
 #[derive(Debug)]
-enum Place {
-    /// Handed out to the caller.
-    Own(Vec<u8>),
-    /// These of the parts.
-    Parts { first: u32, count: u32 },
-}
-
-#[derive(Debug)]
 struct Slot {
-    place: Place,
+    /// Its parts.
+    first: u32,
+    count: u32,
     /// Which bytes of it are the message.
     skip: u32,
     len: u32,
@@ -55,37 +46,11 @@ pub struct Frames {
     /// Key of `slots[0]`.
     base: u64,
     slots: Vec<Slot>,
-    /// Slots of inputs that have been handled: let go with the next input.
-    handled: usize,
-    /// What came in frames, all of it with the input that is being handled.
     memory: Vec<Bytes>,
     parts: Vec<Part>,
-    /// One buffer kept for the next reservation.
-    spare: Vec<u8>,
 }
 
-/// Largest buffer worth keeping for the next reservation, in bytes.
-const SPARE_MAX: usize = 2 << 20;
-
 impl Frames {
-    /// Hands out `len` zeroed or formerly used bytes for the caller to fill.
-    pub fn reserve(&mut self, len: u32) -> (Payload, &mut [u8]) {
-        let mut bytes = std::mem::take(&mut self.spare);
-        bytes.resize(len as usize, 0);
-        let payload = self.add(Place::Own(bytes), len);
-        let Some(Slot { place: Place::Own(bytes), .. }) = self.slots.last_mut() else {
-            unreachable!("it was pushed just now")
-        };
-        (payload, bytes)
-    }
-
-    #[inline(always)]
-    fn add(&mut self, place: Place, len: u32) -> Payload {
-        let key = self.base + self.slots.len() as u64;
-        self.slots.push(Slot { place, skip: 0, len, joined: OnceCell::new() });
-        Payload::Frame { key, len }
-    }
-
     /// Holds a message that came in frames.
     #[inline(always)]
     pub fn hold(&mut self, found: Found<'_>) -> Payload {
@@ -101,7 +66,9 @@ impl Frames {
             }
         };
         let count = (self.parts.len() - first) as u32;
-        self.add(Place::Parts { first: first as u32, count }, u32::try_from(len).expect("messages are bounded"))
+        let (key, len) = (self.base + self.slots.len() as u64, u32::try_from(len).expect("messages are bounded"));
+        self.slots.push(Slot { first: first as u32, count, skip: 0, len, joined: OnceCell::new() });
+        Payload::Frame { key, len }
     }
 
     #[inline(always)]
@@ -129,11 +96,13 @@ impl Frames {
         Payload::Frame { key, len: slot.len }
     }
 
-    /// The pieces of a slot that is in parts.
+    /// The pieces in which a payload lies; none for one with the caller, or that is no longer held.
     #[inline]
-    fn slices(&self, first: u32, count: u32, skip: u32, len: u32) -> impl Iterator<Item = &[u8]> {
+    pub fn pieces(&self, payload: Payload) -> impl Iterator<Item = &[u8]> {
+        let slot = self.index(payload).map(|index| &self.slots[index]);
+        let (first, count, mut skip, mut left) =
+            slot.map_or((0, 0, 0, 0), |slot| (slot.first, slot.count, slot.skip, slot.len));
         let parts = &self.parts[first as usize..(first + count) as usize];
-        let (mut skip, mut left) = (skip, len);
         parts.iter().filter_map(move |part| {
             let over = skip.min(part.len);
             skip -= over;
@@ -142,20 +111,6 @@ impl Frames {
             let start = (part.start + over) as usize;
             (taken > 0).then(|| &self.memory[part.memory as usize][start..start + taken as usize])
         })
-    }
-
-    /// The pieces in which a payload lies; none for one with the caller, or that is no longer held.
-    #[inline]
-    pub fn pieces(&self, payload: Payload) -> impl Iterator<Item = &[u8]> {
-        let slot = self.index(payload).map(|index| &self.slots[index]);
-        let (own, parts) = match slot {
-            Some(Slot { place: Place::Own(bytes), skip, len, .. }) => {
-                (Some(&bytes[*skip as usize..(*skip + *len) as usize]), (0, 0, 0, 0))
-            }
-            Some(Slot { place: Place::Parts { first, count }, skip, len, .. }) => (None, (*first, *count, *skip, *len)),
-            None => (None, (0, 0, 0, 0)),
-        };
-        own.into_iter().chain(self.slices(parts.0, parts.1, parts.2, parts.3))
     }
 
     /// The beginning of a payload, `N` bytes if it has so many.
@@ -180,63 +135,45 @@ impl Frames {
     /// The bytes of a payload; `None` for one with the caller, or that is no longer held.
     pub fn bytes(&self, payload: Payload) -> Option<&[u8]> {
         let slot = &self.slots[self.index(payload)?];
-        let (skip, len) = (slot.skip, slot.len);
-        Some(match slot.place {
-            Place::Own(ref bytes) => &bytes[skip as usize..(skip + len) as usize],
-            Place::Parts { first, count: 1 } => {
-                let part = self.parts[first as usize];
-                let start = (part.start + skip) as usize;
-                &self.memory[part.memory as usize][start..start + len as usize]
-            }
-            Place::Parts { first, count } => slot.joined.get_or_init(|| {
-                let mut all = Vec::with_capacity(len as usize);
-                self.slices(first, count, skip, len).for_each(|piece| all.extend_from_slice(piece));
-                all.into_boxed_slice()
-            }),
-        })
+        if slot.count == 1 {
+            let part = self.parts[slot.first as usize];
+            return Some(&self.memory[part.memory as usize][(part.start + slot.skip) as usize..][..slot.len as usize]);
+        }
+        Some(slot.joined.get_or_init(|| self.copy(payload).into()))
+    }
+
+    fn copy(&self, payload: Payload) -> Vec<u8> {
+        let mut all = Vec::with_capacity(payload.len() as usize);
+        self.pieces(payload).for_each(|piece| all.extend_from_slice(piece));
+        all
     }
 
     /// The bytes of a payload that came in frames, in one piece from now on.
     pub fn join(&mut self, payload: Payload) -> Bytes {
         let Some(index) = self.index(payload) else { return Bytes::new() };
         let (skip, len) = (self.slots[index].skip as usize, payload.len() as usize);
-        if let Place::Parts { first, count: 1 } = self.slots[index].place {
+        if let Slot { first, count: 1, .. } = self.slots[index] {
             let part = self.parts[first as usize];
             let start = part.start as usize + skip;
             return self.memory[part.memory as usize].slice(start..start + len);
         }
-        let mut all = Vec::with_capacity(len);
-        self.pieces(payload).for_each(|piece| all.extend_from_slice(piece));
-        let all = Bytes::from(all);
+        let all = Bytes::from(self.copy(payload));
         let first = self.parts.len() as u32;
         self.add_part(&all, &(0..len));
         let slot = &mut self.slots[index];
-        (slot.place, slot.skip, slot.joined) = (Place::Parts { first, count: 1 }, 0, OnceCell::new());
+        (slot.first, slot.count, slot.skip, slot.joined) = (first, 1, 0, OnceCell::new());
         all
     }
 
-    /// A new input begins: lets go what earlier inputs brought.
-    pub fn begin_input(&mut self) {
-        if self.handled == 0 {
-            return;
+    /// Releases all payloads.
+    #[inline]
+    pub fn release(&mut self) {
+        if !self.slots.is_empty() {
+            self.base += self.slots.len() as u64;
+            self.slots.clear();
+            self.memory.clear();
+            self.parts.clear();
         }
-        self.base += self.handled as u64;
-        for slot in self.slots.drain(..self.handled) {
-            match slot.place {
-                Place::Own(bytes) if bytes.capacity() > self.spare.capacity() && bytes.capacity() <= SPARE_MAX => {
-                    self.spare = bytes;
-                }
-                _ => {}
-            }
-        }
-        self.memory.clear();
-        self.parts.clear();
-        self.handled = 0;
-    }
-
-    /// The input has been handled: its memory stays until the next one begins.
-    pub fn end_input(&mut self) {
-        self.handled = self.slots.len();
     }
 }
 
@@ -245,33 +182,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_lives_until_the_next_input() {
-        let mut frames = Frames::default();
-        let (first, bytes) = frames.reserve(3);
-        bytes.copy_from_slice(b"abc");
-        frames.begin_input();
-        let second = frames.hold(Found::Inside(&Bytes::from_static(b"0123456789"), 2..5));
-        frames.end_input();
-        assert_eq!(frames.bytes(first), Some(&b"abc"[..]));
-        assert_eq!(frames.bytes(second), Some(&b"234"[..]));
-        let (third, _) = frames.reserve(0);
-        assert_eq!(frames.bytes(first), Some(&b"abc"[..]), "a reservation alone lets nothing go");
-        frames.begin_input();
-        frames.end_input();
-        assert_eq!(frames.bytes(first), None);
-        assert_eq!(frames.bytes(second), None);
-        assert_eq!(frames.bytes(third), Some(&b""[..]));
-    }
-
-    #[test]
-    fn keys_that_lie_are_refused() {
-        let mut frames = Frames::default();
-        let (payload, _) = frames.reserve(4);
-        let Payload::Frame { key, .. } = payload else { panic!("frame expected") };
-        assert_eq!(frames.bytes(Payload::Frame { key, len: 5 }), None);
-        assert_eq!(frames.bytes(Payload::Frame { key: key + 1, len: 4 }), None);
-        assert_eq!(frames.bytes(Payload::Caller { key, len: 4 }), None);
-        assert_eq!(frames.pieces(Payload::Frame { key: key + 1, len: 4 }).count(), 0);
+    fn released_and_invalid_keys_find_nothing() {
+        let (mut frames, memory) = (Frames::default(), Bytes::from_static(b"0123456789"));
+        let released = frames.hold(Found::Inside(&memory, 0..3));
+        frames.release();
+        let held = frames.hold(Found::Inside(&memory, 2..5));
+        assert_eq!([released, held].map(|payload| frames.bytes(payload)), [None, Some(&b"234"[..])]);
+        let Payload::Frame { key, len } = held else { panic!("frame expected") };
+        for invalid in
+            [Payload::Frame { key, len: 4 }, Payload::Frame { key: key + 1, len }, Payload::Caller { key, len }]
+        {
+            assert_eq!((frames.bytes(invalid), frames.pieces(invalid).count()), (None, 0));
+        }
     }
 
     #[test]
@@ -295,9 +217,5 @@ mod tests {
             let pieces: Vec<&[u8]> = frames.pieces(payload).collect();
             assert_eq!(pieces, if joined { vec![&b"012345"[..]] } else { vec![&b"01"[..], b"23", b"45"] });
         }
-        let mut frames = Frames::default();
-        let (own, bytes) = frames.reserve(4);
-        bytes.copy_from_slice(b"mine");
-        assert_eq!(frames.pieces(own).collect::<Vec<_>>(), [b"mine"]);
     }
 }

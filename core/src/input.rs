@@ -1,8 +1,8 @@
-//! Everything that can happen to a node, as plain values: a run is the list of its inputs.
+//! Everything that can happen to a node except client requests, as plain values.
 
 use bytes::Bytes;
 use evensong_proto::ids::ClientId;
-use evensong_proto::{coded, Request, Service, Value};
+use evensong_proto::{coded, Service, Value};
 
 use crate::config::NodeConfig;
 use crate::links::Link;
@@ -47,12 +47,17 @@ pub enum Input {
         /// Its number.
         client: ClientId,
     },
-    /// A client asks for something.
-    Request {
-        /// Its number.
+    /// The level of a reader: when it falls behind, as its backlog changes, and when it has caught up.
+    ReaderLevel {
+        /// The reader.
         client: ClientId,
-        /// What it asks.
-        request: Request,
+        /// Its unread events.
+        level: ReaderLevel,
+    },
+    /// The caller has submitted the requests of every active client once.
+    EndOfPass {
+        /// The number of active clients.
+        active: usize,
     },
     /// The caller changes the maps: what the configuration file says, or figures.
     Map(Vec<MapEdit>),
@@ -93,6 +98,25 @@ pub enum Input {
     Stop,
 }
 
+/// The state of a client's unread events, as the caller of the node measures it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ReaderLevel {
+    /// More is unread than stays in the CPU cache or fits the event queue.
+    pub behind: bool,
+    /// Bytes read since it connected.
+    pub read: u64,
+    /// Unread bytes beyond its event queue.
+    pub backlog: u64,
+    /// The part of the backlog that it sent itself.
+    pub own: u64,
+    /// The part of the backlog in fragmented messages, one of which may exceed the hard limit.
+    pub fragmented: u64,
+    /// Bytes that it has sent and that have not come back yet.
+    pub in_flight: u64,
+    /// Memory that is left for the backlogs of all clients.
+    pub free: u64,
+}
+
 /// A configuration that was read again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reload {
@@ -130,13 +154,4 @@ coded! {
             key: String,
         },
     }
-}
-
-/// What `Node::placement` answers: where the bytes of the next message have to be.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Placement {
-    /// They may stay with the caller: nobody but local clients will read them, at once.
-    Caller,
-    /// They must be put into memory from `Node::reserve`: frames for peers are built of them.
-    Frame,
 }

@@ -22,6 +22,7 @@ pub mod run;
 pub mod seq;
 pub mod service;
 pub mod stats;
+pub mod submit;
 pub mod sync;
 pub mod time;
 pub mod wire;

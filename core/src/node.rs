@@ -1,137 +1,82 @@
-//! The node: one deterministic state machine of ring and services. Inputs go in, outputs are
-//! taken out; this file only leads them to the layer that handles them.
+//! The node: one deterministic state machine of ring and services.
 //!
-//! A request is answered first, then its message goes to the ring; whatever the ring can
-//! deliver is delivered before `handle` returns. With one member that is the message itself.
+//! Two calls change it: [`Node::handle`] takes an event, and [`Node::submit`] the requests of a client. After each, the
+//! caller drains [`Node::poll_output`]. All that the ring can deliver is delivered before the call returns; on a single
+//! node that includes the submitted message.
+//!
+//! `Node` only routes between its parts: [`Flow`] admits requests, `Multicast` carries cpg and evs messages, `Control`
+//! runs the other services, and `ServiceSync` synchronizes them after a membership change.
 
-mod changes;
 mod control;
-mod framed;
 mod meter;
 mod monitor;
+mod multicast;
+mod service_sync;
+mod shared;
+mod statistics;
 mod traffic;
-mod views;
 
-use std::collections::VecDeque;
+use std::mem::ManuallyDrop;
 use std::sync::Arc;
 
+use evensong_proto::control::ControlRequest;
+use evensong_proto::cursor::{DecodeError, Order};
 use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::request::evs_fits;
-use evensong_proto::{Guarantee, Payload, Reply, ReplyBody, Request, Service, Status};
+use evensong_proto::{cmap, Payload, Request, Service, TotemConfchg};
 
+use self::control::Control;
+use self::monitor::{Monitor, MonitorState};
+use self::multicast::Multicast;
+use self::service_sync::{Progress, ServiceSync};
+pub use self::shared::Counters;
+use self::shared::Shared;
+use self::statistics::Statistics;
 use crate::config::NodeConfig;
-use crate::features::Negotiation;
-use crate::flow::{self, Flow, FlowState};
-use crate::frames::Frames;
-use crate::input::{Input, Placement};
-use crate::links::Link;
-use crate::output::{LogEvent, LogLevel, Output};
-use crate::ring::{Event, Ring, Vitals};
+use crate::flow::wire::FlowMessage;
+use crate::flow::{self, Flow, ReaderState};
+use crate::input::Input;
+use crate::map::Map;
+use crate::output::Output;
+use crate::ring::{Delivery, Event, Vitals};
 use crate::run::Run;
-use crate::seq::Seq;
-use crate::service::context::{ControlService, Maps, Outgoing};
-use crate::service::cpg::{self, Cpg};
-use crate::service::evs::Evs;
-use crate::service::registry::{self, Registry};
-use crate::service::Message;
-use crate::stats::{self, RingKeys};
-use crate::sync::{Step, Sync};
+use crate::service::context::ControlService;
+use crate::service::{capability, cpg, evs, registry, Message};
+use crate::stats::{self, RingCounters, Stats};
+use crate::submit::{Admission, Burst, Decision, Source, Submission, Wait};
 use crate::time::Instant;
+use crate::wire::sync::SyncMessage;
 
 /// One node of a cluster.
 #[derive(Debug)]
 pub struct Node {
-    config: NodeConfig,
-    ring: Ring<Message>,
-    cpg: Cpg,
-    evs: Evs,
-    flow: FlowState,
-    control: Registry,
-    maps: Maps,
-    links: Vec<Link>,
-    sync: Sync,
-    /// What is left to do for the change of membership, while a service is not through.
-    steps: VecDeque<Step>,
-    /// The service whose turn it is.
-    in_process: Option<u32>,
-    /// When the change is taken to stand still.
-    stuck_at: Option<Instant>,
-    negotiation: Negotiation,
-    /// Service messages sent during synchronization and not yet delivered, except those resent in each one.
-    unheard: Vec<Outgoing>,
-    /// The visit of the token after which bulk traffic was last queued.
-    paced_visit: Seq,
-    /// Whether more of it must be queued at the next tick.
-    refill_due: bool,
-    frames: Frames,
-    outputs: VecDeque<Output>,
-    /// When the input that is being handled came.
-    now: Instant,
-    /// Headers of the message that is put into frames.
-    head: Vec<u8>,
-    counters: Counters,
-    traffic: traffic::Traffic,
-    meter: meter::Meter,
-    health: monitor::MonitorState,
-    ring_keys: RingKeys,
-}
-
-/// What was dropped and why, since the node was made.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counters {
-    /// Messages of clients that are in no group, that came before the ring was formed, or that
-    /// with their groups are too large.
-    pub not_sent: u64,
-    /// Messages out of frames that made no sense.
-    pub bad_messages: u64,
-    /// Frames that made no sense, on this ring.
-    pub bad_frames: u64,
-    /// cpg messages of nodes without a process in the group.
-    pub unknown_node: u64,
-}
-
-/// Whether a request goes with everyone else's or waits for all members.
-fn is_safe(guarantee: Guarantee) -> bool {
-    guarantee == Guarantee::Safe
+    shared: Shared,
+    flow: Flow,
+    multicast: Multicast,
+    control: Control,
+    sync: ServiceSync,
+    statistics: Statistics,
+    health: MonitorState,
 }
 
 impl Node {
     /// A node that waits for [`Input::Start`].
     pub fn new(config: NodeConfig) -> Node {
         Node {
-            ring: Ring::new(&config),
-            cpg: Cpg::new(config.node),
-            evs: Evs::new(config.node),
-            flow: FlowState::new(&config),
-            control: Registry::new(&config),
-            maps: Maps::default(),
-            links: Vec::new(),
-            sync: Sync::default(),
-            steps: VecDeque::new(),
-            in_process: None,
-            stuck_at: None,
-            negotiation: Negotiation::default(),
-            unheard: Vec::new(),
-            paced_visit: Seq(0),
-            refill_due: false,
-            frames: Frames::default(),
-            outputs: VecDeque::new(),
-            now: Instant(0),
-            head: Vec::new(),
-            counters: Counters::default(),
-            traffic: traffic::Traffic::default(),
-            meter: meter::Meter::default(),
-            health: monitor::MonitorState::default(),
-            ring_keys: RingKeys::default(),
-            config,
+            flow: Flow::new(&config),
+            multicast: Multicast::new(config.node),
+            control: Control::new(&config),
+            sync: ServiceSync::default(),
+            statistics: Statistics::default(),
+            health: MonitorState::default(),
+            shared: Shared::new(config),
         }
     }
 
-    /// Switches a rule of the protocol off, for the simulator's self-test.
+    /// A new node without one rule of the protocol, for the simulator's self-test.
     #[cfg(feature = "mutation")]
-    pub fn switch_off(&mut self, rule: crate::ring::mutation::Mutation) {
+    pub fn without_rule(mut self, rule: crate::ring::mutation::Mutation) -> Node {
         use crate::ring::mutation::Mutation;
-        use crate::service::saf::Rule;
+        use crate::service::saf::{Rule, Saf};
         let rule = match rule {
             Mutation::SafTransfer => Rule::Transfer,
             Mutation::SafQuorum => Rule::Quorum,
@@ -139,410 +84,483 @@ impl Node {
             Mutation::SafResendOrder => Rule::ResendOrder,
             Mutation::SafEventsOnce => Rule::EventsOnce,
             Mutation::SafMessagesOnce => Rule::MessagesOnce,
-            _ => return self.ring.switch_off(rule),
+            _ => {
+                self.shared.ring.switch_off(rule);
+                return self;
+            }
         };
-        self.control.saf_mut().switch_off(rule);
+        self.control.registry.instance_mut::<Saf>().switch_off(rule);
+        self
     }
 
-    /// Lets frames and tokens of every ring be numbered from `start` on, for the simulator.
+    /// A new node that numbers the frames and tokens of every ring from `start`, for the simulator.
     #[cfg(feature = "simulated")]
-    pub fn number_from(&mut self, start: Seq) {
-        self.ring.number_from(start);
+    pub fn numbering_from(mut self, start: crate::seq::Seq) -> Node {
+        self.shared.ring.number_from(start);
+        self
     }
 
-    /// Makes this the simulator's stand-in for a corosync node.
+    /// A new node as the simulator's stand-in for a corosync node.
     #[cfg(feature = "simulated")]
-    pub fn emulate_corosync(&mut self) {
-        self.ring.emulate_corosync();
+    pub fn emulating_corosync(mut self) -> Node {
+        self.shared.ring.emulate_corosync();
+        self
     }
 
-    /// Takes one input; afterwards the caller drains the outputs.
+    /// Takes one input. The caller drains the outputs afterwards.
     pub fn handle(&mut self, input: Input, now: Instant) {
-        self.now = now;
-        self.frames.begin_input();
+        self.begin_call(now);
+        let Node { shared, flow, multicast, control, .. } = self;
         match input {
-            Input::Request { client, request } => self.on_request(client, request),
+            // These two deliver nothing, and must not start the bulk traffic that waits for a tick.
+            Input::ReaderLevel { client, level } => {
+                return flow.on_level(client, level, &mut multicast.environment(shared));
+            }
+            Input::EndOfPass { active } => return flow.end_pass(active, &multicast.environment(shared)),
             Input::Start => {
-                traffic::Traffic::begin(&self.config, &mut self.maps.config);
-                self.show(self.ring_keys.all(&self.stats()));
-                self.each_service(|service, context| service.start(context));
-                self.ring.start(now, &mut self.outputs);
+                self.statistics.start(&mut control.maps, shared);
+                control.call_each(shared, |service, context| service.start(context));
+                shared.ring.start(now, &mut shared.outputs);
             }
-            Input::Tick => {
-                self.refill_due = false;
-                self.monitor().check();
-                self.flow(now).announce();
-                self.ring.tick(now, &mut self.outputs);
-                self.end_stuck_change();
-                self.control(|control, context| control.tick(context));
-                self.read_tracked();
-            }
-            Input::Packet { bytes } => self.on_packets(bytes.into()),
-            Input::Packets { run } => self.on_packets(run),
-            Input::Reconfigure(config) => {
-                self.reconfigure(*config);
-            }
+            Input::Tick => self.tick(),
+            Input::Packet { bytes } => self.on_packets(&bytes.into()),
+            Input::Packets { run } => self.on_packets(&run),
+            Input::Reconfigure(config) => _ = control.reconfigure(*config, shared),
             Input::Connect { client, service, pid } => {
-                self.flow.connect(client, pid);
+                flow.connect(client, pid);
                 match service {
-                    Service::Cpg => self.cpg.connect(client),
-                    Service::Evs => self.evs.connect(client, &mut self.outputs),
-                    _ => self.control(|control, context| control.connect(client, service, context)),
+                    Service::Cpg => multicast.cpg.connect(client),
+                    Service::Evs => multicast.evs.connect(client, &mut shared.outputs),
+                    _ => control.call(shared, |registry, context| registry.connect(client, service, context)),
                 }
             }
-            Input::Privileged { client } => self.control(|control, _| control.cmap_mut().privilege(client)),
+            Input::Privileged { client } => control.call(shared, |registry, _| registry.cmap_mut().privilege(client)),
             Input::Disconnect { client } => {
-                self.flow(now).remove(client);
-                self.evs.disconnect(client);
-                self.each_service(|service, context| service.disconnect(client, context));
-                if let Some(message) = self.cpg.disconnect(client) {
-                    self.send(message, false);
-                }
+                flow.remove(client, &mut multicast.environment(shared));
+                control.call_each(shared, |service, context| service.disconnect(client, context));
+                multicast.disconnect(client, shared);
             }
-            Input::Map(edits) => self.edit_maps(&edits),
+            Input::Map(edits) => control.call(shared, |_, context| context.maps.edit(&edits)),
             Input::Links(links) => {
-                self.links = links;
-                stats::show_links(self.config.node, &self.links, &mut self.maps.stats);
-                self.each_service(|service, context| service.on_links(context));
+                stats::show_links(shared.config.node, &links, &mut control.maps.stats);
+                control.links = links;
+                control.call_each(shared, |service, context| service.on_links(context));
             }
-            Input::SocketBuffers { receive, send } => self.ring.set_socket_buffers(receive, send),
-            Input::DatagramPayload(bytes) => self.ring.set_datagram_payload(bytes),
-            Input::Crypto(phase) => self.each_service(|service, context| service.on_crypto(phase, context)),
-            Input::Reloaded(reload) => self.on_reloaded(reload.map(|reload| *reload)),
+            Input::SocketBuffers { receive, send } => shared.ring.set_socket_buffers(receive, send),
+            Input::DatagramPayload(bytes) => shared.ring.set_datagram_payload(bytes),
+            Input::Crypto(phase) => control.call_each(shared, |service, context| service.on_crypto(phase, context)),
+            Input::Reloaded(reload) => {
+                let reload = reload.filter(|reload| control.reconfigure(reload.config.clone(), shared));
+                control.call_each(shared, |service, context| service.reloaded(reload.as_deref(), context));
+            }
             Input::Dumped { ticket, path } => {
-                self.control(|control, context| control.cmap_mut().dumped(ticket, path, context));
+                control.call(shared, |registry, context| registry.cmap_mut().dumped(ticket, path, context));
             }
             Input::LogsReopened { ticket, done } => {
-                self.each_service(|service, context| service.logs_reopened(ticket, done, context));
+                control.call_each(shared, |service, context| service.logs_reopened(ticket, done, context));
             }
-            Input::Leave => self.each_service(|service, context| service.leave(context)),
-            Input::Stop => self.ring.stop(&mut self.outputs),
+            Input::Leave => control.call_each(shared, |service, context| service.leave(context)),
+            Input::Stop => shared.ring.stop(&mut shared.outputs),
         }
         self.drain_ring();
-        self.frames.end_input();
     }
 
-    /// Flow control of the local clients.
-    #[inline]
-    pub fn flow(&mut self, now: Instant) -> Flow<'_> {
-        let congested = self.control.demand().congested;
-        let Node { flow, cpg, evs, ring, outputs, .. } = self;
-        Flow { state: flow, node: flow::Context { cpg, evs, ring, outputs, now, congested } }
-    }
-
-    /// The node's health as of the last input.
-    pub fn health(&mut self) -> crate::health::Report {
-        self.monitor().report()
-    }
-
-    #[inline]
-    fn monitor(&mut self) -> monitor::Monitor<'_> {
-        monitor::Monitor {
-            state: &mut self.health,
-            config: &self.config.totem,
-            ring: Vitals::of(&self.ring, self.now),
-            sync: &self.sync,
-            awaits_device: self.in_process.is_some_and(|service| !self.control.is_through(service)),
-            flow: &self.flow,
-            cpg: &self.cpg,
-            outputs: &mut self.outputs,
-            now: self.now,
+    /// Executes a client's oldest requests as far as flow control admits them. The caller drains the outputs
+    /// afterwards, while it still has the payloads.
+    #[inline(always)]
+    pub fn submit(&mut self, client: ClientId, submission: Submission<'_, impl Source>, now: Instant) -> Admission {
+        self.begin_call(now);
+        match submission {
+            Submission::Request(request, source) => self.submit_request(client, request, source),
+            Submission::Burst(burst, source) => self.submit_burst(client, burst, source),
         }
-    }
-
-    fn on_packets(&mut self, run: Run) {
-        self.monitor().check();
-        // The token may be among these frames.
-        self.flow(self.now).announce();
-        let waiting = self.ring.waiting().0;
-        run.frames().for_each(|frame| self.meter.received(frame, waiting, self.now));
-        self.ring.set_backpressure(self.flow.is_blocked());
-        self.ring.packets(&run, self.now, &mut self.outputs);
-    }
-
-    /// A cpg message of a client, for which its memory is wanted in frames ([`Node::placement`]): `fill` writes its
-    /// `len` bytes straight into them, a part at a time. Otherwise the same as [`Request::CpgMcast`] by
-    /// [`Node::handle`].
-    pub fn mcast_filled(
-        &mut self,
-        client: ClientId,
-        guarantee: Guarantee,
-        len: u32,
-        fill: &mut dyn FnMut(&mut [u8]),
-        now: Instant,
-    ) {
-        self.now = now;
-        self.frames.begin_input();
-        self.send_filled(client, is_safe(guarantee), len, fill);
-        self.drain_ring();
-        self.frames.end_input();
-    }
-
-    /// On a ring of one, orders a client's multicasts of the lengths `lens` to its joined groups. There are no outputs:
-    /// the caller delivers them to the [`Node::recipients`]. False: nothing was done, and they need [`Node::handle`].
-    #[inline]
-    pub fn order_burst(&mut self, client: ClientId, mut lens: impl Iterator<Item = u32> + Clone) -> bool {
-        let payload = Payload::Caller { key: 0, len: 0 };
-        let empty = match (self.cpg.sender(client), self.evs.groups(client)) {
-            _ if self.ring.builds_frames() => return false,
-            (Ok((group, pid)), _) if self.cpg.has_local_member(group) => Message::CpgMcast { group, pid, payload },
-            (_, Ok(groups)) if lens.clone().all(|len| evs_fits(groups.len(), len as usize)) => {
-                Message::EvsMcast { groups: Arc::clone(groups), payload }
-            }
-            _ => return false,
-        };
-        let (headers, route) = (empty.wire_len(), traffic::route_of(&empty));
-        // Only the first can fail: numbering a message leaves the ring as idle as it was.
-        lens.all(|len| {
-            let numbered = self.ring.number_next(headers + u64::from(len));
-            if numbered {
-                self.traffic.sent(route);
-                self.traffic.received(route);
-            }
-            numbered
-        })
     }
 
     /// The next output, in order.
     #[inline(always)]
     pub fn poll_output(&mut self) -> Option<Output> {
-        if matches!(self.outputs.front()?, Output::Send { .. }) {
+        if matches!(self.shared.outputs.front()?, Output::Send { .. }) {
             self.count_next_send();
         }
-        self.outputs.pop_front()
+        self.shared.outputs.pop_front()
     }
 
     #[inline(never)]
     fn count_next_send(&mut self) {
-        if let Some(Output::Send { frames, .. }) = self.outputs.front() {
-            frames.frames().for_each(|frame| self.meter.sent(frame, self.now));
+        if let Some(Output::Send { frames, .. }) = self.shared.outputs.front() {
+            frames.frames().for_each(|frame| self.statistics.meter.sent(frame, self.shared.now));
         }
+    }
+
+    #[inline]
+    fn begin_call(&mut self, now: Instant) {
+        self.shared.now = now;
+        if self.shared.outputs.is_empty() {
+            self.multicast.frames.release();
+        }
+    }
+
+    #[inline]
+    fn submit_request(&mut self, client: ClientId, request: Request, source: &mut impl Source) -> Admission {
+        let decision = self.admit(client, &request, source);
+        if decision != Decision::Accept || !source.commit(self.multicast.recipients(client, &request, &self.shared)) {
+            return Admission { executed: 0, decision };
+        }
+        match request {
+            Request::Control(request) => self.execute_control(client, *request),
+            request => {
+                let fill = &mut source.next_payload(request.payload().map_or(0, Payload::len));
+                self.multicast.execute(client, request, fill, &self.control.links, &mut self.shared);
+            }
+        }
+        self.drain_ring();
+        Admission { executed: 1, decision }
+    }
+
+    #[inline]
+    fn submit_burst(&mut self, client: ClientId, burst: Burst<'_>, source: &mut impl Source) -> Admission {
+        let builds_frames = self.shared.ring.builds_frames();
+        let mut admission = Admission { executed: 0, decision: Decision::Accept };
+        for &len in burst.lens {
+            // It owns nothing, and dropping it would cost a call.
+            let request = ManuallyDrop::new(burst.request(len));
+            admission.decision = self.admit(client, &request, source);
+            if admission.decision != Decision::Accept
+                || (admission.executed == 0
+                    && !source.commit(self.multicast.recipients(client, &request, &self.shared)))
+            {
+                break;
+            }
+            admission.executed += 1;
+            if builds_frames {
+                // The next decision depends on the queue in front of the token.
+                self.frame_part_of(&burst, client, len, source);
+            }
+        }
+        if !builds_frames && admission.executed > 0 {
+            let admitted = Burst { lens: &burst.lens[..admission.executed], ..burst };
+            if !self.multicast.deliver_burst(client, admitted, &mut self.shared) {
+                admitted.lens.iter().for_each(|len| self.frame_part_of(&burst, client, *len, source));
+            }
+        }
+        admission
+    }
+
+    #[inline]
+    fn frame_part_of(&mut self, burst: &Burst<'_>, client: ClientId, len: u32, source: &mut impl Source) {
+        self.multicast.frame_part_of(burst, client, len, &mut source.next_payload(len), &mut self.shared);
+        self.drain_ring();
+    }
+
+    #[inline(always)]
+    fn admit(&mut self, client: ClientId, request: &Request, source: &mut impl Source) -> Decision {
+        match request {
+            _ if !source.obeys_flow_control() => Decision::Accept,
+            Request::Control(request) if self.control.registry.defers(request) => Decision::Wait(Wait::Paced),
+            _ => {
+                self.flow.admit(client, request, || source.in_call(), &mut self.multicast.environment(&mut self.shared))
+            }
+        }
+    }
+
+    fn execute_control(&mut self, client: ClientId, request: ControlRequest) {
+        if self.control.registry.batch(client, &request) {
+            return;
+        }
+        self.monitor().check();
+        if let ControlRequest::Cmap(request) = &request {
+            if let Some(prefix) = statistics::keys_read_by(request) {
+                self.update_health_keys(prefix);
+            }
+            let stats_map = self.control.registry.cmap().reads_figures(client);
+            self.statistics.before_request(request, stats_map, &mut self.control.maps, &mut self.shared);
+        }
+        self.control.execute(client, request, &mut self.shared);
+    }
+
+    fn tick(&mut self) {
+        self.monitor().check();
+        self.flow.announce(&mut self.multicast.environment(&mut self.shared));
+        self.shared.ring.tick(self.shared.now, &mut self.shared.outputs);
+        self.sync.tick(&mut self.shared);
+        self.control.tick(&mut self.shared);
+        for key in self.control.registry.cmap_mut().take_due() {
+            self.statistics.update(&key, &mut self.control.maps, &self.shared);
+            self.update_health_keys(&key);
+            if !stats::is_ring_key(&key) {
+                self.shared.outputs.push_back(Output::ReadFigure { key });
+            }
+        }
+        // Notifies the clients that track those keys.
+        self.control.call(&mut self.shared, |_, _| ());
+    }
+
+    fn update_health_keys(&mut self, prefix: &str) {
+        if stats::health::overlaps(prefix) {
+            let report = self.monitor().report();
+            statistics::set_keys(&mut self.control.maps, stats::health::keys(report));
+        }
+    }
+
+    #[inline]
+    fn monitor(&mut self) -> Monitor<'_> {
+        Monitor {
+            state: &mut self.health,
+            config: &self.shared.config.totem,
+            ring: Vitals::of(&self.shared.ring, self.shared.now),
+            sync: &self.sync,
+            awaits_device: self.sync.current().is_some_and(|service| !self.control.registry.is_through(service)),
+            flow: &self.flow,
+            cpg: &self.multicast.cpg,
+            outputs: &mut self.shared.outputs,
+            now: self.shared.now,
+        }
+    }
+
+    fn on_packets(&mut self, run: &Run) {
+        self.monitor().check();
+        // The token may be among these frames.
+        self.flow.announce(&mut self.multicast.environment(&mut self.shared));
+        let Shared { ring, outputs, now, .. } = &mut self.shared;
+        let waiting = ring.waiting().0;
+        run.frames().for_each(|frame| self.statistics.meter.received(frame, waiting, *now));
+        ring.set_backpressure(self.flow.is_blocked());
+        ring.packets(run, *now, outputs);
+    }
+
+    /// Passes all that the ring delivers to the services, whose reactions may let it deliver more.
+    fn drain_ring(&mut self) {
+        loop {
+            match self.shared.ring.poll_event() {
+                Some(Event::Local { origin, message }) => {
+                    self.shared.traffic.received(traffic::route_of(&message));
+                    match message {
+                        Message::Control(message) => self.control.deliver_own(&message, &mut self.shared),
+                        message => self.multicast.deliver(origin, message, &mut self.shared),
+                    }
+                }
+                Some(Event::Delivery(delivery)) => self.deliver(&delivery),
+                Some(Event::Config(change)) => self.on_config(&change),
+                None if self.sync.has_steps() && self.advance_sync() => {}
+                None if self.control.registry.demand().has_output && self.control.send_bulk(&mut self.shared) => {}
+                None => return,
+            }
+        }
+    }
+
+    /// Delivers a message that came in frames.
+    #[inline]
+    fn deliver(&mut self, delivery: &Delivery) {
+        let Delivery { origin, order, .. } = *delivery;
+        let Some(found) = self.shared.ring.found(delivery) else { return };
+        let held = self.multicast.frames.hold(found);
+        self.flow.on_message(|| self.shared.negotiation.supports(origin, capability::BACKPRESSURE));
+        if let Some(bytes) = self.multicast.deliver_cpg(origin, order, held, &mut self.shared) {
+            self.shared.counters.bad_messages += u64::from(self.route(origin, order, &bytes, held).is_err());
+        }
+    }
+
+    /// Passes a message to the part that owns it. Messages of unknown services and groups are ignored.
+    fn route(&mut self, origin: NodeId, order: Order, bytes: &[u8], held: Payload) -> Result<(), DecodeError> {
+        let Node { shared, multicast, .. } = self;
+        let Some(incoming) = crate::wire::service::decode(bytes, order)? else {
+            if let Some(message) = SyncMessage::decode(bytes, order)? {
+                self.sync.on_sync_message(origin, &message, shared);
+                self.advance_sync();
+            }
+            return Ok(());
+        };
+        shared.traffic.received(registry::route(incoming.service, incoming.function));
+        if self.sync.on_service_message(origin, &incoming, order, &mut multicast.cpg, shared)? {
+            return Ok(());
+        }
+        match (incoming.service, incoming.function) {
+            (cpg::wire::SERVICE, _) | (evs::wire::SERVICE, evs::wire::MCAST) => {
+                if let Some(message) = multicast.decode(&incoming, order, held)? {
+                    multicast.deliver(origin, message, shared);
+                }
+            }
+            (flow::wire::SERVICE, flow::wire::FUNCTION) => {
+                if let Some(message) = FlowMessage::decode(incoming.bytes, order)? {
+                    self.flow.deliver(origin, &message, &mut multicast.environment(shared));
+                }
+            }
+            _ => self.control.deliver(origin, &incoming, shared)?,
+        }
+        Ok(())
+    }
+
+    fn on_config(&mut self, change: &Arc<TotemConfchg>) {
+        self.flow.on_config(change);
+        self.multicast.cpg.on_config(change);
+        self.multicast.evs.on_config(change, &mut self.shared.outputs);
+        if change.transitional {
+            self.sync.abort();
+        } else {
+            self.shared.negotiation.start(change.ring, &change.members);
+        }
+        self.control.call_each(&mut self.shared, |service, context| service.on_config(change, context));
+        if !change.transitional {
+            self.sync.start(change, &self.control.registry);
+            self.advance_sync();
+            if change.members.len() == 1 {
+                self.control.resend_undelivered(&mut self.shared);
+            }
+        }
+    }
+
+    /// Continues service synchronization; true if a step was taken.
+    fn advance_sync(&mut self) -> bool {
+        let progress = self.sync.advance(&mut self.multicast.cpg, &mut self.control, &mut self.flow, &mut self.shared);
+        if progress == Progress::Completed {
+            self.monitor().check();
+        }
+        progress != Progress::None
     }
 
     /// When [`Input::Tick`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let refill = self.refill_due.then_some(self.now);
-        [self.ring.next_deadline(), self.control.deadline(), self.stuck_at, refill, self.flow.deadline(self.now)]
-            .into_iter()
-            .flatten()
-            .min()
+        let Shared { ring, now, .. } = &self.shared;
+        let deadlines =
+            [ring.next_deadline(), self.control.deadline(*now), self.sync.deadline(), self.flow.deadline(*now)];
+        deadlines.into_iter().flatten().min()
     }
 
-    /// Where the bytes of the next message have to be.
-    #[inline]
-    pub fn placement(&self) -> Placement {
-        if self.ring.builds_frames() {
-            Placement::Frame
-        } else {
-            Placement::Caller
-        }
-    }
-
-    /// Memory for a message of `len` bytes that the caller fills and names in the next request.
-    /// It holds anything before; it is let go with the input after that request.
-    pub fn reserve(&mut self, len: u32) -> (Payload, &mut [u8]) {
-        self.frames.reserve(len)
-    }
-
-    /// The bytes of a [`Payload::Frame`] while the outputs of the last input are drained;
-    /// empty for payloads that are with the caller and for keys no longer held.
+    /// The bytes of a [`Payload::Frame`] in an output. They are held until a call finds all outputs drained. Empty for
+    /// any other payload.
     pub fn payload(&self, payload: Payload) -> &[u8] {
-        self.frames.bytes(payload).unwrap_or_default()
+        self.multicast.frames.bytes(payload).unwrap_or_default()
     }
 
-    /// The same in the pieces that it came in.
+    /// The same bytes without reassembly: one part for each frame.
     #[inline]
     pub fn payload_pieces(&self, payload: Payload) -> impl Iterator<Item = &[u8]> {
-        self.frames.pieces(payload)
+        self.multicast.frames.pieces(payload)
     }
 
-    /// Adds to `into` the local clients that would get the message of `request` now.
-    pub fn recipients(&self, client: ClientId, request: &Request, into: &mut Vec<ClientId>) {
-        match request {
-            Request::CpgMcast { .. } | Request::CpgPartialMcast { .. } => {
-                if let Ok((group, _)) = self.cpg.sender(client) {
-                    into.extend_from_slice(self.cpg.listeners(group));
-                }
-            }
-            Request::EvsMcastJoined { .. } => {
-                if let Ok(groups) = self.evs.groups(client) {
-                    self.evs.receivers(groups, into);
-                }
-            }
-            Request::EvsMcastGroups { groups, .. } => self.evs.receivers(groups, into),
-            _ => {}
-        }
+    /// What follows from a client's latest [`Input::ReaderLevel`].
+    pub fn reader_state(&self, client: ClientId) -> ReaderState {
+        self.flow.reader_state(client, self.shared.ring.is_token_throttled())
     }
 
-    /// The process in whose name a cpg client sends now.
-    pub fn sending_process(&self, client: ClientId) -> Option<u32> {
-        self.cpg.sender(client).ok().map(|(_, pid)| pid)
+    /// Whether the latest [`Input::EndOfPass`] lets clients send that were waiting for their turn.
+    #[inline]
+    pub fn wants_pass(&self) -> bool {
+        self.flow.wants_pass()
+    }
+
+    /// Whether messages go into frames. If not, the node is alone and delivers them from the caller's memory.
+    #[inline]
+    pub fn builds_frames(&self) -> bool {
+        self.shared.ring.builds_frames()
+    }
+
+    /// Whether the queue in front of the token takes more messages. It does not during service synchronization.
+    #[inline]
+    pub fn has_room(&self) -> bool {
+        self.shared.ring.has_room()
+    }
+
+    /// Whether this node holds the token, so that a message would leave at once.
+    pub fn has_token(&self) -> bool {
+        self.shared.ring.has_token()
+    }
+
+    /// Whether the token is due soon, and no message can leave before.
+    pub fn awaits_token(&self) -> bool {
+        self.shared.ring.awaits_token()
+    }
+
+    /// Whether the ring is in the operational state.
+    pub fn is_on_ring(&self) -> bool {
+        self.shared.ring.is_operational()
+    }
+
+    /// Whether the messages that services sent on [`Input::Leave`] have been delivered.
+    pub fn has_taken_leave(&self) -> bool {
+        self.control.registry.iter().all(ControlService::has_taken_leave)
+    }
+
+    /// This node's id.
+    pub fn id(&self) -> NodeId {
+        self.shared.config.node
+    }
+
+    /// The members of the ring.
+    pub fn members(&self) -> &[NodeId] {
+        self.shared.ring.members()
     }
 
     /// The first known address of each node.
     pub fn addresses(&self) -> Vec<(NodeId, std::net::IpAddr)> {
-        crate::links::addresses(&self.links)
+        crate::links::addresses(&self.control.links)
     }
 
-    /// Whether a cpg client is in a group, or on its way in or out.
+    /// Whether a cpg client is a member of a group, joining or leaving.
     pub fn is_in_group(&self, client: ClientId) -> bool {
-        self.cpg.is_in_group(client)
+        self.multicast.cpg.is_in_group(client)
     }
 
-    /// Whether messages of clients can be taken now: not while a change of membership is worked
-    /// off or too much waits for the token. Whoever sends all the same is not refused; what
-    /// waits only grows.
-    #[inline]
-    pub fn has_room(&self) -> bool {
-        self.ring.has_room()
-    }
-
-    /// Whether all have heard what services said on [`Input::Leave`].
-    pub fn has_taken_leave(&self) -> bool {
-        self.control.iter().all(ControlService::has_taken_leave)
-    }
-
-    /// Whether there is such a service: votequorum only if it is the quorum provider.
+    /// Whether clients may connect to a service: votequorum only if it is the quorum provider.
     pub fn offers(&self, service: Service) -> bool {
-        registry::offers(service, &self.config)
+        registry::offers(service, &self.shared.config)
     }
 
-    /// Whether the new settings are in use; not those that belong to the life of the node.
-    fn reconfigure(&mut self, config: NodeConfig) -> bool {
-        if config.node != self.config.node {
-            let text = "The node id cannot be changed at run time; the new configuration is ignored".to_owned();
-            self.outputs.push_back(Output::Log(Box::new(LogEvent {
-                level: LogLevel::Error,
-                subsystem: "TOTEM",
-                text,
-            })));
-            return false;
-        }
-        self.ring.reconfigure(&config, self.now);
-        let NodeConfig { last_ring_seq, seed, .. } = self.config;
-        let tracked_votes = self.config.quorum.tracked_votes;
-        self.config = NodeConfig { last_ring_seq, seed, ..config };
-        self.config.quorum.tracked_votes = tracked_votes;
-        self.each_service(|service, context| service.on_reconfigure(context));
-        true
+    /// The configuration map.
+    pub fn map(&self) -> &Map {
+        &self.control.maps.config
     }
 
+    /// The key or prefix of the statistics that a request reads. The caller updates its own with [`Input::Map`] first.
     #[inline]
-    fn on_request(&mut self, client: ClientId, request: Request) {
-        match request {
-            Request::CpgMcast { guarantee, payload } => match self.cpg.sender(client) {
-                Ok((group, pid)) => self.send(Message::CpgMcast { group, pid, payload }, is_safe(guarantee)),
-                Err(_) => self.counters.not_sent += 1,
-            },
-            Request::EvsMcastJoined { guarantee, payload } => match self.evs.groups(client) {
-                Ok(groups) if evs_fits(groups.len(), payload.len() as usize) => {
-                    let groups = Arc::clone(groups);
-                    self.send(Message::EvsMcast { groups, payload }, is_safe(guarantee));
-                }
-                _ => self.counters.not_sent += 1,
-            },
-            Request::EvsMcastGroups { guarantee, groups, payload } => {
-                if self.evs.groups(client).is_ok() {
-                    self.send(Message::EvsMcast { groups: Arc::from(groups), payload }, is_safe(guarantee));
-                } else {
-                    self.counters.not_sent += 1;
-                }
+    pub fn reads_statistics<'a>(&self, client: ClientId, request: &'a Request) -> Option<&'a str> {
+        let Request::Control(request) = request else { return None };
+        match &**request {
+            ControlRequest::Cmap(cmap::Request::TrackFigures { prefix, .. }) => Some(prefix),
+            ControlRequest::Cmap(request) if self.control.registry.cmap().reads_figures(client) => {
+                statistics::keys_read_by(request)
             }
-            Request::Control(request) => self.on_control(client, *request),
-            other => self.on_synchronous(client, other),
+            _ => None,
         }
     }
 
-    /// A cpg or evs request that gets a reply. The reply precedes the message that the request sends.
-    fn on_synchronous(&mut self, client: ClientId, request: Request) {
-        if !cpg::requests::sends(&request) {
-            let answer = match request.service() {
-                Service::Evs => self.evs.answer(client, request, &self.links),
-                _ => cpg::requests::answer(&mut self.cpg, client, request),
-            };
-            return self.reply(client, answer);
-        }
-        let message = match request {
-            _ if !self.ring.is_started() => Err(Status::TryAgain),
-            Request::CpgPartialMcast { payload, .. } if !self.can_take(payload) => Err(Status::InvalidParam),
-            _ => cpg::requests::message(&mut self.cpg, client, request),
-        };
-        self.reply(client, message.as_ref().map(|_| ReplyBody::None).map_err(|status| *status));
-        if let Ok((message, safe)) = message {
-            self.send(message, safe);
-        }
+    /// Whether a client tracks the creation of statistics keys, which the caller must then report at once.
+    pub fn tracks_figures(&self) -> bool {
+        self.control.registry.cmap().tracks_figures()
     }
 
-    fn reply(&mut self, client: ClientId, answer: Result<ReplyBody, Status>) {
-        self.outputs.push_back(Output::Reply { client, reply: Box::new(Reply::from(answer)) });
+    /// The ring's statistics as of the latest call.
+    pub fn stats(&self) -> Stats {
+        self.statistics.current(&self.shared)
     }
 
-    /// Gives a message to the ring, in frames if anyone else may need it.
-    #[inline(always)]
-    fn send(&mut self, message: Message, safe: bool) {
-        self.traffic.sent(traffic::route_of(&message));
-        if !self.ring.builds_frames() {
-            let len = message.wire_len();
-            // Only clients' messages: a service that sends must not be re-entered.
-            if message.payload().is_some() && self.ring.number_next(len) {
-                self.traffic.received(traffic::route_of(&message));
-                self.deliver(self.config.node, message);
-            } else {
-                self.ring.mcast_local(message, len, safe);
-            }
-        } else {
-            self.send_framed(&message, safe);
-        }
+    /// The ring's counters.
+    pub fn ring_counters(&self) -> RingCounters {
+        self.shared.ring.counters()
     }
 
-    /// The next event of the ring; what is left of a change may bring about more of them.
-    #[inline]
-    fn next_event(&mut self) -> Option<Event<Message>> {
-        loop {
-            let event = self.ring.poll_event();
-            if event.is_some() {
-                return event;
-            }
-            let stepped = !self.steps.is_empty() && self.take_steps();
-            if !(stepped || (self.control.demand().has_output && self.send_paced())) {
-                return None;
-            }
-        }
+    /// What was dropped.
+    pub fn counters(&self) -> Counters {
+        let (bad_frames, unknown_node) = (self.ring_counters().bad_frames, self.multicast.cpg.unknown_node);
+        Counters { bad_frames, unknown_node, ..self.shared.counters }
     }
 
-    /// Hands everything that the ring delivers to the services.
-    #[inline]
-    fn drain_ring(&mut self) {
-        while let Some(event) = self.next_event() {
-            match event {
-                Event::Local { origin, message } => {
-                    self.traffic.received(traffic::route_of(&message));
-                    self.deliver(origin, message);
-                }
-                Event::Delivery(delivery) => {
-                    if self.deliver_framed(&delivery).is_err() {
-                        self.counters.bad_messages += 1;
-                    }
-                }
-                Event::Config(change) => self.on_config(&change),
-            }
-        }
+    /// Whether it knows of any reader's hold, for the simulator.
+    #[cfg(feature = "simulated")]
+    pub fn has_holds(&self) -> bool {
+        self.flow.has_holds()
     }
 
-    #[inline(always)]
-    fn deliver(&mut self, origin: NodeId, message: Message) {
-        let outputs = &mut self.outputs;
-        match message {
-            Message::CpgMcast { group, pid, payload } => self.cpg.on_mcast(origin, group, pid, payload, outputs),
-            Message::CpgPartial { group, pid, part, total, payload } => {
-                let piece = cpg::Piece { part, total, payload };
-                self.cpg.on_partial(origin, group, pid, piece, outputs);
-            }
-            Message::CpgJoin(membership) => self.cpg.on_join(origin, &membership, outputs),
-            Message::CpgLeave(membership) => self.cpg.on_leave(origin, &membership, outputs),
-            Message::EvsMcast { groups, payload } => self.evs.on_mcast(origin, &groups, payload, outputs),
-            Message::Control(message) => self.deliver_own(&message),
-        }
+    /// The hashes of the SA Forum replica, for the simulator.
+    #[cfg(feature = "simulated")]
+    pub fn saf_digest(&self) -> Option<(u64, u64)> {
+        self.control.registry.instance::<crate::service::saf::Saf>().digest()
+    }
+
+    /// Asserts all invariants, for tests and the simulator.
+    pub fn check(&self) {
+        self.shared.ring.check();
+        self.flow.check();
     }
 }
 

@@ -36,6 +36,17 @@ pub enum Output {
         /// The message.
         payload: Payload,
     },
+    /// All executed messages of the burst that was just submitted, for a local client. Their payloads are with the caller.
+    BurstDeliver {
+        /// The recipient.
+        to: ClientId,
+        /// This node.
+        node: NodeId,
+        /// The process that sent cpg messages; `None` for evs.
+        pid: Option<u32>,
+        /// The recipient is their sender.
+        own: bool,
+    },
     /// A piece of a large cpg message for a local member.
     CpgPartialDeliver {
         /// Who gets it.

@@ -26,14 +26,13 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use evensong_core::flow::Wait;
-use evensong_core::input::{Input, Placement};
+use evensong_core::input::Input;
 use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
+use evensong_core::submit::Wait;
 use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::ids::ClientId;
-use evensong_shm::Body;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
@@ -48,7 +47,7 @@ use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
 use crate::errands::Errands;
-use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Server};
+use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Server, Submitted};
 use crate::net::Transport;
 use crate::sys::scheduling::{cpu_time, is_real_time};
 use crate::sys::wait::epoll_wait;
@@ -250,7 +249,7 @@ impl<S: Surroundings> EventLoop<S> {
             std::thread::sleep(pause);
         }
         let streaming = !self.served.contains(&0) && self.served != [1, 1];
-        if streaming && self.node.placement() == Placement::Caller && !self.neighbour.is_in_the_way() {
+        if streaming && !self.node.builds_frames() && !self.neighbour.is_in_the_way() {
             while start.elapsed() < STREAM_POLL.min(self.ipc.limits().spin_max) {
                 std::hint::spin_loop();
             }
@@ -272,7 +271,7 @@ impl<S: Surroundings> EventLoop<S> {
 
     /// Routes outputs that carry no payload of a client.
     fn route(&mut self) {
-        self.outputs.route(&mut self.node, &mut self.ipc, Body::of_slice(&[]));
+        self.outputs.route(&mut self.node, &mut self.ipc, Submitted::default());
     }
 
     /// Does what the last inputs left to do outside of the clients.
@@ -325,7 +324,7 @@ impl<S: Surroundings> EventLoop<S> {
     /// Continues a pass over the active clients at index `at`; whether any had sent something.
     fn serve_from(&mut self, mut at: usize, now: Now) -> bool {
         let (mut worked, mut paced) = (false, false);
-        self.ipc.set_load(self.active.len(), self.node.placement() == Placement::Frame);
+        self.ipc.set_load(self.active.len(), self.node.builds_frames());
         while at < self.active.len() {
             let (id, idle) = self.active[at];
             let mut router = self.outputs.router(&mut self.network);
@@ -358,7 +357,8 @@ impl<S: Surroundings> EventLoop<S> {
             self.active.sort_by_key(|(_, idle)| *idle == 0);
         }
         self.fed |= worked;
-        worked |= self.node.flow(now.core).end_pass(self.active.len());
+        self.node.handle(Input::EndOfPass { active: self.active.len() }, now.core);
+        worked |= self.node.wants_pass();
         self.route();
         self.ipc.clients.flush();
         worked

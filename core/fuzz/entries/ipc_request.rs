@@ -9,15 +9,16 @@
 use std::collections::BTreeMap;
 
 use evensong_core::config::NodeConfig;
-use evensong_core::input::{Input, Placement};
+use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::output::Output;
+use evensong_core::submit::{Recipients, SliceSource, Submission};
 use evensong_core::time::Instant;
 use evensong_proto::cursor::{Order, Writer};
 use evensong_proto::ids::{ClientId, EvsGroup, GroupName, NodeId};
 use evensong_proto::{
-    event, reply, request, CpgConfchg, Guarantee, IterationKind, Part, Payload, RecordHeader, Request, Service,
-    MAX_BODY, REPLY_SIZE,
+    event, reply, request, CpgConfchg, Guarantee, IterationKind, Part, Payload, RecordHeader, Service, MAX_BODY,
+    REPLY_SIZE,
 };
 
 /// Kinds in the order in which the script names them.
@@ -86,11 +87,11 @@ pub fn run(data: &[u8]) -> Seen {
     let config = NodeConfig { always_frame: script.u8() & 1 != 0, ..NodeConfig::default() };
     let mut run =
         Run { node: Node::new(config), now: 0, clients: BTreeMap::new(), told: BTreeMap::new(), seen: Seen::default() };
-    run.feed(Input::Start, &[], None);
+    run.feed(Input::Start);
     while !script.0.is_empty() {
         run.step(&mut script);
     }
-    run.feed(Input::Stop, &[], None);
+    run.feed(Input::Stop);
     run.seen
 }
 
@@ -102,12 +103,12 @@ impl Run {
             (0, Some(_)) => self.disconnect(client),
             (1, _) => {
                 self.now += u64::from(script.u32());
-                self.feed(Input::Tick, &[], None);
+                self.feed(Input::Tick);
             }
             (_, None) => {
                 let service = if op & 1 == 0 { Service::Cpg } else { Service::Evs };
                 self.clients.insert(client, service);
-                self.feed(Input::Connect { client, service, pid: client.0 }, &[], None);
+                self.feed(Input::Connect { client, service, pid: client.0 });
             }
             (op, Some(service)) => {
                 let (header, body) = if op < 4 { raw(script) } else { sensible(script, service) };
@@ -119,7 +120,7 @@ impl Run {
     fn disconnect(&mut self, client: ClientId) {
         self.clients.remove(&client);
         self.told.remove(&client);
-        self.feed(Input::Disconnect { client }, &[], None);
+        self.feed(Input::Disconnect { client });
     }
 
     /// The daemon's way with a record.
@@ -134,34 +135,28 @@ impl Run {
             let arguments = start.unwrap_or(header.len);
             let message = header.len - arguments;
             let payload = Payload::Caller { key: 7, len: message };
-            Ok((arguments, start, request::decode(&header, &body[..arguments as usize], payload)?))
+            Ok((arguments, request::decode(&header, &body[..arguments as usize], payload)?))
         });
-        let Ok((arguments, start, mut asked)) = decoded else {
+        let Ok((arguments, asked)) = decoded else {
             self.seen.refused += 1;
             return self.disconnect(client);
         };
-        let mut receivers = Vec::new();
-        if start.is_some() {
-            self.node.recipients(client, &asked, &mut receivers);
-            if self.node.placement() == Placement::Frame {
-                asked = self.reframe(asked, &body[arguments as usize..]);
-            }
-        }
         self.seen.requests += 1;
-        let synchronous = request::is_synchronous(header.kind).then_some(client);
-        self.feed(Input::Request { client, request: asked }, &receivers, synchronous);
+        self.now += 1;
+        let mut source = SliceSource::without_flow_control(&body[arguments as usize..]);
+        self.node.submit(client, Submission::Request(asked, &mut source), Instant(self.now));
+        let recipients = source.recipients.map(|recipients| (client, recipients));
+        self.check_outputs(recipients, request::is_synchronous(header.kind).then_some(client));
     }
 
-    fn reframe(&mut self, asked: Request, message: &[u8]) -> Request {
-        let (framed, memory) = self.node.reserve(message.len() as u32);
-        memory.copy_from_slice(message);
-        asked.with_payload(framed)
-    }
-
-    /// Feeds an input and judges every output.
-    fn feed(&mut self, input: Input, receivers: &[ClientId], synchronous: Option<ClientId>) {
+    fn feed(&mut self, input: Input) {
         self.now += 1;
         self.node.handle(input, Instant(self.now));
+        self.check_outputs(None, None);
+    }
+
+    /// Drains and validates the outputs. `expected`: the sender of a message, and the recipients that the node named.
+    fn check_outputs(&mut self, mut expected: Option<(ClientId, Recipients)>, synchronous: Option<ClientId>) {
         self.node.check();
         let mut replies = 0;
         let mut encoded = Vec::new();
@@ -181,7 +176,12 @@ impl Run {
                     // Frames are delivered when the ring is ready for them, by then others
                     // may listen.
                     if matches!(payload, Payload::Caller { .. }) {
-                        assert!(receivers.contains(&to), "a message for somebody who was not counted");
+                        let (sender, recipients) = expected.as_mut().expect("a message was submitted");
+                        if to == *sender {
+                            assert!(std::mem::take(&mut recipients.sender), "the sender was not counted");
+                        } else {
+                            recipients.others = recipients.others.checked_sub(1).expect("an uncounted recipient");
+                        }
                     }
                     assert!(payload.len() <= MAX_BODY, "the message does not fit");
                     to
@@ -207,6 +207,7 @@ impl Run {
                     to
                 }
                 Output::Disconnect { .. } => panic!("no reader was reported behind"),
+                Output::BurstDeliver { .. } => panic!("no burst was submitted"),
                 Output::Send { .. } => panic!("one node has nobody to send to"),
                 Output::StoreRingSeq { .. }
                 | Output::StoreExpectedVotes { .. }

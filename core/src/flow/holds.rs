@@ -123,6 +123,25 @@ impl Holds {
         self.index();
     }
 
+    /// Asserts that the indexes agree with the holds of each node.
+    pub fn check(&self) {
+        for (node, holds) in &self.by_node {
+            assert!((1..=HOLDS_MAX).contains(&holds.len()), "node {} has {} holds", node.0, holds.len());
+            for (hold, serial) in holds {
+                let first = self.by_group[&hold.group];
+                assert!(*serial <= self.serial && (first.pressure, first.serial) <= (hold.pressure, *serial));
+            }
+        }
+        for (group, first) in &self.by_group {
+            assert!(self.by_node[&first.node]
+                .iter()
+                .any(|(hold, serial)| (hold.group, *serial) == (*group, first.serial)));
+        }
+        let blocks = self.by_group.values().filter(|first| first.pressure == Pressure::Block);
+        assert_eq!(self.oldest_block.as_ref(), blocks.min());
+        assert!(self.overdrawn.keys().all(|(group, serial)| self.by_group[group].serial == *serial));
+    }
+
     fn index(&mut self) {
         self.by_group.clear();
         for (&node, holds) in &self.by_node {

@@ -1,15 +1,15 @@
 //! Flow control of local clients: which request goes next, and what happens when a client does not read.
 //!
-//! The caller owns the queues. It reports the level of each reader that is behind, and asks before it feeds a request
-//! to the node. `reader` turns levels into holds on groups, `peers` and `wire` carry those to the other nodes,
-//! `sender` applies them to clients that have used up their `allowance`, and `scheduler` shares the ring among the
-//! senders that remain. See `docs/FLOW-CONTROL.md`.
+//! The node's caller owns the queues. It reports the level of each reader that is behind, and submits requests, which
+//! the node executes if they are admitted here. `reader` turns levels into holds on groups, `announcer` and `wire` carry
+//! those to the other nodes, `sender` applies them to clients that have used up their `allowance`, and `scheduler`
+//! shares the ring among the senders that remain. See `docs/FLOW-CONTROL.md`.
 
 mod allowance;
-mod context;
+mod announcer;
+mod environment;
 mod holds;
 mod meter;
-mod peers;
 mod reader;
 mod scheduler;
 mod sender;
@@ -17,17 +17,16 @@ mod token;
 mod weight;
 pub(crate) mod wire;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::{ClientId, GroupName, NodeId};
 use evensong_proto::text::printable;
-use evensong_proto::{saf, Part, Request, TotemConfchg};
+use evensong_proto::{Part, Request, TotemConfchg};
 
 use self::allowance::Allowance;
-pub(crate) use self::context::Context;
-use self::holds::{Blocker, GroupKey, Hold, Holds};
-use self::peers::Peers;
-pub use self::reader::ReaderLevel;
+use self::announcer::Announcer;
+pub(crate) use self::environment::Environment;
+use self::holds::{Blocker, GroupKey, Hold, Holds, HOLDS_MAX};
 use self::reader::{Pressure, Reader};
 use self::scheduler::Scheduler;
 use self::sender::Sender;
@@ -37,9 +36,11 @@ use self::wire::FlowMessage;
 use crate::config::{NodeConfig, ReaderLimits};
 use crate::features::RingFeatures;
 use crate::health::Fault;
+use crate::input::ReaderLevel;
 use crate::output::Output;
 use crate::ring::mutation::Mutation;
 use crate::service::clients::Clients;
+use crate::submit::{Decision, Wait};
 use crate::time::{Instant, Span};
 
 /// Most bytes of one client in a round of the scheduler.
@@ -50,30 +51,6 @@ const CONTENTION_MAX: u64 = 16;
 const UNCONTROLLED_FOR: Span = Span::from_millis(5000);
 /// Least time between two log lines about blocked senders.
 const LOG_EVERY: Span = Span::from_millis(1000);
-
-/// What a request waits for. The caller asks again after each input, and every few milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wait {
-    /// Its turn in the queue in front of the token. That comes with an input or [`Flow::end_pass`].
-    Turn,
-    /// The end of service synchronization.
-    Sync,
-    /// A fast reader that is catching up.
-    Paced,
-    /// A reader beyond its limit, which may be the sender itself.
-    Blocked,
-}
-
-/// The decision on a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Admission {
-    /// Feed it to the node now.
-    Accept,
-    /// Leave it with the client.
-    Wait(Wait),
-    /// Answer the call with `CS_ERR_TRY_AGAIN`.
-    Refuse(Wait),
-}
 
 /// What the caller must do about a reader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -91,19 +68,20 @@ struct Client {
     sender: Sender,
     weight: Weight,
     episode: u32,
-    /// [`FlowState::uncontrolled`] at its last report.
+    /// [`Flow::uncontrolled`] at its last report.
     uncontrolled: u64,
     /// Until when senders that ignore holds count as a cause of its backlog.
     uncontrolled_until: Instant,
 }
 
-/// The flow-control state of a node.
+/// Flow control of a node.
 #[derive(Debug)]
-pub(crate) struct FlowState {
+pub(crate) struct Flow {
     me: NodeId,
     limits: ReaderLimits,
     clients: Clients<Client>,
     scheduler: Scheduler,
+    wants_pass: bool,
     /// The allowance that clients share if they connect during a hold.
     shared: Allowance,
     /// Until when some client counts as a heavy sender.
@@ -111,7 +89,7 @@ pub(crate) struct FlowState {
     /// The holds of local readers, and those of all nodes.
     local: BTreeMap<ClientId, Vec<Hold>>,
     holds: Holds,
-    peers: Peers,
+    announcer: Announcer,
     /// Counts the messages from nodes that ignore holds.
     uncontrolled: u64,
     /// The reader that last asked the ring to throttle the token.
@@ -120,18 +98,19 @@ pub(crate) struct FlowState {
     logged: Option<Instant>,
 }
 
-impl FlowState {
-    pub fn new(config: &NodeConfig) -> FlowState {
-        FlowState {
+impl Flow {
+    pub fn new(config: &NodeConfig) -> Flow {
+        Flow {
             me: config.node,
             limits: config.readers,
             clients: Clients::default(),
             scheduler: Scheduler::default(),
+            wants_pass: false,
             shared: Allowance::new(&config.readers),
             heavy_until: Instant(0),
             local: BTreeMap::new(),
             holds: Holds::default(),
-            peers: Peers::default(),
+            announcer: Announcer::default(),
             uncontrolled: 0,
             token_for: None,
             contention: 1,
@@ -150,22 +129,22 @@ impl FlowState {
         self.holds.retain(|node| node == self.me || (change.members.contains(&node) && !change.joined.contains(&node)));
     }
 
-    /// See [`Peers::on_ring`].
+    /// See [`Announcer::on_ring`].
     pub fn set_features(&mut self, features: RingFeatures) {
-        self.peers.on_ring(features);
+        self.announcer.on_ring(features);
     }
 
     /// The ring delivers a message. `obeys_holds` tells whether its node has the capability.
     #[inline]
     pub fn on_message(&mut self, obeys_holds: impl FnOnce() -> bool) {
-        if self.peers.any_incapable() && !obeys_holds() {
+        if self.announcer.any_incapable() && !obeys_holds() {
             self.uncontrolled += 1;
         }
     }
 
     /// When a message must be sent.
     pub fn deadline(&self, now: Instant) -> Option<Instant> {
-        self.peers.is_due().then_some(now)
+        self.announcer.is_due().then_some(now)
     }
 
     #[cfg(feature = "simulated")]
@@ -215,183 +194,203 @@ impl FlowState {
             self.local.insert(client, holds);
         }
         if self.holds.replace(self.me, &self.local.values().flatten().copied().collect::<Vec<_>>()) {
-            self.peers.holds_changed();
+            self.announcer.holds_changed();
         }
     }
-}
 
-/// Flow control of a node at one instant. Calls may leave outputs and move the node's deadline.
-#[derive(Debug)]
-pub struct Flow<'a> {
-    pub(crate) state: &'a mut FlowState,
-    pub(crate) node: Context<'a>,
-}
-
-impl Flow<'_> {
     /// Decides on a client's oldest request. `in_call`: a call or a disconnect of the client waits behind it.
     #[inline]
-    pub fn admit(&mut self, id: ClientId, request: &Request, in_call: impl FnOnce() -> bool) -> Admission {
-        let Flow { state, node } = self;
-        if node.congested && matches!(request, Request::Control(request) if request.kind() == saf::PUBLISH) {
-            return Admission::Wait(Wait::Paced);
-        }
-        let Some(client) = state.clients.get_mut(id).filter(|_| request.needs_ring()) else { return Admission::Accept };
+    pub fn admit(
+        &mut self,
+        id: ClientId,
+        request: &Request,
+        in_call: impl FnOnce() -> bool,
+        node: &mut Environment<'_>,
+    ) -> Decision {
+        let Some(client) = self.clients.get_mut(id).filter(|_| request.needs_ring()) else { return Decision::Accept };
         let cost = node.cost(id, request);
         if !node.ring.takes_messages() {
-            return self.obstructed(id, request, Wait::Sync, in_call());
+            return self.obstructed(id, request, Wait::Sync, in_call(), node);
         }
         if starts_message(request) {
-            if client.reader.must_read(&state.limits) {
-                self.on_blocked(id, None);
-                return self.obstructed(id, request, Wait::Blocked, in_call());
+            if client.reader.must_read(&self.limits) {
+                self.on_blocked(id, None, node);
+                return self.obstructed(id, request, Wait::Blocked, in_call(), node);
             }
-            let held = !state.holds.is_empty() && node.ring.obeys(Mutation::Backpressure);
-            let blocker = held.then(|| node.blocker(id, request, &state.holds)).flatten();
+            let held = !self.holds.is_empty() && node.ring.obeys(Mutation::Backpressure);
+            let blocker = held.then(|| node.blocker(id, request, &self.holds)).flatten();
             let stops = |blocker: &Blocker| {
-                client.sender.is_stopped_by(blocker, whole_cost(request, cost), &mut state.shared, node.now)
+                client.sender.is_stopped_by(blocker, whole_cost(request, cost), &mut self.shared, node.now)
             };
             if let Some(blocker) = blocker.filter(stops) {
                 if blocker.pressure == Pressure::Pace {
-                    return Admission::Wait(Wait::Paced);
+                    return Decision::Wait(Wait::Paced);
                 }
-                return self.held(id, request, blocker, in_call());
+                return self.held(id, request, blocker, in_call(), node);
             }
         }
         let space = node.ring.has_room();
         let fair = node.ring.obeys(Mutation::FairScheduling);
-        if !(if fair { state.scheduler.admit(&mut client.sender.account, cost, space) } else { space }) {
+        if !(if fair { self.scheduler.admit(&mut client.sender.account, cost, space) } else { space }) {
             // Refusing a later fragment would waste those that were sent.
             let begun = request.payload().is_some() && !starts_message(request);
             if !space && !begun && client.sender.misses_token(node.ring.last_visit(), node.now) {
-                return self.obstructed(id, request, Wait::Turn, in_call());
+                return self.obstructed(id, request, Wait::Turn, in_call(), node);
             }
-            return Admission::Wait(Wait::Turn);
+            return Decision::Wait(Wait::Turn);
         }
-        client.sender.sent(cost, state.contention, node.now);
+        client.sender.sent(cost, self.contention, node.now);
         if node.ring.members().len() > 1 {
             let heavy_until = client.weight.add(cost, node.ring.last_visit(), node.now);
-            state.heavy_until = state.heavy_until.max(heavy_until);
+            self.heavy_until = self.heavy_until.max(heavy_until);
             if heavy_until <= node.now {
-                node.ring.on_light_message(node.now < state.heavy_until, node.now);
+                node.ring.on_light_message(node.now < self.heavy_until, node.now);
             }
         }
-        Admission::Accept
+        Decision::Accept
     }
 
     /// A blocking hold stops a message.
     #[cold]
-    fn held(&mut self, id: ClientId, request: &Request, blocker: Blocker, in_call: bool) -> Admission {
-        if self.state.exempt(id, whole_cost(request, self.node.cost(id, request)), self.node.now) {
-            return self.admit(id, request, || in_call);
+    fn held(
+        &mut self,
+        id: ClientId,
+        request: &Request,
+        blocker: Blocker,
+        in_call: bool,
+        node: &mut Environment<'_>,
+    ) -> Decision {
+        if self.exempt(id, whole_cost(request, node.cost(id, request)), node.now) {
+            return self.admit(id, request, || in_call, node);
         }
-        self.on_blocked(id, Some(blocker));
-        let may_pass = in_call && *self.state.holds.overdrawn(&blocker) < self.state.limits.slack;
-        let admission = self.obstructed(id, request, Wait::Blocked, may_pass);
-        if admission == Admission::Accept {
-            *self.state.holds.overdrawn(&blocker) += self.node.cost(id, request);
+        self.on_blocked(id, Some(blocker), node);
+        let may_pass = in_call && *self.holds.overdrawn(&blocker) < self.limits.slack;
+        let decision = self.obstructed(id, request, Wait::Blocked, may_pass, node);
+        if decision == Decision::Accept {
+            *self.holds.overdrawn(&blocker) += node.cost(id, request);
         }
-        admission
+        decision
     }
 
-    /// Ends a pass over all `active` clients. True: some that wait for their turn may send now.
-    pub fn end_pass(&mut self, active: usize) -> bool {
-        self.state.contention = (active as u64 / 2).clamp(1, CONTENTION_MAX);
-        let ring = &self.node.ring;
+    /// Ends a pass over all `active` clients.
+    pub fn end_pass(&mut self, active: usize, node: &Environment<'_>) {
+        self.contention = (active as u64 / 2).clamp(1, CONTENTION_MAX);
+        let ring = &*node.ring;
         let quantum = if ring.builds_frames() { QUANTUM_MAX.min(ring.visit_bytes() as u64) } else { QUANTUM_MAX };
-        self.state.scheduler.end_pass(ring.has_room(), quantum)
+        self.wants_pass = self.scheduler.end_pass(ring.has_room(), quantum);
+    }
+
+    /// Whether the end of the latest pass lets clients send that were waiting for their turn.
+    #[inline]
+    pub fn wants_pass(&self) -> bool {
+        self.wants_pass
     }
 
     /// Takes the level of a reader: when it falls behind, as its backlog changes, and when it has caught up.
-    pub fn report(&mut self, id: ClientId, level: ReaderLevel) -> ReaderState {
-        let state = &mut *self.state;
-        let Some(client) = state.clients.get_mut(id) else { return ReaderState::default() };
+    pub fn on_level(&mut self, id: ClientId, level: ReaderLevel, node: &mut Environment<'_>) {
+        let Some(client) = self.clients.get_mut(id) else { return };
         let (before, foreign) = (client.reader.pressure(), client.reader.foreign());
-        let had_to_read = client.reader.must_read(&state.limits);
-        client.reader.update(level, &state.limits, state.contention, self.node.now);
+        let had_to_read = client.reader.must_read(&self.limits);
+        client.reader.update(level, &self.limits, self.contention, node.now);
         let (pressure, grew) = (client.reader.pressure(), client.reader.foreign() > foreign);
         let blocks = pressure == Some(Pressure::Block);
         // A new episode gives each waiting sender a grant.
-        let outrun = client.reader.is_outrun(&state.limits) && state.peers.any_incapable();
+        let outrun = client.reader.is_outrun(&self.limits) && self.announcer.any_incapable();
         client.episode = client.episode.wrapping_add((outrun || (blocks && pressure != before)).into());
-        if std::mem::replace(&mut client.uncontrolled, state.uncontrolled) != state.uncontrolled && grew {
-            client.uncontrolled_until = self.node.now.after(UNCONTROLLED_FOR);
+        if std::mem::replace(&mut client.uncontrolled, self.uncontrolled) != self.uncontrolled && grew {
+            client.uncontrolled_until = node.now.after(UNCONTROLLED_FOR);
         }
         // Growth from light senders on evensong nodes alone is no reason to delay all groups.
-        let uncontrolled = state.peers.any_incapable() && self.node.now < client.uncontrolled_until;
-        if !client.reader.is_near_hard_limit(&state.limits) {
-            if state.token_for.take_if(|other| *other == id).is_some() {
-                self.node.ring.throttle_token(false, self.node.now);
+        let uncontrolled = self.announcer.any_incapable() && node.now < client.uncontrolled_until;
+        if !client.reader.is_near_hard_limit(&self.limits) {
+            if self.token_for.take_if(|other| *other == id).is_some() {
+                node.ring.throttle_token(false, node.now);
             }
-        } else if grew && uncontrolled && !self.node.groups_of(id).is_empty() {
-            state.token_for = Some(id);
-            self.node.ring.throttle_token(true, self.node.now);
+        } else if grew && uncontrolled && !node.groups_of(id).is_empty() {
+            self.token_for = Some(id);
+            node.ring.throttle_token(true, node.now);
         }
-        let holds_token = state.token_for == Some(id) && self.node.ring.is_token_throttled();
-        let must_read = client.reader.must_read(&state.limits);
-        if client.reader.overflows(&state.limits) || (blocks && !self.node.ring.obeys(Mutation::ReaderLimits)) {
-            let limit = state.limits.hard;
-            self.disconnect(id, format!("its unread events exceed {limit} bytes (evensong.reader_backlog_max)"));
+        let holds_token = self.token_for == Some(id) && node.ring.is_token_throttled();
+        let must_read = client.reader.must_read(&self.limits);
+        if client.reader.overflows(&self.limits) || (blocks && !node.ring.obeys(Mutation::ReaderLimits)) {
+            let limit = self.limits.hard;
+            self.disconnect(id, format!("its unread events exceed {limit} bytes (evensong.reader_backlog_max)"), node);
         } else if pressure != before || outrun || (blocks && grew) {
             // A backlog that grows in spite of its holds may come from a group that the client has joined since.
-            self.update_holds(id);
+            self.update_holds(id, node);
         }
         if must_read && !had_to_read {
             // The library refuses further messages itself, so none may ever be seen waiting.
-            self.on_blocked(id, None);
+            self.on_blocked(id, None, node);
         }
         if holds_token {
-            self.demand(id);
+            self.demand(id, node);
         }
-        ReaderState { must_read, urgent: holds_token || pressure == Some(Pressure::Pace) }
+        debug_assert!(pressure.is_some() || !self.local.contains_key(&id), "a reader that has caught up has holds");
+    }
+
+    /// What follows from a reader's latest level. `throttled`: the ring is delaying the token.
+    pub fn reader_state(&self, id: ClientId, throttled: bool) -> ReaderState {
+        self.clients.get(id).map_or_else(ReaderState::default, |Client { reader, .. }| ReaderState {
+            must_read: reader.must_read(&self.limits),
+            urgent: (throttled && self.token_for == Some(id)) || reader.pressure() == Some(Pressure::Pace),
+        })
     }
 
     /// Sends what the other nodes have yet to learn.
     #[inline]
-    pub(crate) fn announce(&mut self) {
-        let FlowState { peers, holds, me, .. } = self.state;
-        if let Some(message) = peers.poll_message(|| holds.of(*me)) {
-            self.node.ring.mcast(&[&message.encode()], false, self.node.now, self.node.outputs);
+    pub fn announce(&mut self, node: &mut Environment<'_>) {
+        let Flow { announcer, holds, me, .. } = self;
+        if let Some(message) = announcer.poll_message(|| holds.of(*me)) {
+            node.ring.mcast(&[&message.encode()], false, node.now, node.outputs);
         }
     }
 
     /// Takes a message that the ring has delivered.
-    pub(crate) fn deliver(&mut self, origin: NodeId, message: &FlowMessage) {
+    pub fn deliver(&mut self, origin: NodeId, message: &FlowMessage, node: &mut Environment<'_>) {
         match message {
-            _ if origin == self.state.me => self.state.peers.delivered(),
-            FlowMessage::Holds(holds) => drop(self.state.holds.replace(origin, holds)),
-            FlowMessage::Waiting(groups) => self.on_waiting(groups),
+            _ if origin == self.me => self.announcer.delivered(),
+            FlowMessage::Holds(holds) => drop(self.holds.replace(origin, holds)),
+            FlowMessage::Waiting(groups) => self.on_waiting(groups, node),
         }
     }
 
     /// A call is refused once it is overdue, as corosync refuses it at once. Messages in front of a call have been
     /// accepted by the library and cannot be refused, so a bounded amount of them passes.
     #[cold]
-    fn obstructed(&mut self, id: ClientId, request: &Request, wait: Wait, in_call: bool) -> Admission {
-        let Some(Client { sender, .. }) = self.state.clients.get_mut(id) else { return Admission::Wait(wait) };
-        if !sender.is_overdue(self.node.now) {
-            return Admission::Wait(wait);
+    fn obstructed(
+        &mut self,
+        id: ClientId,
+        request: &Request,
+        wait: Wait,
+        in_call: bool,
+        node: &mut Environment<'_>,
+    ) -> Decision {
+        let Some(Client { sender, .. }) = self.clients.get_mut(id) else { return Decision::Wait(wait) };
+        if !sender.is_overdue(node.now) {
+            return Decision::Wait(wait);
         }
-        let ring = &self.node.ring;
-        let room_soon = !ring.has_room() && !sender.misses_token(ring.last_visit(), self.node.now);
+        let ring = &*node.ring;
+        let room_soon = !ring.has_room() && !sender.misses_token(ring.last_visit(), node.now);
         match request.payload().filter(|_| !matches!(request, Request::CpgPartialMcast { .. })) {
-            None => Admission::Refuse(wait),
-            Some(_) if !in_call || !self.node.ring.is_started() => Admission::Wait(wait),
-            Some(_) if wait == Wait::Blocked && room_soon => Admission::Wait(wait),
-            Some(_) if sender.overdraw(self.node.cost(id, request), self.state.limits.slack) => Admission::Accept,
-            Some(_) => Admission::Wait(wait),
+            None => Decision::Refuse(wait),
+            Some(_) if !in_call || !node.ring.is_started() => Decision::Wait(wait),
+            Some(_) if wait == Wait::Blocked && room_soon => Decision::Wait(wait),
+            Some(_) if sender.overdraw(node.cost(id, request), self.limits.slack) => Decision::Accept,
+            Some(_) => Decision::Wait(wait),
         }
     }
 
     /// A sender is blocked by a reader or, without a `blocker`, by its own backlog.
     #[cold]
-    fn on_blocked(&mut self, id: ClientId, blocker: Option<Blocker>) {
-        let (state, now) = (&mut *self.state, self.node.now);
-        let Some(Client { pid, sender, .. }) = state.clients.get_mut(id) else { return };
-        if state.logged.is_none_or(|at| now.since(at) >= LOG_EVERY) && sender.may_log(now) {
-            state.logged = Some(now);
-            self.node.warn(match blocker {
-                Some(Blocker { node: NodeId(node), pid: reader, .. }) => format!(
-                    "Backpressure: process {pid} cannot send until process {reader} on node {node} has read its \
+    fn on_blocked(&mut self, id: ClientId, blocker: Option<Blocker>, node: &mut Environment<'_>) {
+        let now = node.now;
+        let Some(Client { pid, sender, .. }) = self.clients.get_mut(id) else { return };
+        if self.logged.is_none_or(|at| now.since(at) >= LOG_EVERY) && sender.may_log(now) {
+            self.logged = Some(now);
+            node.warn(match blocker {
+                Some(Blocker { node: NodeId(holder), pid: reader, .. }) => format!(
+                    "Backpressure: process {pid} cannot send until process {reader} on node {holder} has read its \
                      backlog (evensong.reader_backlog_soft on that node)"
                 ),
                 None => format!(
@@ -401,60 +400,72 @@ impl Flow<'_> {
             });
         }
         if let Some(Blocker { group, .. }) = blocker.filter(|_| sender.may_demand(now)) {
-            state.peers.waiting(group);
-            self.on_waiting(&[group]);
+            self.announcer.waiting(group);
+            self.on_waiting(&[group], node);
         }
     }
 
     /// Senders wait for these groups, which runs the timeout of every local reader that blocks one of them.
-    fn on_waiting(&mut self, groups: &[GroupKey]) {
+    fn on_waiting(&mut self, groups: &[GroupKey], node: &mut Environment<'_>) {
         let blocks = |holds: &Vec<Hold>| {
             holds.iter().any(|hold| hold.pressure == Pressure::Block && groups.contains(&hold.group))
         };
-        let readers: Vec<ClientId> =
-            self.state.local.iter().filter(|(_, holds)| blocks(holds)).map(|(id, _)| *id).collect();
+        let readers: Vec<ClientId> = self.local.iter().filter(|(_, holds)| blocks(holds)).map(|(id, _)| *id).collect();
         for id in readers {
             // It may have left the group.
-            self.update_holds(id);
-            if self.state.local.get(&id).is_some_and(blocks) {
-                self.demand(id);
+            self.update_holds(id, node);
+            if self.local.get(&id).is_some_and(blocks) {
+                self.demand(id, node);
             }
         }
     }
 
-    fn demand(&mut self, id: ClientId) {
-        let stalled = self.state.clients.get_mut(id).map(|client| client.reader.demand(self.node.now));
-        if let Some(stalled) = stalled.filter(|stalled| *stalled >= self.state.limits.timeout) {
+    fn demand(&mut self, id: ClientId, node: &mut Environment<'_>) {
+        let stalled = self.clients.get_mut(id).map(|client| client.reader.demand(node.now));
+        if let Some(stalled) = stalled.filter(|stalled| *stalled >= self.limits.timeout) {
             let ms = stalled.0 / 1_000_000;
             let reason = format!(
                 "it has not read its events for {ms} ms while senders were blocked (evensong.reader_timeout_ms)"
             );
-            self.disconnect(id, reason);
+            self.disconnect(id, reason, node);
         }
     }
 
     /// Forgets a client and withdraws its holds.
-    pub(crate) fn remove(&mut self, client: ClientId) {
-        self.state.clients.remove(client);
-        self.state.set_holds(client, Vec::new());
-        if self.state.token_for.take_if(|other| *other == client).is_some() {
-            self.node.ring.throttle_token(false, self.node.now);
+    pub fn remove(&mut self, client: ClientId, node: &mut Environment<'_>) {
+        self.clients.remove(client);
+        self.set_holds(client, Vec::new());
+        if self.token_for.take_if(|other| *other == client).is_some() {
+            node.ring.throttle_token(false, node.now);
         }
     }
 
-    fn disconnect(&mut self, client: ClientId, reason: String) {
-        self.remove(client);
-        self.node.outputs.push_back(Output::Disconnect { client, reason });
+    fn disconnect(&mut self, client: ClientId, reason: String, node: &mut Environment<'_>) {
+        self.remove(client, node);
+        node.outputs.push_back(Output::Disconnect { client, reason });
     }
 
-    fn update_holds(&mut self, id: ClientId) {
-        let Some(&Client { pid, episode, ref reader, .. }) = self.state.clients.get(id) else { return };
+    fn update_holds(&mut self, id: ClientId, node: &mut Environment<'_>) {
+        let Some(&Client { pid, episode, ref reader, .. }) = self.clients.get(id) else { return };
         let holds = reader.pressure().map(|pressure| {
             // Pacing is anonymous, so that the holds of a group's readers merge into one.
             let (pid, episode) = if pressure == Pressure::Block { (pid, episode) } else { (0, 0) };
-            self.node.groups_of(id).into_iter().map(|group| Hold { group, pressure, pid, episode }).collect()
+            node.groups_of(id).into_iter().map(|group| Hold { group, pressure, pid, episode }).collect()
         });
-        self.state.set_holds(id, holds.unwrap_or_default());
+        self.set_holds(id, holds.unwrap_or_default());
+    }
+
+    /// Asserts all invariants.
+    pub fn check(&self) {
+        self.holds.check();
+        assert!((1..=CONTENTION_MAX).contains(&self.contention));
+        assert!(self.token_for.is_none_or(|id| self.clients.get(id).is_some()), "the token waits for a closed client");
+        for (id, holds) in &self.local {
+            let pressure = self.clients.get(*id).expect("holds end with their reader").reader.pressure();
+            assert!(!holds.is_empty() && holds.iter().all(|hold| Some(hold.pressure) == pressure), "stale holds");
+        }
+        let local: Vec<Hold> = self.local.values().flatten().copied().take(HOLDS_MAX).collect();
+        assert_eq!(BTreeSet::from_iter(local), BTreeSet::from_iter(self.holds.of(self.me)), "the announced holds");
     }
 }
 

@@ -9,6 +9,7 @@
 
 use super::meter::{Meter, Rate};
 use crate::config::ReaderLimits;
+use crate::input::ReaderLevel;
 use crate::time::{Instant, Span};
 
 /// A reader is fast from 50 MB/s.
@@ -20,25 +21,6 @@ const HYSTERESIS_MAX: u64 = 1 << 20;
 const UNABLE_AFTER: Span = Span::from_millis(250);
 /// Waiting senders report more often than this. Of a longer gap, such as a pause of the host, no more is counted.
 const DEMAND_GAP_MAX: Span = Span::from_millis(500);
-
-/// The state of a client's unread events, as the caller of the node measures it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ReaderLevel {
-    /// More is unread than stays in the CPU cache or fits the event queue.
-    pub behind: bool,
-    /// Bytes read since it connected.
-    pub read: u64,
-    /// Unread bytes beyond its event queue.
-    pub backlog: u64,
-    /// The part of the backlog that it sent itself.
-    pub own: u64,
-    /// The part of the backlog in fragmented messages, one of which may exceed the hard limit.
-    pub fragmented: u64,
-    /// Bytes that it has sent and that have not come back yet.
-    pub in_flight: u64,
-    /// Memory that is left for the backlogs of all clients.
-    pub free: u64,
-}
 
 /// What a reader asks of the senders of its groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -44,6 +44,7 @@ impl Scheduler {
             self.unserved = true;
             return false;
         }
+        debug_assert!(bytes > 0, "a free request would never end its round");
         account.0 = position + bytes;
         true
     }
@@ -52,6 +53,7 @@ impl Scheduler {
     pub fn end_pass(&mut self, space: bool, quantum: u64) -> bool {
         let (next, unserved) = (self.next.take(), std::mem::take(&mut self.unserved));
         if let Some(next) = next.filter(|_| space && !unserved) {
+            assert!(next >= self.end, "rounds do not overlap");
             (self.start, self.end) = (next, next + quantum.max(LIGHT));
         }
         space && (unserved || next.is_some())

@@ -2,14 +2,14 @@
 
 use std::collections::VecDeque;
 
+use super::service_sync::ServiceSync;
 use crate::config::TotemConfig;
-use crate::flow::FlowState;
+use crate::flow::Flow;
 use crate::health::{recovery_time, Alarm, Delivery, Diagnosis, Fault, Notice, Report};
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::Vitals;
 use crate::service::cpg::Cpg;
 use crate::service::Message;
-use crate::sync::Sync;
 use crate::time::{Instant, Span};
 
 /// What is kept between checks.
@@ -27,10 +27,10 @@ pub struct Monitor<'a> {
     pub state: &'a mut MonitorState,
     pub config: &'a TotemConfig,
     pub ring: Vitals<'a, Message>,
-    pub sync: &'a Sync,
+    pub sync: &'a ServiceSync,
     /// Whether a local service delays synchronization. Only votequorum does, for its device.
     pub awaits_device: bool,
-    pub flow: &'a FlowState,
+    pub flow: &'a Flow,
     pub cpg: &'a Cpg,
     pub outputs: &'a mut VecDeque<Output>,
     pub now: Instant,

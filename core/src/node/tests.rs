@@ -1,5 +1,6 @@
 //! Whole nodes: what the original was seen to do, and that frames make no difference.
 
+mod admission;
 mod cfg;
 mod cluster;
 mod cmap;
@@ -8,20 +9,48 @@ mod evs;
 mod pload;
 mod resources;
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use evensong_proto::ids::{EvsGroup, GroupName, LinkId, RingId};
-use evensong_proto::{CpgMember, IterationKind, Part, TotemConfchg};
+use evensong_proto::{CpgMember, Guarantee, IterationKind, Part, Reply, ReplyBody, Status};
 use proptest::prelude::*;
 
 use super::*;
+use crate::links::Link;
+use crate::submit::{Recipients, SliceSource};
+
+/// A call into a node. Requests skip flow control.
+pub(crate) enum Call {
+    Input(Input),
+    Request { client: ClientId, request: Request },
+}
+
+impl From<Input> for Call {
+    fn from(input: Input) -> Call {
+        Call::Input(input)
+    }
+}
+
+impl Call {
+    /// Makes the call. `payload` holds the bytes of a request's message.
+    pub fn apply(self, node: &mut Node, payload: &[u8], now: Instant) -> Option<Recipients> {
+        let mut source = SliceSource::without_flow_control(payload);
+        match self {
+            Call::Input(input) => node.handle(input, now),
+            Call::Request { client, request } => {
+                _ = node.submit(client, Submission::Request(request, &mut source), now)
+            }
+        }
+        source.recipients
+    }
+}
 
 /// A node and the bytes of messages that stay with the caller.
 pub(crate) struct Bench {
     pub node: Node,
-    kept: BTreeMap<u64, Vec<u8>>,
-    next_key: u64,
+    /// The payload of the next or latest request, and the recipients that the node has named for it.
+    payload: Vec<u8>,
+    recipients: Option<Recipients>,
     /// Log lines so far.
     pub logs: Vec<String>,
 }
@@ -51,11 +80,15 @@ impl Bench {
             always_frame,
             ..NodeConfig::default()
         });
-        Bench { node, kept: BTreeMap::new(), next_key: 0, logs: Vec::new() }
+        Bench { node, payload: Vec::new(), recipients: None, logs: Vec::new() }
     }
 
-    pub fn feed(&mut self, input: Input) -> Vec<Seen> {
-        self.node.handle(input, Instant(0));
+    pub fn feed(&mut self, call: impl Into<Call>) -> Vec<Seen> {
+        self.recipients = call.into().apply(&mut self.node, &self.payload, Instant(0));
+        self.drain()
+    }
+
+    pub fn drain(&mut self) -> Vec<Seen> {
         self.node.check();
         let mut seen = Vec::new();
         while let Some(mut output) = self.node.poll_output() {
@@ -69,7 +102,7 @@ impl Bench {
                 | Output::CpgPartialDeliver { payload, .. }
                 | Output::EvsDeliver { payload, .. } => {
                     bytes = match *payload {
-                        Payload::Caller { key, .. } => self.kept[&key].clone(),
+                        Payload::Caller { .. } => self.payload.clone(),
                         held @ Payload::Frame { .. } => self.node.payload(held).to_vec(),
                     };
                     assert_eq!(bytes.len(), payload.len() as usize);
@@ -82,20 +115,10 @@ impl Bench {
         seen
     }
 
-    /// Puts a message where the node wants it.
+    /// Keeps the payload of the next request.
     pub fn message(&mut self, bytes: &[u8]) -> Payload {
-        match self.node.placement() {
-            Placement::Frame => {
-                let (payload, memory) = self.node.reserve(bytes.len() as u32);
-                memory.copy_from_slice(bytes);
-                payload
-            }
-            Placement::Caller => {
-                self.next_key += 1;
-                self.kept.insert(self.next_key, bytes.to_vec());
-                Payload::Caller { key: self.next_key, len: bytes.len() as u32 }
-            }
-        }
+        self.payload = bytes.to_vec();
+        Payload::Caller { key: 0, len: bytes.len() as u32 }
     }
 
     pub fn connect(&mut self, client: u32, service: Service) -> Vec<Seen> {
@@ -103,7 +126,7 @@ impl Bench {
     }
 
     pub fn ask(&mut self, client: u32, request: Request) -> Vec<Seen> {
-        self.feed(Input::Request { client: ClientId(client), request })
+        self.feed(Call::Request { client: ClientId(client), request })
     }
 
     pub fn join(&mut self, client: u32, pid: u32, group: &str) -> Vec<Seen> {
@@ -174,7 +197,7 @@ fn values_are_small() {
 #[test]
 fn before_the_ring_nothing_is_taken() {
     let mut bench = Bench::stopped(false);
-    assert_eq!(bench.node.placement(), Placement::Frame);
+    assert!(bench.node.builds_frames());
     bench.connect(1, Service::Cpg);
     assert_eq!(bench.join(1, 10, "a"), [reply(1, Status::TryAgain)]);
     assert_eq!(bench.mcast(1, b"x"), []);
@@ -202,18 +225,6 @@ fn the_wrong_service_and_unknown_clients() {
 }
 
 #[test]
-fn bytes_that_are_not_where_they_must_be() {
-    let mut bench = Bench::new(true);
-    bench.connect(1, Service::Cpg);
-    bench.join(1, 10, "a");
-    let payload = Payload::Caller { key: 5, len: 5 };
-    assert_eq!(bench.ask(1, Request::CpgMcast { guarantee: Guarantee::Agreed, payload }), []);
-    let request = Request::CpgPartialMcast { guarantee: Guarantee::Agreed, part: Part::First, total: 5, payload };
-    assert_eq!(bench.ask(1, request), [reply(1, Status::InvalidParam)]);
-    assert_eq!(bench.node.counters().not_sent, 1);
-}
-
-#[test]
 fn evs_as_in_the_original() {
     for always_frame in [false, true] {
         let mut bench = Bench::new(always_frame);
@@ -229,10 +240,8 @@ fn evs_as_in_the_original() {
         assert_eq!(bench.ask(2, Request::EvsJoin { groups: groups(&[2]) }), [reply(2, Status::Ok)]);
         let payload = bench.message(b"two");
         let joined = Request::EvsMcastJoined { guarantee: Guarantee::Safe, payload };
-        let mut reached = Vec::new();
-        bench.node.recipients(ClientId(1), &joined, &mut reached);
-        assert_eq!(reached, [ClientId(1), ClientId(2)]);
         assert_eq!(bench.ask(1, joined), [evs_deliver(1, b"two"), evs_deliver(2, b"two")]);
+        assert_eq!(bench.recipients, Some(Recipients { sender: true, others: 1, in_place: !always_frame, pid: None }));
         assert_eq!(bench.ask(1, Request::EvsLeave { groups: groups(&[2, 9, 1]) }), [reply(1, Status::NotExist)]);
         assert_eq!(bench.ask(1, Request::EvsLeave { groups: groups(&[2]) }), [reply(1, Status::Ok)]);
         let payload = bench.message(&[5; 5000]);
@@ -308,7 +317,7 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-fn input(bench: &mut Bench, client: u32, act: &Act) -> Input {
+fn input(bench: &mut Bench, client: u32, act: &Act) -> Call {
     let group = |key: u8| name(["a", "bb", ""][usize::from(key)]);
     let evs = |keys: &[u8]| keys.iter().copied().map(evs_group).collect::<Vec<_>>();
     let guarantee = |safe: bool| if safe { Guarantee::Safe } else { Guarantee::Agreed };
@@ -316,13 +325,13 @@ fn input(bench: &mut Bench, client: u32, act: &Act) -> Input {
     let request = match act {
         Act::Connect(evs) => {
             let service = if *evs { Service::Evs } else { Service::Cpg };
-            return Input::Connect { client: id, service, pid: client };
+            return Input::Connect { client: id, service, pid: client }.into();
         }
-        Act::Disconnect => return Input::Disconnect { client: id },
+        Act::Disconnect => return Input::Disconnect { client: id }.into(),
         Act::Reconfigure(frame_size) => {
-            let mut config = bench.node.config.clone();
+            let mut config = bench.node.shared.config.clone();
             config.frame_size = *frame_size;
-            return Input::Reconfigure(Box::new(config));
+            return Input::Reconfigure(Box::new(config)).into();
         }
         Act::Join(pid, key, flags) => Request::CpgJoin { pid: *pid, group: group(*key), flags: *flags },
         Act::Leave(pid, key) => Request::CpgLeave { pid: *pid, group: group(*key) },
@@ -350,7 +359,7 @@ fn input(bench: &mut Bench, client: u32, act: &Act) -> Input {
             Request::EvsMcastGroups { guarantee: Guarantee::Fifo, groups: evs(keys), payload: bench.message(bytes) }
         }
     };
-    Input::Request { client: id, request }
+    Call::Request { client: id, request }
 }
 
 proptest! {
@@ -363,19 +372,17 @@ proptest! {
         for (client, act) in script {
             let one = input(&mut kept, client, &act);
             let two = input(&mut framed, client, &act);
-            let mut reached = Vec::new();
-            if let Input::Request { client, request } = &one {
-                kept.node.recipients(*client, request, &mut reached);
-            }
             let seen = kept.feed(one);
             let told = |seen: &Seen| match seen.0 {
                 Output::CpgDeliver { to, .. } | Output::CpgPartialDeliver { to, .. } | Output::EvsDeliver { to, .. } => Some(to),
                 _ => None,
             };
             let got: Vec<_> = seen.iter().filter_map(told).collect();
-            prop_assert!(got.is_empty() || got == reached, "recipients foretells who gets a message");
+            let Recipients { sender, others, .. } = kept.recipients.unwrap_or_default();
+            let own = got.contains(&ClientId(client));
+            prop_assert!(got.is_empty() || (own, got.len() - usize::from(own)) == (sender, others), "{:?}", got);
             prop_assert_eq!(&seen, &framed.feed(two), "after {:?}", act);
-            prop_assert_eq!(kept.node.ring.seq(), framed.node.ring.seq());
+            prop_assert_eq!(kept.node.shared.ring.seq(), framed.node.shared.ring.seq());
         }
         prop_assert_eq!(framed.node.counters().bad_messages, 0);
         prop_assert_eq!(framed.node.counters().bad_frames, 0);

@@ -26,9 +26,9 @@ impl Default for Counts {
 
 impl Counts {
     #[inline]
-    fn add(&mut self, route: Option<Route>) {
+    fn add(&mut self, route: Option<Route>, count: u64) {
         if let Some(Route { entry, function }) = route {
-            self.0[entry][function] += 1;
+            self.0[entry][function] += count;
         }
     }
 }
@@ -44,13 +44,20 @@ impl Traffic {
     /// This node has sent a message.
     #[inline]
     pub fn sent(&mut self, route: Option<Route>) {
-        self.sent.add(route);
+        self.sent.add(route, 1);
     }
 
     /// The ring has delivered a message.
     #[inline]
     pub fn received(&mut self, route: Option<Route>) {
-        self.received.add(route);
+        self.received.add(route, 1);
+    }
+
+    /// This node has sent `count` messages and delivered them at once.
+    #[inline]
+    pub fn looped_back(&mut self, route: Option<Route>, count: u64) {
+        self.sent.add(route, count);
+        self.received.add(route, count);
     }
 
     /// Puts all keys into the map.

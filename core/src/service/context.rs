@@ -158,7 +158,7 @@ impl<A> Outcome<A> {
 pub struct Demand {
     /// [`ControlService::poll_message`] has a message.
     pub has_output: bool,
-    /// Requests without a reply must wait.
+    /// [`ControlService::defers`] holds for some requests.
     pub congested: bool,
 }
 
@@ -225,6 +225,22 @@ pub trait ControlService: Any + Debug + Send {
     /// The ring has room for a message of about `size` bytes. Never called during synchronization.
     fn poll_message(&mut self, _size: usize, _now: Instant) -> Option<Outgoing> {
         None
+    }
+
+    /// Whether a request must stay with its client for now. Asked only while a service is [`Demand::congested`].
+    fn defers(&self, _request: &ControlRequest) -> bool {
+        false
+    }
+
+    /// The fast path of requests without a reply. True if the request was appended to pending work, which must have no
+    /// other effect; otherwise it goes to [`ControlService::on_request`].
+    fn batch(&mut self, _client: ClientId, _request: &ControlRequest) -> bool {
+        false
+    }
+
+    /// True once after the service has asked for a new ring.
+    fn take_new_ring_request(&mut self) -> bool {
+        false
     }
 
     /// A request for this service.

@@ -92,18 +92,6 @@ impl Message {
         }
     }
 
-    /// The same message with its data elsewhere.
-    #[must_use]
-    pub fn with_payload(mut self, held: Payload) -> Message {
-        match &mut self {
-            Message::CpgMcast { payload, .. }
-            | Message::CpgPartial { payload, .. }
-            | Message::EvsMcast { payload, .. } => *payload = held,
-            Message::CpgJoin(_) | Message::CpgLeave(_) | Message::Control(_) => {}
-        }
-        self
-    }
-
     /// How many bytes it takes on the wire.
     #[inline]
     pub fn wire_len(&self) -> u64 {

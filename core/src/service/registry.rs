@@ -134,21 +134,24 @@ impl Registry {
         self.instances.iter_mut().filter_map(Option::as_deref_mut)
     }
 
+    /// The instance of a registered service.
+    pub fn instance<T: ControlService>(&self) -> &T {
+        self.iter().find_map(|service| (service as &dyn Any).downcast_ref()).expect("the service is registered")
+    }
+
+    /// See [`Registry::instance`].
+    pub fn instance_mut<T: ControlService>(&mut self) -> &mut T {
+        self.iter_mut().find_map(|service| (service as &mut dyn Any).downcast_mut()).expect("the service is registered")
+    }
+
     /// The cmap service, which serves the node's maps to clients.
     pub fn cmap(&self) -> &Cmap {
-        self.iter().find_map(|service| (service as &dyn Any).downcast_ref()).expect("cmap is registered")
+        self.instance()
     }
 
     /// See [`Registry::cmap`].
     pub fn cmap_mut(&mut self) -> &mut Cmap {
-        self.iter_mut().find_map(|service| (service as &mut dyn Any).downcast_mut()).expect("cmap is registered")
-    }
-
-    /// The SA Forum services.
-    #[inline]
-    pub fn saf_mut(&mut self) -> &mut Saf {
-        let service = self.serving(Service::Saf).and_then(|service| (service as &mut dyn Any).downcast_mut());
-        service.expect("they are registered")
+        self.instance_mut()
     }
 
     /// The combined demand of all services.
@@ -173,6 +176,17 @@ impl Registry {
         if let Some(service) = self.serving(service) {
             service.connect(client, context);
         }
+    }
+
+    /// See [`ControlService::defers`].
+    #[inline]
+    pub fn defers(&mut self, request: &ControlRequest) -> bool {
+        self.demand.congested && self.serving(request.service()).is_some_and(|service| service.defers(request))
+    }
+
+    /// See [`ControlService::batch`].
+    pub fn batch(&mut self, client: ClientId, request: &ControlRequest) -> bool {
+        self.serving(request.service()).is_some_and(|service| service.batch(client, request))
     }
 
     /// Routes a request.

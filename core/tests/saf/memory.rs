@@ -60,10 +60,10 @@ fn beside_an_older_daemon_the_full_limits_apply_and_a_small_node_withdraws() {
     (0..3).for_each(|at| succeed(&mut rig, at, &[open_resource()]));
     assert_eq!(call(&mut rig, 0, lock(false, None)), locked(LockStatus::Granted));
     (0..3).for_each(|at| assert_eq!(grow(&mut rig, at, 3 + at as u64), Ok(None)));
-    assert!(!rig.nodes[0].saf.take_form_anew());
+    assert!(!rig.nodes[0].saf.take_new_ring_request());
 
     assert_eq!(grow(&mut rig, 1, 13), Ok(None));
-    assert!(rig.nodes[0].saf.take_form_anew() && !rig.nodes[0].saf.take_form_anew());
+    assert!(rig.nodes[0].saf.take_new_ring_request() && !rig.nodes[0].saf.take_new_ring_request());
     rig.form(&[0, 1, 2], None);
     assert_eq!(ask(&mut rig, 0, &Request::Session), Err(Status::NoMemory));
     assert_eq!(call(&mut rig, 2, lock(false, None)), locked(LockStatus::Granted));
@@ -79,7 +79,7 @@ fn a_joining_node_keeps_a_replica_that_fits_and_else_withdraws() {
         assert_eq!(grow(&mut rig, 0, mebibytes), Ok(None));
         rig.form(&[0, 1], None);
         rig.run(0);
-        assert_eq!(rig.nodes[1].saf.take_form_anew(), !fits);
+        assert_eq!(rig.nodes[1].saf.take_new_ring_request(), !fits);
         rig.form(&[0, 1], None);
         assert_eq!(call(&mut rig, 1, open_checkpoint("c", None)), if fits { Ok(None) } else { Err(Status::NoMemory) });
         assert_eq!(grow(&mut rig, 0, 14), if fits { bad(0, Status::NoResources) } else { Ok(None) });

@@ -5,11 +5,10 @@ use std::time::{Duration, Instant};
 use evensong_core::flow::ends_with_token;
 use evensong_core::input::Input;
 use evensong_core::run::Run;
-use evensong_shm::Body;
 
 use super::{ship, EventLoop, Surroundings};
 use crate::effects::Effects;
-use crate::ipc::Now;
+use crate::ipc::{Now, Submitted};
 use crate::log::flight::{Traffic, Way};
 use crate::net::{Event, OffloadGuard, Outbox, Transport};
 use crate::stats;
@@ -102,7 +101,7 @@ impl<S: Surroundings> EventLoop<S> {
                 self.node.handle(Input::Packets { run }, now.core);
                 let (network, around) = (&mut self.network, &mut self.around);
                 let send = |effects: &mut Effects| ship(effects, network, around);
-                self.outputs.route_sending(&mut self.node, &mut self.ipc, Body::of_slice(&[]), send);
+                self.outputs.route_sending(&mut self.node, &mut self.ipc, Submitted::default(), send);
                 late = self.ipc.is_over_budget() && start.elapsed() >= RECEIVE_BUDGET;
                 if late {
                     break;

@@ -10,7 +10,7 @@ use evensong_shm::Body;
 use super::iteration::IterationTimer;
 use super::network::Network;
 use crate::effects::Effects;
-use crate::ipc::{Event, Fault, Fragment, Router, Server};
+use crate::ipc::{Burst, Event, Fault, Fragment, Router, Server, Submitted};
 use crate::stats::{longest_iteration, IpcKeys};
 
 /// The destination of all outputs.
@@ -32,7 +32,7 @@ impl Outputs {
         &mut self,
         node: &mut Node,
         server: &mut Server,
-        body: Body<'_>,
+        Submitted { body, lens }: Submitted<'_>,
         mut send: impl FnMut(&mut Effects),
     ) {
         let effects = &mut self.effects;
@@ -61,6 +61,9 @@ impl Outputs {
                         Payload::Frame { .. } => Body::of_slice(node.payload(payload)),
                     };
                     server.deliver_message(to, payload, &Event::EvsDeliver { node: from, data });
+                }
+                Output::BurstDeliver { to, node, pid, own } => {
+                    server.deliver_burst(to, &Burst { node, pid, lens, records: body }, own);
                 }
                 Output::CpgConfchg { to, change } => server.deliver_confchg(to, &change, node.is_in_group(to)),
                 Output::CpgTotemConfchg { to, change } => server.deliver(to, &Event::CpgTotemConfchg(&change)),
@@ -97,8 +100,8 @@ impl Outputs {
     }
 
     /// Drains the node and leaves its frames in the outbox.
-    pub fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
-        self.route_sending(node, server, body, |_| {});
+    pub fn route(&mut self, node: &mut Node, server: &mut Server, submitted: Submitted<'_>) {
+        self.route_sending(node, server, submitted, |_| {});
     }
 
     /// The router for clients' requests.
@@ -124,8 +127,8 @@ impl RequestRouter<'_> {
 
 impl Router for RequestRouter<'_> {
     #[inline]
-    fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
-        self.outputs.route(node, server, body);
+    fn route(&mut self, node: &mut Node, server: &mut Server, submitted: Submitted<'_>) {
+        self.outputs.route(node, server, submitted);
     }
 
     fn refresh_stats(&mut self, prefix: &str, server: &mut Server) -> Input {

@@ -27,12 +27,25 @@ pub struct Burst<'a> {
     pub records: Body<'a>,
 }
 
-/// The payloads in `records`.
+/// The payloads of the submission whose outputs are being routed.
+#[derive(Clone, Copy, Debug)]
+pub struct Submitted<'a> {
+    /// The payload of a request, or the records of a burst.
+    pub body: Body<'a>,
+    /// The lengths of a burst's messages.
+    pub lens: &'a [u32],
+}
+
+impl Default for Submitted<'_> {
+    fn default() -> Self {
+        Submitted { body: Body::of_slice(&[]), lens: &[] }
+    }
+}
+
+/// Removes the first of `records`, and returns its payload of `len` bytes.
 #[inline]
-pub fn payloads<'a>(lens: &'a [u32], mut records: Body<'a>) -> impl Iterator<Item = Body<'a>> {
-    lens.iter().map(move |len| {
-        let mut record = records.split_to(stride(*len));
-        record.split_to(HEADER);
-        record.split_to(*len)
-    })
+pub fn next_payload<'a>(records: &mut Body<'a>, len: u32) -> Body<'a> {
+    let mut record = records.split_to(stride(len));
+    record.split_to(HEADER);
+    record.split_to(len)
 }

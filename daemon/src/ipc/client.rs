@@ -1,6 +1,6 @@
 //! One client: its connection and the state that the server keeps for it in every dialect.
 
-use evensong_core::flow::Wait;
+use evensong_core::submit::Wait;
 use evensong_core::time::Instant;
 use evensong_proto::Service;
 

@@ -1,4 +1,4 @@
-//! The IPC server: accepts local clients, feeds their requests to the node, and delivers replies and events.
+//! The IPC server: accepts local clients, submits their requests to the node, and delivers replies and events.
 //!
 //! A wire dialect implements the traits of `listener` and `connection`; `native` is evensong's own, `openais`
 //! that of statically linked openais and corosync 1 clients, `qb` that of later corosync libraries. `shared` guards the
@@ -35,6 +35,7 @@ mod tests;
 
 pub use acceptor::Acceptor;
 pub use access::{may_connect, Access};
+pub use burst::{Burst, Submitted};
 pub use connection::{Event, Liveness};
 pub use fault::Fault;
 pub use foreign::ForeignIpc;

@@ -2,7 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use evensong_core::flow::{Flow, ReaderLevel};
+use evensong_core::input::{Input, ReaderLevel};
+use evensong_core::node::Node;
+use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::ids::ClientId;
 
 use super::budget::CopyBudget;
@@ -75,7 +77,8 @@ impl Monitor {
     pub fn report(
         &mut self,
         clients: &mut Clients,
-        flow: &mut Flow<'_>,
+        node: &mut Node,
+        now: CoreInstant,
         budget: &mut CopyBudget,
         free: u64,
         multi_node: bool,
@@ -89,7 +92,8 @@ impl Monitor {
             }
             // A client that has hung up counts as caught up.
             let level = clients.with(id, |client| measure(client, full, multi_node, budget)).unwrap_or_default();
-            let state = flow.report(id, ReaderLevel { free, ..level });
+            node.handle(Input::ReaderLevel { client: id, level: ReaderLevel { free, ..level } }, now);
+            let state = node.reader_state(id);
             clients.update_flow(id, |client| client.must_read = state.must_read);
             match (self.watched.binary_search_by_key(&id, |(id, _)| *id), level.behind) {
                 (Ok(at), true) => self.watched[at].1 = state.urgent,

@@ -1,20 +1,20 @@
-//! The inbound path: feeds a bounded batch of one client's requests to the node.
+//! The inbound path: submits a bounded batch of one client's requests to the node.
 //!
 //! A message stays in the sender's buffer and is copied once, into frames or into the recipient's event queue. With
 //! several local recipients besides the sender it is copied aside first, or the sender could make them disagree.
 
-use std::mem::ManuallyDrop;
 use std::time::Instant;
 
-use evensong_core::flow::{Admission, Wait};
-use evensong_core::input::{Input, Placement};
+use evensong_core::input::Input;
 use evensong_core::node::Node;
+use evensong_core::submit::{Admission, Burst, Decision, Recipients, Source, Submission, Wait};
 use evensong_core::time::{Instant as CoreInstant, Span};
-use evensong_proto::ids::ClientId;
+use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{Part, Payload, Reply, Request, Status};
 use evensong_shm::Body;
 
-use super::burst::{payloads, stride, Burst};
+use super::burst::{next_payload, stride, Submitted};
+use super::client::Client;
 use super::connection::Incoming;
 use super::fault::Fault;
 use super::reassembly::Fragment;
@@ -51,8 +51,8 @@ pub struct Now {
 
 /// The event loop's part in executing a request.
 pub trait Router {
-    /// Drains the node's outputs; `body` holds the bytes of the request's payload.
-    fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>);
+    /// Drains the node's outputs.
+    fn route(&mut self, node: &mut Node, server: &mut Server, submitted: Submitted<'_>);
 
     /// An input that updates the statistics whose keys start with `prefix`.
     fn refresh_stats(&mut self, prefix: &str, server: &mut Server) -> Input;
@@ -62,7 +62,6 @@ pub trait Router {
 #[derive(Debug, Default)]
 pub struct Requests {
     message: Vec<u8>,
-    recipients: Vec<ClientId>,
     /// The lengths of the messages of a burst.
     lens: Vec<u32>,
 }
@@ -140,7 +139,7 @@ impl Requests {
         Ok(())
     }
 
-    /// Feeds the messages of a burst to the node until one has to wait.
+    /// Submits a burst.
     fn execute_burst(
         &mut self,
         id: ClientId,
@@ -150,58 +149,19 @@ impl Requests {
         router: &mut impl Router,
         now: CoreInstant,
     ) -> Served {
-        let Requests { message, recipients, lens } = self;
-        recipients.clear();
-        node.recipients(id, &incoming.request, recipients);
-        let (own, local) = (recipients.contains(&id), node.placement() == Placement::Caller);
-        let (guarantee, is_cpg) = match incoming.request {
-            Request::CpgMcast { guarantee, .. } => (guarantee, true),
-            Request::EvsMcastJoined { guarantee, .. } => (guarantee, false),
-            _ => unreachable!("only multicasts to joined groups form bursts"),
-        };
-        let request = |len| match (Payload::Caller { key: 0, len }) {
-            payload if is_cpg => Request::CpgMcast { guarantee, payload },
-            payload => Request::EvsMcastJoined { guarantee, payload },
-        };
-        let mut send = |body: Body<'_>, server: &mut Server, node: &mut Node| {
-            if let Some(client) = server.clients.get(id).filter(|_| own) {
-                client.lag.sent(node.id(), body.len());
-            }
-            multicast(id, request(body.len()), body, node, now);
-            router.route(node, server, body);
-        };
-        let (mut served, mut records) = (Served::default(), incoming.buffer.body(incoming.at, incoming.size));
-        for body in payloads(lens, records) {
-            // It owns nothing, and dropping it would cost a call.
-            let request = ManuallyDrop::new(request(body.len()));
-            if let Admission::Wait(wait) | Admission::Refuse(wait) =
-                node.flow(now).admit(id, &request, || in_call(id, server))
-            {
-                served.wait = Some(wait);
-                break;
-            }
-            served.requests += 1;
-            served.bytes += stride(body.len());
-            if !local {
-                // The next admission depends on the queue in front of the token.
-                send(body, server, node);
-            }
-        }
-        if local && served.requests > 0 {
-            let lens = &lens[..served.requests as usize];
-            let records = stable(records.split_to(served.bytes), recipients.len() - usize::from(own), message);
-            if node.order_burst(id, lens.iter().copied()) {
-                let burst = Burst { node: node.id(), pid: node.sending_process(id), lens, records };
-                recipients.iter().for_each(|to| server.deliver_burst(*to, &burst, *to == id));
-                router.route(node, server, Body::of_slice(&[]));
-            } else {
-                payloads(lens, records).for_each(|body| send(body, server, node));
-            }
-        }
-        served
+        let burst = Burst::like(&incoming.request, &self.lens).expect("only multicasts to joined groups form bursts");
+        let mut records = incoming.buffer.body(incoming.at, incoming.size);
+        let mut source = BurstSource { id, server, origin: node.id(), records, recipients: Recipients::default() };
+        let Admission { executed, decision } = node.submit(id, Submission::Burst(burst, &mut source), now);
+        let (lens, recipients) = (&self.lens[..executed], source.recipients);
+        let bytes = if executed == self.lens.len() { incoming.size } else { lens.iter().copied().map(stride).sum() };
+        let body = stable(records.split_to(bytes), recipients, &mut self.message);
+        router.route(node, server, Submitted { body, lens });
+        let wait = if let Decision::Wait(wait) | Decision::Refuse(wait) = decision { Some(wait) } else { None };
+        Served { requests: executed as u32, bytes, wait }
     }
 
-    /// Feeds one request to the node, or says what it waits for.
+    /// Submits one request, and returns what it waits for.
     #[inline]
     fn execute(
         &mut self,
@@ -213,61 +173,118 @@ impl Requests {
         now: CoreInstant,
     ) -> Result<Option<Wait>, Fault> {
         let Incoming { request, buffer, at, .. } = incoming;
-        match node.flow(now).admit(id, request, || in_call(id, server)) {
-            Admission::Accept => {}
-            Admission::Wait(wait) => return Ok(Some(wait)),
-            Admission::Refuse(wait) => {
-                if let Some(client) = server.clients.get(id).filter(|_| wait == Wait::Blocked) {
+        if let Some(prefix) = node.reads_statistics(id, request) {
+            node.handle(router.refresh_stats(prefix, server), now);
+        }
+        let (payload, origin) = (request.payload(), node.id());
+        let body = payload.map_or(Body::of_slice(&[]), |payload| buffer.body(*at, payload.len()));
+        let part = if let Request::CpgPartialMcast { part, total, .. } = *request { Some((part, total)) } else { None };
+        let mut source = RequestSource { id, server, origin, payload, part, body, recipients: Recipients::default() };
+        // The `Incoming` is not used again.
+        let request = std::mem::replace(request, Request::CpgLocalGet);
+        match node.submit(id, Submission::Request(request, &mut source), now).decision {
+            Decision::Accept => {
+                // The server stores one copy of a fragment for all recipients anyway.
+                let body = if part.is_none() { stable(body, source.recipients, &mut self.message) } else { body };
+                router.route(node, server, Submitted { body, lens: &[] });
+            }
+            Decision::Wait(wait) => return Ok(Some(wait)),
+            Decision::Refuse(wait) => {
+                let Some(client) = server.clients.get(id) else { return Ok(None) };
+                if wait == Wait::Blocked {
                     client.refused_until = Some(now.after(REFUSED_FOR));
                 }
-                begin(id, server, false)?;
+                client.connection.begin(false)?;
                 server.reply(id, &Reply::from(Err(Status::TryAgain)));
-                return Ok(None);
             }
         }
-        let Some(payload) = request.payload() else {
-            begin(id, server, false)?;
-            if let Some(prefix) = node.reads_figures(id, request) {
-                node.handle(router.refresh_stats(prefix, server), now);
-            }
-            node.handle(Input::Request { client: id, request: take(request) }, now);
-            router.route(node, server, Body::of_slice(&[]));
-            return Ok(None);
-        };
-        if !server.clients.get(id).is_some_and(|client| client.connection.claim()) {
-            return Ok(None);
-        }
-        self.recipients.clear();
-        node.recipients(id, request, &mut self.recipients);
-        let local = node.placement() == Placement::Caller;
-        let own = self.recipients.contains(&id);
-        let fragment = match *request {
-            // The node refuses a sender that is in no group.
-            Request::CpgPartialMcast { part, total, .. } => {
-                node.sending_process(id).map(|pid| Fragment { from: (node.id(), pid), part, total, payload })
-            }
-            _ => None,
-        };
-        begin(id, server, local && own)?;
-        if let Some(Err(status)) = fragment.map(|fragment| server.admit_fragment(id, fragment)) {
-            server.reply(id, &Reply::from(Err(status)));
-            return Ok(None);
-        }
-        if let Some(client) = server.clients.get(id).filter(|_| own) {
-            match fragment {
-                None => client.lag.sent(node.id(), payload.len()),
-                Some(Fragment { part: Part::Last, total, .. }) => client.lag.sent(node.id(), total),
-                Some(_) => {}
-            }
-        }
-        let mut body = buffer.body(*at, payload.len());
-        if local && fragment.is_none() {
-            body = stable(body, self.recipients.len() - usize::from(own), &mut self.message);
-        }
-        multicast(id, take(request), body, node, now);
-        router.route(node, server, body);
         Ok(None)
     }
+}
+
+/// A client's side of one submitted request.
+struct RequestSource<'a> {
+    id: ClientId,
+    server: &'a mut Server,
+    origin: NodeId,
+    payload: Option<Payload>,
+    /// For a fragment, its position and the length of its message.
+    part: Option<(Part, u32)>,
+    body: Body<'a>,
+    recipients: Recipients,
+}
+
+impl Source for RequestSource<'_> {
+    fn in_call(&mut self) -> bool {
+        in_call(self.id, self.server)
+    }
+
+    #[inline]
+    fn commit(&mut self, recipients: Recipients) -> bool {
+        let RequestSource { id, origin, payload, part, ref mut server, .. } = *self;
+        let Some(Client { connection, .. }) = server.clients.get(id) else { return false };
+        if payload.is_some() && !connection.claim() {
+            return false;
+        }
+        if let Err(fault) = connection.begin(recipients.in_place && recipients.sender) {
+            server.clients.close(id, fault);
+            return false;
+        }
+        let Some(payload) = payload else { return true };
+        let mut len = Some(payload.len());
+        // The node refuses the fragments of a sender that is in no group.
+        if let Some(((part, total), pid)) = part.zip(recipients.pid) {
+            if let Err(status) = server.admit_fragment(id, Fragment { from: (origin, pid), part, total, payload }) {
+                server.reply(id, &Reply::from(Err(status)));
+                return false;
+            }
+            len = (part == Part::Last).then_some(total);
+        }
+        if let Some((client, len)) = server.clients.get(id).zip(len).filter(|_| recipients.sender) {
+            client.lag.sent(origin, len);
+        }
+        self.recipients = recipients;
+        true
+    }
+
+    #[inline]
+    fn next_payload(&mut self, _: u32) -> impl FnMut(&mut [u8]) {
+        reader(self.body)
+    }
+}
+
+/// A client's side of a submitted burst.
+struct BurstSource<'a> {
+    id: ClientId,
+    server: &'a mut Server,
+    origin: NodeId,
+    /// The records that the node has not read.
+    records: Body<'a>,
+    recipients: Recipients,
+}
+
+impl Source for BurstSource<'_> {
+    fn in_call(&mut self) -> bool {
+        in_call(self.id, self.server)
+    }
+
+    fn commit(&mut self, recipients: Recipients) -> bool {
+        self.recipients = recipients;
+        true
+    }
+
+    #[inline]
+    fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]) {
+        if let Some(client) = self.server.clients.get(self.id).filter(|_| self.recipients.sender) {
+            client.lag.sent(self.origin, len);
+        }
+        reader(next_payload(&mut self.records, len))
+    }
+}
+
+#[inline]
+fn reader(mut body: Body<'_>) -> impl FnMut(&mut [u8]) + '_ {
+    move |into| body.split_to(into.len() as u32).copy_to(into)
 }
 
 /// Whether a call waits behind a client's messages. A client that has hung up or is being closed is in a hurry too.
@@ -275,41 +292,13 @@ fn in_call(id: ClientId, server: &mut Server) -> bool {
     server.clients.with(id, |client| Ok(client.connection.level()?.in_call)) != Some(false)
 }
 
-/// Bytes that are the same for all `others`, the recipients besides the sender.
+/// Bytes that are the same for all recipients besides the sender.
 #[inline]
-fn stable<'a>(body: Body<'a>, others: usize, copy: &'a mut Vec<u8>) -> Body<'a> {
-    if others <= 1 {
+fn stable<'a>(body: Body<'a>, recipients: Recipients, copy: &'a mut Vec<u8>) -> Body<'a> {
+    if !recipients.in_place || recipients.others <= 1 {
         return body;
     }
     copy.clear();
     body.append_to(copy);
     Body::of_slice(copy)
-}
-
-/// Moves a request out of its [`Incoming`], which is not used afterwards.
-#[inline]
-fn take(request: &mut Request) -> Request {
-    std::mem::replace(request, Request::CpgLocalGet)
-}
-
-#[inline]
-fn begin(id: ClientId, server: &mut Server, loopback: bool) -> Result<(), Fault> {
-    server.clients.get(id).map_or(Ok(()), |client| client.connection.begin(loopback))
-}
-
-/// Gives a message to the node, and copies it there if the node builds frames.
-#[inline]
-fn multicast(client: ClientId, request: Request, mut body: Body<'_>, node: &mut Node, now: CoreInstant) {
-    match (node.placement(), request) {
-        (Placement::Caller, request) => node.handle(Input::Request { client, request }, now),
-        (Placement::Frame, Request::CpgMcast { guarantee, payload }) => {
-            let mut fill = |into: &mut [u8]| body.split_to(into.len() as u32).copy_to(into);
-            node.mcast_filled(client, guarantee, payload.len(), &mut fill, now);
-        }
-        (Placement::Frame, request) => {
-            let (payload, memory) = node.reserve(body.len());
-            body.copy_to(memory);
-            node.handle(Input::Request { client, request: request.with_payload(payload) }, now);
-        }
-    }
 }

@@ -13,7 +13,7 @@ use evensong_proto::{CpgConfchg, Part, Payload, Reply, Service, Status, TotemCon
 use evensong_shm::Body;
 
 use super::budget::CopyBudget;
-use super::burst::{payloads, Burst};
+use super::burst::{next_payload, Burst};
 use super::chunk::{Chunk, Pool, CHUNK};
 use super::client::Client;
 use super::clients::Clients;
@@ -228,7 +228,7 @@ impl Server {
     }
 
     /// Delivers a burst that has just been ordered; `own`: to its sender.
-    pub(super) fn deliver_burst(&mut self, to: ClientId, burst: &Burst<'_>, own: bool) {
+    pub fn deliver_burst(&mut self, to: ClientId, burst: &Burst<'_>, own: bool) {
         let (count, size) = (burst.lens.len() as u64, burst.records.len());
         let pushed = self.clients.with(to, |client| {
             if !client.backlog.is_empty() || !client.connection.push_burst(burst)? {
@@ -245,7 +245,8 @@ impl Server {
             self.clients.stats.events += count;
             return self.clients.mark_dirty(to);
         }
-        for data in payloads(burst.lens, burst.records) {
+        let mut records = burst.records;
+        for data in burst.lens.iter().map(|len| next_payload(&mut records, *len)) {
             let (node, payload) = (burst.node, Payload::Caller { key: 0, len: data.len() });
             if let Some(client) = self.clients.get(to).filter(|_| own) {
                 client.lag.sent(node, data.len());
@@ -317,13 +318,7 @@ impl Server {
     fn report(&mut self, node: &mut Node) {
         self.shared = None;
         let free = self.pool_target().saturating_sub(self.pool.used());
-        self.monitor.report(
-            &mut self.clients,
-            &mut node.flow(self.now.core),
-            &mut self.budget,
-            free,
-            self.load.multi_node,
-        );
+        self.monitor.report(&mut self.clients, node, self.now.core, &mut self.budget, free, self.load.multi_node);
     }
 
     /// Whether the levels of readers wait to be reported.

@@ -127,12 +127,16 @@ impl Connection for InMemory {
 struct CpgOnly;
 
 impl Router for CpgOnly {
-    fn route(&mut self, node: &mut Node, server: &mut Server, body: Body<'_>) {
+    fn route(&mut self, node: &mut Node, server: &mut Server, submitted: Submitted<'_>) {
         while let Some(output) = node.poll_output().or_else(|| server.end_outputs(node).then(|| node.poll_output())?) {
             match output {
                 Output::Reply { client, reply } => server.reply(client, &reply),
                 Output::CpgDeliver { to, node, pid, payload } => {
-                    server.deliver_message(to, payload, &Event::CpgDeliver { node, pid, payload, data: &[body] });
+                    server.deliver_message(
+                        to,
+                        payload,
+                        &Event::CpgDeliver { node, pid, payload, data: &[submitted.body] },
+                    );
                 }
                 Output::Disconnect { client, reason } => server.clients.close(client, Fault::slow(reason)),
                 _ => {}
@@ -188,11 +192,11 @@ impl Rig {
             self.now.system += Duration::from_millis(1);
             self.now.core.0 += 1_000_000;
             self.server.tick(self.now);
-            CpgOnly.route(&mut self.node, &mut self.server, Body::of_slice(&[]));
+            CpgOnly.route(&mut self.node, &mut self.server, Submitted::default());
             for id in self.server.clients.ids() {
                 Requests::default().serve(id, &mut self.server, &mut self.node, &mut CpgOnly, self.now);
             }
-            self.node.flow(self.now.core).end_pass(1);
+            self.node.handle(Input::EndOfPass { active: 1 }, self.now.core);
             for reader in readers {
                 let level = &mut self.wires[*reader].borrow_mut().level;
                 level.read += u64::from(std::mem::take(&mut level.unread));

@@ -1,9 +1,10 @@
 //! Programs on the hosts: they connect, join, send, leave, die.
 //!
 //! A program connects once the services of its node have agreed for the first time, as a
-//! daemon lets it. It goes by its node's room as the daemon does: what it sends was taken.
+//! daemon lets it. It sends while its node has room, and forgets a request that flow control does not admit.
 
-use evensong_core::input::{Input, Placement};
+use evensong_core::input::Input;
+use evensong_core::submit::Burst;
 use evensong_proto::ids::{ClientId, EvsGroup, GroupName, NodeId};
 use evensong_proto::{quorum, Guarantee, Part, Payload, Request, Service, Status};
 
@@ -11,6 +12,7 @@ use crate::check::quorum::OBSERVER;
 use crate::check::{Property, Wrong};
 use crate::payload::NUMBERED;
 use crate::queue::Event;
+use crate::submission::{Envelope, Requests};
 use crate::workload::Server;
 use crate::world::World;
 
@@ -113,7 +115,7 @@ impl World {
     pub fn connect_observers(&mut self, at: usize) {
         self.feed(at, Input::Connect { client: OBSERVER, service: Service::Quorum, pid: 1 });
         let request = Request::Control(Box::new(quorum::Request::TrackStart { flags: 4 }.into()));
-        self.feed(at, Input::Request { client: OBSERVER, request });
+        self.request(at, OBSERVER, request);
         let all = (1 << EVS_GROUPS) - 1;
         let evs = self.add_client(at, 0, all);
         self.checker.views[at].observer = evs as u32;
@@ -207,10 +209,10 @@ impl World {
     pub(crate) fn ask(&mut self, client: usize, request: Request) -> Status {
         let Client { host, id, .. } = self.clients[client];
         self.answer = None;
-        self.feed(host, Input::Request { client: id, request });
+        self.request(host, id, request);
         match self.answer {
             Some((who, error)) if who as usize == client => error,
-            // the host died meanwhile, or something is wrong anyway
+            // The request was not admitted, or the host has died.
             _ => Status::TryAgain,
         }
     }
@@ -293,7 +295,7 @@ impl World {
     /// Sends some messages; false when there is no room, and the client is called when there is.
     fn send_burst(&mut self, client: usize, waits: bool) -> bool {
         let messages = self.clients_rng.between(1, self.options.load.burst);
-        for _ in 0..messages {
+        for left in (1..=messages).rev() {
             let Client { host: at, life, .. } = self.clients[client];
             let host = &mut self.hosts[at];
             let Some(daemon) = host.daemon.as_mut().filter(|_| host.life == life && self.wrong.is_none()) else {
@@ -308,9 +310,26 @@ impl World {
             if host.busy_until > self.now {
                 return true;
             }
+            let fragmenting = self.clients[client].pieces.0 > 0;
+            if left > 1 && host.is_capable() && !fragmenting && self.clients_rng.one_in(4) {
+                self.send_together(client, left);
+                break;
+            }
             self.send(client);
         }
         true
+    }
+
+    /// Submits `count` multicasts to the client's groups as one burst.
+    fn send_together(&mut self, client: usize, count: u64) {
+        let Client { host, id, channel, groups, .. } = self.clients[client];
+        // The checkers take an evs message without a number for one to the first group.
+        let least = if groups > 1 { NUMBERED as u32 } else { 0 };
+        let lens = (0..count).map(|_| self.length().max(least)).collect();
+        let safe = self.clients_rng.chance(self.options.load.safe);
+        let guarantee = if safe { Guarantee::Safe } else { Guarantee::Agreed };
+        let first = Burst { evs: channel == 0, guarantee, lens: &[] }.request(0);
+        self.submit_alone(host, id, &Requests::Burst(first, lens), Some(Envelope { sender: client, groups, safe }));
     }
 
     fn length(&mut self) -> u32 {
@@ -380,45 +399,11 @@ impl World {
         }
     }
 
-    /// Puts the bytes of a message where they have to be and sends it.
-    pub(crate) fn put(
-        &mut self,
-        client: usize,
-        len: u32,
-        groups: u8,
-        safe: bool,
-        request: impl FnOnce(Payload) -> Request,
-    ) {
-        let Client { host: at, id, .. } = self.clients[client];
-        let number = self.checker.on_send(client as u32, len, groups, safe);
-        let Some(daemon) = &mut self.hosts[at].daemon else { return };
-        let before = daemon.node.counters().not_sent;
-        if self.trace.speaks() {
-            let text = format!("sends {} to channel {}", self.checker.name_of(number), self.clients[client].channel);
-            self.trace.line(self.now, &text);
-        }
-        let asked = request(Payload::Caller { key: 0, len });
-        // Every second message of cpg goes straight into frames, see `world::handle`.
-        let straight = number.is_multiple_of(2) && matches!(asked, Request::CpgMcast { .. });
-        let payload = match daemon.node.placement() {
-            Placement::Frame if !straight => {
-                let (payload, bytes) = daemon.node.reserve(len);
-                self.checker.content.fill(number, bytes);
-                payload
-            }
-            _ => {
-                self.scratch.0 += 1;
-                self.scratch.1.resize(len as usize, 0);
-                self.checker.content.fill(number, &mut self.scratch.1);
-                Payload::Caller { key: self.scratch.0, len }
-            }
-        };
-        self.feed(at, Input::Request { client: id, request: asked.with_payload(payload) });
-        let dropped = self.hosts[at].daemon.as_ref().is_some_and(|daemon| daemon.node.counters().not_sent != before);
-        if dropped {
-            let text = format!("node {} said it had room and dropped a message", self.hosts[at].id.0);
-            self.complain(Property::SelfDelivery, text);
-        }
+    /// Submits a message of `len` bytes.
+    fn put(&mut self, client: usize, len: u32, groups: u8, safe: bool, request: impl FnOnce(Payload) -> Request) {
+        let Client { host, id, .. } = self.clients[client];
+        let request = Requests::One(request(Payload::Caller { key: 0, len }));
+        self.submit_alone(host, id, &request, Some(Envelope { sender: client, groups, safe }));
     }
 
     /// Asks every node for the list of every group and returns who really is there.

@@ -4,7 +4,6 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use evensong_core::input::Input;
-use evensong_core::node::Node;
 use evensong_core::run::Run;
 use evensong_core::time::Instant;
 use evensong_proto::ids::NodeId;
@@ -14,6 +13,7 @@ use crate::knet::Endpoint;
 use crate::network;
 use crate::options::{Options, Profile};
 use crate::quorum_device::Device;
+use crate::recorder::Recorder;
 use crate::shaper::{Shaper, Side};
 
 /// Bytes that wait for a daemon that does not look; what comes on top is lost.
@@ -60,7 +60,7 @@ impl Clock {
 #[derive(Debug)]
 pub struct Daemon {
     /// The node.
-    pub node: Node,
+    pub node: Recorder,
     /// Its transport, in a run over knet.
     pub knet: Option<Endpoint>,
     /// The client of its quorum device.

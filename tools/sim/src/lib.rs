@@ -6,6 +6,7 @@
 //! - [`faults`]: what goes wrong
 //! - [`knet`]: the knet transport, its links and their faults
 //! - [`clients`], [`payload`], [`quorum_device`]: programs and their messages
+//! - [`submission`], [`recorder`]: the calls into a node, and their replay
 //! - [`shaper`], [`workload`], [`measure`]: link bandwidth, programs with set rates, and what they achieve
 //! - [`saf`]: programs that use the SA Forum services, and their checks
 //! - [`check`]: what must hold, with references
@@ -31,6 +32,7 @@ mod prompt;
 pub mod queue;
 pub mod quorum_device;
 pub mod quorum_options;
+pub mod recorder;
 pub mod rng;
 pub mod run;
 pub mod saf;
@@ -38,6 +40,7 @@ pub mod scenario;
 #[cfg(feature = "mutation")]
 pub mod selftest;
 pub mod shaper;
+pub mod submission;
 pub mod trace;
 pub mod words;
 pub mod workload;

@@ -1,7 +1,6 @@
 //! The lives of daemons: they start, die, stop in order, stand still; and the end of all faults.
 
 use evensong_core::input::Input;
-use evensong_core::node::Node;
 use evensong_core::ring::number;
 
 use crate::faults::Trap;
@@ -9,6 +8,7 @@ use crate::host::{Daemon, Host, NEVER};
 use crate::knet::Endpoint;
 use crate::queue::Event;
 use crate::quorum_device::Device;
+use crate::recorder::{Recorder, Setup};
 use crate::world::World;
 
 impl World {
@@ -37,15 +37,9 @@ impl World {
         }
         let config = self.config_of(at);
         let knet = self.open_knet(at, config.seed);
-        let mut node = Node::new(config);
-        node.number_from(self.options.start());
-        if self.hosts[at].plain {
-            node.emulate_corosync();
-        }
-        #[cfg(feature = "mutation")]
-        if let Some(rule) = self.options.rule_off {
-            node.switch_off(rule);
-        }
+        let (first_seq, rule_off) = (self.options.start(), self.options.rule_off);
+        let setup = Setup { config, first_seq, corosync: self.hosts[at].plain, rule_off };
+        let node = Recorder::new(setup, self.recorded_host == Some(at));
         let host = &mut self.hosts[at];
         host.daemon = Some(Box::new(Daemon {
             node,
@@ -113,7 +107,7 @@ impl World {
 
     fn end(&mut self, at: usize) {
         let host = &mut self.hosts[at];
-        host.daemon = None;
+        self.recordings.extend(host.daemon.take().and_then(|daemon| daemon.node.recording));
         host.inbox.clear();
         host.inbox_bytes = 0;
         host.outbox.clear();

@@ -124,7 +124,7 @@ impl Device {
             Stage::Poll => Request::Poll { name, votes: arbitrate(world, at, &ring), ring: Some(ring.0) },
         };
         let request = evensong_proto::Request::Control(Box::new(request.into()));
-        world.feed(at, Input::Request { client: DEVICE, request });
+        world.request(at, DEVICE, request);
     }
 }
 

@@ -102,7 +102,8 @@ pub fn report(world: &World, outcome: Outcome) -> Report {
     }
 }
 
-fn play(world: &mut World) -> Outcome {
+/// Plays a new world through its faults until it has settled, and makes the final checks.
+pub fn play(world: &mut World) -> Outcome {
     let (fault_time, max) = (world.options.fault_time, world.options.events_max);
     if max > 0 {
         world.events_end = max;

@@ -2,9 +2,11 @@
 
 use evensong_core::input::Input;
 use evensong_core::output::Output;
+use evensong_proto::ids::ClientId;
 use evensong_proto::Payload;
 
 use crate::payload::Content;
+use crate::submission::Requests;
 
 /// A frame in words.
 pub fn frame(bytes: &[u8]) -> String {
@@ -61,13 +63,13 @@ pub fn input(input: &Input) -> String {
         Input::Packets { run } => {
             run.frames().map(|bytes| format!("<- {}", frame(bytes))).collect::<Vec<_>>().join(", ")
         }
-        Input::Request { client, request } => {
-            let text = format!("{request:?}");
-            let short: String = text.chars().take(60).collect();
-            format!("client {} {short}", client.0)
-        }
         other => format!("{other:?}"),
     }
+}
+
+/// A submission in words.
+pub fn requests(client: ClientId, requests: &Requests) -> String {
+    format!("client {} {}", client.0, format!("{requests:?}").chars().take(80).collect::<String>())
 }
 
 /// An output in words, if it is worth a line; `bytes` knows those of a message.

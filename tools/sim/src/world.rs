@@ -3,11 +3,11 @@
 
 use bytes::Bytes;
 use evensong_core::config::TotemConfig;
-use evensong_core::input::{Input, Placement};
-use evensong_core::node::Node;
+use evensong_core::input::Input;
 use evensong_core::output::Output;
+use evensong_core::submit::{Admission, Decision, Wait};
 use evensong_core::time::Instant;
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::Status;
 use evensong_proto::{Payload, Request};
 
@@ -22,9 +22,11 @@ use crate::network::Network;
 use crate::options::Options;
 use crate::queue::{Event, Queue};
 use crate::quorum_device::Device;
+use crate::recorder::Recording;
 use crate::rng::Rng;
 use crate::saf::Programs;
 use crate::shaper::{Queued, Side};
+use crate::submission::{Envelope, Payloads, Requests, Submitted};
 use crate::trace::{hash, Trace};
 use crate::workload::{Server, Workload};
 
@@ -80,8 +82,13 @@ pub struct World {
     pub lives: u64,
     /// The first broken promise.
     pub wrong: Option<Box<Wrong>>,
-    /// Bytes of the message that is sent now, and their name.
-    pub scratch: (u64, Vec<u8>),
+    /// The host whose daemons record their calls from their next start.
+    pub recorded_host: Option<usize>,
+    /// The recordings of daemons that have ended.
+    pub recordings: Vec<Recording>,
+    /// Deliveries that were part of an [`Output::BurstDeliver`].
+    pub burst_deliveries: u64,
+    submitted: Submitted,
     /// The answer that came last, and for whom.
     pub answer: Option<(u32, Status)>,
     /// A host that asked to be stopped.
@@ -143,7 +150,10 @@ impl World {
             events_end: u64::MAX,
             lives: 0,
             wrong: None,
-            scratch: (0, Vec::new()),
+            recorded_host: None,
+            recordings: Vec::new(),
+            burst_deliveries: 0,
+            submitted: Submitted::default(),
             answer: None,
             shut_down: None,
             same_instant: 0,
@@ -469,16 +479,103 @@ impl World {
             self.trace.line(self.now, &text);
         }
         self.trace.step(self.now, at as u64);
-        handle(&mut daemon.node, input, &self.scratch.1, Instant(local));
-        // every time would cost more than the run itself where much is under way
-        if self.events.is_multiple_of(self.check_every) {
-            daemon.node.check();
-        }
+        daemon.node.handle(input, Instant(local));
         self.drain(at);
     }
 
+    /// Gives a node an input of flow control. These are too frequent for the trace.
+    pub(crate) fn report(&mut self, at: usize, input: Input) {
+        let now = self.local(at);
+        if let Some(daemon) = &mut self.hosts[at].daemon {
+            daemon.node.handle(input, now);
+            self.drain(at);
+        }
+    }
+
+    /// Ends a pass over a host's `active` clients; true if another is due.
+    pub(crate) fn end_pass(&mut self, at: usize, active: usize) -> bool {
+        self.report(at, Input::EndOfPass { active });
+        self.hosts[at].daemon.as_ref().is_some_and(|daemon| daemon.node.wants_pass())
+    }
+
+    /// Submits a request without a message.
+    pub(crate) fn request(&mut self, at: usize, client: ClientId, request: Request) {
+        self.submit_alone(at, client, &Requests::One(request), None);
+    }
+
+    /// Submits for a client that is the only active one, so that its next turn comes with the end of the pass.
+    pub(crate) fn submit_alone(
+        &mut self,
+        at: usize,
+        client: ClientId,
+        requests: &Requests,
+        envelope: Option<Envelope>,
+    ) {
+        let flow_control = self.hosts[at].is_capable();
+        let waits = Some(Admission { executed: 0, decision: Decision::Wait(Wait::Turn) });
+        while self.submit(at, client, requests, envelope, flow_control) == waits && self.end_pass(at, 1) {}
+    }
+
+    /// Submits a client's requests and carries out the outputs; `None` if no daemon runs.
+    pub(crate) fn submit(
+        &mut self,
+        at: usize,
+        client: ClientId,
+        requests: &Requests,
+        envelope: Option<Envelope>,
+        flow_control: bool,
+    ) -> Option<Admission> {
+        self.depart(at);
+        let (now, id) = (self.local(at), self.hosts[at].id.0);
+        let node = &mut self.hosts[at].daemon.as_mut()?.node;
+        let (checker, not_sent) = (&mut self.checker, node.counters().not_sent);
+        let mut source = Payloads { checker, envelope, flow_control, bytes: Vec::new(), numbers: Vec::new() };
+        let admission = node.submit(client, requests, &mut source, now);
+        if admission.executed == 0 {
+            return Some(admission);
+        }
+        if node.counters().not_sent != not_sent && envelope.is_some() {
+            let text = format!("node {id} accepted a message and dropped it");
+            self.wrong.get_or_insert(Box::new(Wrong { property: Property::SelfDelivery, text }));
+        }
+        if self.trace.speaks() {
+            self.trace.line(self.now, &format!("{id}: {}", crate::words::requests(client, requests)));
+        }
+        self.trace.step(self.now, at as u64);
+        let Some(Envelope { sender, .. }) = envelope else {
+            self.drain(at);
+            return Some(admission);
+        };
+        let mut lens = requests.lens();
+        lens.truncate(admission.executed);
+        // The node reads no payload of a burst that it delivers as a unit.
+        for &len in &lens[source.numbers.len()..] {
+            source.create(len);
+        }
+        let Payloads { bytes, numbers, .. } = source;
+        for number in numbers {
+            if self.trace.speaks() {
+                let text =
+                    format!("sends {} to channel {}", self.checker.name_of(number), self.clients[sender].channel);
+                self.trace.line(self.now, &text);
+            }
+            if let Some(program) = self.clients[sender].program {
+                self.workload.accept(program, number, self.now);
+            }
+        }
+        self.submitted = Submitted { sender, bytes, lens };
+        self.drain(at);
+        self.submitted = Submitted::default();
+        Some(admission)
+    }
+
     /// Carries out a node's outputs and plans its next tick.
-    pub(crate) fn drain(&mut self, at: usize) {
+    fn drain(&mut self, at: usize) {
+        // A check after every call would cost more than the run itself under load.
+        if let Some(daemon) = self.hosts[at].daemon.as_ref().filter(|_| self.events.is_multiple_of(self.check_every)) {
+            daemon.node.check();
+        }
+        let mut burst = Vec::new();
         while let Some(output) = self.hosts[at].daemon.as_mut().and_then(|daemon| daemon.node.poll_output()) {
             match output {
                 // Anything may happen between two frames.
@@ -486,13 +583,21 @@ impl World {
                     let frames = Box::new(frames.bytes().slice_ref(frame).into());
                     self.carry_out(at, Output::Send { to, frames });
                 }),
+                Output::BurstDeliver { to, node, pid, own } => {
+                    assert_eq!(own, to == self.clients[self.submitted.sender].id, "only the sender's copy is its own");
+                    burst.push((to, node, pid));
+                }
+                _ if !burst.is_empty() => panic!("the deliveries of a burst end the outputs of its submission"),
                 output => self.carry_out(at, output),
             }
             if self.wrong.is_some() {
                 return;
             }
         }
-        if self.hosts[at].daemon.is_none() {
+        if !burst.is_empty() {
+            self.deliver_burst(at, &burst);
+        }
+        if self.hosts[at].daemon.is_none() || (!burst.is_empty() && self.wrong.is_some()) {
             return;
         }
         if let Err(wrong) = self.checker.drained(at) {
@@ -502,6 +607,20 @@ impl World {
         self.wake_clients(at);
         if self.shut_down.take() == Some(at) {
             self.stop(at);
+        }
+    }
+
+    /// Delivers the submitted burst message by message, as the checkers expect of all deliveries.
+    fn deliver_burst(&mut self, at: usize, recipients: &[(ClientId, NodeId, Option<u32>)]) {
+        for payload in self.submitted.payloads() {
+            for &(to, node, pid) in recipients {
+                self.burst_deliveries += 1;
+                let evs = Output::EvsDeliver { to, node, payload };
+                self.carry_out(at, pid.map_or(evs, |pid| Output::CpgDeliver { to, node, pid, payload }));
+                if self.wrong.is_some() {
+                    return;
+                }
+            }
         }
     }
 
@@ -556,18 +675,15 @@ impl World {
         let World { hosts, checker, trace, .. } = self;
         let host = &mut hosts[at];
         let Some(daemon) = &host.daemon else { return };
-        let scratch = &self.scratch;
+        let submitted = &self.submitted.bytes;
         let bytes = |payload: Payload| match payload {
-            Payload::Caller { key, len } => {
-                assert_eq!((key, len as usize), (scratch.0, scratch.1.len()), "the bytes of the last request");
-                &scratch.1[..]
-            }
+            Payload::Caller { key, len } => &submitted[key as usize..][..len as usize],
             Payload::Frame { .. } => daemon.node.payload(payload),
         };
         if let Some(text) = trace.speaks().then(|| crate::words::output(&output, bytes)).flatten() {
             trace.line(self.now, &format!("{}: -> {text}", host.id.0));
         }
-        let number = |client: evensong_proto::ids::ClientId| daemon.clients[client.0 as usize - 1];
+        let number = |client: ClientId| daemon.clients[client.0 as usize - 1];
         if let Output::CpgDeliver { to, payload, .. } | Output::EvsDeliver { to, payload, .. } = output {
             if let Some(program) = self.clients[number(to) as usize].program {
                 self.workload.deliver(program, bytes(payload), self.now);
@@ -625,10 +741,7 @@ impl World {
                 }
             }
             Output::Disconnect { client, reason } => {
-                let program = self.clients[number(client) as usize].program.map(|index| {
-                    self.workload.programs[index].evicted = true;
-                    &self.workload.programs[index]
-                });
+                let program = self.clients[number(client) as usize].program.map(|index| self.workload.evict(index));
                 flow::check_disconnect(program, &self.options.readers, self.now, &reason)
             }
             Output::Reload => return Rollout::on_reload(self, at),
@@ -636,6 +749,7 @@ impl World {
                 let now = Instant(host.clock.local(self.now));
                 return host.endpoint().expect("only knet announces keys").confirm(phase, now);
             }
+            Output::BurstDeliver { .. } => unreachable!("`drain` splits it into messages"),
             Output::Shutdown { .. } => {
                 self.shut_down = Some(at);
                 Ok(())
@@ -654,23 +768,5 @@ impl World {
         if let Err(wrong) = checked {
             self.wrong = Some(wrong);
         }
-    }
-}
-
-/// Gives an input to a node. A cpg message that is with the caller is written into frames as the daemon does it.
-fn handle(node: &mut Node, input: Input, bytes: &[u8], now: Instant) {
-    match input {
-        Input::Request { client, request: Request::CpgMcast { guarantee, payload: Payload::Caller { len, .. } } }
-            if node.placement() == Placement::Frame =>
-        {
-            let mut left = &bytes[..len as usize];
-            let mut fill = |into: &mut [u8]| {
-                let (now, later) = left.split_at(into.len());
-                into.copy_from_slice(now);
-                left = later;
-            };
-            node.mcast_filled(client, guarantee, len, &mut fill, now);
-        }
-        input => node.handle(input, now),
     }
 }

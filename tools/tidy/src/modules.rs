@@ -9,9 +9,11 @@ const CORE: &[&str] = &[
     "time+seq+run+flight",
     "wire",
     "pack+map+config+links",
-    "input+output+frames health",
+    "input+output+frames+submit health",
     "stats",
-    "ring sync service knet",
+    "sync service knet",
+    "features",
+    "ring",
     "flow",
     "node",
 ];

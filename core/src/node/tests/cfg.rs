@@ -7,6 +7,7 @@ use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{ReplyBody, Status, Value};
 use evensong_proto::{Request as Asked, Service};
 
+use super::Call;
 use crate::config::NodeConfig;
 use crate::input::Reload;
 use crate::input::{Input, MapEdit};
@@ -48,12 +49,12 @@ impl Bench {
         bench
     }
 
-    fn outputs(&mut self, input: Input) -> Vec<Output> {
-        self.node.handle(input, self.now);
+    fn outputs(&mut self, call: impl Into<Call>) -> Vec<Output> {
+        call.into().apply(&mut self.node, &[], self.now);
         std::iter::from_fn(|| self.node.poll_output()).collect()
     }
 
-    fn feed(&mut self, input: Input) -> Vec<Seen> {
+    fn feed(&mut self, call: impl Into<Call>) -> Vec<Seen> {
         let seen = |output| match output {
             Output::Reply { client, reply } => Some(Seen::Reply(client.0, reply.error)),
             Output::ControlEvent { to, event } => match *event {
@@ -65,7 +66,7 @@ impl Bench {
             Output::ReopenLogs { ticket } => Some(Seen::Reopen(ticket)),
             _ => None,
         };
-        self.outputs(input).into_iter().filter_map(seen).collect()
+        self.outputs(call).into_iter().filter_map(seen).collect()
     }
 
     fn ask(&mut self, client: u32, request: Request) -> Vec<Seen> {
@@ -94,9 +95,9 @@ impl Bench {
     }
 }
 
-fn asked(client: u32, request: Request) -> Input {
+fn asked(client: u32, request: Request) -> Call {
     let request = Asked::Control(Box::new(ControlRequest::Cfg(request)));
-    Input::Request { client: ClientId(client), request }
+    Call::Request { client: ClientId(client), request }
 }
 
 const OK: u32 = Status::Ok as u32;

@@ -1,6 +1,6 @@
 //! Several nodes wired to each other, with a clock of their own: rings form, order, break.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use evensong_proto::control::ControlEvent;
@@ -47,6 +47,8 @@ struct Cluster {
     answered: Vec<(u32, ClientId)>,
     /// Log lines, each with its node.
     logs: Vec<(u32, String)>,
+    /// The payload of the latest request.
+    submitted: Vec<u8>,
 }
 
 const DELAY: Span = Span(100_000);
@@ -71,6 +73,7 @@ impl Cluster {
             told: BTreeMap::new(),
             answered: Vec::new(),
             logs: Vec::new(),
+            submitted: Vec::new(),
         };
         for id in ids {
             cluster.start(*id, ids);
@@ -92,9 +95,9 @@ impl Cluster {
         self.feed(id, Input::Connect { client: ClientId(0), service: Service::Cpg, pid: id });
     }
 
-    fn feed(&mut self, id: u32, input: Input) {
+    fn feed(&mut self, id: u32, call: impl Into<Call>) {
         let Some(node) = self.nodes.get_mut(&id) else { return };
-        node.handle(input, self.now);
+        call.into().apply(node, &[], self.now);
         self.carry_out(id);
     }
 
@@ -115,7 +118,8 @@ impl Cluster {
                     self.stored.insert(id, seq);
                 }
                 Output::CpgDeliver { node: from, payload, .. } => {
-                    let bytes = node.payload(payload);
+                    let in_place = matches!(payload, Payload::Caller { .. });
+                    let bytes = if in_place { &self.submitted } else { node.payload(payload) };
                     let text = if bytes.len() > 60 { format!("{} bytes", bytes.len()) } else { text_of(bytes) };
                     seen.push(format!("{}:{text}", from.0));
                 }
@@ -182,25 +186,17 @@ impl Cluster {
 
     fn join(&mut self, id: u32) {
         let request = Request::CpgJoin { pid: id, group: name("g"), flags: 0 };
-        self.feed(id, Input::Request { client: ClientId(0), request });
+        self.feed(id, Call::Request { client: ClientId(0), request });
     }
 
     fn mcast(&mut self, id: u32, bytes: &[u8], guarantee: Guarantee) {
-        let node = self.nodes.get_mut(&id).expect("it runs");
-        if bytes.len().is_multiple_of(2) {
-            let (payload, memory) = node.reserve(bytes.len() as u32);
-            memory.copy_from_slice(bytes);
-            let request = Request::CpgMcast { guarantee, payload };
-            return self.feed(id, Input::Request { client: ClientId(0), request });
-        }
-        let mut left = bytes;
-        let mut fill = |into: &mut [u8]| {
-            let (now, later) = left.split_at(into.len());
-            into.copy_from_slice(now);
-            left = later;
-        };
-        node.mcast_filled(ClientId(0), guarantee, bytes.len() as u32, &mut fill, self.now);
-        assert!(left.is_empty());
+        let request = Request::CpgMcast { guarantee, payload: Payload::Caller { key: 0, len: bytes.len() as u32 } };
+        self.send(id, ClientId(0), request, bytes);
+    }
+
+    fn send(&mut self, id: u32, client: ClientId, request: Request, payload: &[u8]) {
+        Call::Request { client, request }.apply(self.nodes.get_mut(&id).expect("it runs"), payload, self.now);
+        self.submitted = payload.to_vec();
         self.carry_out(id);
     }
 
@@ -411,17 +407,13 @@ fn what_was_confirmed_on_the_old_ring_comes_before_the_change_everywhere() {
         for id in 1..=3 {
             cluster.feed(id, Input::Connect { client: ClientId(1), service: Service::Evs, pid: id });
             let request = Request::EvsJoin { groups: vec![EvsGroup([1; 32])] };
-            cluster.feed(id, Input::Request { client: ClientId(1), request });
+            cluster.feed(id, Call::Request { client: ClientId(1), request });
         }
         cluster.run(500);
         (1..=3).for_each(|id| drop(cluster.take(id)));
-        let payload = {
-            let (payload, memory) = cluster.nodes.get_mut(&1).expect("it runs").reserve(4);
-            memory.copy_from_slice(b"safe");
-            payload
-        };
-        let request = Request::EvsMcastJoined { guarantee: Guarantee::Safe, payload };
-        cluster.feed(1, Input::Request { client: ClientId(1), request });
+        let request =
+            Request::EvsMcastJoined { guarantee: Guarantee::Safe, payload: Payload::Caller { key: 0, len: 4 } };
+        cluster.send(1, ClientId(1), request, b"safe");
         cluster.run_for(Span(DELAY.0 * steps));
         let token = loop {
             match frame_to_second(&mut cluster, FrameType::Token) {
@@ -456,7 +448,7 @@ fn a_device_is_waited_for_also_by_a_node_alone() {
     cluster.run(500);
     let name = b"QDEV".to_vec();
     let ask = |cluster: &mut Cluster, id, request: votequorum::Request| {
-        cluster.feed(id, Input::Request { client: ClientId(1), request: Request::Control(Box::new(request.into())) });
+        cluster.feed(id, Call::Request { client: ClientId(1), request: Request::Control(Box::new(request.into())) });
         cluster.run(1000);
     };
     let poll = |cluster: &mut Cluster, id| {

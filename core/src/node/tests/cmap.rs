@@ -8,6 +8,7 @@ use evensong_proto::Status;
 use evensong_proto::Value;
 use evensong_proto::{Request as Asked, Service};
 
+use super::Call;
 use crate::config::quorum::{NodeVotes, QuorumOptions};
 use crate::config::NodeConfig;
 use crate::input::{Input, MapEdit, Reload};
@@ -38,8 +39,8 @@ impl Bench {
         bench
     }
 
-    fn feed(&mut self, input: Input) -> Vec<Output> {
-        self.node.handle(input, Instant(1));
+    fn feed(&mut self, call: impl Into<Call>) -> Vec<Output> {
+        call.into().apply(&mut self.node, &[], Instant(1));
         std::iter::from_fn(|| self.node.poll_output()).collect()
     }
 
@@ -47,7 +48,7 @@ impl Bench {
     fn ask(&mut self, request: Request) -> (u32, Vec<String>) {
         let request = Asked::Control(Box::new(ControlRequest::Cmap(request)));
         let (mut code, mut said) = (0, Vec::new());
-        for output in self.feed(Input::Request { client: ClientId(0), request }) {
+        for output in self.feed(Call::Request { client: ClientId(0), request }) {
             match output {
                 Output::Reply { reply, .. } => code = reply.error,
                 Output::Log(event) => said.push(event.text),

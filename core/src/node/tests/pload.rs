@@ -6,6 +6,7 @@ use evensong_proto::pload::Request;
 use evensong_proto::Status;
 use evensong_proto::{Request as Asked, Service};
 
+use super::Call;
 use crate::config::NodeConfig;
 use crate::input::Input;
 use crate::node::Node;
@@ -16,8 +17,8 @@ use crate::time::Span;
 const CLIENT: ClientId = ClientId(1);
 
 /// What the client was answered, and the lines of the log.
-fn feed(node: &mut Node, input: Input, now: Instant) -> (Vec<u32>, Vec<String>) {
-    node.handle(input, now);
+fn feed(node: &mut Node, call: impl Into<Call>, now: Instant) -> (Vec<u32>, Vec<String>) {
+    call.into().apply(node, &[], now);
     let (mut answers, mut lines) = (Vec::new(), Vec::new());
     while let Some(output) = node.poll_output() {
         match output {
@@ -31,7 +32,7 @@ fn feed(node: &mut Node, input: Input, now: Instant) -> (Vec<u32>, Vec<String>) 
 
 fn ask(node: &mut Node, count: u32, size: u32, now: Instant) -> (Vec<u32>, Vec<String>) {
     let request = Asked::Control(Box::new(ControlRequest::Pload(Request::Start { count, size })));
-    feed(node, Input::Request { client: CLIENT, request }, now)
+    feed(node, Call::Request { client: CLIENT, request }, now)
 }
 
 #[test]

@@ -135,11 +135,6 @@ impl Cmap {
         }
     }
 
-    /// Whether an operator has asked for the ring to be formed anew since this was last asked.
-    pub fn take_form_anew(&mut self) -> bool {
-        std::mem::take(&mut self.form_anew)
-    }
-
     /// Lets a client read the secret key.
     pub fn privilege(&mut self, client: ClientId) {
         if let Some(state) = self.clients.get_mut(client) {
@@ -258,6 +253,10 @@ impl ControlService for Cmap {
             let version = change.new.as_ref().and_then(Value::as_u64);
             send(ConfigVersion { reason: Reason::NewVersion, version }, context);
         }
+    }
+
+    fn take_new_ring_request(&mut self) -> bool {
+        std::mem::take(&mut self.form_anew)
     }
 
     fn deadline(&self) -> Option<Instant> {

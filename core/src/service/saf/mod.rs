@@ -152,11 +152,6 @@ impl Saf {
         self.engine.local.inboxes.share = self.engine.guard.share();
     }
 
-    /// True once after this node has withdrawn: the others learn of that only from a new ring.
-    pub fn take_form_anew(&mut self) -> bool {
-        std::mem::take(&mut self.wants_new_ring)
-    }
-
     /// Drops the replica and the clients. To the other participants it is as if this node had left.
     fn withdraw(&mut self, context: &mut Context<'_>) {
         let text = "Not enough memory for the SA Forum replica; these services are now off on this node. Raise the \
@@ -183,7 +178,7 @@ impl Saf {
 
     /// The fast path of [`Request::Publish`]: true if the event fits into the open batch, which has no other effect.
     #[inline]
-    pub fn extend_batch(&mut self, client: ClientId, handle: u64, event: &[u8]) -> bool {
+    fn extend_batch(&mut self, client: ClientId, handle: u64, event: &[u8]) -> bool {
         let Batch { publisher, events } = &mut self.batch;
         let fits = !events.is_empty()
             && events.len() + event.len() < BATCH_BYTES
@@ -503,6 +498,20 @@ impl ControlService for Saf {
         let participants: Vec<_> = capable.clone().map(|(node, flags)| (*node, Share::of_flags(*flags))).collect();
         let used = capable.into_iter().any(|(_, flags)| flags & capability::SAF_USED != 0);
         self.run(context, |saf, _| saf.engine.begin(&participants, used));
+    }
+
+    fn defers(&self, request: &ControlRequest) -> bool {
+        matches!(request, ControlRequest::Saf(Request::Publish { .. }))
+    }
+
+    fn batch(&mut self, client: ClientId, request: &ControlRequest) -> bool {
+        let ControlRequest::Saf(Request::Publish { handle, event }) = request else { return false };
+        self.extend_batch(client, *handle, event)
+    }
+
+    /// The other participants learn of a withdrawal only from a new ring.
+    fn take_new_ring_request(&mut self) -> bool {
+        std::mem::take(&mut self.wants_new_ring)
     }
 
     fn on_request(

@@ -20,16 +20,14 @@ pub enum Guarantee {
 /// Where the bytes of a message are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payload {
-    /// With the caller, who keeps them until the outputs of this input are drained: allowed
-    /// only while `Node::placement` says `Placement::Caller`. The key is the caller's own.
+    /// With the caller of `Node::submit`, until the outputs of that call are drained.
     Caller {
         /// The caller's name for the bytes; comes back in the outputs.
         key: u64,
         /// How many bytes.
         len: u32,
     },
-    /// In memory that `Node::reserve` handed out and the caller has filled, or that arrived
-    /// in frames; read it with `Node::payload`.
+    /// In frames that the node holds; read it with `Node::payload`.
     Frame {
         /// The node's name for the bytes.
         key: u64,
@@ -216,18 +214,5 @@ impl Request {
             | Request::EvsAddresses => crate::Service::Evs,
             Request::Control(request) => request.service(),
         }
-    }
-
-    /// The same request with its message elsewhere.
-    #[must_use]
-    pub fn with_payload(mut self, held: Payload) -> Request {
-        match &mut self {
-            Request::CpgMcast { payload, .. }
-            | Request::CpgPartialMcast { payload, .. }
-            | Request::EvsMcastJoined { payload, .. }
-            | Request::EvsMcastGroups { payload, .. } => *payload = held,
-            _ => {}
-        }
-        self
     }
 }

@@ -1,7 +1,7 @@
 //! Flow control, judged from what the programs of the workload experience.
 
 use evensong_core::config::ReaderLimits;
-use evensong_core::flow::Wait;
+use evensong_core::submit::Wait;
 
 use super::{wrong, Checked, Property};
 use crate::clients::State;

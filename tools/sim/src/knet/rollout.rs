@@ -9,6 +9,7 @@ use super::SimKey;
 use crate::lists::READS_WITHIN;
 use crate::queue::Event;
 use crate::rng::Rng;
+use crate::submission::Requests;
 use crate::world::World;
 
 /// The connection of `corosync-cfgtool -R`. It does not wait for its reply.
@@ -112,7 +113,7 @@ impl Rollout {
             KeyEvent::Request => {
                 let request = Request::Control(Box::new(cfg::Request::Reload.into()));
                 world.feed(host, Input::Connect { client: CFGTOOL, service: Service::Cfg, pid: 3 });
-                world.feed(host, Input::Request { client: CFGTOOL, request });
+                world.submit(host, CFGTOOL, &Requests::One(request), None, false);
                 world.feed(host, Input::Disconnect { client: CFGTOOL });
             }
             KeyEvent::Read(life) if life == world.hosts[host].life => {

@@ -18,6 +18,7 @@ use crate::options::{Options, Profile};
 use crate::queue::Event;
 use crate::quorum_options::Rule;
 use crate::rng::Rng;
+use crate::submission::Requests;
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
@@ -74,8 +75,8 @@ impl Programs {
     pub fn run(world: &mut World, index: usize) {
         let program = &mut world.saf.all[index];
         let (at, life) = (program.host, program.life);
-        let host = &mut world.hosts[at];
-        let Some(daemon) = host.daemon.as_mut().filter(|_| host.life == life) else { return };
+        let host = &world.hosts[at];
+        let Some(daemon) = host.daemon.as_ref().filter(|_| host.life == life) else { return };
         let is_running = host.busy_until <= world.now;
         if is_running && !world.quiet && program.rng.one_in(600) {
             program.exited = true;
@@ -87,12 +88,13 @@ impl Programs {
         if !is_running {
             return;
         }
-        if let Some(digest) = (!world.quiet && program.rng.one_in(8)).then(|| daemon.node.saf().digest()).flatten() {
+        if let Some(digest) = (!world.quiet && program.rng.one_in(8)).then(|| daemon.node.saf_digest()).flatten() {
             world.wrong = world.saf.seen.replica(host.id, digest).err();
         }
         for request in program.act(world.quiet, &mut world.saf.seen) {
             let request = Request::Control(Box::new(request.into()));
-            world.feed(at, Input::Request { client: client(index), request });
+            // A program counts an event as published at once, so flow control must not defer it.
+            world.submit(at, client(index), &Requests::One(request), None, false);
         }
     }
 
@@ -146,7 +148,7 @@ impl Programs {
         world.saf.seen.check_event_order()
     }
 
-    fn check_settled(world: &mut World) -> Checked {
+    fn check_settled(world: &World) -> Checked {
         let runs = |program: &&Program| {
             let host = &world.hosts[program.host];
             !program.exited && host.daemon.is_some() && host.life == program.life
@@ -154,8 +156,8 @@ impl Programs {
         if let Some(text) = world.saf.all.iter().filter(runs).find_map(Program::missing) {
             return wrong(Property::Liveness, text);
         }
-        let daemons = world.hosts.iter_mut().filter(|host| host.is_capable()).filter_map(|host| host.daemon.as_mut());
-        let digests: Vec<_> = daemons.map(|daemon| daemon.node.saf().digest()).collect();
+        let daemons = world.hosts.iter().filter(|host| host.is_capable()).filter_map(|host| host.daemon.as_ref());
+        let digests: Vec<_> = daemons.map(|daemon| daemon.node.saf_digest()).collect();
         if digests.iter().any(|digest| digest.is_none() || *digest != digests[0]) {
             return wrong(Property::ReplicaEquality, format!("the final replicas differ: {digests:x?}"));
         }

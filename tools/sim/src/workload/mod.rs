@@ -34,9 +34,15 @@ impl Workload {
     }
 
     /// A node accepts a program's message, which has this number in the run.
-    fn accept(&mut self, program: usize, number: usize, now: u64) {
-        self.origins.resize(number, None);
+    pub(crate) fn accept(&mut self, program: usize, number: u64, now: u64) {
+        self.origins.resize(number as usize, None);
         self.origins.push(Some((program, self.programs[program].accepted(now))));
+    }
+
+    /// A node disconnects a program.
+    pub(crate) fn evict(&mut self, program: usize) -> &Program {
+        self.programs[program].evicted = true;
+        &self.programs[program]
     }
 
     /// A node delivers a message to a program.

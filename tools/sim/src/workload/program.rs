@@ -3,7 +3,7 @@
 use std::fmt;
 
 use evensong_core::config::ReaderLimits;
-use evensong_core::flow::Wait;
+use evensong_core::submit::Wait;
 use evensong_proto::{Guarantee, Payload, Request};
 
 use super::unread::Unread;
@@ -132,7 +132,7 @@ pub struct Program {
     /// When its next message is due.
     due: u64,
     /// Since when it has tried to send that message.
-    pub(super) offered: Option<u64>,
+    offered: Option<u64>,
 }
 
 impl Program {
@@ -191,7 +191,8 @@ impl Program {
     }
 
     /// The daemon leaves its message waiting.
-    pub(super) fn waits(&mut self, wait: Wait) {
+    pub(super) fn waits(&mut self, wait: Wait, now: u64) {
+        self.offered.get_or_insert(now);
         self.wait = Some(wait);
         self.stats.blocked |= wait == Wait::Blocked;
         self.stats.paced |= wait == Wait::Paced;
@@ -206,11 +207,22 @@ impl Program {
     pub(super) fn accepted(&mut self, now: u64) -> u64 {
         self.stats.sent += 1;
         self.unread.expect(self.spec.size.into());
+        self.due = self.due_after(self.due, now);
+        self.offered.take().unwrap_or(now)
+    }
+
+    /// How many of its messages are due, up to `most`.
+    pub(super) fn backlog(&self, most: u32, now: u64) -> usize {
+        let times = std::iter::successors(self.due(), |due| Some(self.due_after(*due, now)));
+        times.take((self.spec.count - self.stats.sent).min(most.into()) as usize).take_while(|due| *due <= now).count()
+    }
+
+    /// When the message is due that follows one that was `due` and is accepted `now`.
+    fn due_after(&self, due: u64, now: u64) -> u64 {
         // Even a flood takes time: 200 ns per call and 1 ns per byte, and it is at most 2 ms ahead of the daemon.
         let gap = (1_000_000_000 / self.spec.rate).max(200 + u64::from(self.spec.size));
         let floor = if self.spec.rate == FLOOD { now.saturating_sub(2_000_000) } else { 0 };
-        self.due = self.due.max(floor) + gap;
-        self.offered.take().unwrap_or(now)
+        due.max(floor) + gap
     }
 }
 

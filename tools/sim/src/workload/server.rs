@@ -1,13 +1,14 @@
 //! One iteration of a daemon's event loop over the programs of its host: report the readers that are behind, then
 //! offer the senders' messages to the node's flow control.
 
-use evensong_core::flow::{Admission, Flow, Wait};
-use evensong_core::time::Instant;
+use evensong_core::input::Input;
+use evensong_core::submit::{Admission, Decision, Wait};
 use evensong_proto::Payload;
 
 use super::End;
-use crate::clients::State;
+use crate::clients::{Client, State};
 use crate::queue::Event;
+use crate::submission::{Envelope, Requests};
 use crate::world::World;
 
 /// Least time between two iterations that only programs cause, in nanoseconds.
@@ -18,6 +19,9 @@ const POLL_URGENT: u64 = 150_000;
 /// Most messages and bytes of one client in a pass.
 const PASS_MESSAGES: u32 = 128;
 const PASS_BYTES: u32 = 128 * 1024;
+/// As in the native dialect, messages below this size form bursts of up to `BURST_BYTES`.
+const BURST_BELOW: u32 = 4096;
+const BURST_BYTES: u32 = 16 * 1024;
 
 /// Serves the programs of one host.
 pub(crate) struct Server<'a> {
@@ -48,24 +52,18 @@ impl Server<'_> {
                 self.poll_reader(index, client);
                 let size = self.world.workload.programs[index].spec.size.max(1);
                 let most = if capable { PASS_BYTES.div_ceil(size).min(PASS_MESSAGES) } else { 1 };
-                let sent = (0..most).take_while(|_| self.offer(index).is_some()).count() > 0;
+                let sent = self.batch(index, most);
                 if sent && !capable {
                     self.world.workload.first[self.host] = index + 1;
                 }
                 accepted |= sent;
                 active += usize::from(sent || self.world.workload.programs[index].wait.is_some());
             }
-            let again = self.flow().is_some_and(|mut flow| flow.end_pass(active));
-            self.world.drain(self.host);
+            let again = self.world.end_pass(self.host, active);
             if !accepted && !again {
                 return;
             }
         }
-    }
-
-    fn flow(&mut self) -> Option<Flow<'_>> {
-        let host = &mut self.world.hosts[self.host];
-        Some(host.daemon.as_mut()?.node.flow(Instant(host.clock.local(self.world.now))))
     }
 
     fn wake_at(&mut self, at: u64) {
@@ -96,8 +94,9 @@ impl Server<'_> {
             && self.world.hosts[self.host].is_capable()
         {
             let id = self.world.clients[client].id;
-            let urgent = self.flow().is_some_and(|mut flow| flow.report(id, level).urgent);
-            self.world.drain(self.host);
+            self.world.report(self.host, Input::ReaderLevel { client: id, level });
+            let daemon = self.world.hosts[self.host].daemon.as_ref();
+            let urgent = daemon.is_some_and(|daemon| daemon.node.reader_state(id).urgent);
             self.wake_at(now + if urgent { POLL_URGENT } else { POLL });
         }
         if end == Some(End::Leave) && self.world.clients[client].state == State::Member {
@@ -105,8 +104,20 @@ impl Server<'_> {
         }
     }
 
-    /// Sends the program's next message if it is due and the node accepts it.
-    fn offer(&mut self, index: usize) -> Option<()> {
+    /// Submits up to `most` messages of a program; true if the node accepted any.
+    fn batch(&mut self, index: usize, most: u32) -> bool {
+        let mut sent = 0;
+        while let Some(admission) = (sent < most).then(|| self.offer(index, most - sent)).flatten() {
+            sent += admission.executed as u32;
+            if admission.decision != Decision::Accept {
+                break;
+            }
+        }
+        sent > 0
+    }
+
+    /// Submits the program's next message, or a burst of up to `most`; `None` if none is due.
+    fn offer(&mut self, index: usize, most: u32) -> Option<Admission> {
         let (client, now) = (self.connection(index)?, self.world.now);
         let program = &mut self.world.workload.programs[index];
         program.wait = None;
@@ -116,27 +127,30 @@ impl Server<'_> {
             self.wake_at(due);
             return None;
         }
-        program.offered.get_or_insert(now);
-        let (host, id) = (&self.world.hosts[self.host], self.world.clients[client].id);
-        let wait = if host.is_capable() {
-            match self.flow()?.admit(id, &spec.request(Payload::Caller { key: 0, len: spec.size }), || false) {
-                Admission::Accept => None,
-                Admission::Wait(wait) => Some(wait),
-                Admission::Refuse(_) => panic!("a message that the library has accepted was refused"),
-            }
+        let ready = program.backlog(most.min(BURST_BYTES / spec.size.max(1)), now);
+        let (host, Client { id, groups, .. }) = (&self.world.hosts[self.host], &self.world.clients[client]);
+        let (capable, envelope) = (host.is_capable(), Envelope { sender: client, groups: *groups, safe: spec.safe });
+        let request = spec.request(Payload::Caller { key: 0, len: spec.size });
+        let requests = if capable && spec.size < BURST_BELOW {
+            Requests::Burst(request, vec![spec.size; ready])
         } else {
-            (!host.daemon.as_ref()?.node.has_room()).then_some(Wait::Turn)
+            Requests::One(request)
         };
-        if let Some(wait) = wait {
-            self.world.workload.programs[index].waits(wait);
-            if wait != Wait::Turn {
-                self.wake_at(now + POLL);
+        let admission = if capable || host.daemon.as_ref()?.node.has_room() {
+            self.world.submit(self.host, *id, &requests, Some(envelope), capable)?
+        } else {
+            Admission { executed: 0, decision: Decision::Wait(Wait::Turn) }
+        };
+        match admission.decision {
+            Decision::Accept => {}
+            Decision::Wait(wait) => {
+                self.world.workload.programs[index].waits(wait, now);
+                if wait != Wait::Turn {
+                    self.wake_at(now + POLL);
+                }
             }
-            return None;
+            Decision::Refuse(_) => panic!("a message that the library has accepted was refused"),
         }
-        self.world.workload.accept(index, self.world.checker.messages.len(), now);
-        let groups = self.world.clients[client].groups;
-        self.world.put(client, spec.size, groups, spec.safe, |payload| spec.request(payload));
-        Some(())
+        Some(admission)
     }
 }

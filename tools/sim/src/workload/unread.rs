@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use evensong_core::flow::ReaderLevel;
+use evensong_core::input::ReaderLevel;
 
 /// The unread messages of one connection.
 #[derive(Debug, Default)]

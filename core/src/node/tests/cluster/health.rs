@@ -13,7 +13,7 @@ fn formed() -> Cluster {
 
 fn health(cluster: &mut Cluster) -> Report {
     cluster.feed(1, Input::Tick);
-    cluster.nodes.get_mut(&1).expect("a running node").health()
+    cluster.nodes.get_mut(&1).expect("a running node").monitor().report()
 }
 
 fn logged(cluster: &Cluster, phrase: &str) -> usize {

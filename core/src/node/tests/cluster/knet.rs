@@ -7,11 +7,11 @@ use crate::output::CryptoPhase;
 fn new_frames_follow_the_datagram_size() {
     let mut cluster = Cluster::new(&[1, 2]);
     for id in [1, 2] {
-        let config = NodeConfig { frame_size: 65_536, ..cluster.nodes[&id].config.clone() };
+        let config = NodeConfig { frame_size: 65_536, ..cluster.nodes[&id].shared.config.clone() };
         cluster.feed(id, Input::Reconfigure(Box::new(config)));
         cluster.feed(id, Input::SocketBuffers { receive: 16 << 20, send: 16 << 20 });
         cluster.feed(id, Input::DatagramPayload(1409));
-        assert_eq!(cluster.nodes[&id].capability().window, 3000);
+        assert_eq!(cluster.nodes[&id].shared.ring.receive_window(), 3000);
         cluster.join(id);
     }
     cluster.run(500);

@@ -99,7 +99,7 @@ fn a_token_that_lies_does_not_keep_a_ring_from_forming() {
 #[test]
 fn requests_for_frames_that_there_are_not_leave_the_token() {
     let mut cluster = cluster();
-    let rings = cluster.nodes[&3].ring.counters().rings;
+    let rings = cluster.nodes[&3].shared.ring.counters().rings;
     falsify(&mut cluster, |token| {
         let strange = RingId { rep: NodeId(9), seq: 4 };
         let of = |nth: usize| if nth.is_multiple_of(2) { token.ring } else { strange };
@@ -111,7 +111,7 @@ fn requests_for_frames_that_there_are_not_leave_the_token() {
     cluster.wire.remove(lost);
     cluster.run(20_000);
     assert!((1..=3).all(|id| cluster.take(id) == ["1:lost"]));
-    assert_eq!(cluster.nodes[&3].ring.counters().rings, rings, "the ring was lost for a single frame");
+    assert_eq!(cluster.nodes[&3].shared.ring.counters().rings, rings, "the ring was lost for a single frame");
 }
 
 /// Frames with numbers that nobody has given out yet: what gets these numbers must not be lost.

@@ -8,7 +8,7 @@ fn group_of(cluster: &mut Cluster, id: u32, group: &str) -> Vec<(u32, u32)> {
     let node = cluster.nodes.get_mut(&id).expect("it runs");
     node.handle(Input::Connect { client: ClientId(99), service: Service::Cpg, pid: 99 }, cluster.now);
     let request = Request::CpgMembership { group: name(group) };
-    node.handle(Input::Request { client: ClientId(99), request }, cluster.now);
+    Call::Request { client: ClientId(99), request }.apply(node, &[], cluster.now);
     let mut members = Vec::new();
     while let Some(output) = node.poll_output() {
         if let Output::Reply { reply, .. } = output {
@@ -26,7 +26,7 @@ fn a_client_that_goes_before_its_join_came_around_leaves_nothing_behind() {
         let mut cluster = Cluster::new(&[1, 2]);
         cluster.run(500);
         let ask = |cluster: &mut Cluster, client, request| {
-            cluster.feed(2, Input::Request { client: ClientId(client), request });
+            cluster.feed(2, Call::Request { client: ClientId(client), request });
         };
         for client in 1..=2 {
             cluster.feed(2, Input::Connect { client: ClientId(client), service: Service::Cpg, pid: 10 + client });
@@ -55,7 +55,7 @@ fn a_process_joins_again_when_its_first_life_in_the_group_is_over() {
     }
     let join = |cluster: &mut Cluster, client| {
         let request = Request::CpgJoin { pid: 11, group: name("a"), flags: 0 };
-        cluster.feed(2, Input::Request { client: ClientId(client), request });
+        cluster.feed(2, Call::Request { client: ClientId(client), request });
     };
     join(&mut cluster, 1);
     cluster.feed(2, Input::Disconnect { client: ClientId(1) });
@@ -81,11 +81,11 @@ fn a_request_outlives_the_change_that_it_came_in() {
         }
         cluster.nodes.remove(&2);
         cluster.run(wait);
-        assert!(cluster.nodes[&1].ring.is_changing());
+        assert!(cluster.nodes[&1].shared.ring.is_changing());
         cluster.feed(1, Input::Connect { client: ClientId(1), service: Service::Votequorum, pid: 1 });
         let request = votequorum::Request::Register { name: b"QDEV".to_vec() };
         let request = Request::Control(Box::new(request.into()));
-        cluster.feed(1, Input::Request { client: ClientId(1), request });
+        cluster.feed(1, Call::Request { client: ClientId(1), request });
         assert_eq!(cluster.answered, [], "when all know of it");
         cluster.run(12_000);
         assert_eq!(cluster.members(1), [1]);
@@ -108,7 +108,7 @@ fn a_process_that_dies_amid_a_change_stays_dead() {
         while cluster.members(dying) != ids {
             cluster.run_for(DELAY);
         }
-        while cluster.nodes[&dying].in_process != Some(cpg::wire::SERVICE) {
+        while cluster.nodes[&dying].sync.current() != Some(cpg::wire::SERVICE) {
             let (at, to, bytes) = cluster.wire.pop_front().expect("the token goes around");
             cluster.now = at;
             cluster.feed(to, Input::Packet { bytes });
@@ -116,7 +116,7 @@ fn a_process_that_dies_amid_a_change_stays_dead() {
         let mut leave = Vec::new();
         let membership = crate::service::Membership { group: *name("g"), pid: dying, reason: 5 };
         cpg::wire::encode_membership(&membership, true, &mut leave);
-        cluster.nodes.get_mut(&dying).expect("it runs").send_change(&leave);
+        cluster.nodes.get_mut(&dying).expect("it runs").shared.send_sync(&leave);
         cluster.carry_out(dying);
         cluster.run(1000);
         for id in ids {

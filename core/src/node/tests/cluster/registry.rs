@@ -4,15 +4,16 @@ use evensong_proto::control::ControlAnswer;
 use evensong_proto::{counter, Value};
 
 use super::*;
+use crate::service::context::Outgoing;
 use crate::wire::service::{begin, SERVICE_HEADER};
 
-fn request(request: counter::Request) -> Input {
-    Input::Request { client: ClientId(1), request: Request::Control(Box::new(request.into())) }
+fn request(request: counter::Request) -> Call {
+    Call::Request { client: ClientId(1), request: Request::Control(Box::new(request.into())) }
 }
 
 fn total(cluster: &mut Cluster, id: u32) -> u64 {
     let node = cluster.nodes.get_mut(&id).expect("a running node");
-    node.handle(request(counter::Request::Get), cluster.now);
+    request(counter::Request::Get).apply(node, &[], cluster.now);
     let Some(Output::Reply { reply, .. }) = node.poll_output() else { panic!("expected a reply") };
     let ReplyBody::Control(answer) = reply.body else { panic!("expected an answer") };
     let ControlAnswer::Counter(counter::Answer::Total { total }) = *answer else { panic!("expected a total") };
@@ -24,7 +25,8 @@ fn a_registered_service_replicates_and_transfers_its_state() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
     cluster.run(500);
     assert!(cluster.nodes[&1].offers(Service::Counter));
-    let count = |cluster: &Cluster, key| cluster.nodes[&1].traffic.value(&format!("runtime.services.counter.{key}"));
+    let count =
+        |cluster: &Cluster, key| cluster.nodes[&1].shared.traffic.value(&format!("runtime.services.counter.{key}"));
     assert_eq!(count(&cluster, "1.rx"), Some(Value::U64(0)), "an unused service is not synchronized");
     cluster.feed(1, request(counter::Request::Add { amount: 5 }));
     cluster.feed(2, request(counter::Request::Add { amount: 7 }));
@@ -46,7 +48,7 @@ fn malformed_messages_are_counted_and_unknown_functions_ignored() {
         let node = cluster.nodes.get_mut(&1).expect("a running node");
         for function in [0, 2] {
             let empty = Outgoing::new(|out| begin(out, Service::Counter as u32, function, SERVICE_HEADER));
-            node.control(|_, context| context.sends.push(empty));
+            node.control.call(&mut node.shared, |_, context| context.sends.push(empty));
         }
         cluster.feed(1, request(counter::Request::Add { amount: 1 }));
         cluster.run(500);

@@ -31,9 +31,9 @@ fn the_announced_window_is_not_taken_for_a_fixed_one() {
     let mut cluster = Cluster::new(&[1, 2]);
     cluster.run(500);
     let node = &cluster.nodes[&1];
-    let own = node.capability();
+    let own = service_sync::announcement(&node.control.registry, &node.shared);
     assert_eq!((own.window, own.max_messages), (3000, 0));
-    assert_eq!(node.negotiation.features().adaptive_window, Some(3000));
+    assert_eq!(node.shared.negotiation.features().adaptive_window, Some(3000));
 }
 
 #[test]

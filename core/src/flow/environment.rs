@@ -15,17 +15,15 @@ use crate::time::Instant;
 
 /// The rest of the node during one call.
 #[derive(Debug)]
-pub(crate) struct Context<'a> {
+pub(crate) struct Environment<'a> {
     pub cpg: &'a Cpg,
     pub evs: &'a Evs,
     pub ring: &'a mut Ring<Message>,
     pub outputs: &'a mut VecDeque<Output>,
     pub now: Instant,
-    /// Whether publishers of SA Forum events must wait.
-    pub congested: bool,
 }
 
-impl Context<'_> {
+impl Environment<'_> {
     /// The groups whose messages a client receives.
     pub fn groups_of(&self, client: ClientId) -> Vec<GroupKey> {
         match self.evs.groups(client) {

@@ -8,9 +8,9 @@ use super::holds::{GroupKey, Hold, HOLDS_MAX};
 use super::wire::FlowMessage;
 use crate::features::RingFeatures;
 
-/// The other members of the ring, as far as backpressure is concerned.
+/// The backpressure messages that this node owes the other members.
 #[derive(Debug, Default)]
-pub struct Peers {
+pub struct Announcer {
     features: RingFeatures,
     /// This node's holds have changed since they were last sent; it has ever had any.
     changed: bool,
@@ -21,10 +21,11 @@ pub struct Peers {
     sent_holds_last: bool,
 }
 
-impl Peers {
+impl Announcer {
     /// A new ring has negotiated its features.
     pub fn on_ring(&mut self, features: RingFeatures) {
-        *self = Peers { features, changed: self.ever_changed, ever_changed: self.ever_changed, ..Peers::default() };
+        *self =
+            Announcer { features, changed: self.ever_changed, ever_changed: self.ever_changed, ..Announcer::default() };
     }
 
     /// Whether some member ignores holds.
@@ -49,7 +50,7 @@ impl Peers {
         self.in_flight = false;
     }
 
-    /// Whether [`Peers::poll_message`] has a message.
+    /// Whether [`Announcer::poll_message`] has a message.
     #[inline]
     pub fn is_due(&self) -> bool {
         self.features.peer_obeys_backpressure && !self.in_flight && (self.changed || !self.waiting.is_empty())
@@ -76,23 +77,23 @@ mod tests {
 
     #[test]
     fn changes_are_merged_and_repeated_for_each_new_ring() {
-        let mut peers = Peers::default();
+        let mut announcer = Announcer::default();
         let holds = Some(FlowMessage::Holds(Vec::new()));
         let capable = RingFeatures { peer_obeys_backpressure: true, ..RingFeatures::default() };
-        peers.on_ring(capable);
-        assert!(!peers.is_due(), "unused backpressure costs nothing");
-        peers.holds_changed();
-        assert_eq!(peers.poll_message(Vec::new), holds);
-        peers.holds_changed();
-        peers.waiting(GroupKey(7));
+        announcer.on_ring(capable);
+        assert!(!announcer.is_due(), "unused backpressure costs nothing");
+        announcer.holds_changed();
+        assert_eq!(announcer.poll_message(Vec::new), holds);
+        announcer.holds_changed();
+        announcer.waiting(GroupKey(7));
         for expected in [Some(FlowMessage::Waiting(vec![GroupKey(7)])), holds.clone(), None] {
-            assert!(!peers.is_due());
-            peers.delivered();
-            assert_eq!(peers.poll_message(Vec::new), expected);
+            assert!(!announcer.is_due());
+            announcer.delivered();
+            assert_eq!(announcer.poll_message(Vec::new), expected);
         }
-        peers.on_ring(RingFeatures::default());
-        assert!(!peers.is_due(), "no member would understand it");
-        peers.on_ring(RingFeatures { peer_ignores_backpressure: true, ..capable });
-        assert_eq!(peers.poll_message(Vec::new), holds);
+        announcer.on_ring(RingFeatures::default());
+        assert!(!announcer.is_due(), "no member would understand it");
+        announcer.on_ring(RingFeatures { peer_ignores_backpressure: true, ..capable });
+        assert_eq!(announcer.poll_message(Vec::new), holds);
     }
 }

@@ -1,0 +1,309 @@
+//! The path of cpg and evs messages: from a request into the ring, and from the ring to the local recipients.
+//!
+//! A node that builds no frames numbers a client's message and delivers it at once, without reading its payload.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use evensong_proto::cursor::{DecodeError, Order};
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::request::evs_fits;
+use evensong_proto::{Guarantee, Payload, ReplyBody, Request, Service, Status};
+
+use super::shared::Shared;
+use super::traffic::{route_of, CPG_MCAST};
+use crate::flow::Environment;
+use crate::frames::{Found, Frames};
+use crate::links::Link;
+use crate::output::Output;
+use crate::service::cpg::wire::{Exec, Piece};
+use crate::service::cpg::{self, Cpg};
+use crate::service::evs::{self, Evs};
+use crate::service::{GroupIndex, Message};
+use crate::submit::{Burst, Recipients};
+use crate::wire::service::Incoming;
+
+/// Fills a buffer with the next part of a payload.
+type Fill<'a> = &'a mut dyn FnMut(&mut [u8]);
+
+/// Stands for a payload that is not known yet.
+const NO_PAYLOAD: Payload = Payload::Caller { key: 0, len: 0 };
+
+/// The cpg and evs services, and the payloads that they have delivered.
+#[derive(Debug)]
+pub struct Multicast {
+    pub cpg: Cpg,
+    pub evs: Evs,
+    pub frames: Frames,
+    /// Reused for the headers of each message that goes into frames.
+    head: Vec<u8>,
+    /// Reused for the recipients of each evs submission.
+    evs_recipients: Vec<ClientId>,
+}
+
+impl Multicast {
+    pub fn new(node: NodeId) -> Multicast {
+        let (cpg, evs) = (Cpg::new(node), Evs::new(node));
+        Multicast { cpg, evs, frames: Frames::default(), head: Vec::new(), evs_recipients: Vec::new() }
+    }
+
+    /// What flow control sees of the node.
+    #[inline(always)]
+    pub fn environment<'a>(&'a self, shared: &'a mut Shared) -> Environment<'a> {
+        let Shared { ring, outputs, now, .. } = shared;
+        Environment { cpg: &self.cpg, evs: &self.evs, ring, outputs, now: *now }
+    }
+
+    /// A client of any service has disconnected; a member of a cpg group leaves it.
+    pub fn disconnect(&mut self, client: ClientId, shared: &mut Shared) {
+        self.evs.disconnect(client);
+        if let Some(message) = self.cpg.disconnect(client) {
+            self.send(message, false, &mut |_| {}, shared);
+        }
+    }
+
+    /// Summarizes the local clients that would receive a request's message now.
+    #[inline]
+    pub fn recipients(&mut self, client: ClientId, request: &Request, shared: &Shared) -> Recipients {
+        if request.payload().is_none() {
+            return Recipients::default();
+        }
+        let (clients, pid) = self.list_recipients(client, request);
+        let sender = clients.contains(&client);
+        Recipients { sender, others: clients.len() - usize::from(sender), in_place: !shared.ring.builds_frames(), pid }
+    }
+
+    /// The local recipients of a message, and its sender's process if it is a cpg message.
+    #[inline]
+    fn list_recipients(&mut self, client: ClientId, request: &Request) -> (&[ClientId], Option<u32>) {
+        let groups = match request {
+            Request::EvsMcastGroups { groups, .. } => &groups[..],
+            Request::EvsMcastJoined { .. } => self.evs.groups(client).map_or(&[][..], |groups| groups),
+            _ => return self.cpg.sender(client).map_or((&[], None), |(to, pid)| (self.cpg.listeners(to), Some(pid))),
+        };
+        self.evs_recipients.clear();
+        self.evs.receivers(groups, &mut self.evs_recipients);
+        (&self.evs_recipients, None)
+    }
+
+    /// Executes a cpg or evs request.
+    #[inline(always)]
+    pub fn execute(&mut self, client: ClientId, request: Request, fill: Fill<'_>, links: &[Link], shared: &mut Shared) {
+        let (groups, guarantee, payload) = match request {
+            Request::CpgMcast { guarantee, payload } => {
+                let Ok((group, pid)) = self.cpg.sender(client) else { return shared.counters.not_sent += 1 };
+                let message = Message::CpgMcast { group, pid, payload };
+                return self.send(message, guarantee == Guarantee::Safe, fill, shared);
+            }
+            Request::EvsMcastJoined { guarantee, payload } => {
+                let groups = self.evs.groups(client).ok();
+                (groups.filter(|groups| evs_fits(groups.len(), payload.len() as usize)).cloned(), guarantee, payload)
+            }
+            Request::EvsMcastGroups { guarantee, groups, payload } => {
+                (self.evs.groups(client).is_ok().then(|| Arc::from(groups)), guarantee, payload)
+            }
+            call => return self.answer(client, call, fill, links, shared),
+        };
+        match groups {
+            Some(groups) => {
+                self.send(Message::EvsMcast { groups, payload }, guarantee == Guarantee::Safe, fill, shared)
+            }
+            None => shared.counters.not_sent += 1,
+        }
+    }
+
+    /// Executes a request that gets a reply. The reply precedes the message that the request sends.
+    fn answer(&mut self, client: ClientId, request: Request, fill: Fill<'_>, links: &[Link], shared: &mut Shared) {
+        if !cpg::requests::sends(&request) {
+            let answer = match request.service() {
+                Service::Evs => self.evs.answer(client, request, links),
+                _ => cpg::requests::answer(&mut self.cpg, client, request),
+            };
+            return shared.reply(client, answer);
+        }
+        if !shared.ring.is_started() {
+            return shared.reply(client, Err(Status::TryAgain));
+        }
+        let message = cpg::requests::message(&mut self.cpg, client, request);
+        shared.reply(client, message.as_ref().map(|_| ReplyBody::None).map_err(|status| *status));
+        if let Ok((message, safe)) = message {
+            self.send(message, safe, fill, shared);
+        }
+    }
+
+    /// Numbers a burst and delivers it as a unit, on a node that builds no frames. False if nothing was done: earlier
+    /// messages are queued, or some of these would be dropped.
+    #[inline]
+    pub fn deliver_burst(&mut self, client: ClientId, burst: Burst<'_>, shared: &mut Shared) -> bool {
+        let empty = match (self.cpg.sender(client), self.evs.groups(client)) {
+            (Ok((group, pid)), _) if !burst.evs && self.cpg.has_local_member(group) => {
+                Message::CpgMcast { group, pid, payload: NO_PAYLOAD }
+            }
+            (_, Ok(groups)) if burst.evs && burst.lens.iter().all(|len| evs_fits(groups.len(), *len as usize)) => {
+                Message::EvsMcast { groups: Arc::clone(groups), payload: NO_PAYLOAD }
+            }
+            _ => return false,
+        };
+        let headers = empty.wire_len();
+        // Only the first can fail: numbering a message leaves the ring as idle as it was.
+        if !burst.lens.iter().all(|len| shared.ring.number_next(headers + u64::from(*len))) {
+            return false;
+        }
+        shared.traffic.looped_back(route_of(&empty), burst.lens.len() as u64);
+        let (clients, pid) = self.list_recipients(client, &burst.request(0));
+        for &to in clients {
+            shared.outputs.push_back(Output::BurstDeliver { to, node: shared.config.node, pid, own: to == client });
+        }
+        true
+    }
+
+    /// Sends a message of a burst in frames, also on a node that builds none otherwise.
+    #[inline]
+    pub fn frame_part_of(
+        &mut self,
+        burst: &Burst<'_>,
+        client: ClientId,
+        len: u32,
+        fill: Fill<'_>,
+        shared: &mut Shared,
+    ) {
+        let payload = Payload::Caller { key: 0, len };
+        let message = if burst.evs {
+            let groups = self.evs.groups(client).ok().filter(|groups| evs_fits(groups.len(), len as usize));
+            groups.map(|groups| Message::EvsMcast { groups: Arc::clone(groups), payload })
+        } else {
+            self.cpg.sender(client).ok().map(|(group, pid)| Message::CpgMcast { group, pid, payload })
+        };
+        match message {
+            Some(message) => self.send_in_frames(&message, burst.guarantee == Guarantee::Safe, fill, shared),
+            None => shared.counters.not_sent += 1,
+        }
+    }
+
+    #[inline(always)]
+    fn send(&mut self, message: Message, safe: bool, fill: Fill<'_>, shared: &mut Shared) {
+        if shared.ring.builds_frames() {
+            return self.send_in_frames(&message, safe, fill, shared);
+        }
+        let (len, route) = (message.wire_len(), route_of(&message));
+        if message.payload().is_some() && shared.ring.number_next(len) {
+            shared.traffic.looped_back(route, 1);
+            self.deliver(shared.config.node, message, shared);
+        } else {
+            shared.traffic.sent(route);
+            shared.ring.mcast_local(message, len, safe);
+        }
+    }
+
+    /// Encodes a message into the ring's queue. It is dropped if the ring has not started or has stopped.
+    #[inline(always)]
+    fn send_in_frames(&mut self, message: &Message, safe: bool, fill: Fill<'_>, shared: &mut Shared) {
+        if !shared.ring.is_started() {
+            return shared.counters.not_sent += 1;
+        }
+        let (me, len, head) = (shared.config.node, message.payload().map_or(0, Payload::len), &mut self.head);
+        head.clear();
+        match *message {
+            Message::CpgMcast { group, pid, .. } if shared.negotiation.features().compact_cpg => {
+                cpg::compact::encode(self.cpg.name(group), pid, head);
+            }
+            Message::CpgMcast { group, pid, .. } => cpg::wire::encode_mcast(me, self.cpg.name(group), pid, len, head),
+            Message::CpgPartial { group, pid, part, total, .. } => {
+                cpg::wire::encode_partial(me, self.cpg.name(group), Piece { pid, part, total, len }, head);
+            }
+            Message::CpgJoin(ref membership) => cpg::wire::encode_membership(membership, false, head),
+            Message::CpgLeave(ref membership) => cpg::wire::encode_membership(membership, true, head),
+            Message::EvsMcast { ref groups, .. } => evs::wire::encode(groups, len, head),
+            Message::Control(_) => unreachable!("control services send their own messages"),
+        }
+        shared.traffic.sent(route_of(message));
+        shared.ring.mcast_filled(head, len as usize, fill, safe, shared.now, &mut shared.outputs);
+    }
+
+    /// Delivers a message that the ring has ordered.
+    #[inline(always)]
+    pub fn deliver(&mut self, origin: NodeId, message: Message, shared: &mut Shared) {
+        let outputs = &mut shared.outputs;
+        match message {
+            Message::CpgMcast { group, pid, payload } => self.cpg.on_mcast(origin, group, pid, payload, outputs),
+            Message::CpgPartial { group, pid, part, total, payload } => {
+                self.cpg.on_partial(origin, group, pid, cpg::Piece { part, total, payload }, outputs);
+            }
+            Message::CpgJoin(membership) => self.cpg.on_join(origin, &membership, outputs),
+            Message::CpgLeave(membership) => self.cpg.on_leave(origin, &membership, outputs),
+            Message::EvsMcast { groups, payload } => self.evs.on_mcast(origin, &groups, payload, outputs),
+            Message::Control(_) => unreachable!("control services receive their own messages"),
+        }
+    }
+
+    /// Delivers `message` if it is an unfragmented cpg multicast, which need not be contiguous. Otherwise returns its
+    /// bytes.
+    #[inline]
+    pub fn deliver_cpg(
+        &mut self,
+        origin: NodeId,
+        order: Order,
+        message: Payload,
+        shared: &mut Shared,
+    ) -> Option<Bytes> {
+        let mut space = [0; cpg::wire::MCAST_HEAD];
+        let (head, len) = (self.frames.head(message, &mut space), message.len() as usize);
+        let compact = cpg::compact::decode(head).map(|(name, pid, start)| (name, pid, start..len));
+        let Some((name, pid, data)) = compact.or_else(|| cpg::wire::decode_mcast_head(head, len, order)) else {
+            return Some(self.frames.join(message));
+        };
+        shared.traffic.received(CPG_MCAST);
+        if let Some(group) = self.cpg.find(name) {
+            let payload = self.frames.narrow(message, data);
+            self.cpg.on_mcast(origin, group, pid, payload, &mut shared.outputs);
+            self.deliver_following(origin, group, shared);
+        }
+        None
+    }
+
+    /// Delivers the compact messages to the same group that follow in the frame, without a lookup for each.
+    #[inline(never)]
+    fn deliver_following(&mut self, origin: NodeId, group: GroupIndex, shared: &mut Shared) {
+        let (Multicast { cpg, frames, .. }, Shared { ring, traffic, outputs, .. }) = (self, shared);
+        ring.take_whole_messages(|memory, range| {
+            let decoded = cpg::compact::decode(&memory[range.clone()]);
+            let Some((_, pid, start)) = decoded.filter(|(name, ..)| *name == cpg.name(group).bytes()) else {
+                return false;
+            };
+            traffic.received(CPG_MCAST);
+            let payload = frames.hold(Found::Inside(memory, range.start + start..range.end));
+            cpg.on_mcast(origin, group, pid, payload, outputs);
+            true
+        });
+    }
+
+    /// Decodes any other cpg or evs message, which is held as `held`. `None` if no local client can be concerned.
+    pub fn decode(
+        &mut self,
+        incoming: &Incoming<'_>,
+        order: Order,
+        held: Payload,
+    ) -> Result<Option<Message>, DecodeError> {
+        let Incoming { service, function, bytes, offset, .. } = *incoming;
+        let mut payload = |data: Range<usize>| self.frames.narrow(held, offset + data.start..offset + data.end);
+        if service == evs::wire::SERVICE {
+            let decoded = evs::wire::decode(function, bytes, order)?;
+            return Ok(
+                decoded.map(|(groups, data)| Message::EvsMcast { groups: groups.into(), payload: payload(data) })
+            );
+        }
+        Ok(match cpg::wire::decode(function, bytes, order)? {
+            Some(Exec::Join(membership)) => Some(Message::CpgJoin(Box::new(membership))),
+            Some(Exec::Leave(membership)) => Some(Message::CpgLeave(Box::new(membership))),
+            Some(Exec::Mcast { group, pid, data }) => {
+                self.cpg.find(group.bytes()).map(|group| Message::CpgMcast { group, pid, payload: payload(data) })
+            }
+            Some(Exec::Partial { group, pid, part, total, data }) => {
+                let group = self.cpg.find(group.bytes());
+                group.map(|group| Message::CpgPartial { group, pid, part, total, payload: payload(data) })
+            }
+            Some(Exec::Joinlist(_) | Exec::Downlist(_)) | None => None,
+        })
+    }
+}

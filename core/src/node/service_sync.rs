@@ -1,0 +1,223 @@
+//! Service synchronization after a membership change: executes the steps of [`Sync`], and negotiates the ring's
+//! features in one of them.
+
+use std::collections::VecDeque;
+
+use evensong_proto::cursor::{DecodeError, Order};
+use evensong_proto::ids::NodeId;
+use evensong_proto::TotemConfchg;
+
+use super::control::Control;
+use super::shared::Shared;
+use crate::flow::Flow;
+use crate::output::LogLevel;
+use crate::service::capability::{self, Capability};
+use crate::service::cpg::wire::Exec;
+use crate::service::cpg::{self, Cpg};
+use crate::service::registry::Registry;
+use crate::sync::{Step, Sync};
+use crate::time::{Instant, Span};
+use crate::wire::service::Incoming;
+use crate::wire::sync::SyncMessage;
+
+/// The services that synchronize, besides those of the registry.
+const SERVICES: [u32; 2] = [cpg::wire::SERVICE, capability::SERVICE];
+/// How long synchronization may make no progress, beyond the time that a quorum device may take.
+const TIMEOUT: Span = Span::from_millis(30_000);
+/// The least time that is allowed for a quorum device: other nodes may have one that this node's configuration lacks.
+const DEVICE_MS: u32 = 30_000;
+
+/// The result of [`ServiceSync::advance`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// No step could be taken.
+    None,
+    /// Steps were taken, and more will follow.
+    Advanced,
+    /// Synchronization has ended.
+    Completed,
+}
+
+/// The synchronization of one node.
+#[derive(Debug, Default)]
+pub struct ServiceSync {
+    barriers: Sync,
+    /// Steps that wait for the current service.
+    steps: VecDeque<Step>,
+    /// The service that is synchronizing.
+    current: Option<u32>,
+    /// When synchronization counts as stalled.
+    deadline: Option<Instant>,
+}
+
+impl ServiceSync {
+    /// A transitional configuration aborts the synchronization.
+    pub fn abort(&mut self) {
+        self.barriers.abort();
+        self.steps.clear();
+        (self.current, self.deadline) = (None, None);
+    }
+
+    /// A regular configuration starts it.
+    pub fn start(&mut self, change: &TotemConfchg, registry: &Registry) {
+        let services: Vec<u32> = SERVICES.into_iter().chain(registry.in_sync()).collect();
+        self.steps = self.barriers.start(change.ring, &change.members, &services).into();
+    }
+
+    /// Whether [`ServiceSync::advance`] may have a step to take.
+    #[inline]
+    pub fn has_steps(&self) -> bool {
+        !self.steps.is_empty()
+    }
+
+    /// The service that is synchronizing.
+    pub fn current(&self) -> Option<u32> {
+        self.current
+    }
+
+    /// The members whose service list or barrier is outstanding.
+    pub fn missing(&self) -> Vec<NodeId> {
+        self.barriers.missing()
+    }
+
+    /// When [`ServiceSync::tick`] is due.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    /// Takes steps until a service or another member must be waited for.
+    pub fn advance(&mut self, cpg: &mut Cpg, control: &mut Control, flow: &mut Flow, shared: &mut Shared) -> Progress {
+        if self.barriers.is_running() {
+            let device = shared.config.quorum.device.as_ref().and_then(|device| device.sync_timeout_ms).unwrap_or(0);
+            self.deadline = Some(shared.now.after(Span::from_millis(device.max(DEVICE_MS).into())).after(TIMEOUT));
+        }
+        let mut progress = Progress::None;
+        while self.current.is_none_or(|service| control.registry.is_through(service)) {
+            let Some(step) = self.steps.pop_front() else { break };
+            progress = Progress::Advanced;
+            match step {
+                Step::Send(message) => send(shared, |out| message.encode(out)),
+                Step::Process(service) => {
+                    self.current = Some(service);
+                    process(service, cpg, control, shared);
+                }
+                Step::Activate(cpg::wire::SERVICE) => cpg.activate(&mut shared.outputs),
+                Step::Activate(capability::SERVICE) => apply_features(flow, shared),
+                Step::Activate(service) => {
+                    control.call(shared, |registry, context| registry.activate(service, context))
+                }
+                Step::Done => {
+                    (self.current, self.deadline) = (None, None);
+                    complete(control, shared);
+                    progress = Progress::Completed;
+                }
+            }
+        }
+        progress
+    }
+
+    /// One corrupted message can stall synchronization, and with it all clients, while the token circulates and no
+    /// node sees a failure. A new ring starts it over.
+    pub fn tick(&mut self, shared: &mut Shared) {
+        if self.deadline.take_if(|at| *at <= shared.now).is_none() {
+            return;
+        }
+        let missing: Vec<String> = self.missing().iter().map(|node| node.0.to_string()).collect();
+        let nodes = if missing.is_empty() { "this node".to_owned() } else { format!("nodes {}", missing.join(" ")) };
+        let text = format!("Service synchronization stalled waiting for {nodes}; forming a new ring");
+        shared.log(LogLevel::Warning, "TOTEM", text);
+        shared.ring.form_anew(shared.now, &mut shared.outputs);
+    }
+
+    /// Takes a member's service list or barrier.
+    pub fn on_sync_message(&mut self, origin: NodeId, message: &SyncMessage, shared: &mut Shared) {
+        if let SyncMessage::Build { ring, services } = message {
+            if services.contains(&capability::SERVICE) {
+                shared.negotiation.on_service_listed(origin, *ring);
+            }
+        }
+        self.steps.extend(self.barriers.take(origin, message));
+    }
+
+    /// Takes a service's message if it is one that exists only during synchronization; false for any other.
+    pub fn on_service_message(
+        &self,
+        origin: NodeId,
+        incoming: &Incoming<'_>,
+        order: Order,
+        cpg: &mut Cpg,
+        shared: &mut Shared,
+    ) -> Result<bool, DecodeError> {
+        let Incoming { service, function, bytes, .. } = *incoming;
+        match service {
+            _ if !self.barriers.is_running() => return Ok(false),
+            capability::SERVICE if function == capability::ANNOUNCE => {
+                if let Some(capability) = Capability::decode(function, bytes, order)? {
+                    shared.negotiation.on_announcement(origin, capability);
+                }
+            }
+            cpg::wire::SERVICE => match cpg::wire::decode(function, bytes, order)? {
+                Some(Exec::Joinlist(list)) => cpg.on_joinlist(origin, list),
+                Some(Exec::Downlist(_)) => {}
+                _ => return Ok(false),
+            },
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+}
+
+fn send(shared: &mut Shared, encode: impl FnOnce(&mut Vec<u8>)) {
+    let mut message = Vec::new();
+    encode(&mut message);
+    shared.send_sync(&message);
+}
+
+/// Sends a service's state to the other members.
+fn process(service: u32, cpg: &mut Cpg, control: &mut Control, shared: &mut Shared) {
+    match service {
+        cpg::wire::SERVICE | capability::SERVICE if shared.ring.members().len() == 1 => {}
+        cpg::wire::SERVICE => cpg.sync_messages().into_iter().for_each(|message| shared.send_sync(&message)),
+        capability::SERVICE => {
+            let capability = announcement(&control.registry, shared);
+            send(shared, |out| capability.encode(out));
+        }
+        _ => control.call(shared, |registry, context| registry.process(service, context)),
+    }
+}
+
+/// What this node announces for the current ring.
+pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
+    Capability {
+        version: capability::VERSION,
+        flags: registry.iter().fold(0, |flags, service| flags | service.capabilities())
+            | capability::BACKPRESSURE
+            | capability::CONGESTION_CONTROL
+            | capability::COMPACT_CPG,
+        ring: shared.negotiation.ring(),
+        window: shared.ring.receive_window(),
+        max_messages: 0,
+    }
+}
+
+/// Ends the negotiation and passes its result down.
+fn apply_features(flow: &mut Flow, shared: &mut Shared) {
+    let (me, was_compact) = (shared.config.node, shared.negotiation.features().compact_cpg);
+    let features = shared.negotiation.finish(me);
+    flow.set_features(features);
+    shared.ring.set_features(features);
+    if was_compact && !features.compact_cpg {
+        shared.ring.rewrite_queued(|message| cpg::compact::expand(me, message));
+    }
+}
+
+fn complete(control: &mut Control, shared: &mut Shared) {
+    shared.ring.sync_done();
+    let mut members = shared.negotiation.flags();
+    if members.is_empty() {
+        // A single node sends no announcement.
+        members.push((shared.config.node, announcement(&control.registry, shared).flags));
+    }
+    control.call_each(shared, |service, context| service.on_synchronized(&members, context));
+    shared.log(LogLevel::Notice, "MAIN", "Completed service synchronization, ready to provide service.".to_owned());
+}

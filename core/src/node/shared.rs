@@ -1,0 +1,69 @@
+//! The state that all parts of a node work on.
+
+use std::collections::VecDeque;
+
+use evensong_proto::ids::ClientId;
+use evensong_proto::{Reply, ReplyBody, Status};
+
+use super::traffic::{self, Traffic};
+use crate::config::NodeConfig;
+use crate::features::Negotiation;
+use crate::output::{LogEvent, LogLevel, Output};
+use crate::ring::Ring;
+use crate::service::Message;
+use crate::time::Instant;
+
+/// What was dropped and why, since the node was created.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counters {
+    /// Messages of clients that are in no group, that came before the ring had formed, or that exceed the size limit
+    /// together with their groups.
+    pub not_sent: u64,
+    /// Malformed messages in valid frames.
+    pub bad_messages: u64,
+    /// Invalid frames on this ring.
+    pub bad_frames: u64,
+    /// cpg messages of nodes without a process in the group.
+    pub unknown_node: u64,
+}
+
+/// The ring, the output queue and the counters.
+#[derive(Debug)]
+pub struct Shared {
+    pub config: NodeConfig,
+    pub ring: Ring<Message>,
+    pub negotiation: Negotiation,
+    pub outputs: VecDeque<Output>,
+    /// The time of the current call.
+    pub now: Instant,
+    pub traffic: Traffic,
+    pub counters: Counters,
+}
+
+impl Shared {
+    pub fn new(config: NodeConfig) -> Shared {
+        Shared {
+            ring: Ring::new(&config),
+            negotiation: Negotiation::default(),
+            outputs: VecDeque::new(),
+            now: Instant(0),
+            traffic: Traffic::default(),
+            counters: Counters::default(),
+            config,
+        }
+    }
+
+    pub fn reply(&mut self, client: ClientId, answer: Result<ReplyBody, Status>) {
+        self.outputs.push_back(Output::Reply { client, reply: Box::new(Reply::from(answer)) });
+    }
+
+    pub fn log(&mut self, level: LogLevel, subsystem: &'static str, text: String) {
+        self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem, text })));
+    }
+
+    /// Sends a message of service synchronization, ahead of all others.
+    pub fn send_sync(&mut self, message: &[u8]) {
+        self.traffic.sent(traffic::of_bytes(message));
+        self.ring.mcast_change(&[message], self.now, &mut self.outputs);
+    }
+}

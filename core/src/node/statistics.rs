@@ -1,0 +1,85 @@
+//! The node's statistics as cmap keys. A value is computed when a client is about to read it.
+
+use evensong_proto::cmap::Request;
+use evensong_proto::Value;
+
+use super::meter::Meter;
+use super::shared::Shared;
+use super::traffic::Traffic;
+use crate::output::Output;
+use crate::service::context::Maps;
+use crate::stats::{cleared_by, RingKeys, Stats, SCHEDMISS};
+
+/// The source of `stats.srp` and `stats.pg`.
+#[derive(Debug, Default)]
+pub struct Statistics {
+    pub meter: Meter,
+    ring_keys: RingKeys,
+}
+
+impl Statistics {
+    /// The ring's statistics now.
+    pub fn current(&self, shared: &Shared) -> Stats {
+        let ring = &shared.ring;
+        Stats { window: ring.window_stats(), ..self.meter.stats(ring.counters(), ring.waiting().1, shared.now) }
+    }
+
+    /// Creates all keys.
+    pub fn start(&self, maps: &mut Maps, shared: &Shared) {
+        Traffic::begin(&shared.config, &mut maps.config);
+        self.update("", maps, shared);
+    }
+
+    /// Updates the ring's keys that start with `prefix`.
+    pub fn update(&self, prefix: &str, maps: &mut Maps, shared: &Shared) {
+        let all = self.ring_keys.all(&self.current(shared));
+        set_keys(maps, all.into_iter().filter(|(key, _)| key.starts_with(prefix)));
+    }
+
+    /// Updates or clears the keys that a request concerns. `stats_map`: its client uses the statistics map.
+    pub fn before_request(&mut self, request: &Request, stats_map: bool, maps: &mut Maps, shared: &mut Shared) {
+        let stats = self.current(shared);
+        maps.config.refresh("runtime.config.totem.window_size", Value::U32(stats.window.frames));
+        maps.config.refresh("runtime.config.totem.max_messages", Value::U32(stats.window.visit_frames));
+        match (stats_map, request) {
+            (false, Request::Get { key }) => {
+                if let Some(value) = shared.traffic.value(key) {
+                    maps.config.refresh(key, value);
+                }
+            }
+            (false, Request::IterationStart { prefix }) => shared.traffic.show(prefix, &mut maps.config),
+            (true, Request::Get { key }) => {
+                set_keys(maps, self.ring_keys.value(key, &stats).map(|value| (key.clone(), value)));
+            }
+            (true, Request::IterationStart { .. }) => self.update("", maps, shared),
+            (true, Request::Set { key, .. }) => {
+                let Some(cleared) = cleared_by(key) else { return };
+                if cleared.totem {
+                    self.ring_keys.clear(stats);
+                    self.meter.restart_averages();
+                }
+                if cleared.schedmiss {
+                    maps.stats.delete_all(SCHEDMISS);
+                }
+                shared.outputs.push_back(Output::ClearFigures(cleared));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The key that a request reads, or the prefix of those keys.
+pub fn keys_read_by(request: &Request) -> Option<&str> {
+    match request {
+        Request::Get { key } | Request::IterationStart { prefix: key } | Request::TrackAdd { key, .. } => Some(key),
+        _ => None,
+    }
+}
+
+/// Sets keys of the statistics map.
+pub fn set_keys(maps: &mut Maps, keys: impl IntoIterator<Item = (String, Value)>) {
+    for (key, value) in keys {
+        // Fails only when the map is full.
+        let _full = maps.stats.set(&key, value);
+    }
+}

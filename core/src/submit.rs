@@ -1,0 +1,157 @@
+//! Client requests as `Node::submit` takes them, and its answer.
+//!
+//! Payloads stay in the caller's memory, which is usually shared with the client. If the node builds frames, it copies
+//! each payload from a [`Source`] straight into them. Otherwise it never reads them: it delivers them as
+//! [`Payload::Caller`] or [`Output::BurstDeliver`](crate::output::Output::BurstDeliver), and the caller copies them to
+//! the recipients before the next submission.
+
+use evensong_proto::{Guarantee, Payload, Request};
+
+/// The oldest requests of one client, and the source of their payloads.
+#[derive(Debug)]
+pub enum Submission<'a, S> {
+    /// One request. Its payload, if any, is a [`Payload::Caller`].
+    Request(Request, &'a mut S),
+    /// Several multicasts.
+    Burst(Burst<'a>, &'a mut S),
+}
+
+/// Consecutive multicasts of one client to the groups that it has joined.
+#[derive(Clone, Copy, Debug)]
+pub struct Burst<'a> {
+    /// They are evs messages rather than cpg messages.
+    pub evs: bool,
+    /// Their delivery guarantee.
+    pub guarantee: Guarantee,
+    /// The length of each.
+    pub lens: &'a [u32],
+}
+
+impl<'a> Burst<'a> {
+    /// Messages of the lengths `lens` that otherwise equal `first`; `None` if such requests form no bursts.
+    #[inline]
+    pub fn like(first: &Request, lens: &'a [u32]) -> Option<Burst<'a>> {
+        match *first {
+            Request::CpgMcast { guarantee, .. } => Some(Burst { evs: false, guarantee, lens }),
+            Request::EvsMcastJoined { guarantee, .. } => Some(Burst { evs: true, guarantee, lens }),
+            _ => None,
+        }
+    }
+
+    /// The request for one of its messages.
+    #[inline(always)]
+    pub fn request(&self, len: u32) -> Request {
+        let (guarantee, payload) = (self.guarantee, Payload::Caller { key: 0, len });
+        if self.evs {
+            Request::EvsMcastJoined { guarantee, payload }
+        } else {
+            Request::CpgMcast { guarantee, payload }
+        }
+    }
+}
+
+/// The caller's side of a submission.
+pub trait Source {
+    /// Whether a call or a disconnect of the client waits behind the submission. Asked only if it meets an obstacle.
+    fn in_call(&mut self) -> bool;
+
+    /// The first request has been admitted and is about to be executed. False withdraws the submission.
+    fn commit(&mut self, recipients: Recipients) -> bool;
+
+    /// A reader of the next payload, which has `len` bytes. Each call of the reader fills a buffer with the next part.
+    fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]);
+
+    /// False skips admission. For tests, and for the simulator's stand-ins for daemons without flow control.
+    fn obeys_flow_control(&self) -> bool {
+        true
+    }
+}
+
+/// The local clients that would receive a submission's messages now. The default if it carries no message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Recipients {
+    /// The sender is one of them.
+    pub sender: bool,
+    /// The number of others.
+    pub others: usize,
+    /// The node builds no frames, so they can receive the payloads from the caller's memory.
+    pub in_place: bool,
+    /// The process that they see as the sender, if that is a member of a cpg group.
+    pub pid: Option<u32>,
+}
+
+/// What a request waits for. The caller submits it again after each input, and every few milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// Its turn in the queue in front of the token. That comes with an input, such as the end of the pass.
+    Turn,
+    /// The end of service synchronization.
+    Sync,
+    /// A fast reader that is catching up.
+    Paced,
+    /// A reader beyond its limit, which may be the sender itself.
+    Blocked,
+}
+
+/// Flow control's decision on one request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision {
+    /// It is executed now.
+    Accept,
+    /// It stays with the client.
+    Wait(Wait),
+    /// The caller answers it with `CS_ERR_TRY_AGAIN`. Never the decision on a request without a reply.
+    Refuse(Wait),
+}
+
+/// The result of a submission.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Admission {
+    /// How many requests were executed, counted from the first.
+    pub executed: usize,
+    /// The decision on the first request that was not accepted, or [`Decision::Accept`].
+    pub decision: Decision,
+}
+
+/// A [`Source`] whose payloads lie one behind the other in a slice.
+#[derive(Clone, Copy, Debug)]
+pub struct SliceSource<'a> {
+    /// The payloads that have not been read.
+    pub bytes: &'a [u8],
+    /// See [`Source::obeys_flow_control`].
+    pub flow_control: bool,
+    /// The argument of [`Source::commit`], once that has been called.
+    pub recipients: Option<Recipients>,
+}
+
+impl<'a> SliceSource<'a> {
+    /// The source of a client that is subject to flow control.
+    pub fn new(bytes: &'a [u8]) -> SliceSource<'a> {
+        SliceSource { bytes, flow_control: true, recipients: None }
+    }
+
+    /// The source of a client whose requests are all accepted.
+    pub fn without_flow_control(bytes: &'a [u8]) -> SliceSource<'a> {
+        SliceSource { flow_control: false, ..SliceSource::new(bytes) }
+    }
+}
+
+impl Source for SliceSource<'_> {
+    fn in_call(&mut self) -> bool {
+        false
+    }
+
+    fn commit(&mut self, recipients: Recipients) -> bool {
+        self.recipients = Some(recipients);
+        true
+    }
+
+    fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]) {
+        let mut payload = self.bytes.split_off(..len as usize).expect("the slice holds every payload");
+        move |into| into.copy_from_slice(payload.split_off(..into.len()).expect("reads end with the payload"))
+    }
+
+    fn obeys_flow_control(&self) -> bool {
+        self.flow_control
+    }
+}
