@@ -31,12 +31,12 @@ const LOG: &str = "PLOAD";
 /// The service.
 #[derive(Debug, Default)]
 pub struct Pload {
-    load: Option<Load>,
+    load: Option<LoadTest>,
 }
 
 /// A test that runs.
 #[derive(Debug)]
-struct Load {
+struct LoadTest {
     /// What was asked for.
     count: u32,
     size: u32,
@@ -65,7 +65,7 @@ impl Pload {
     }
 }
 
-impl Load {
+impl LoadTest {
     fn room(&self) -> u32 {
         let at_once = (BYTES_UNDER_WAY / self.size.max(1)).clamp(1, UNDER_WAY);
         at_once.saturating_sub(self.under_way).min(self.left)
@@ -117,7 +117,7 @@ impl ControlService for Pload {
                 let text = format!("Node {} started a load test: {count} messages of {size} bytes", origin.0);
                 context.log(LogLevel::Notice, LOG, text);
                 let due = Some(now);
-                self.load = Some(Load { count, size, left: count, under_way: 0, came: 0, since: now, due });
+                self.load = Some(LoadTest { count, size, left: count, under_way: 0, came: 0, since: now, due });
             }
             (Some(LoadExec::Load(_)), Some(load)) => {
                 if load.came == 0 {

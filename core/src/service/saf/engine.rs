@@ -19,7 +19,7 @@ use super::id::Handle;
 use super::local::Local;
 use super::memory::{Guard, Share};
 use super::replica::{Replica, Version};
-use super::stream::{Reassembly, Records, Undelivered};
+use super::stream::{RecordAssembler, Records, Undelivered};
 use super::transfer::Transfer;
 use super::wire::{self, Record, LENGTH};
 use super::{evt, merge, Rule};
@@ -47,7 +47,7 @@ enum Phase {
 struct Epoch {
     ring: RingId,
     phase: Phase,
-    participants: BTreeMap<NodeId, Reassembly>,
+    participants: BTreeMap<NodeId, RecordAssembler>,
     /// The shares of the participants that have announced one.
     shares: BTreeMap<NodeId, Share>,
     unsent: Records,
@@ -102,7 +102,7 @@ impl Engine {
 
     /// Service synchronization has ended. `used`: some participant has state.
     pub fn begin(&mut self, participants: &[(NodeId, Option<Share>)], used: bool) {
-        self.epoch.participants.extend(participants.iter().map(|(node, _)| (*node, Reassembly::default())));
+        self.epoch.participants.extend(participants.iter().map(|(node, _)| (*node, RecordAssembler::default())));
         self.epoch.shares.extend(participants.iter().filter_map(|(node, share)| Some((*node, (*share)?))));
         self.epoch.reported_share = self.epoch.shares.get(&self.local.node).copied();
         if !used {
@@ -130,7 +130,9 @@ impl Engine {
     /// The memory of the replica, of those being received, and of incomplete records.
     fn held(&self) -> u64 {
         let received = if let Phase::Transferring(transfer) = &self.epoch.phase { transfer.bytes() } else { 0 };
-        self.replica.store.bytes() + received + self.epoch.participants.values().map(Reassembly::bytes).sum::<u64>()
+        self.replica.store.bytes()
+            + received
+            + self.epoch.participants.values().map(RecordAssembler::bytes).sum::<u64>()
     }
 
     /// The only participant needs no ring to order its records.
@@ -252,7 +254,7 @@ impl Engine {
     /// Notes if what `origin` has sent leaves this node without enough memory.
     fn check_growth(&mut self, origin: NodeId, before: u64) {
         // Decoding copies a record once more.
-        let (held, copy) = (self.held(), self.epoch.participants.get(&origin).map_or(0, Reassembly::bytes));
+        let (held, copy) = (self.held(), self.epoch.participants.get(&origin).map_or(0, RecordAssembler::bytes));
         let is_excessive = !self.guard.admits(held + copy);
         self.is_overwhelmed |= held > before && (is_excessive || !self.guard.can_allocate(held, copy));
     }

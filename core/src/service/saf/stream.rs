@@ -99,9 +99,9 @@ impl Undelivered {
 
 /// The incomplete record of one sender.
 #[derive(Debug, Default)]
-pub struct Reassembly(Vec<u8>);
+pub struct RecordAssembler(Vec<u8>);
 
-impl Reassembly {
+impl RecordAssembler {
     pub fn bytes(&self) -> u64 {
         self.0.len() as u64
     }
