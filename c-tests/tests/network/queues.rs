@@ -2,22 +2,40 @@
 
 use c_tests::compile::{compile_as, source};
 use c_tests::lab::Engine::{self, Corosync, Evensong};
-use c_tests::lab::{is_rerun, Config, Lab, Node, SHALLOW_QUEUE};
+use c_tests::lab::{Config, Lab, LinkStats, Node, SHALLOW_QUEUE};
 
 use crate::Cluster;
 
-fn behind_a_switch(engines: &[Engine], (mbit, queue_kb): (u32, u32), senders: &[usize], count: u64, size: usize) {
-    let Some(mut cluster) = Cluster::form(engines, Config::default().token(3000)) else { return };
+/// Most packets that a port may drop, in percent.
+const DROPPED_MAX: f64 = 10.0;
+
+/// Sends a burst through shaped switch ports, and returns the ports' counters.
+fn send_through_switch(
+    engines: &[Engine],
+    (mbit, queue_kb): (u32, u32),
+    senders: &[usize],
+    count: u64,
+    size: usize,
+) -> Option<Vec<LinkStats>> {
+    let mut cluster = Cluster::form(engines, Config::default().token(3000))?;
     cluster.lab.single();
     let ports: Vec<_> = cluster.nodes().iter().map(|node| cluster.lab.switch_port(*node)).collect();
     ports.iter().for_each(|port| port.shape(mbit, queue_kb));
     cluster.burst(senders, count, size);
     cluster.assert_undisturbed();
-    let stats: Vec<_> = ports.iter().map(|port| port.stats()).collect();
-    for (node, port) in (1..).zip(&stats) {
-        // Over knet, one visit of corosync is eight times the queue, whatever the other nodes do.
-        let flooded = is_rerun() && senders.iter().any(|sender| *sender != node && engines[sender - 1] == Corosync);
-        assert!(port.sent > 0 && (flooded || port.dropped_percent() < 10.0), "node {node}: {stats:?}");
+    Some(ports.iter().map(|port| port.stats()).collect())
+}
+
+/// Over knet, one visit of corosync can be eight times the queue, whatever the other nodes do. So if corosync sends, a port
+/// may instead drop as much as it does in a ring of corosync alone.
+fn behind_a_switch(engines: &[Engine], port: (u32, u32), senders: &[usize], count: u64, size: usize) {
+    let run = |engines: &[Engine]| send_through_switch(engines, port, senders, count, size);
+    let Some(stats) = run(engines) else { return };
+    let corosync_sends = senders.iter().any(|sender| engines[sender - 1] == Corosync);
+    let reference = corosync_sends.then(|| run(&vec![Corosync; engines.len()]).expect("the same lab as before"));
+    for (at, port) in stats.iter().enumerate() {
+        let most = reference.as_ref().map_or(DROPPED_MAX, |ports| ports[at].dropped_percent().max(DROPPED_MAX));
+        assert!(port.sent > 0 && port.dropped_percent() < most, "node {}: {stats:?}, corosync: {reference:?}", at + 1);
     }
 }
 
