@@ -12,7 +12,7 @@ use super::notifier::Notifier;
 use super::requests::RequestQueue;
 use super::ring::{self, Consumer, Producer, Ring};
 use crate::ipc::backlog::{Backlog, Queued};
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load, QueueLevel};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::listener::Peer;
 use crate::sys::mapping::page_size;
@@ -120,7 +120,7 @@ impl Connection for QbConnection {
     }
 
     fn end_batch(&mut self) {
-        self.notifier.consumed(self.requests.ring.release());
+        self.requests.ring.release();
     }
 
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
@@ -162,15 +162,6 @@ impl Connection for QbConnection {
 
     fn set_flow_control(&mut self, blocked: bool) {
         self.requests.ring.set_flow_control(blocked);
-    }
-
-    fn set_load(&mut self, load: Load) {
-        self.notifier.multi_node = load.multi_node;
-    }
-
-    /// The client makes its system calls anyway, and its CPU is unknown: spinning there would keep it from running.
-    fn is_worth_spinning(&self) -> bool {
-        false
     }
 
     fn prepare_to_sleep(&mut self) -> bool {
