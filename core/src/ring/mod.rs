@@ -453,7 +453,7 @@ impl<M> Ring<M> {
 
         let (env, sent, queue) = (&self.env, self.policy.sent().frames, self.outbox.regular_mut());
         queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));
-        self.hold.on_sent(sent, token.seq, env.now);
+        self.hold.on_sent(sent, token.seq);
         self.ordering.update_aru(&mut token, env);
         let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
         match self.detector.on_visit(lagging, env) {
@@ -518,7 +518,7 @@ impl<M> Ring<M> {
         let backlog = self.ordering.backlog(&self.outbox);
         let allowed = self.policy.allowance(&token, backlog, self.membership.view(), &self.env);
         let (sent, late) = self.send_new(&mut token, allowed, self.policy.sent(), outputs);
-        self.hold.on_sent(sent, token.seq, self.env.now);
+        self.hold.on_sent(sent, token.seq);
         if sent > 0 {
             self.ordering.update_aru(&mut token, &self.env);
         }
