@@ -1,12 +1,12 @@
 //! The Totem membership protocol.
 //!
-//! In gather, nodes exchange join messages until they reach consensus (`forming`). The representative then sends the
+//! In gather, nodes exchange join messages until they reach consensus (`gather`). The representative then sends the
 //! commit token, whose first rotation collects each member's state on its old ring and whose second distributes it.
 //! After recovery the ring is installed. `exclusions` and `backoff` keep foreign nodes out that would break it again.
 
 mod backoff;
 mod exclusions;
-mod forming;
+mod gather;
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -15,7 +15,7 @@ use evensong_proto::TotemConfchg;
 
 use self::backoff::{Announce, Backoff};
 use self::exclusions::{Exclusions, PROBE};
-use self::forming::Forming;
+use self::gather::GatherState;
 use super::detector::Suspicion;
 use super::env::{log, send, Env, Outputs, View, ALL};
 use super::mutation::Mutation;
@@ -109,7 +109,7 @@ pub struct Membership {
     /// The last regular configuration; its members are sorted.
     installed: RingId,
     members: Vec<NodeId>,
-    forming: Forming,
+    gather: GatherState,
     exclusions: Exclusions,
     backoff: Backoff,
     join_sent: Instant,
@@ -133,7 +133,7 @@ impl Membership {
             ring_seq_max: seq,
             installed: ring,
             members: Vec::new(),
-            forming: Forming::default(),
+            gather: GatherState::default(),
             exclusions: Exclusions::default(),
             backoff: Backoff::default(),
             join_sent: Instant(0),
@@ -196,18 +196,18 @@ impl Membership {
     }
 
     pub fn start(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        (self.state == State::Idle).then(|| self.gather(call, |_| {}))
+        (self.state == State::Idle).then(|| self.enter_gather(call, |_| {}))
     }
 
     /// Replaces a working ring.
     pub fn re_form(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        self.is_operational().then(|| self.gather(call, |_| {}))
+        self.is_operational().then(|| self.enter_gather(call, |_| {}))
     }
 
     /// Stops for good. The leave message is a join that lists its sender as failed.
     pub fn leave(&mut self, env: &Env, outputs: &mut Outputs) {
         if env.has_peers && self.is_started() {
-            let (mut join, _) = self.forming.say(self.ring.seq);
+            let (mut join, _) = self.gather.join_message(self.ring.seq);
             if self.is_operational() {
                 join.proc.clone_from(&self.members);
             }
@@ -236,7 +236,7 @@ impl Membership {
             State::Recovery { .. } => self.counters.recovery_lost += 1,
             _ => return None,
         }
-        Some(self.gather(call, |_| {}))
+        Some(self.enter_gather(call, |_| {}))
     }
 
     /// Declares this node failed and continues alone.
@@ -255,11 +255,11 @@ impl Membership {
     }
 
     /// Enters gather and sends the first join. `record` adds what caused this to the new state.
-    fn gather(&mut self, call: &mut Call<'_>, record: impl FnOnce(&mut Forming)) -> Transition {
+    fn enter_gather(&mut self, call: &mut Call<'_>, record: impl FnOnce(&mut GatherState)) -> Transition {
         let env = call.env;
         self.shift_to_gather(call);
-        record(&mut self.forming);
-        self.forming.review(env.now, self.grace(env));
+        record(&mut self.gather);
+        self.gather.review(env.now, self.grace(env));
         self.random ^= self.random << 13;
         self.random ^= self.random >> 7;
         self.random ^= self.random << 17;
@@ -279,15 +279,15 @@ impl Membership {
             self.backoff.stalled(peers.into_iter().filter(|node| *node != me), now);
         }
         match std::mem::replace(&mut self.state, State::Gather) {
-            State::Commit(_) | State::Recovery { .. } => self.forming.again(now),
-            _ => self.forming.begin(me, &self.members, now),
+            State::Commit(_) | State::Recovery { .. } => self.gather.restart(now),
+            _ => self.gather.begin(me, &self.members, now),
         }
         self.timers = Timers::default();
         self.timers.consensus.set(now.after(call.env.config.consensus));
     }
 
     fn join_interval(&self, env: &Env) -> Span {
-        let interval = env.config.join.0 * (self.forming.known_nodes() as u64 / NODES_PER_INTERVAL);
+        let interval = env.config.join.0 * (self.gather.known_nodes() as u64 / NODES_PER_INTERVAL);
         Span(interval.min(env.config.consensus.0 / JOINS_MIN).max(env.config.join.0))
     }
 
@@ -297,16 +297,16 @@ impl Membership {
 
     /// Recomputes the join lists, announces a change, and checks for consensus.
     fn review(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        let (env, nodes) = (call.env, self.forming.known_nodes() as u64);
+        let (env, nodes) = (call.env, self.gather.known_nodes() as u64);
         // Without a gap, each peer's first join would trigger one to all. A round of joins takes quadratic time.
         let gap = Span((JOIN_COST.0 * nodes * (nodes / 2).max(1)).min(self.join_interval(env).0 / 4));
         let earliest = self.join_sent.after(gap);
-        if self.forming.has_many_conflicts() {
+        if self.gather.has_many_conflicts() {
             // The join timer reviews everything that has arrived by then at once.
             self.timers.join.set(earliest.max(env.now));
             return None;
         }
-        match self.forming.review(env.now, self.grace(env)) {
+        match self.gather.review(env.now, self.grace(env)) {
             true if earliest <= env.now => self.send_join(call),
             true => self.timers.join.set(earliest),
             false => {}
@@ -318,15 +318,15 @@ impl Membership {
         self.timers.join.set(call.env.now.after(self.join_interval(call.env)));
         self.join_sent = call.env.now;
         if call.env.has_peers {
-            let (join, hearing) = self.forming.say(self.ring.seq);
+            let (join, hearing) = self.gather.join_message(self.ring.seq);
             broadcast_join(&join, Some(&hearing), call.outputs);
         }
     }
 
     /// On consensus, the representative creates the commit token.
     fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        let (me, agreed) = (call.env.me, self.forming.all_agree() || !call.env.rules.on(Mutation::Consensus));
-        let members = self.forming.wanted();
+        let (me, agreed) = (call.env.me, self.gather.has_consensus() || !call.env.rules.on(Mutation::Consensus));
+        let members = self.gather.proposed();
         if !agreed || members.first() != Some(&me) {
             return None;
         }
@@ -355,7 +355,7 @@ impl Membership {
     pub fn on_join(&mut self, frame: &[u8], header: FrameHeader, call: &mut Call<'_>) -> Option<Transition> {
         let Env { me, now, .. } = *call.env;
         let gathering = self.state == State::Gather;
-        if gathering && !call.resumed && self.forming.hears_again(header.node, frame, now) {
+        if gathering && !call.resumed && self.gather.on_repeated_join(header.node, frame, now) {
             return None;
         }
         let Ok(join) = Join::decode(frame, header.order) else {
@@ -374,13 +374,13 @@ impl Membership {
         self.ring_seq_max = number::follow(self.ring_seq_max, join.ring_seq);
         let hearing = Hearing::decode(frame, &join);
         let transition = if gathering {
-            self.forming.take(&join, hearing, now).then(|| self.review(call)).flatten()
+            self.gather.on_join(&join, hearing, now).then(|| self.review(call)).flatten()
         } else if self.ends_ring(&join, hearing.is_none(), call) {
-            Some(self.gather(call, |forming| _ = forming.take(&join, hearing, now)))
+            Some(self.enter_gather(call, |gather| _ = gather.on_join(&join, hearing, now)))
         } else {
             return None;
         };
-        self.forming.came_as(join.from, frame);
+        self.gather.set_frame(join.from, frame);
         transition
     }
 
@@ -456,9 +456,9 @@ impl Membership {
         let now = call.env.now;
         match self.state {
             State::Operational if !self.is_settling(call) => {
-                Some(self.gather(call, |forming| _ = forming.hear(node, now)))
+                Some(self.enter_gather(call, |gather| _ = gather.on_traffic(node, now)))
             }
-            State::Gather if self.forming.hear(node, now) => self.review(call),
+            State::Gather if self.gather.on_traffic(node, now) => self.review(call),
             _ => None,
         }
     }
@@ -506,7 +506,7 @@ impl Membership {
         // An entry with another ring was written before this node restarted.
         let complete = token.memb_index as usize == nodes && token.entries[own].ring == self.installed;
         match &mut self.state {
-            State::Gather if self.forming.wanted() == token.addrs && token.ring.seq > self.ring.seq => {
+            State::Gather if self.gather.proposed() == token.addrs && token.ring.seq > self.ring.seq => {
                 self.shift_to_commit(token, call)
             }
             State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
@@ -576,7 +576,7 @@ impl Membership {
         outputs: &mut Outputs,
     ) -> [TotemConfchg; 2] {
         self.backoff.installed(&members, env.now);
-        let outside = std::mem::take(&mut self.forming).outside(&members);
+        let outside = std::mem::take(&mut self.gather).outside(&members);
         self.exclusions = Exclusions::new(outside, members.len() == 1, env, outputs);
         if self.exclusions.has_unreachable() {
             self.timers.probe.set(env.now.after(PROBE));
@@ -614,13 +614,13 @@ impl Membership {
             self.send_merge_detect(call);
             self.timers.probe.set(now.after(PROBE));
         } else if self.timers.join.expire(due) {
-            self.forming.review(*now, self.grace(env));
+            self.gather.review(*now, self.grace(env));
             self.send_join(call);
             return self.check_consensus(call);
         } else if self.timers.consensus.expire(due) {
             self.counters.disagreed += 1;
-            self.forming.expire(*now, config.consensus);
-            self.timers.consensus.set(self.forming.deadline(config.consensus).max(now.after(config.join)));
+            self.gather.expire(*now, config.consensus);
+            self.timers.consensus.set(self.gather.deadline(config.consensus).max(now.after(config.join)));
             return self.review(call);
         }
         None
@@ -629,7 +629,7 @@ impl Membership {
     /// Why no ring is installed, while one is being formed.
     pub fn fault(&self) -> Option<Fault> {
         match &self.state {
-            State::Gather => Some(Fault::NoConsensus(self.forming.awaited())),
+            State::Gather => Some(Fault::NoConsensus(self.gather.awaited())),
             State::Commit(members) | State::Recovery { members, .. } => Some(Fault::NotInstalled(members.clone())),
             State::Operational | State::Idle | State::Left => None,
         }
@@ -659,7 +659,7 @@ impl Membership {
         assert!(self.is_operational() || !merge_detect.min(probe).is_running());
         match &self.state {
             State::Operational => assert!(self.members.contains(&me) && self.ring == self.installed),
-            State::Gather => self.forming.check(),
+            State::Gather => self.gather.check(),
             State::Commit(members) => assert!(members.contains(&me) && members.is_sorted()),
             State::Recovery { members, transitional, .. } => {
                 assert!(members.contains(&me) && members.is_sorted());

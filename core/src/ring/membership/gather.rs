@@ -30,14 +30,14 @@ const MANY_CONFLICTS: usize = 64;
 
 /// The last join of a node.
 #[derive(Debug)]
-struct Word {
+struct LastJoin {
     /// Its lists, sorted.
     proc: Vec<NodeId>,
     failed: Vec<NodeId>,
     ring_seq: u64,
     hearing: Hearing,
     /// A node of the original, which does not say whom it hears.
-    plain: bool,
+    corosync: bool,
     /// Whether it fits what this node said at that edition of its lists; `None`: not looked at yet. In a
     /// large ring most joins are followed by others before it matters.
     fits: Option<(u64, bool)>,
@@ -45,8 +45,8 @@ struct Word {
     frame: Vec<u8>,
 }
 
-impl Word {
-    fn is_same(&self, other: &Word) -> bool {
+impl LastJoin {
+    fn is_same(&self, other: &LastJoin) -> bool {
         (self.ring_seq, &self.proc, &self.failed, &self.hearing)
             == (other.ring_seq, &other.proc, &other.failed, &other.hearing)
     }
@@ -61,10 +61,10 @@ impl Word {
     }
 
     /// It hears all who are to be on the ring, as far as is known.
-    fn hears_all(&self, from: NodeId, wanted: &[NodeId]) -> bool {
+    fn hears_all(&self, from: NodeId, proposed: &[NodeId]) -> bool {
         let mut heard = self.hearing.hears.iter().peekable();
-        self.plain
-            || wanted.iter().filter(|node| **node != from).all(|node| {
+        self.corosync
+            || proposed.iter().filter(|node| **node != from).all(|node| {
                 while heard.next_if(|other| *other < node).is_some() {}
                 heard.next_if_eq(&node).is_some()
             })
@@ -73,11 +73,11 @@ impl Word {
 
 /// What a gathering node knows.
 #[derive(Debug, Default)]
-pub(super) struct Forming {
+pub(super) struct GatherState {
     me: NodeId,
     /// When a join came of each node that is known, or when it was first named.
     known: BTreeMap<NodeId, Instant>,
-    words: BTreeMap<NodeId, Word>,
+    joins: BTreeMap<NodeId, LastJoin>,
     /// Nodes that somebody misses, and how many do.
     missed: BTreeMap<NodeId, usize>,
     /// How many say that they hear a node, of nodes for which that was asked.
@@ -95,7 +95,7 @@ pub(super) struct Forming {
     failed: Vec<NodeId>,
     since: Instant,
     /// Counts how often lists, or who is wanted, changed.
-    edition: u64,
+    version: u64,
     /// Others do not know yet whom this node hears.
     has_news: bool,
     /// Nodes that are both there and cannot be on one ring.
@@ -103,25 +103,25 @@ pub(super) struct Forming {
     /// This node is the one that must go.
     must_go: bool,
     /// Those who are to form the ring, sorted.
-    wanted: Vec<NodeId>,
+    proposed: Vec<NodeId>,
     /// One of them who did not agree when that was asked last.
     holdout: Option<NodeId>,
 }
 
-impl Forming {
+impl GatherState {
     /// A ring has ended: its members are known, nothing else.
     pub fn begin(&mut self, me: NodeId, members: &[NodeId], now: Instant) {
-        *self = Forming { me, since: now, ..Forming::default() };
+        *self = GatherState { me, since: now, ..GatherState::default() };
         self.known = members.iter().chain([&me]).map(|node| (*node, now)).collect();
     }
 
     /// No ring came of what was agreed: everyone has to say it again. Who was not heard before has
     /// had its time.
-    pub fn again(&mut self, now: Instant) {
+    pub fn restart(&mut self, now: Instant) {
         for node in self.heard.keys() {
             self.known.insert(*node, now);
         }
-        self.words.clear();
+        self.joins.clear();
         self.missed.clear();
         self.hearers.clear();
         self.heard.clear();
@@ -132,7 +132,7 @@ impl Forming {
 
     /// Something else than a join came of a node; false if that says nothing new. It may be on a ring
     /// and not think of leaving it, so it is waited for no longer than others.
-    pub fn hear(&mut self, node: NodeId, now: Instant) -> bool {
+    pub fn on_traffic(&mut self, node: NodeId, now: Instant) -> bool {
         let is_new = self.meet(node, now);
         if node == self.me || !self.known.contains_key(&node) {
             return false;
@@ -157,8 +157,8 @@ impl Forming {
 
     /// Most joins are the last one of their sender once more, and on a ring of hundreds there are thousands a
     /// second: whether this is such a frame, which need not be read then.
-    pub fn hears_again(&mut self, from: NodeId, frame: &[u8], now: Instant) -> bool {
-        let is_same = self.words.get(&from).is_some_and(|word| word.frame == frame);
+    pub fn on_repeated_join(&mut self, from: NodeId, frame: &[u8], now: Instant) -> bool {
+        let is_same = self.joins.get(&from).is_some_and(|last| last.frame == frame);
         if is_same {
             self.heard.insert(from, now);
             self.known.insert(from, now);
@@ -167,27 +167,27 @@ impl Forming {
     }
 
     /// The join that was taken last came in this frame.
-    pub fn came_as(&mut self, from: NodeId, frame: &[u8]) {
-        if let Some(word) = self.words.get_mut(&from) {
-            word.frame.clear();
-            word.frame.extend_from_slice(frame);
+    pub fn set_frame(&mut self, from: NodeId, frame: &[u8]) {
+        if let Some(last) = self.joins.get_mut(&from) {
+            last.frame.clear();
+            last.frame.extend_from_slice(frame);
         }
     }
 
     /// What a node says now, if anything.
-    fn set_word(&mut self, from: NodeId, word: Option<Word>) {
-        for node in word.iter().flat_map(|word| &word.hearing.misses) {
+    fn set_join(&mut self, from: NodeId, last: Option<LastJoin>) {
+        for node in last.iter().flat_map(|last| &last.hearing.misses) {
             *self.missed.entry(*node).or_default() += 1;
         }
         for (node, count) in &mut self.hearers {
-            *count += usize::from(word.as_ref().is_some_and(|word| word.hears(node)));
-            *count -= usize::from(self.words.get(&from).is_some_and(|word| word.hears(node)));
+            *count += usize::from(last.as_ref().is_some_and(|last| last.hears(node)));
+            *count -= usize::from(self.joins.get(&from).is_some_and(|last| last.hears(node)));
         }
-        let before = match word {
-            Some(word) => self.words.insert(from, word),
-            None => self.words.remove(&from),
+        let before = match last {
+            Some(last) => self.joins.insert(from, last),
+            None => self.joins.remove(&from),
         };
-        for node in before.iter().flat_map(|word| &word.hearing.misses) {
+        for node in before.iter().flat_map(|last| &last.hearing.misses) {
             match self.missed.get_mut(node) {
                 Some(count) if *count > 1 => *count -= 1,
                 _ => drop(self.missed.remove(node)),
@@ -196,47 +196,47 @@ impl Forming {
     }
 
     /// A join came; false if it says nothing new.
-    pub fn take(&mut self, join: &Join, hearing: Option<Hearing>, now: Instant) -> bool {
+    pub fn on_join(&mut self, join: &Join, hearing: Option<Hearing>, now: Instant) -> bool {
         let from = join.from;
-        let is_new = self.hear(from, now);
+        let is_new = self.on_traffic(from, now);
         if !self.heard.contains_key(&from) {
             return is_new;
         }
         self.known.insert(from, now);
         if join.leaves || join.failed.contains(&from) {
             self.gone.insert(from);
-            self.set_word(from, None);
+            self.set_join(from, None);
             return true;
         }
         let is_back = self.gone.remove(&from);
-        let plain = hearing.is_none();
+        let corosync = hearing.is_none();
         let (proc, failed) = (sorted(&join.proc), sorted(&join.failed));
         let hearing = hearing.unwrap_or_else(|| Hearing { hears: Vec::new(), misses: failed.clone() });
-        let word = Word { proc, failed, ring_seq: join.ring_seq, hearing, plain, fits: None, frame: Vec::new() };
-        if self.words.get(&from).is_some_and(|before| before.is_same(&word)) {
+        let last = LastJoin { proc, failed, ring_seq: join.ring_seq, hearing, corosync, fits: None, frame: Vec::new() };
+        if self.joins.get(&from).is_some_and(|before| before.is_same(&last)) {
             return is_new || is_back;
         }
         self.refused.remove(&from);
-        if word.proc != self.proc {
-            for node in &word.proc {
+        if last.proc != self.proc {
+            for node in &last.proc {
                 self.meet(*node, now);
             }
         }
-        self.set_word(from, Some(word));
+        self.set_join(from, Some(last));
         true
     }
 
-    /// Gives up those of whom nothing came for `patience`, and, if there are none, those who have
+    /// Gives up those of whom nothing came for `timeout`, and, if there are none, those who have
     /// said something else all the time.
-    pub fn expire(&mut self, now: Instant, patience: Span) {
-        let late = |at: Instant, patience: Span| now.since(at) >= patience;
+    pub fn expire(&mut self, now: Instant, timeout: Span) {
+        let late = |at: Instant, timeout: Span| now.since(at) >= timeout;
         let (mut found, mut mute) = (false, Vec::new());
         for (node, at) in &self.known {
-            if !self.may_come(node) || !late(*at, patience) {
+            if !self.may_come(node) || !late(*at, timeout) {
                 continue;
             }
             // One that is there and says nothing to this does not hear it.
-            if self.heard.get(node).is_some_and(|at| !late(*at, patience)) {
+            if self.heard.get(node).is_some_and(|at| !late(*at, timeout)) {
                 found |= self.refused.insert(*node);
             } else {
                 self.silent.insert(*node, now);
@@ -245,10 +245,10 @@ impl Forming {
             }
             mute.push(*node);
         }
-        mute.into_iter().for_each(|node| self.set_word(node, None));
-        if !found && late(self.since, long(patience)) {
-            let other = |node: &NodeId| self.words.get(node).is_some_and(|word| !word.agrees(&self.proc, &self.failed));
-            let refused: Vec<NodeId> = self.wanted.iter().copied().filter(other).collect();
+        mute.into_iter().for_each(|node| self.set_join(node, None));
+        if !found && late(self.since, long(timeout)) {
+            let other = |node: &NodeId| self.joins.get(node).is_some_and(|last| !last.agrees(&self.proc, &self.failed));
+            let refused: Vec<NodeId> = self.proposed.iter().copied().filter(other).collect();
             self.refused.extend(refused);
         }
     }
@@ -258,12 +258,12 @@ impl Forming {
         *node != self.me && !self.silent.contains_key(node) && !self.gone.contains(node)
     }
 
-    /// When [`Forming::expire`] is due.
-    pub fn deadline(&self, patience: Span) -> Instant {
+    /// When [`GatherState::expire`] is due.
+    pub fn deadline(&self, timeout: Span) -> Instant {
         let waits = self.known.iter().filter(|(node, _)| self.may_come(node));
         let last = waits.map(|(node, at)| self.heard.get(node).filter(|_| self.refused.contains(node)).unwrap_or(at));
-        let first = last.map(|at| at.after(patience)).min();
-        let opinion = self.since.after(long(patience));
+        let first = last.map(|at| at.after(timeout)).min();
+        let opinion = self.since.after(long(timeout));
         first.map_or(opinion, |first| first.min(opinion))
     }
 
@@ -299,12 +299,12 @@ impl Forming {
         }
         if is_new || self.must_go != must_go {
             self.must_go = must_go;
-            self.wanted = match must_go {
+            self.proposed = match must_go {
                 true => vec![self.me],
                 false => without(&self.proc, &self.failed),
             };
             self.holdout = None;
-            self.edition += 1;
+            self.version += 1;
         }
         is_new || has_news
     }
@@ -319,12 +319,12 @@ impl Forming {
 
     /// Pairs of nodes that are there, one of which has given up the other.
     fn find_pairs(&mut self) -> Vec<(NodeId, NodeId)> {
-        let Forming { me, words, hearers, heard, gone, missed, silent, refused, .. } = self;
+        let GatherState { me, joins, hearers, heard, gone, missed, silent, refused, .. } = self;
         let own = silent.keys().chain(&*refused);
         let mut is_there = |node: &NodeId| {
             // Asked anew for each join of hundreds, who hears whom would be most of the work.
             let mut others_hear = || {
-                let count = || words.values().filter(|word| word.hears(node)).count();
+                let count = || joins.values().filter(|last| last.hears(node)).count();
                 *hearers.entry(*node).or_insert_with(count) > 0
             };
             node == me || !gone.contains(node) && (heard.contains_key(node) || others_hear())
@@ -333,7 +333,7 @@ impl Forming {
         if there.is_empty() {
             return Vec::new();
         }
-        let theirs = words.iter().flat_map(|(node, word)| word.hearing.misses.iter().map(move |other| (*node, *other)));
+        let theirs = joins.iter().flat_map(|(node, last)| last.hearing.misses.iter().map(move |other| (*node, *other)));
         let mut pairs: Vec<(NodeId, NodeId)> = theirs
             .chain(own.map(|other| (*me, *other)))
             .filter(|(one, other)| one != other && there.contains(other))
@@ -345,34 +345,34 @@ impl Forming {
     }
 
     /// Those who are to form the ring, sorted.
-    pub fn wanted(&self) -> &[NodeId] {
-        &self.wanted
+    pub fn proposed(&self) -> &[NodeId] {
+        &self.proposed
     }
 
     /// Whether all of those have said the same as this node, the last time they were heard, and hear
     /// each other: a commit token would come to an end otherwise, and a token timeout be lost.
-    pub fn all_agree(&mut self) -> bool {
-        let Forming { me, proc, failed, wanted, words, holdout, edition, .. } = self;
+    pub fn has_consensus(&mut self) -> bool {
+        let GatherState { me, proc, failed, proposed, joins, holdout, version, .. } = self;
         let mut fits = |node: NodeId| {
-            let fit = |word: &mut Word| {
-                let known = word.fits.filter(|(of, _)| of == edition).map(|(_, fits)| fits);
-                let fits = known.unwrap_or_else(|| word.agrees(proc, failed) && word.hears_all(node, wanted));
-                word.fits = Some((*edition, fits));
+            let fit = |last: &mut LastJoin| {
+                let known = last.fits.filter(|(of, _)| of == version).map(|(_, fits)| fits);
+                let fits = known.unwrap_or_else(|| last.agrees(proc, failed) && last.hears_all(node, proposed));
+                last.fits = Some((*version, fits));
                 fits
             };
-            node == *me || words.get_mut(&node).is_some_and(fit)
+            node == *me || joins.get_mut(&node).is_some_and(fit)
         };
         if holdout.is_some_and(|node| !fits(node)) {
             return false;
         }
         // Those before the last one did agree: begun with them each time, it would take the square of all.
-        let (before, rest) = wanted.split_at(wanted.partition_point(|node| Some(*node) < *holdout));
+        let (before, rest) = proposed.split_at(proposed.partition_point(|node| Some(*node) < *holdout));
         *holdout = rest.iter().chain(before).copied().find(|node| !fits(*node));
         holdout.is_none()
     }
 
     /// What this node has to say. One that must go only says whom it misses.
-    pub fn say(&self, ring_seq: u64) -> (Join, Hearing) {
+    pub fn join_message(&self, ring_seq: u64) -> (Join, Hearing) {
         let misses: BTreeSet<NodeId> = self.silent.keys().chain(&self.refused).copied().collect();
         let failed = match self.must_go {
             true => misses.union(&self.gone).copied().collect(),
@@ -407,8 +407,8 @@ impl Forming {
 
     /// The wanted nodes that have not agreed yet.
     pub fn awaited(&self) -> Vec<NodeId> {
-        let agrees = |node: &NodeId| self.words.get(node).is_some_and(|word| word.agrees(&self.proc, &self.failed));
-        self.wanted.iter().copied().filter(|node| *node != self.me && !agrees(node)).collect()
+        let agrees = |node: &NodeId| self.joins.get(node).is_some_and(|last| last.agrees(&self.proc, &self.failed));
+        self.proposed.iter().copied().filter(|node| *node != self.me && !agrees(node)).collect()
     }
 
     /// Whether reviews should be batched. In an overloaded ring, conflicts grow with the square of the nodes.
@@ -425,13 +425,13 @@ impl Forming {
     pub fn check(&self) {
         assert!(self.known.contains_key(&self.me));
         assert!(self.known.len() <= NODES_MAX + 1);
-        assert!(self.words.keys().chain(self.silent.keys()).all(|node| self.known.contains_key(node)));
+        assert!(self.joins.keys().chain(self.silent.keys()).all(|node| self.known.contains_key(node)));
     }
 }
 
 /// A node of the original needs its own timeouts to come to the same opinion.
-fn long(patience: Span) -> Span {
-    Span(patience.0 + patience.0 / 4)
+fn long(timeout: Span) -> Span {
+    Span(timeout.0 + timeout.0 / 4)
 }
 
 /// Nodes of one sorted list that are not in another one.
