@@ -1,7 +1,7 @@
 //! Arguments of C calls, checked, and answers put where the program wants them. Errors are values
 //! of `cs_error_t`.
 
-use evensong_proto::Status;
+use evensong_proto::{Guarantee, Status};
 
 use crate::guard;
 
@@ -15,6 +15,33 @@ pub fn done(error: Status) -> Result<(), Status> {
     match error {
         Status::Ok => Ok(()),
         error => Err(error),
+    }
+}
+
+/// The entries of a C array; NULL is rejected unless it is empty.
+///
+/// # Safety
+/// `start` is NULL, or an array of `len` entries that does not change during `'a`.
+#[inline]
+pub unsafe fn array<'a, T>(start: *const T, len: usize) -> Result<&'a [T], Status> {
+    if len == 0 {
+        return Ok(&[]);
+    }
+    if start.is_null() || len > isize::MAX as usize / size_of::<T>() {
+        return Err(Status::InvalidParam);
+    }
+    // SAFETY: this function's contract.
+    Ok(unsafe { std::slice::from_raw_parts(start, len) })
+}
+
+/// A `cpg_guarantee_t` or `evs_guarantee_t`. Unknown values mean agreed, as in corosync.
+#[inline]
+pub fn guarantee(number: u32) -> Guarantee {
+    match number {
+        0 => Guarantee::Unordered,
+        1 => Guarantee::Fifo,
+        3 => Guarantee::Safe,
+        _ => Guarantee::Agreed,
     }
 }
 

@@ -8,20 +8,20 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::Arc;
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Event, Extent};
+use evensong_client::{Connection, Mode};
 use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
 use evensong_proto::{Service, Status};
 
-use crate::dispatch::{Decoded, Dispatch, Finalized, Source};
+use crate::dispatch::{Dispatch, Finalized, Source};
 use crate::{Handles, Turns};
 
 /// What a value of `cs_dispatch_flags_t` means; those that mean nothing act as blocking.
-fn extent(flags: u32) -> Extent {
+fn mode(flags: u32) -> Mode {
     match flags {
-        1 => Extent::One,
-        2 => Extent::All,
-        4 => Extent::OneNonblocking,
-        _ => Extent::Blocking,
+        1 => Mode::One,
+        2 => Mode::All,
+        4 => Mode::OneNonblocking,
+        _ => Mode::Blocking,
     }
 }
 
@@ -114,10 +114,11 @@ pub fn dispatch<L: Library>(
     finalized: Finalized,
     callback: impl Fn(L::Call) + Copy,
 ) -> Status {
-    crate::dispatch::dispatch(handle, extent(flags), finalized, |_: &Instance<L>, call| callback(call))
+    crate::dispatch::dispatch(handle, mode(flags), finalized, |_: &Instance<L>, call| callback(call))
 }
 
 impl<L: Library> Source for Instance<L> {
+    type Event<'a> = ControlEvent;
     type Call = L::Call;
     type Held = Box<L::Held>;
 
@@ -137,12 +138,9 @@ impl<L: Library> Source for Instance<L> {
         self.finalized.load(Ordering::Acquire)
     }
 
-    unsafe fn decode(&self, event: &Event, held: &mut Option<Self::Held>) -> Decoded<L::Call> {
-        // SAFETY: the daemon does not write to an event until it is released.
-        let body = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) };
-        let Ok(event) = ControlEvent::decode(event.kind, body) else { return Decoded::Fatal(Status::Library) };
-        let Some((call, memory)) = L::call(self, event) else { return Decoded::Skip };
+    fn call_for(&self, event: ControlEvent, held: &mut Option<Self::Held>) -> Option<L::Call> {
+        let (call, memory) = L::call(self, event)?;
         *held = Some(memory);
-        Decoded::Call(call)
+        Some(call)
     }
 }

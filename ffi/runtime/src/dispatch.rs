@@ -8,7 +8,7 @@ use std::ffi::c_int;
 use std::os::fd::RawFd;
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Course, Event, Extent, Next};
+use evensong_client::{Connection, Decode, Mode, Next};
 use evensong_proto::Status;
 
 use crate::turns::{Active, Turn, Turns};
@@ -16,9 +16,11 @@ use crate::{guard_quick, Handles, Pinned};
 
 /// The object behind a handle, as a source of callbacks.
 pub trait Source: Sized + 'static {
-    /// Whether [`Source::decode`] must see the events in order even if several threads dispatch. It then
+    /// Whether [`Source::call_for`] must see the events in order even if several threads dispatch. It then
     /// runs under the connection's event lock and must not wait for the daemon.
-    const DECODES_IN_ORDER: bool = false;
+    const ORDERED: bool = false;
+    /// The events of the library's service.
+    type Event<'a>: Decode<'a>;
     /// The arguments of one callback. They may point into the event or into [`Source::Held`].
     type Call: Copy;
     /// Memory that must live until the callback returns.
@@ -33,23 +35,8 @@ pub trait Source: Sized + 'static {
     /// Whether the handle has been finalized.
     fn is_finalized(&self) -> bool;
 
-    /// Decodes an event. Memory that the callback needs goes into `held`.
-    ///
-    /// # Safety
-    /// The event was taken from this connection and has not been released.
-    unsafe fn decode(&self, event: &Event, held: &mut Option<Self::Held>) -> Decoded<Self::Call>;
-}
-
-/// The result of [`Source::decode`].
-pub enum Decoded<C> {
-    /// Run a callback.
-    Call(C),
-    /// A fragment of a message; more follow.
-    Fragment,
-    /// The client has no callback for the event. It still counts as dispatched.
-    Skip,
-    /// Return this error.
-    Fatal(Status),
+    /// The callback for an event; `None` if the client has none. Memory that the callback needs goes into `held`.
+    fn call_for(&self, event: Self::Event<'_>, held: &mut Option<Self::Held>) -> Option<Self::Call>;
 }
 
 /// The result of a dispatch call whose handle is finalized meanwhile. It differs between generations.
@@ -75,15 +62,17 @@ impl Finalized {
 #[inline]
 pub fn dispatch<S: Source>(
     handle: u64,
-    extent: Extent,
+    mode: Mode,
     finalized: Finalized,
     callback: impl Fn(&S, S::Call) + Copy,
 ) -> Status {
-    let mut active = match Active::begin(S::turns(), || Dispatch::new(handle, extent, finalized)) {
+    let mut active = match Active::begin(S::turns(), || Dispatch::new(handle, mode, finalized)) {
         Ok(active) => active,
         Err(error) => return error,
     };
-    let Some(source) = active.turn().source.as_deref().map(std::ptr::from_ref) else { return Status::Library };
+    let Some(source) = active.turn().running.as_ref().map(|running| &raw const *running.source) else {
+        return Status::Library;
+    };
     loop {
         match active.turn().step() {
             // SAFETY: the `Dispatch` keeps its reference to the source until a step yields `Return`.
@@ -105,16 +94,24 @@ enum Step<C> {
 /// The state of one dispatch call.
 pub struct Dispatch<S: Source> {
     /// `None` once the call has ended.
-    source: Option<Pinned<'static, S>>,
-    course: Course,
+    running: Option<Running<S>>,
     finalized: Finalized,
+}
+
+/// The fields are dropped in this order.
+struct Running<S: Source> {
     held: Option<S::Held>,
+    /// Borrows the connection of `source`.
+    events: evensong_client::Dispatch<'static>,
+    source: Pinned<'static, S>,
 }
 
 impl<S: Source> Dispatch<S> {
-    fn new(handle: u64, extent: Extent, finalized: Finalized) -> Result<Dispatch<S>, Status> {
+    fn new(handle: u64, mode: Mode, finalized: Finalized) -> Result<Dispatch<S>, Status> {
         let source = S::handles().pin(handle).ok_or(Status::BadHandle)?;
-        Ok(Dispatch { source: Some(source), course: Course::new(extent), finalized, held: None })
+        // SAFETY: a pinned source neither moves nor is dropped, and `events` is dropped before the pin.
+        let events = evensong_client::Dispatch::new(unsafe { &*std::ptr::from_ref(source.connection()) }, mode);
+        Ok(Dispatch { running: Some(Running { held: None, events, source }), finalized })
     }
 
     /// Inlining is safe: the guard covers only the calls made inside it, not the wait or the callback.
@@ -126,66 +123,55 @@ impl<S: Source> Dispatch<S> {
             Status::Ok
         });
         if let Step::Return(_) = step {
-            self.end(Course::end);
+            guard_quick(|| {
+                self.running = None;
+                Status::Ok
+            });
         }
         step
     }
 
     #[inline(always)]
     fn advance(&mut self) -> Step<S::Call> {
-        self.held = None;
-        let Some(source) = self.source.as_deref() else { return Step::Return(Status::Library) };
+        let Some(Running { held, events, source }) = &mut self.running else { return Step::Return(Status::Library) };
+        let source = &**source;
+        *held = None;
         if source.is_finalized() {
-            return Step::Return(if self.course.has_called() { self.finalized.called } else { self.finalized.waiting });
+            return Step::Return(if events.has_event() { self.finalized.called } else { self.finalized.waiting });
         }
-        // SAFETY: called only with the event just taken, which the next `Course::next` releases.
-        let mut decode = |event: &Event| unsafe { source.decode(event, &mut self.held) };
         loop {
-            let mut decoded = Decoded::Skip;
-            let next = self.course.next(source.connection(), |event| {
-                if S::DECODES_IN_ORDER {
-                    decoded = decode(event);
-                }
-            });
-            match next {
-                Next::Event(_) if S::DECODES_IN_ORDER => {}
-                Next::Event(event) => decoded = decode(&event),
-                Next::Wait(fd) => return Step::Wait(fd),
-                Next::Over(status) => return Step::Return(status),
-                Next::Gone if source.is_finalized() => return Step::Return(self.finalized.waiting),
-                Next::Gone => return Step::Return(Status::Library),
-            }
-            match decoded {
-                Decoded::Call(call) => {
-                    self.course.serves();
-                    return Step::Call(call);
-                }
-                Decoded::Fragment => self.course.begins(),
-                Decoded::Skip => self.course.serves(),
-                Decoded::Fatal(error) => return Step::Return(error),
-            }
+            let next = if S::ORDERED {
+                events.next_record(
+                    #[inline(always)]
+                    |record| Ok(source.call_for(Decode::decode(record)?, held)),
+                )
+            } else {
+                events.next_event().map(|next| next.map(|event| Ok(source.call_for(event, held))))
+            };
+            return match next {
+                Ok(Next::Event(Ok(Some(call)))) => Step::Call(call),
+                Ok(Next::Event(Ok(None))) => continue,
+                Ok(Next::Wait) => Step::Wait(source.connection().fd()),
+                Ok(Next::Done) => Step::Return(Status::Ok),
+                Err(Status::Library) if source.is_finalized() => Step::Return(self.finalized.waiting),
+                Err(error) | Ok(Next::Event(Err(error))) => Step::Return(error),
+            };
         }
-    }
-
-    /// Releases the last event through `finish`, and the reference to the source.
-    fn end(&mut self, finish: impl FnOnce(&mut Course, &Connection)) {
-        guard_quick(|| {
-            self.held = None;
-            if let Some(source) = self.source.take() {
-                finish(&mut self.course, source.connection());
-            }
-            Status::Ok
-        });
     }
 }
 
 impl<S: Source> Turn for Dispatch<S> {
     fn is_over(&self) -> bool {
-        self.source.is_none()
+        self.running.is_none()
     }
 
     fn abandon(&mut self) {
-        self.end(Course::abandon);
+        guard_quick(|| {
+            if let Some(running) = self.running.take() {
+                running.events.abandon();
+            }
+            Status::Ok
+        });
     }
 }
 

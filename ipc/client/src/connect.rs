@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io::{self, IoSliceMut};
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::ffi::OsStringExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use evensong_proto::{Hello, Service, Status, Welcome, DEFAULT_RUN_DIR, SOCKET_NAME, VERSION, WELCOME_SIZE};
@@ -16,27 +16,24 @@ use nix::sys::socket::{
 
 use crate::sys;
 
-/// Path of the instance's socket: `EVENSONG_RUN_DIR` or the default; set-uid programs do not
-/// listen to the environment.
-fn socket_path() -> PathBuf {
+/// `EVENSONG_RUN_DIR` or the default. Set-uid programs ignore the environment.
+pub fn run_dir() -> PathBuf {
     let dir = sys::secure_env(c"EVENSONG_RUN_DIR").filter(|dir| !dir.is_empty());
-    let dir = dir.map_or_else(|| PathBuf::from(DEFAULT_RUN_DIR), |dir| PathBuf::from(OsString::from_vec(dir)));
-    dir.join(SOCKET_NAME)
+    dir.map_or_else(|| PathBuf::from(DEFAULT_RUN_DIR), |dir| PathBuf::from(OsString::from_vec(dir)))
 }
 
-/// Connects to the daemon and maps the shared memory. The error is a `cs_error_t` value, [`Status::Timeout`]
-/// when the daemon is there and says nothing for as long as `patience`; without that it is waited for.
-pub fn establish(service: Service, patience: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
-    let address = UnixAddr::new(&socket_path()).map_err(|_| Status::Library)?;
+/// Connects to the daemon and maps the shared memory. [`Status::Timeout`] if it does not answer within `timeout`.
+pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
+    let address = UnixAddr::new(&run_dir.join(SOCKET_NAME)).map_err(|_| Status::Library)?;
     let fd = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).map_err(error_code)?;
     retry(|| connect(fd.as_raw_fd(), &address)).map_err(error_code)?;
     let hello = Hello { version_min: VERSION, version_max: VERSION, service: service as u32, pid: std::process::id() };
     match retry(|| send(fd.as_raw_fd(), &hello.to_bytes(), MsgFlags::MSG_NOSIGNAL)) {
-        // A daemon that is out of descriptors says so before it has heard anything.
+        // A daemon that is out of descriptors reports that without reading the request.
         Ok(_) | Err(Errno::EPIPE) => {}
         Err(error) => return Err(error_code(error)),
     }
-    if patience.is_some_and(|patience| !speaks(&fd, patience)) {
+    if timeout.is_some_and(|timeout| !becomes_readable(&fd, timeout)) {
         return Err(Status::Timeout);
     }
     let (welcome, memory) = receive_welcome(&fd)?;
@@ -52,13 +49,13 @@ pub fn establish(service: Service, patience: Option<Duration>) -> Result<(OwnedF
     Ok((fd, memory))
 }
 
-/// Whether there is something to receive, or an end, within that time.
-fn speaks(fd: &OwnedFd, patience: Duration) -> bool {
-    let deadline = Instant::now() + patience;
+/// Whether the socket becomes readable or is closed within `timeout`.
+fn becomes_readable(fd: &OwnedFd, timeout: Duration) -> bool {
+    let start = Instant::now();
     loop {
-        let left = deadline.saturating_duration_since(Instant::now());
+        let left = timeout.saturating_sub(start.elapsed());
         // 0 is also a wait that a signal ended.
-        if sys::poll_in(fd.as_raw_fd(), i32::try_from(left.as_millis()).unwrap_or(i32::MAX)) != 0 {
+        if sys::poll_in(fd.as_raw_fd(), left) != 0 {
             return true;
         }
         if left.is_zero() {
@@ -99,7 +96,7 @@ fn retry<T>(mut call: impl FnMut() -> nix::Result<T>) -> nix::Result<T> {
     }
 }
 
-/// What the original's programs see for a failed connect: no daemon is `CS_ERR_LIBRARY`.
+/// The errors of corosync's libraries for a failed connect: no daemon is `CS_ERR_LIBRARY`.
 fn error_code(error: Errno) -> Status {
     match io::Error::from(error).kind() {
         io::ErrorKind::WouldBlock => Status::TryAgain,

@@ -3,20 +3,22 @@
 //! libc's `send`, `recv`, `poll`, `close`, ... let pthread_cancel unwind out of them, which no
 //! Rust frame under a guard survives. The raw calls do not.
 
+use std::ffi::{CStr, OsStr, OsString};
 use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd, RawFd};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 /// A number that tells the running threads of a process apart, never 0. Cheap, and good in signal handlers.
 #[inline]
-pub fn thread_mark() -> usize {
+pub fn thread_id() -> usize {
     // SAFETY: takes no pointer; always succeeds.
     unsafe { libc::pthread_self() as usize }
 }
 
-/// The processor that the thread runs on; a hint.
-pub fn processor() -> u32 {
+/// The CPU that the thread runs on; a hint.
+pub fn cpu() -> u32 {
     // SAFETY: takes no pointer.
     u32::try_from(unsafe { libc::sched_getcpu() }).unwrap_or(u32::MAX - 1)
 }
@@ -66,14 +68,14 @@ pub fn receive_byte(fd: RawFd) -> io::Result<usize> {
 }
 
 /// Waits until the socket is readable or hung up; returns the poll events (0 after the timeout).
-pub fn poll_in(fd: RawFd, timeout_ms: i32) -> i16 {
+pub fn poll_in(fd: RawFd, timeout: Duration) -> i16 {
     let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
-    let timeout = libc::timespec {
-        tv_sec: libc::time_t::from(timeout_ms / 1000),
-        tv_nsec: libc::c_long::from(timeout_ms % 1000) * 1_000_000,
+    let mut timeout = libc::timespec {
+        tv_sec: timeout.as_secs().min(i32::MAX as u64) as libc::time_t,
+        tv_nsec: timeout.subsec_nanos() as libc::c_long,
     };
-    // SAFETY: the entry and the timeout live on our stack.
-    let result = unsafe { libc::syscall(libc::SYS_ppoll, &raw mut entry, 1usize, &raw const timeout, 0usize, 0usize) };
+    // SAFETY: the entry and the timeout are on the stack. Unlike libc's wrapper, the system call writes to both.
+    let result = unsafe { libc::syscall(libc::SYS_ppoll, &raw mut entry, 1usize, &raw mut timeout, 0usize, 0usize) };
     if result > 0 {
         entry.revents
     } else {
@@ -83,10 +85,10 @@ pub fn poll_in(fd: RawFd, timeout_ms: i32) -> i16 {
 
 /// Whether the other end of the socket is gone.
 pub fn hung_up(fd: RawFd) -> bool {
-    poll_in(fd, 0) & (libc::POLLHUP | libc::POLLERR | libc::POLLNVAL) != 0
+    poll_in(fd, Duration::ZERO) & (libc::POLLHUP | libc::POLLERR | libc::POLLNVAL) != 0
 }
 
-/// A clock that is cheap and coarse (a few milliseconds): for deciding when to look again.
+/// A clock that is cheap and coarse (a few milliseconds): for deciding when to check again.
 #[inline]
 pub fn coarse_now() -> Duration {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
@@ -96,16 +98,12 @@ pub fn coarse_now() -> Duration {
 }
 
 /// The value of an environment variable, unless this is a set-uid or set-gid program.
-pub fn secure_env(name: &std::ffi::CStr) -> Option<Vec<u8>> {
-    extern "C" {
-        fn secure_getenv(name: *const libc::c_char) -> *const libc::c_char;
-    }
-    // SAFETY: the name ends with NUL; the result, if any, is a C string that stays valid until
-    // the environment is changed, and is copied at once.
-    unsafe {
-        let value = secure_getenv(name.as_ptr());
-        (!value.is_null()).then(|| std::ffi::CStr::from_ptr(value).to_bytes().to_vec())
-    }
+///
+/// libc's `secure_getenv` would bypass the lock that makes `std::env::set_var` safe.
+pub fn secure_env(name: &CStr) -> Option<Vec<u8>> {
+    // SAFETY: takes no pointer.
+    let privileged = unsafe { libc::getauxval(libc::AT_SECURE) } != 0;
+    std::env::var_os(OsStr::from_bytes(name.to_bytes())).filter(|_| !privileged).map(OsString::into_vec)
 }
 
 /// A value that changes in both processes at each fork after the first call; `None` if forks cannot be tracked.

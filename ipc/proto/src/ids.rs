@@ -5,6 +5,7 @@ pub const NODES_MAX: usize = 384;
 
 /// A node's id as configured (`nodeid`), never 0 on a ring.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(transparent)]
 pub struct NodeId(pub u32);
 
 /// Identity of one membership epoch: the representative (lowest node id) and an ever-growing

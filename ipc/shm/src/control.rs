@@ -1,87 +1,72 @@
-//! The words of the control page, named.
+//! Named access to the words of the control page.
 
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::AtomicU32;
 
 use evensong_proto::{offset, LOAN_LARGE_WORDS, LOAN_SMALL_WORDS};
 
 use crate::memory::Memory;
 
-/// One word of the control page.
-#[derive(Debug)]
-#[repr(transparent)]
-pub struct Word(pub AtomicU32);
-
-/// Bytes of a word.
-const WORD: usize = 4;
-
-impl Word {
-    /// Plain store, for words that a later release store publishes.
-    pub fn store_relaxed(&self, value: u32) {
-        self.0.store(value, Ordering::Relaxed);
-    }
-}
-
-/// Named access to the words of a [`Memory`].
+/// The control page of a [`Memory`].
 #[derive(Clone, Copy, Debug)]
 pub struct Control<'a>(pub &'a Memory);
 
 impl<'a> Control<'a> {
-    /// Loans: which units are in use, a bit for each.
-    pub fn loans_used(self, word: u32) -> &'a AtomicU32 {
-        assert!(word < LOAN_SMALL_WORDS + LOAN_LARGE_WORDS, "no such word");
-        &self.0.word(offset::LOANS_USED + word as usize * WORD).0
+    /// One word of the bitmap of allocated zero-copy units.
+    pub(crate) fn zero_copy_bitmap(self, word: u32) -> &'a AtomicU32 {
+        assert!(word < LOAN_SMALL_WORDS + LOAN_LARGE_WORDS, "outside the bitmap");
+        self.0.word(offset::LOANS_USED + word as usize * size_of::<u32>())
     }
 }
 
 macro_rules! words {
     ($($(#[$doc:meta])* $name:ident = $offset:ident;)*) => {
         impl<'a> Control<'a> {
-            $($(#[$doc])* #[inline] pub fn $name(self) -> &'a AtomicU32 { &self.0.word(offset::$offset).0 })*
+            $($(#[$doc])* #[inline] pub fn $name(self) -> &'a AtomicU32 { self.0.word(offset::$offset) })*
         }
     };
 }
 
 words! {
-    /// Request ring: where the client writes next.
+    /// Requests: where the client writes next.
     request_tail = REQUEST_TAIL;
-    /// Request ring: where the daemon reads next.
+    /// Requests: where the daemon reads next.
     request_head = REQUEST_HEAD;
-    /// Request ring: 1 while the daemon does not look at it.
+    /// Requests: 1 while the daemon needs a wake-up.
     request_asleep = REQUEST_ASLEEP;
-    /// Request ring: 1 while a client thread waits for room.
-    request_room_wanted = REQUEST_ROOM_WANTED;
-    /// Event ring: where the daemon writes next.
+    /// Requests: 1 while a client thread waits for free space.
+    request_space_wanted = REQUEST_ROOM_WANTED;
+    /// Requests: bytes of the ring buffer that the client should use; 0: all.
+    request_quota = REQUEST_SHARE;
+    /// Events: where the daemon writes next.
     event_tail = EVENT_TAIL;
-    /// Event ring: where the client reads next.
+    /// Events: where the client reads next.
     event_head = EVENT_HEAD;
-    /// Event ring: 1 while the descriptor is quiet.
+    /// Events: 1 while the socket is drained, so that the next event needs a wake-up.
     event_armed = EVENT_ARMED;
-    /// Event ring: 1 while the program dispatches without being told; a hint.
-    event_looks = EVENT_LOOKS;
-    /// Event ring: not 0 while more is due than it has room for; the rest follows. 2: it is much.
-    event_follows = EVENT_FOLLOWS;
-    /// Event ring: 1 while the daemon waits for room.
-    event_room_wanted = EVENT_ROOM_WANTED;
+    /// Events: 1 while the client dispatches without waiting for the socket; a hint.
+    event_polling = EVENT_LOOKS;
+    /// Events: 1 while the daemon has a backlog, 2 while the client must read before it sends.
+    event_backlog = EVENT_FOLLOWS;
+    /// Events: 1 while the daemon waits for free space.
+    event_space_wanted = EVENT_ROOM_WANTED;
     /// Number of the request answered last.
     reply_seq = REPLY_SEQ;
     /// 1 while a client thread sleeps on the reply.
     reply_waiting = REPLY_WAITING;
-    /// Number of the request begun last; for the client alone.
+    /// Number of the request begun last; only the client uses it.
     call_seq = CALL_SEQ;
     /// 1 while a client thread waits in a call.
     call_waits = CALL_WAITS;
-    /// 1 while senders of the group are held back.
+    /// 1 while flow control blocks the senders of the group.
     flow_state = FLOW_STATE;
-    /// Processor on which the client last rang, plus one; a hint.
+    /// CPU from which the client last woke the daemon, plus one; a hint.
     client_cpu = CLIENT_CPU;
-    /// Request ring: how much of it the client should use, in bytes; 0: all of it.
-    request_share = REQUEST_SHARE;
-    /// Loans: 1 while the client gets its own messages back as they lie there.
-    loans_open = LOANS_OPEN;
-    /// Loans: changes when half of the units are free.
-    loans_freed = LOANS_FREED;
-    /// Loans: 1 while a client thread waits for that.
-    loans_wanted = LOANS_WANTED;
+    /// 1 while the daemon delivers the client's own messages in place.
+    zero_copy_enabled = LOANS_OPEN;
+    /// Changes when half of the zero-copy units are free.
+    zero_copy_freed = LOANS_FREED;
+    /// 1 while a client thread waits for that change.
+    zero_copy_wanted = LOANS_WANTED;
     /// Smallest message that the client should offer; 0: none.
     offer_min = OFFER_MIN;
     /// See [`crate::offer`].

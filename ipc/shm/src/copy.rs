@@ -13,10 +13,10 @@ pub(crate) fn select() {
     avx2::enable_if_supported(std::env::var_os("EVENSONG_COPY").is_none_or(|name| name != "libc"));
 }
 
-/// Copies `len` bytes.
+/// Copies `len` bytes. If the ranges overlap, the resulting bytes are unspecified.
 ///
 /// # Safety
-/// As for [`std::ptr::copy_nonoverlapping`].
+/// As for [`std::ptr::copy`].
 #[inline]
 pub(crate) unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
     #[cfg(all(target_arch = "x86_64", not(miri)))]
@@ -25,7 +25,7 @@ pub(crate) unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
         return unsafe { avx2::copy(from, to, len) };
     }
     // SAFETY: this function's contract.
-    unsafe { std::ptr::copy_nonoverlapping(from, to, len) }
+    unsafe { std::ptr::copy(from, to, len) }
 }
 
 #[cfg(all(target_arch = "x86_64", not(miri)))]
@@ -53,13 +53,13 @@ mod avx2 {
     }
 
     /// # Safety
-    /// As for [`std::ptr::copy_nonoverlapping`], and [`handles`] is true for `len`.
+    /// As for [`std::ptr::copy`], and [`handles`] is true for `len`.
     #[target_feature(enable = "avx2")]
     pub unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
         let mut done = to.addr().wrapping_neg() % LINE;
         // SAFETY: `len` exceeds `STEP`, every access ends at or before `len`, and `to + done` is aligned.
         unsafe {
-            std::ptr::copy_nonoverlapping(from, to, LINE);
+            std::ptr::copy(from, to, LINE);
             while len - done > STEP {
                 prefetch(from.wrapping_add(done + AHEAD), false);
                 prefetch(to.wrapping_add(done + AHEAD), true);
@@ -68,7 +68,7 @@ mod avx2 {
                 }
                 done += STEP;
             }
-            std::ptr::copy_nonoverlapping(from.add(len - STEP), to.add(len - STEP), STEP);
+            std::ptr::copy(from.add(len - STEP), to.add(len - STEP), STEP);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! One sealed memfd, mapped: created by the daemon, received by the client.
 //!
-//! The seals (no shrinking, no growing, no more seals) are why a peer cannot pull memory away
-//! from under the other (SIGBUS); the memfd has no name, so nothing is left behind by a kill.
+//! The seals prevent a peer from truncating the memory, which would raise SIGBUS in the other process. The memfd has no
+//! name, so a killed process leaves nothing behind.
 
 use std::ffi::CString;
 use std::fs::File;
@@ -9,15 +9,22 @@ use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::ptr::NonNull;
+use std::sync::atomic::{compiler_fence, AtomicU32, Ordering};
 
 use evensong_proto::{offset, Welcome, CONTROL_SIZE, MAGIC, RECORD_HEADER};
 use nix::fcntl::{fcntl, FcntlArg, SealFlag};
 use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
 
-use crate::control::Word;
 use crate::copy::copy;
 
 /// A mapping of the whole shared memory of one connection; unmapped on drop.
+///
+/// Its copies are not atomic, so threads cannot share it without an order of their own:
+///
+/// ```compile_fail,E0277
+/// fn shared<T: Sync>() {}
+/// shared::<evensong_shm::Memory>();
+/// ```
 #[derive(Debug)]
 pub struct Memory {
     base: NonNull<u8>,
@@ -25,19 +32,51 @@ pub struct Memory {
     layout: Welcome,
 }
 
-// SAFETY: the mapping belongs to the process, not to a thread; everything in it is reached
-// through atomics or through copies that the ring protocol orders.
+// SAFETY: the mapping belongs to the process, not to a thread.
 unsafe impl Send for Memory {}
-// SAFETY: as above.
-unsafe impl Sync for Memory {}
 
-/// A piece of a [`Memory`]: one ring, the reply area or the loans.
+/// A part of a [`Memory`]: a ring buffer, the reply area or the zero-copy area.
+///
+/// It never covers the control page, whose words are accessed only atomically. So it cannot be made up:
+///
+/// ```compile_fail,E0451
+/// let control_page = evensong_shm::Area { offset: 0, size: 4096 };
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Area {
-    /// Offset of its first byte.
-    pub offset: u32,
+    offset: u32,
+    size: u32,
+}
+
+impl Area {
+    /// Offset of its first byte in the mapping.
+    #[inline]
+    pub fn offset(self) -> u32 {
+        self.offset
+    }
+
     /// Its size in bytes.
-    pub size: u32,
+    #[inline]
+    pub fn size(self) -> u32 {
+        self.size
+    }
+}
+
+/// Whether the areas lie inside the mapping, and overlap neither the control page nor each other.
+fn is_valid(layout: &Welcome) -> bool {
+    let mut areas = [
+        (0, CONTROL_SIZE),
+        (layout.request_offset, layout.request_size),
+        (layout.event_offset, layout.event_size),
+        (layout.reply_offset, layout.reply_size),
+        (layout.loan_offset, layout.loan_size),
+    ];
+    areas.sort_unstable();
+    let end = areas.into_iter().try_fold(0, |end, (offset, size)| match size {
+        0 => (offset <= layout.size).then_some(end),
+        _ => offset.checked_add(size).filter(|_| offset >= end),
+    });
+    end.is_some_and(|end| end <= layout.size) && layout.reply_size >= RECORD_HEADER
 }
 
 impl Memory {
@@ -51,9 +90,9 @@ impl Memory {
         let seals = SealFlag::F_SEAL_SHRINK | SealFlag::F_SEAL_GROW | SealFlag::F_SEAL_SEAL;
         fcntl(fd.as_raw_fd(), FcntlArg::F_ADD_SEALS(seals))?;
         let memory = Memory::map(fd.as_fd(), layout)?;
-        memory.word(offset::VERSION).store_relaxed(layout.version);
         let words = [
             (offset::MAGIC, MAGIC),
+            (offset::VERSION, layout.version),
             (offset::REQUEST_OFFSET, layout.request_offset),
             (offset::REQUEST_SIZE, layout.request_size),
             (offset::EVENT_OFFSET, layout.event_offset),
@@ -64,7 +103,7 @@ impl Memory {
             (offset::EVENT_ARMED, 1),
         ];
         for (at, value) in words {
-            memory.word(at).store_relaxed(value);
+            memory.word(at).store(value, Ordering::Relaxed);
         }
         Ok((memory, fd))
     }
@@ -73,13 +112,16 @@ impl Memory {
     pub fn receive(fd: BorrowedFd<'_>, layout: Welcome) -> io::Result<Memory> {
         let seals = SealFlag::from_bits_truncate(fcntl(fd.as_raw_fd(), FcntlArg::F_GET_SEALS)?);
         let least = i64::from(layout.size);
-        if !seals.contains(SealFlag::F_SEAL_SHRINK) || file_size(fd)? < least || layout.size < CONTROL_SIZE {
+        if !seals.contains(SealFlag::F_SEAL_SHRINK) || file_size(fd)? < least {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "shared memory is not sealed or too small"));
         }
         Memory::map(fd, layout)
     }
 
     fn map(fd: BorrowedFd<'_>, layout: Welcome) -> io::Result<Memory> {
+        if !is_valid(&layout) {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "invalid layout of the shared memory"));
+        }
         crate::copy::select();
         let size = layout.size as usize;
         // SAFETY: a fresh shared mapping at an address the kernel chooses; nothing else refers to it.
@@ -105,12 +147,12 @@ impl Memory {
         &self.layout
     }
 
-    /// The request ring.
+    /// The request ring buffer.
     pub fn requests(&self) -> Area {
         Area { offset: self.layout.request_offset, size: self.layout.request_size }
     }
 
-    /// The event ring.
+    /// The event ring buffer.
     pub fn events(&self) -> Area {
         Area { offset: self.layout.event_offset, size: self.layout.event_size }
     }
@@ -120,18 +162,23 @@ impl Memory {
         Area { offset: self.layout.reply_offset, size: self.layout.reply_size }
     }
 
-    /// The memory that the client lends for large messages of its own.
-    pub fn loans(&self) -> Area {
+    /// The area for the client's own large messages.
+    pub fn zero_copy(&self) -> Area {
         Area { offset: self.layout.loan_offset, size: self.layout.loan_size }
+    }
+
+    /// Everything behind the control page.
+    #[inline]
+    pub(crate) fn data(&self) -> Area {
+        Area { offset: CONTROL_SIZE, size: self.layout.size - CONTROL_SIZE }
     }
 
     /// A word of the control page; `at` is one of [`evensong_proto::offset`].
     #[inline]
-    pub fn word(&self, at: usize) -> &Word {
-        assert!(at + 4 <= CONTROL_SIZE as usize && at.is_multiple_of(4), "not a control word");
-        // SAFETY: inside the mapping (a mapping is never smaller than the control page, checked
-        // above), aligned, and only ever reached as an atomic.
-        unsafe { self.base.add(at).cast::<Word>().as_ref() }
+    pub(crate) fn word(&self, at: usize) -> &AtomicU32 {
+        assert!(at < CONTROL_SIZE as usize && at.is_multiple_of(4), "not a control word");
+        // SAFETY: `map` checked that the mapping has a control page. The word is aligned, and no `Area` covers it.
+        unsafe { self.base.add(at).cast::<AtomicU32>().as_ref() }
     }
 
     /// Pointer to `len` bytes at `at` inside `area`; panics when they are not all inside.
@@ -145,27 +192,34 @@ impl Memory {
         unsafe { self.base.add(start) }
     }
 
-    /// Copies bytes out of an area.
+    /// Copies bytes out of an area; panics when they are not all inside.
     #[inline]
     pub fn read(&self, area: Area, at: u32, into: &mut [u8]) {
-        let from = self.pointer(area, at, into.len() as u32);
-        // SAFETY: `pointer` checked the range; the peer may write meanwhile, which can only
-        // change the bytes we get, and callers judge the copy.
-        unsafe { std::ptr::copy_nonoverlapping(from.as_ptr(), into.as_mut_ptr(), into.len()) }
+        let from = self.pointer(area, at, u32::try_from(into.len()).expect("outside the area"));
+        // SAFETY: `pointer` checked the range. A concurrent write by the peer can only change the copied bytes.
+        unsafe { std::ptr::copy(from.as_ptr(), into.as_mut_ptr(), into.len()) };
+        // Callers validate the copy, so the compiler must not read the source again in its place.
+        compiler_fence(Ordering::SeqCst);
     }
 
-    /// Copies bytes into an area.
+    /// Copies bytes into an area; panics when they are not all inside.
     pub fn write(&self, area: Area, at: u32, from: &[u8]) {
-        let into = self.pointer(area, at, from.len() as u32);
+        let into = self.pointer(area, at, u32::try_from(from.len()).expect("outside the area"));
         // SAFETY: `pointer` checked the range.
         unsafe { copy(from.as_ptr(), into.as_ptr(), from.len()) }
     }
 
-    /// Copies a record header out of an area.
+    /// Reads the header of a record or reply exactly once, whatever the peer writes meanwhile.
     #[inline]
-    pub(crate) fn read_header(&self, area: Area, at: u32) -> [u8; RECORD_HEADER as usize] {
+    pub fn read_header(&self, area: Area, at: u32) -> [u8; RECORD_HEADER as usize] {
+        #[repr(C, packed)]
+        struct Unaligned(u64);
+        let from = self.pointer(area, at, RECORD_HEADER).cast::<Unaligned>();
+        // SAFETY: `pointer` checked the range, the type needs no alignment, and every bit pattern is valid.
+        let (first, second) = unsafe { (from.read_volatile().0, from.add(1).read_volatile().0) };
         let mut bytes = [0; RECORD_HEADER as usize];
-        self.read(area, at, &mut bytes);
+        bytes[..8].copy_from_slice(&first.to_ne_bytes());
+        bytes[8..].copy_from_slice(&second.to_ne_bytes());
         bytes
     }
 }
@@ -182,9 +236,21 @@ fn file_size(fd: BorrowedFd<'_>) -> io::Result<i64> {
 
 impl Drop for Memory {
     fn drop(&mut self) {
-        // SAFETY: we mapped exactly this; whoever holds pointers into it holds the Memory too.
+        // SAFETY: this is the range that `map` created, and every reference into it borrows `self`.
         unsafe {
             libc::munmap(self.base.as_ptr().cast(), self.size);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic = "not a control word"]
+    fn the_offset_of_a_word_does_not_wrap() {
+        let (memory, _fd) = Memory::create(Welcome::accept(4096)).expect("shared memory");
+        memory.word(usize::MAX - 3);
     }
 }

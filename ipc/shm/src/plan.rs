@@ -1,4 +1,4 @@
-//! Where the next record goes: the arithmetic of a ring whose records never wrap.
+//! Where the next record goes: the arithmetic of a ring buffer whose records never wrap.
 //!
 //! Records are contiguous, so that a consumer can hand out a pointer to a whole message. When
 //! the end is reached, or when the start is free and still warm in the cache, a filler record
@@ -7,9 +7,10 @@
 
 use evensong_proto::RECORD_HEADER;
 
-/// Bytes that a record with a body of `len` takes in a ring.
+/// Bytes that a record with a body of `len` takes in a ring buffer. Saturates at a size that fits no area.
+#[inline]
 pub const fn record_size(len: u32) -> u32 {
-    RECORD_HEADER + len.next_multiple_of(RECORD_HEADER)
+    len.saturating_add(2 * RECORD_HEADER - 1) / RECORD_HEADER * RECORD_HEADER
 }
 
 /// Where a record goes.
@@ -40,7 +41,7 @@ impl Return {
 /// Decides the place of a record of `need` bytes, or `None` while there is no room.
 ///
 /// `back` says when the producer goes back to the start early: with the consumer close behind, so that a
-/// pair that keeps pace works in memory that stays in the cache and the rest of the ring is never touched. Not with
+/// pair that keeps pace works in memory that stays in the cache and the rest of the buffer is never touched. Not with
 /// records so large that few of them have room there: several must fit that the consumer does not
 /// see yet (the pieces of a message).
 pub fn place(tail: u32, head: u32, need: u32, size: u32, back: Return) -> Option<Place> {
@@ -67,7 +68,7 @@ mod tests {
     const EARLY: Return = Return::within(1024);
 
     #[test]
-    fn empty_ring_takes_a_record_of_nearly_half_its_size_wherever_it_stands() {
+    fn empty_buffer_takes_a_record_of_nearly_half_its_size_wherever_it_stands() {
         for at in (0..SIZE).step_by(16) {
             assert!(place(at, at, SIZE / 2 - 32, SIZE, NEVER).is_some(), "at {at}");
         }

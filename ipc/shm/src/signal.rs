@@ -1,4 +1,4 @@
-//! Who wakes whom: the two-word handshake behind every doorbell.
+//! The two-word handshake behind every wake-up.
 //!
 //! A sleeper announces itself in a flag, then looks once more whether there is work; a waker
 //! publishes its work, then looks at the flag. Each puts a full fence between its store and
@@ -26,12 +26,11 @@ pub fn must_wake(flag: &AtomicU32) -> bool {
     flag.load(Ordering::Relaxed) != 0 && flag.swap(0, Ordering::AcqRel) != 0
 }
 
-/// Waker of a descriptor: whether it must be made readable for events up to `shown`, of which the
-/// program has taken those up to `head` (true once per announcement). Who took them all by itself
-/// has gone back to its poll by now and must not be woken for nothing: many programs then wait for
-/// an event. The announcement is given back in that case.
+/// Waker of a descriptor: whether it must be made readable for events up to `shown`, of which the client has read
+/// those up to `head` (true once per announcement). A client that has read them all must not be woken, because many
+/// clients then block until the next event. The announcement is restored in that case.
 #[inline]
-pub fn must_ring(flag: &AtomicU32, head: &AtomicU32, shown: u32) -> bool {
+pub fn must_notify(flag: &AtomicU32, head: &AtomicU32, shown: u32) -> bool {
     if !must_wake(flag) {
         return false;
     }

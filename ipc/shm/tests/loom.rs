@@ -197,7 +197,7 @@ impl Words {
 
     /// The daemon's side: what was published before is rung for, if need be.
     fn ring(&self, shown: u32) {
-        if signal::must_ring(&self.armed, &self.head, shown) {
+        if signal::must_notify(&self.armed, &self.head, shown) {
             self.bytes.fetch_add(1, Ordering::Release);
         }
     }

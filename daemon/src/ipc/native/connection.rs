@@ -73,7 +73,7 @@ impl NativeConnection {
             zero_copy_enabled: false,
             claimed: false,
             load: Load::default(),
-            quota: memory.requests().size,
+            quota: memory.requests().size(),
             memory: Rc::new(memory),
         }
     }
@@ -84,7 +84,7 @@ impl NativeConnection {
 
     /// Makes the client's descriptor readable if events are pending and it is not readable yet.
     fn notify_if_armed(&self) {
-        if signal::must_ring(self.control().event_armed(), self.control().event_head(), self.events.tail()) {
+        if signal::must_notify(self.control().event_armed(), self.control().event_head(), self.events.tail()) {
             self.notify();
         }
     }
@@ -150,7 +150,7 @@ impl Connection for NativeConnection {
         let enable = loopback && self.load.senders <= ZERO_COPY_SENDERS;
         if len >= LOAN_LEAST && header.kind == request::kind::CPG_MCAST && enable != self.zero_copy_enabled {
             self.zero_copy_enabled = enable;
-            self.control().loans_open().store(enable.into(), Ordering::Relaxed);
+            self.control().zero_copy_enabled().store(enable.into(), Ordering::Relaxed);
         }
         Ok(())
     }
@@ -203,7 +203,7 @@ impl Connection for NativeConnection {
     }
 
     fn notify_on_space(&mut self) {
-        signal::announce(self.control().event_room_wanted(), self.control().event_head());
+        signal::announce(self.control().event_space_wanted(), self.control().event_head());
     }
 
     fn flush(&mut self, backlog: BacklogState) -> bool {
@@ -213,7 +213,7 @@ impl Connection for NativeConnection {
         }
         let control = Control(&self.memory);
         if self.may_defer && control.event_armed().load(Ordering::Relaxed) != 0 {
-            let deferred = if control.event_looks().load(Ordering::Relaxed) != 0 {
+            let deferred = if control.event_polling().load(Ordering::Relaxed) != 0 {
                 self.wakeup.defer(control.event_head().load(Ordering::Relaxed))
             } else {
                 // With several nodes, the token already batches deliveries.
@@ -262,10 +262,10 @@ impl Connection for NativeConnection {
         if std::mem::replace(&mut self.load, load) == load {
             return;
         }
-        let size = self.memory.requests().size;
+        let size = self.memory.requests().size();
         let most = if load.multi_node { size.min(QUOTA_MULTI_NODE) } else { size };
         self.quota = (size / (load.senders as u32).next_power_of_two()).max(QUOTA_MIN).min(most);
-        self.control().request_share().store(self.quota, Ordering::Relaxed);
+        self.control().request_quota().store(self.quota, Ordering::Relaxed);
         self.control().offer_min().store(if load.multi_node { OFFER_MIN } else { 0 }, Ordering::Relaxed);
         self.events.set_quota(&self.memory, self.quota, load.multi_node);
     }

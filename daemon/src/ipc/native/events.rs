@@ -40,14 +40,14 @@ pub struct EventQueue {
 impl EventQueue {
     /// The queue of a new connection.
     pub fn new(memory: &Memory) -> EventQueue {
-        let (producer, quota) = (Producer::new(memory.events(), Return::within(WARM_MIN)), memory.events().size);
+        let (producer, quota) = (Producer::new(memory.events(), Return::within(WARM_MIN)), memory.events().size());
         EventQueue { producer, written: 0, tail: 0, backlog: BacklogState::Empty, quota, warm_max: Some(WARM_MAX) }
     }
 
     /// Derives the quota from that of the request ring buffer.
     pub fn set_quota(&mut self, memory: &Memory, request_quota: u32, multi_node: bool) {
-        self.quota = event_share(request_quota, memory.events().size);
-        self.producer.set_share(self.quota);
+        self.quota = event_share(request_quota, memory.events().size());
+        self.producer.set_quota(self.quota);
         self.warm_max = (!multi_node).then_some(WARM_MAX);
         self.resize_warm_part();
     }
@@ -124,7 +124,7 @@ impl EventQueue {
 
     #[inline]
     fn write(&mut self, memory: &Memory, header: RecordHeader, body: &[Body<'_>]) -> Result<bool, Fault> {
-        if !self.producer.push(memory, Control(memory).event_head(), header, body, Reach::Ring)? {
+        if !self.producer.push(memory, Control(memory).event_head(), header, body, Reach::All)? {
             return Ok(false);
         }
         self.written += u64::from(record_size(header.len));
@@ -138,7 +138,7 @@ impl EventQueue {
     /// Whether a message of `len` bytes fits into the quota.
     #[inline]
     pub fn fits(&mut self, memory: &Memory, len: u32) -> Result<bool, Fault> {
-        Ok(self.producer.has_room(Control(memory).event_head(), len, Reach::Share)?)
+        Ok(self.producer.has_space(Control(memory).event_head(), len, Reach::Quota)?)
     }
 
     /// How full the ring buffer is.
@@ -161,11 +161,11 @@ impl EventQueue {
         let control = Control(memory);
         let changed = std::mem::replace(&mut self.backlog, backlog) != backlog;
         if changed && backlog != BacklogState::Empty {
-            control.event_follows().store(if backlog == BacklogState::Full { 2 } else { 1 }, Ordering::Relaxed);
+            control.event_backlog().store(if backlog == BacklogState::Full { 2 } else { 1 }, Ordering::Relaxed);
         }
         control.event_tail().store(self.tail, Ordering::Release);
         if changed && backlog == BacklogState::Empty {
-            control.event_follows().store(0, Ordering::Release);
+            control.event_backlog().store(0, Ordering::Release);
         }
     }
 

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use evensong_proto::request::{self, BadRequest};
 use evensong_proto::{reply, Payload, RecordHeader, Reply, Service, LOAN_LEAST};
 use evensong_shm::offer::Offer;
-use evensong_shm::{futex_wake, record_size, signal, Area, Body, Consumer, Control, Memory, Record};
+use evensong_shm::{futex_wake, record_size, signal, Body, Consumer, Control, Memory, Record};
 
 use crate::ipc::burst;
 use crate::ipc::connection::{Buffer, Incoming};
@@ -26,7 +26,7 @@ const ARGUMENTS_KEPT: usize = 4096;
 
 impl Buffer for Memory {
     fn body(&self, at: u32, len: u32) -> Body<'_> {
-        Body::of_area(self, Area { offset: 0, size: self.layout().size }, at, len)
+        Body::of_memory(self, at, len)
     }
 }
 
@@ -73,8 +73,10 @@ impl RequestQueue {
         let arguments = request::payload_offset(&header)?.unwrap_or(header.len);
         let zero_copy = request::lent(&header)?;
         let (at, len) = match zero_copy {
-            None => (self.consumer.area().offset + self.current.at + arguments, header.len - arguments),
-            Some((at, len)) if at.saturating_add(len) <= memory.loans().size => (memory.loans().offset + at, len),
+            None => (self.consumer.area().offset() + self.current.at + arguments, header.len - arguments),
+            Some((at, len)) if at.saturating_add(len) <= memory.zero_copy().size() => {
+                (memory.zero_copy().offset() + at, len)
+            }
             Some(_) => return Err(request::outside_the_loans().into()),
         };
         // A withdrawn offer should not be charged for its payload.
@@ -118,7 +120,7 @@ impl RequestQueue {
             next = ahead.peek_adjacent(memory).filter(|next| is_short(next) && next.header.flags == first.header.flags);
         }
         let buffer: Rc<Memory> = Rc::clone(memory);
-        Some(Incoming { request, buffer, at: ahead.area().offset + start, size: ahead.head() - start })
+        Some(Incoming { request, buffer, at: ahead.area().offset() + start, size: ahead.head() - start })
     }
 
     /// Advances past `size` bytes of the peeked burst.
@@ -153,7 +155,7 @@ impl RequestQueue {
         control.request_head().store(head, Ordering::Release);
         let tail = control.request_tail().load(Ordering::Relaxed);
         let queued = if tail >= head { tail - head } else { quota.saturating_sub(head - tail) };
-        if queued <= quota / 2 && signal::must_wake(control.request_room_wanted()) {
+        if queued <= quota / 2 && signal::must_wake(control.request_space_wanted()) {
             futex_wake(control.request_head());
         }
     }

@@ -8,9 +8,10 @@ use std::ffi::c_void;
 use std::ptr::NonNull;
 use std::sync::Arc;
 
-use evensong_client::cpg::{send_in_place, SharedBuffers};
-use evensong_client::lock_shortly;
+use evensong_client::cpg::SharedBuffer;
+use evensong_client::lock_with_timeout;
 use evensong_proto::Status;
+use evensong_runtime::arguments;
 use evensong_runtime::{guard, guard_quick};
 use parking_lot::Mutex;
 
@@ -34,12 +35,11 @@ pub unsafe fn zcb_alloc<G: ZeroCopy>(handle: u64, size: usize, buffer: *mut *mut
                 return Status::InvalidParam;
             }
             // Allocation needs no request, but clients expect this call to detect a dead daemon.
-            if !instance.connection.look_alive() {
+            if !instance.connection.check_alive() {
                 return Status::Library;
             }
-            let Buffers { shared, private } = G::buffers(instance);
-            let start = shared.allocate(&instance.connection, size).map(NonNull::cast);
-            let start = start.map_or_else(|| private.alloc(size), Ok).map(NonNull::as_ptr);
+            let start = SharedBuffer::allocate(&instance.connection, size).map(NonNull::cast);
+            let start = start.map_or_else(|| G::buffers(instance).alloc(size), Ok).map(NonNull::as_ptr);
             // SAFETY: checked for NULL above.
             unsafe { answer(buffer, start) }
         })
@@ -50,11 +50,10 @@ pub unsafe fn zcb_alloc<G: ZeroCopy>(handle: u64, size: usize, buffer: *mut *mut
 pub fn zcb_free<G: ZeroCopy>(handle: u64, buffer: *const c_void) -> Status {
     guard(|| {
         with(handle, |instance| {
-            let Buffers { shared, private } = G::buffers(instance);
-            if shared.free(&instance.connection, buffer.cast()) {
+            if SharedBuffer::free(&instance.connection, buffer.cast()) {
                 return Status::Ok;
             }
-            private.free(buffer).err().unwrap_or(Status::Ok)
+            G::buffers(instance).free(buffer).err().unwrap_or(Status::Ok)
         })
     })
 }
@@ -68,7 +67,7 @@ fn mcast<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_vo
     if len > ZCB_MAX {
         return Status::TooBig;
     }
-    let Some(buffer) = G::buffers(instance).shared.find(&instance.connection, start.cast()) else {
+    let Some(buffer) = SharedBuffer::find(&instance.connection, start.cast()) else {
         return mcast_private(instance, guarantee, start, len);
     };
     let Some(message) = buffer.prefix(len) else { return Status::InvalidParam };
@@ -76,16 +75,16 @@ fn mcast<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_vo
         return Status::NotExist;
     }
     let part = libc::iovec { iov_base: start.cast_mut(), iov_len: len };
-    match send_in_place(&instance.connection, crate::send::guarantee(guarantee), message) {
+    match message.send_in_place(arguments::guarantee(guarantee)) {
         Ok(true) => Status::Ok,
         // SAFETY: the buffer has `len` bytes, and is mapped as long as the connection.
-        Ok(false) => unsafe { crate::send::mcast(instance, guarantee, &[part]) },
+        Ok(false) => unsafe { crate::send::mcast(&instance.connection, guarantee, &raw const part, 1) },
         Err(error) => error,
     }
 }
 
 fn mcast_private<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_void, len: usize) -> Status {
-    let pages = match G::buffers(instance).private.get(start) {
+    let pages = match G::buffers(instance).get(start) {
         Ok(pages) => pages,
         Err(error) => return error,
     };
@@ -94,7 +93,7 @@ fn mcast_private<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *co
         return Status::NotExist;
     }
     // SAFETY: the pages live as long as `pages`.
-    unsafe { crate::send::mcast(instance, guarantee, &[part]) }
+    unsafe { crate::send::mcast(&instance.connection, guarantee, &raw const part, 1) }
 }
 
 /// Pages of memory.
@@ -134,35 +133,29 @@ impl Drop for Pages {
     }
 }
 
-/// The buffers of one handle.
+/// The private buffers of one handle.
 #[derive(Default)]
-pub struct Buffers {
-    shared: SharedBuffers,
-    private: PrivateBuffers,
-}
+pub struct Buffers(Mutex<BTreeMap<usize, Arc<Pages>>>);
 
-#[derive(Default)]
-struct PrivateBuffers(Mutex<BTreeMap<usize, Arc<Pages>>>);
-
-impl PrivateBuffers {
+impl Buffers {
     /// A new buffer. Errors are `cs_error_t` values here.
     fn alloc(&self, len: usize) -> Result<NonNull<c_void>, Status> {
         let pages = Pages::map(len).ok_or(Status::NoMemory)?;
         let start = pages.start;
-        lock_shortly(&self.0).ok_or(Status::TryAgain)?.insert(start.as_ptr() as usize, Arc::new(pages));
+        lock_with_timeout(&self.0).ok_or(Status::TryAgain)?.insert(start.as_ptr() as usize, Arc::new(pages));
         Ok(start)
     }
 
     /// The buffer that starts at an address; a send under way keeps it while another thread
     /// frees it.
     fn get(&self, start: *const c_void) -> Result<Arc<Pages>, Status> {
-        let all = lock_shortly(&self.0).ok_or(Status::TryAgain)?;
+        let all = lock_with_timeout(&self.0).ok_or(Status::TryAgain)?;
         all.get(&(start as usize)).cloned().ok_or(Status::InvalidParam)
     }
 
     /// Gives a buffer back.
     fn free(&self, start: *const c_void) -> Result<(), Status> {
-        let pages = lock_shortly(&self.0).ok_or(Status::TryAgain)?.remove(&(start as usize));
+        let pages = lock_with_timeout(&self.0).ok_or(Status::TryAgain)?.remove(&(start as usize));
         pages.map(drop).ok_or(Status::InvalidParam)
     }
 }
@@ -173,7 +166,7 @@ mod tests {
 
     #[test]
     fn buffers_are_known_by_their_start_alone() {
-        let buffers = PrivateBuffers::default();
+        let buffers = Buffers::default();
         let start = buffers.alloc(0).expect("memory").as_ptr();
         assert_eq!(start as usize % 4096, 0);
         let pages = buffers.get(start).expect("known");

@@ -2,9 +2,8 @@
 
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use evensong_client::{Connection, Service};
+use evensong_client::{cpg, Connection, Service};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{reply, request, Status};
 use evensong_runtime::guard;
@@ -118,21 +117,6 @@ pub unsafe fn flow_control<G: Generation>(handle: u64, state: *mut cpg_flow_cont
     unsafe { get(handle, state, now) }
 }
 
-/// How soon a call is repeated.
-const BUSY_PAUSE: Duration = Duration::from_micros(200);
-
-/// Repeats a call while the daemon says that an earlier one is still under way: until the ring
-/// has delivered it.
-fn while_busy<G: Generation>(instance: &Instance<G>, kind: u16, arguments: &[u8]) -> Status {
-    loop {
-        match instance.call(kind, arguments) {
-            Ok((Status::Busy, _)) => std::thread::sleep(BUSY_PAUSE),
-            Ok((error, _)) => return error,
-            Err(error) => return error,
-        }
-    }
-}
-
 /// Joins a group. The process id is that of now: after a fork it is the child's.
 pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> Status {
     guard(|| {
@@ -142,8 +126,7 @@ pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> Status
             Err(error) => return error,
         };
         with::<G>(handle, |instance| {
-            let arguments = request::cpg_join(std::process::id(), &group, instance.flags);
-            let error = while_busy(instance, request::kind::CPG_JOIN, &arguments);
+            let error = cpg::join(&instance.connection, &group, instance.flags).err().unwrap_or(Status::Ok);
             if error == Status::Ok {
                 instance.joined.store(true, Ordering::Relaxed);
             }
@@ -161,8 +144,7 @@ pub unsafe fn leave<G: Generation>(handle: u64, group: *const cpg_name) -> Statu
             Err(error) => return error,
         };
         with::<G>(handle, |instance| {
-            let arguments = request::cpg_leave(std::process::id(), &group);
-            let error = while_busy(instance, request::kind::CPG_LEAVE, &arguments);
+            let error = cpg::leave(&instance.connection, &group).err().unwrap_or(Status::Ok);
             if error == Status::Ok {
                 instance.joined.store(false, Ordering::Relaxed);
             }

@@ -4,11 +4,9 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::cpg::{Assembly, Fragmenter};
 use evensong_client::Connection;
 use evensong_proto::Status;
 use evensong_runtime::{Handles, Turns};
-use parking_lot::Mutex;
 
 use crate::dispatch::{Change, Message, Ring, Turn};
 use crate::names::Names;
@@ -27,9 +25,6 @@ pub trait Generation: Copy + Send + Sync + 'static {
 
     /// Dispatches of the calling thread.
     fn turns() -> &'static LocalKey<Turns<Turn<Self>>>;
-
-    /// Whether there is a function for messages: large ones need not be put together without.
-    fn delivers(self) -> bool;
 
     /// Calls the program's function for a message, if there is one. The thread may end in there:
     /// nothing in the frame may need to be destroyed.
@@ -71,10 +66,6 @@ pub struct Instance<G: Generation> {
     pub(crate) joined: AtomicBool,
     /// Group names.
     pub(crate) names: Names,
-    /// The large message being received.
-    pub(crate) assembly: Mutex<Assembly>,
-    /// Sends large messages.
-    pub(crate) fragmenter: Fragmenter,
     /// What only this generation has.
     pub extras: G::Extras,
 }
@@ -90,16 +81,13 @@ impl<G: Generation> Instance<G> {
             finalized: AtomicBool::new(false),
             joined: AtomicBool::new(false),
             names: Names::new(),
-            assembly: Mutex::default(),
-            fragmenter: Fragmenter::default(),
             extras: G::Extras::default(),
         }
     }
 
     /// A synchronous request without a message.
     pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<(Status, Vec<u8>), Status> {
-        // SAFETY: no memory besides the slice is named.
-        unsafe { self.connection.call(kind, 0, 0, arguments, &[]) }
+        self.connection.call(kind, arguments)
     }
 
     /// In a group: cpg_join said OK and cpg_leave has not yet.

@@ -8,7 +8,7 @@ use evensong_runtime::{Handles, Turns};
 use evensong_types::{openais, CEnum};
 
 use crate::types::{cpg_address, cpg_handle_t, cpg_name};
-use crate::{Change, Extent, Generation, Instance, List, Message, Turn};
+use crate::{Change, Generation, Instance, List, Message, Mode, Turn};
 
 /// Dispatch mode: how many events `cpg_dispatch` delivers, and whether it blocks.
 #[repr(C)]
@@ -133,10 +133,6 @@ impl Generation for cpg_callbacks_t {
         &TURNS
     }
 
-    fn delivers(self) -> bool {
-        self.cpg_deliver_fn.is_some()
-    }
-
     unsafe fn deliver(self, handle: u64, message: Message) {
         let Message { group, node, pid, start, len } = message;
         // A message of 2 GiB, which others can send, has no length here.
@@ -163,12 +159,12 @@ impl Generation for cpg_callbacks_t {
     }
 }
 
-/// The extent of a C value; values that mean nothing act as blocking, as in the original.
-pub fn extent(number: u32) -> Extent {
+/// The mode of a C value; values that mean nothing act as blocking, as in the original.
+pub fn mode(number: u32) -> Mode {
     match number {
-        0 => Extent::One,
-        1 => Extent::All,
-        _ => Extent::Blocking,
+        0 => Mode::One,
+        1 => Mode::All,
+        _ => Mode::Blocking,
     }
 }
 

@@ -1,24 +1,16 @@
-//! Sending: one record for a message up to the atomic limit, pieces for a larger one.
+//! Sends the messages of C callers.
 
-use evensong_client::cpg;
+use std::io::IoSlice;
+
+use evensong_client::{cpg, Connection};
 use evensong_proto::{Guarantee, Status};
-use evensong_runtime::{guard, guard_quick};
+use evensong_runtime::arguments::{done, guarantee};
+use evensong_runtime::{guard, guard_quick, with_iovecs};
 
-use crate::instance::{with, Generation, Instance};
+use crate::instance::{with, Generation};
 
-/// The guarantee of a C value; values that mean nothing count as agreed, as in the original.
-pub(crate) fn guarantee(number: u32) -> Guarantee {
-    match number {
-        0 => Guarantee::Unordered,
-        1 => Guarantee::Fifo,
-        3 => Guarantee::Safe,
-        _ => Guarantee::Agreed,
-    }
-}
-
-/// Sends a message to the group that the handle is in. Entries of the array with an address and a
-/// length describe readable memory. `outside`: what a handle that is in no group is told; without
-/// it the daemon decides.
+/// Sends a message to the handle's group. Entries of the array with an address and a length describe readable memory.
+/// `outside` is the error for a handle that is in no group; without it the daemon decides.
 pub unsafe fn mcast_joined<G: Generation>(
     handle: u64,
     guarantee: u32,
@@ -27,42 +19,26 @@ pub unsafe fn mcast_joined<G: Generation>(
     outside: Option<Status>,
 ) -> Status {
     guard_quick(|| {
-        with::<G>(handle, |instance| {
-            if let Some(error) = outside.filter(|_| !instance.is_joined()) {
-                return error;
-            }
-            let parts = match (iov.is_null(), iov_len) {
-                (_, 0) => &[],
-                (true, _) => return Status::InvalidParam,
-                (_, len) if len > isize::MAX as usize / size_of::<libc::iovec>() => return Status::InvalidParam,
-                // SAFETY: an array of that many entries.
-                (false, len) => unsafe { std::slice::from_raw_parts(iov, len) },
-            };
-            // SAFETY: entries describe readable memory.
-            unsafe { mcast(instance, guarantee, parts) }
+        with::<G>(handle, |instance| match outside.filter(|_| !instance.is_joined()) {
+            Some(error) => error,
+            // SAFETY: this function's contract.
+            None => unsafe { mcast(&instance.connection, guarantee, iov, iov_len) },
         })
     })
 }
 
-/// The same, for what a generation sends itself.
-pub unsafe fn mcast<G: Generation>(instance: &Instance<G>, number: u32, iov: &[libc::iovec]) -> Status {
-    let mut total = 0usize;
-    for part in iov {
-        if part.iov_base.is_null() && part.iov_len != 0 {
-            return Status::InvalidParam;
-        }
-        match total.checked_add(part.iov_len) {
-            Some(sum) => total = sum,
-            None => return Status::TooBig,
-        }
-    }
-    let guarantee = guarantee(number);
-    if total > instance.connection.max_atomic() as usize {
-        // The pieces wait, sleep and take long, so cancellation has to be held off.
-        // SAFETY: the caller's promise.
-        let send = || unsafe { instance.fragmenter.send(&instance.connection, guarantee, total, iov) };
-        return guard(|| send().err().unwrap_or(Status::Ok));
-    }
-    // SAFETY: the caller's promise; entries without an address have length 0.
-    unsafe { cpg::send_atomic(&instance.connection, guarantee, total as u32, iov) }.err().unwrap_or(Status::Ok)
+/// As [`mcast_joined`], on a connection.
+pub(crate) unsafe fn mcast(connection: &Connection, number: u32, iov: *const libc::iovec, iov_len: usize) -> Status {
+    let send = |message: &[IoSlice<'_>], len: usize| match len > connection.max_atomic() as usize {
+        false => cpg::send(connection, guarantee(number), message),
+        true => send_large(connection, guarantee(number), message),
+    };
+    // SAFETY: this function's contract.
+    unsafe { with_iovecs(iov, iov_len, send) }.err().unwrap_or(Status::Ok)
+}
+
+/// Sending fragments may sleep, so cancellation must be disabled.
+#[cold]
+fn send_large(connection: &Connection, guarantee: Guarantee, message: &[IoSlice<'_>]) -> Result<(), Status> {
+    done(guard(|| cpg::send(connection, guarantee, message).err().unwrap_or(Status::Ok)))
 }

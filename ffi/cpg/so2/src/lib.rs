@@ -71,8 +71,8 @@ pub extern "C-unwind" fn cpg_dispatch(
     dispatch_types: MaybeUninit<cpg_dispatch_t>,
 ) -> cpg_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let extent = openais::extent(NUMBERING.zero_based(unsafe { number(dispatch_types) }));
-    cpg_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, extent))
+    let mode = openais::mode(NUMBERING.zero_based(unsafe { number(dispatch_types) }));
+    cpg_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, mode))
 }
 
 /// Joins a group. A handle can be a member of one group at a time.

@@ -65,10 +65,6 @@ impl Generation for cpg_callbacks_t {
         &TURNS
     }
 
-    fn delivers(self) -> bool {
-        self.cpg_deliver_fn.is_some()
-    }
-
     unsafe fn deliver(self, handle: u64, message: Message) {
         let Message { group, node, pid, start, len } = message;
         // Clients of 0.95 read the length as an `int`.

@@ -78,8 +78,8 @@ pub extern "C-unwind" fn cpg_dispatch(
     // SAFETY: arguments of a C call are initialized.
     let flag = unsafe { number(dispatch_types) };
     // The modes are those of openais, numbered from 1.
-    let extent = openais::extent(flag.wrapping_sub(1));
-    cs_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, extent))
+    let mode = openais::mode(flag.wrapping_sub(1));
+    cs_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, mode))
 }
 
 /// Joins a group. A handle can be a member of one group at a time.

@@ -46,10 +46,6 @@ impl Generation for Callbacks {
         &TURNS
     }
 
-    fn delivers(self) -> bool {
-        self.deliver.is_some()
-    }
-
     unsafe fn deliver(self, handle: u64, message: Message) {
         if let Some(call) = self.deliver {
             let Message { group, node, pid, start, len } = message;

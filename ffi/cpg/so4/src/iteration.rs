@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use evensong_client::lock_shortly;
+use evensong_client::lock_with_timeout;
 use evensong_cpg::{c_name, Generation, Instance};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{reply, request, IterationKind, Status};
@@ -35,7 +35,7 @@ pub fn begin(handle: u64, kind: IterationKind, group: &GroupName) -> Result<u64,
         (error, _) => return Err(error),
     };
     let iteration = ITERATIONS.insert(Iteration { instance: Arc::clone(&instance), number })?;
-    match lock_shortly(&instance.extras.iterations) {
+    match lock_with_timeout(&instance.extras.iterations) {
         Some(mut all) => all.push(iteration),
         None => {
             ITERATIONS.remove(iteration);
@@ -70,7 +70,7 @@ pub fn end(handle: u64) -> Status {
     match iteration.instance.call(request::kind::CPG_ITERATION_END, &arguments) {
         Ok((error, _)) => {
             ITERATIONS.remove(handle);
-            if let Some(mut all) = lock_shortly(&iteration.instance.extras.iterations) {
+            if let Some(mut all) = lock_with_timeout(&iteration.instance.extras.iterations) {
                 all.retain(|other| *other != handle);
             }
             error
@@ -81,7 +81,7 @@ pub fn end(handle: u64) -> Status {
 
 /// Ends all iterations of a connection that is being finalized.
 pub fn end_all(instance: &Instance<Callbacks>) {
-    let all = lock_shortly(&instance.extras.iterations).map(|mut all| std::mem::take(&mut *all));
+    let all = lock_with_timeout(&instance.extras.iterations).map(|mut all| std::mem::take(&mut *all));
     for handle in all.unwrap_or_default() {
         ITERATIONS.remove(handle);
     }

@@ -11,7 +11,7 @@ pub mod types;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_cpg::{answer, group_of, Extent};
+use evensong_cpg::{answer, group_of, Mode};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{IterationKind, Status};
 use evensong_runtime::guard;
@@ -160,14 +160,14 @@ pub extern "C-unwind" fn cpg_dispatch(
     dispatch_types: MaybeUninit<cs_dispatch_flags_t>,
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let extent = match unsafe { number(dispatch_types) } {
-        1 => Extent::One,
-        2 => Extent::All,
-        4 => Extent::OneNonblocking,
+    let mode = match unsafe { number(dispatch_types) } {
+        1 => Mode::One,
+        2 => Mode::All,
+        4 => Mode::OneNonblocking,
         // Any other acts as blocking, as in the original.
-        _ => Extent::Blocking,
+        _ => Mode::Blocking,
     };
-    cs_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, extent))
+    cs_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, mode))
 }
 
 /// Joins a process group.

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use evensong_client::{Connection, Service};
 use evensong_proto::ids::{EvsGroup, NodeId};
 use evensong_proto::{reply, request, Status, MAX_BODY};
+use evensong_runtime::arguments::array;
 use evensong_runtime::{guard, guard_quick};
 
 use crate::instance::{with, Generation, Instance};
@@ -14,29 +15,14 @@ use crate::types::evs_group;
 /// Most groups that one request can name at all.
 const GROUPS_MAX: usize = MAX_BODY as usize / size_of::<EvsGroup>();
 
-/// The entries of a C array; NULL is refused unless it is empty.
-///
-/// # Safety
-/// NULL, or an array of that many entries.
-pub(crate) unsafe fn entries<'a, T>(start: *const T, len: usize) -> Result<&'a [T], Status> {
-    if len == 0 {
-        return Ok(&[]);
-    }
-    if start.is_null() || len > isize::MAX as usize / size_of::<T>() {
-        return Err(Status::InvalidParam);
-    }
-    // SAFETY: the caller's promise.
-    Ok(unsafe { std::slice::from_raw_parts(start, len) })
-}
-
 /// Groups as the core has them; no more than a message could name, whose surplus the daemon
 /// or the caller refuses.
 ///
 /// # Safety
-/// As [`entries`].
+/// As [`array`].
 pub(crate) unsafe fn groups_of(start: *const evs_group, len: usize) -> Result<Vec<EvsGroup>, Status> {
     // SAFETY: the caller's promise.
-    let groups = unsafe { entries(start, len) }?;
+    let groups = unsafe { array(start, len) }?;
     Ok(groups.iter().take(GROUPS_MAX + 1).map(|group| EvsGroup(group.key.map(|byte| byte as u8))).collect())
 }
 
@@ -141,7 +127,7 @@ pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: 
                 Err(error) => return error,
             };
             let shown = &groups[..groups.len().min(request::EVS_JOIN_GROUPS_MAX + 1)];
-            let Some(mut joined) = instance.connection.hold(&instance.joined) else { return Status::TryAgain };
+            let Some(mut joined) = instance.connection.lock_checked(&instance.joined) else { return Status::TryAgain };
             let error = answer(instance.call(request::kind::EVS_JOIN, &request::evs_groups(shown)));
             if error == Status::Ok {
                 joined.join(&groups);
@@ -162,7 +148,7 @@ pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count:
                 Ok(_) => return Status::InvalidParam,
                 Err(error) => return error,
             };
-            let Some(mut joined) = instance.connection.hold(&instance.joined) else { return Status::TryAgain };
+            let Some(mut joined) = instance.connection.lock_checked(&instance.joined) else { return Status::TryAgain };
             let error = answer(instance.call(request::kind::EVS_LEAVE, &request::evs_groups(&groups)));
             if matches!(error, Status::Ok | Status::NotExist) {
                 joined.leave(&groups);

@@ -1,19 +1,19 @@
-//! Decodes evs events into callbacks for the common dispatcher.
+//! Turns evs events into callbacks for the common dispatcher.
 
 use std::ffi::c_void;
 use std::sync::atomic::Ordering;
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Event, Extent};
-use evensong_proto::event::{self, kind};
-use evensong_proto::ids::RingId;
+use evensong_client::evs::Event;
+use evensong_client::{Connection, Mode, RingChange};
+use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::Status;
-use evensong_runtime::dispatch::{Decoded, Dispatch, Finalized, Source};
+use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
 use evensong_runtime::{Handles, Turns};
 
 use crate::instance::{Generation, Instance};
 
-/// A message in the ring.
+/// A message in the ring buffer.
 #[derive(Clone, Copy, Debug)]
 pub struct Message {
     /// The node that sent it.
@@ -24,7 +24,7 @@ pub struct Message {
     pub len: usize,
 }
 
-/// A list of node ids in the ring; the program may write to it.
+/// A list of node ids in the ring buffer; the program may write to it.
 #[derive(Clone, Copy, Debug)]
 pub struct List {
     /// Its first entry.
@@ -33,7 +33,7 @@ pub struct List {
     pub len: usize,
 }
 
-/// A configuration in the ring.
+/// A configuration in the ring buffer.
 #[derive(Clone, Copy, Debug)]
 pub struct Configuration {
     /// Its ring.
@@ -57,7 +57,7 @@ pub enum Call {
 pub type Turn<G> = Dispatch<Instance<G>>;
 
 /// Runs the client's callbacks for pending events.
-pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> Status {
+pub fn dispatch<G: Generation>(handle: u64, mode: Mode) -> Status {
     // SAFETY: the pointers in a call are valid until this closure returns.
     let callback = move |instance: &Instance<G>, call| unsafe {
         match call {
@@ -67,13 +67,14 @@ pub fn dispatch<G: Generation>(handle: u64, extent: Extent) -> Status {
     };
     evensong_runtime::dispatch::dispatch(
         handle,
-        extent,
+        mode,
         Finalized { called: G::FINALIZED, waiting: G::FINALIZED_WAITING },
         callback,
     )
 }
 
 impl<G: Generation> Source for Instance<G> {
+    type Event<'a> = Event<'a>;
     type Call = Call;
     type Held = ();
 
@@ -93,40 +94,17 @@ impl<G: Generation> Source for Instance<G> {
         self.finalized.load(Ordering::Acquire)
     }
 
-    #[inline]
-    unsafe fn decode(&self, event: &Event, _: &mut Option<()>) -> Decoded<Call> {
-        match event.kind {
-            kind::EVS_DELIVER => Decoded::Call(Call::Deliver(Message {
-                node: event.a,
-                start: event.body.cast(),
-                len: event.len as usize,
-            })),
-            // SAFETY: the event has not been released.
-            kind::EVS_CONFCHG => unsafe { configuration(event) },
-            _ => Decoded::Fatal(Status::Library),
-        }
+    #[inline(always)]
+    fn call_for(&self, event: Event<'_>, _: &mut Option<()>) -> Option<Call> {
+        Some(match event {
+            Event::Message { node, data } => {
+                Call::Deliver(Message { node: node.0, start: data.as_mut_ptr().cast(), len: data.len() })
+            }
+            Event::RingChange(RingChange { ring, members, left, joined, .. }) => {
+                let list = |nodes: &mut [NodeId]| List { start: nodes.as_mut_ptr().cast(), len: nodes.len() };
+                let [members, left, joined] = [members, left, joined].map(list);
+                Call::Configuration(Configuration { ring, members, left, joined })
+            }
+        })
     }
-}
-
-/// A configuration: checked on a copy, handed out where it lies, since its lists are as C has
-/// them. The lists are the last thing in the body.
-///
-/// # Safety
-/// The body of the event lies in memory of ours.
-unsafe fn configuration(event: &Event) -> Decoded<Call> {
-    // SAFETY: the caller's promise; the daemon does not write to what it has handed over.
-    let copy = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) }.to_vec();
-    let Ok(change) = event::decode_evs_confchg(&copy) else { return Decoded::Fatal(Status::Library) };
-    let (members, left, joined) = (change.members.len(), change.left.len(), change.joined.len());
-    let lists = copy.len() - (members + left + joined) * size_of::<u32>();
-    let list = |before: usize, len: usize| {
-        let at = lists + before * size_of::<u32>();
-        List { start: event.body.wrapping_add(at).cast(), len }
-    };
-    Decoded::Call(Call::Configuration(Configuration {
-        ring: change.ring,
-        members: list(0, members),
-        left: list(members, left),
-        joined: list(members + left, joined),
-    }))
 }

@@ -4,7 +4,7 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Known};
+use evensong_client::{CheckedMutex, Connection};
 use evensong_proto::Status;
 use evensong_runtime::{Handles, Turns};
 
@@ -58,7 +58,7 @@ pub struct Instance<G: Generation> {
     /// evs_finalize was called.
     pub(crate) finalized: AtomicBool,
     /// Groups that the handle is in; locked while the daemon is asked, so that it stays as that has it.
-    pub(crate) joined: Known<Joined>,
+    pub(crate) joined: CheckedMutex<Joined>,
     /// How many they are, for senders.
     pub(crate) groups: AtomicUsize,
     /// What only this generation has.
@@ -74,7 +74,7 @@ impl<G: Generation> Instance<G> {
             callbacks,
             context,
             finalized,
-            joined: Known::new(Joined::default()),
+            joined: CheckedMutex::new(Joined::default()),
             groups: AtomicUsize::new(0),
             extras: G::Extras::default(),
         }
@@ -82,8 +82,7 @@ impl<G: Generation> Instance<G> {
 
     /// A synchronous request without a message.
     pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<(Status, Vec<u8>), Status> {
-        // SAFETY: no memory besides the slice is named.
-        unsafe { self.connection.call(kind, 0, 0, arguments, &[]) }
+        self.connection.call(kind, arguments)
     }
 }
 

@@ -56,8 +56,8 @@ pub extern "C-unwind" fn evs_dispatch(
     dispatch_types: MaybeUninit<evs_dispatch_t>,
 ) -> evs_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let extent = openais::extent(NUMBERING.zero_based(unsafe { number(dispatch_types) }));
-    evs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, extent))
+    let mode = openais::mode(NUMBERING.zero_based(unsafe { number(dispatch_types) }));
+    evs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, mode))
 }
 
 /// Joins groups, at most 50 per call. A handle can be a member of any number of groups.

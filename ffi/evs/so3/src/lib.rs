@@ -57,8 +57,8 @@ pub extern "C-unwind" fn evs_dispatch(
     // SAFETY: arguments of a C call are initialized.
     let flag = unsafe { number(dispatch_types) };
     // The modes are those of openais, numbered from 1.
-    let extent = openais::extent(flag.wrapping_sub(1));
-    cs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, extent))
+    let mode = openais::mode(flag.wrapping_sub(1));
+    cs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, mode))
 }
 
 /// Joins groups, at most 50 per call. A handle can be a member of any number of groups.

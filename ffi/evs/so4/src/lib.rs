@@ -11,7 +11,7 @@ pub mod types;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_evs::{early, Extent};
+use evensong_evs::{early, Mode};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use libc::iovec;
 
@@ -109,15 +109,15 @@ pub extern "C-unwind" fn evs_dispatch(
     dispatch_types: MaybeUninit<cs_dispatch_flags_t>,
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
-    let extent = match unsafe { number(dispatch_types) } {
-        1 => Extent::One,
-        2 => Extent::All,
+    let mode = match unsafe { number(dispatch_types) } {
+        1 => Mode::One,
+        2 => Mode::All,
         // The original had no flag 4; programs built with today's headers do.
-        4 => Extent::OneNonblocking,
+        4 => Mode::OneNonblocking,
         // Any other acts as blocking, as in the original.
-        _ => Extent::Blocking,
+        _ => Mode::Blocking,
     };
-    cs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, extent))
+    cs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, mode))
 }
 
 /// Joins message groups.

@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 
-use evensong_client::Extent;
+use evensong_client::Mode;
 use evensong_proto::Status;
 use evensong_types::saais::*;
 
@@ -110,11 +110,11 @@ pub(crate) fn negotiate(version: Option<&mut SaVersionT>, (release, major, minor
 }
 
 /// The meaning of a `SaDispatchFlagsT`.
-pub(crate) fn extent(flags: u32) -> Option<Extent> {
+pub(crate) fn mode(flags: u32) -> Option<Mode> {
     match flags {
-        1 => Some(Extent::One),
-        2 => Some(Extent::All),
-        3 => Some(Extent::Blocking),
+        1 => Some(Mode::One),
+        2 => Some(Mode::All),
+        3 => Some(Mode::Blocking),
         _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! One connection to the daemon, for requests and answers of any size.
 
-use evensong_client::{Connection, Known};
+use evensong_client::{CheckedMutex, Connection};
 use evensong_proto::saf::{exchange, Answer, Request};
 use evensong_proto::{Service, Status};
 use evensong_runtime::arguments::done;
@@ -10,19 +10,18 @@ use crate::Result;
 pub struct Link {
     pub connection: Connection,
     /// Keeps the fragments of one exchange together.
-    exchange: Known<()>,
+    exchange: CheckedMutex<()>,
 }
 
 impl Link {
     pub fn connect() -> Result<Link> {
-        Ok(Link { connection: Connection::connect(Service::Saf)?, exchange: Known::new(()) })
+        Ok(Link { connection: Connection::connect(Service::Saf)?, exchange: CheckedMutex::new(()) })
     }
 
     pub fn ask(&self, request: &Request) -> Result<Option<Answer>> {
-        let _exclusive = self.connection.hold(&self.exchange).ok_or(Status::TryAgain)?;
+        let _exclusive = self.connection.lock_checked(&self.exchange).ok_or(Status::TryAgain)?;
         exchange(request, |kind, body| {
-            // SAFETY: no memory besides the slice is named.
-            let (status, reply) = unsafe { self.connection.call(kind, 0, 0, body, &[]) }?;
+            let (status, reply) = self.connection.call(kind, body)?;
             done(status).map(|()| reply)
         })
     }

@@ -5,17 +5,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::thread::LocalKey;
 
-use evensong_client::{lock_shortly, Connection, Extent};
-use evensong_proto::control::ControlEvent;
+use evensong_client::{lock_with_timeout, Connection, Mode};
 use evensong_proto::saf::{Answer, Event, Op, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
-use evensong_runtime::dispatch::{Decoded, Dispatch, Finalized, Source};
+use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
 use evensong_runtime::{Handles, Turns};
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
-use crate::arguments::extent;
+use crate::arguments::mode;
 use crate::link::Link;
 use crate::object::{self, Object};
 use crate::table::{unique, Table};
@@ -32,7 +31,7 @@ thread_local! {
 
 /// Runs client code. It owns the arguments, and its frame must have no destructor (see the runtime's dispatch loop).
 pub(crate) type Callback = Box<Invoke>;
-type Invoke = dyn Fn(&Session, Extent);
+type Invoke = dyn Fn(&Session, Mode);
 /// Handles the event that completes an asynchronous call.
 pub(crate) type Completion = Box<dyn FnOnce(&Session, Event) -> Option<Callback> + Send>;
 /// A callback that takes only the result.
@@ -96,12 +95,12 @@ impl Session {
 
     /// Asks on a side connection if possible, which leaves the main one to other threads.
     pub fn ask_aside(&self, request: &Request) -> Result<Option<Answer>> {
-        let idle = lock_shortly(&self.idle).and_then(|mut idle| idle.pop());
+        let idle = lock_with_timeout(&self.idle).and_then(|mut idle| idle.pop());
         // The process may be out of descriptors, or have dropped its privileges.
         let Some(link) = idle.or_else(|| self.attach()) else { return self.ask(request) };
         let answer = self.ask_on(&link, request);
         if let Some(mut idle) =
-            lock_shortly(&self.idle).filter(|idle| idle.len() < IDLE_MAX && !link.connection.is_gone())
+            lock_with_timeout(&self.idle).filter(|idle| idle.len() < IDLE_MAX && !link.connection.is_disconnected())
         {
             idle.push(link);
         }
@@ -110,7 +109,7 @@ impl Session {
 
     fn attach(&self) -> Option<Link> {
         // A restarted daemon could have given the key to another session.
-        let link = Link::connect().ok().filter(|_| self.main.connection.look_alive())?;
+        let link = Link::connect().ok().filter(|_| self.main.connection.check_alive())?;
         link.ask(&Request::Attach { session: self.key }).is_ok().then_some(link)
     }
 
@@ -165,6 +164,7 @@ pub(crate) fn status_of(event: &Event) -> Status {
 }
 
 impl Source for Session {
+    type Event<'a> = Event;
     type Call = *const Invoke;
     type Held = Callback;
 
@@ -184,19 +184,14 @@ impl Source for Session {
         self.finalized.load(Ordering::Acquire)
     }
 
-    unsafe fn decode(&self, event: &evensong_client::Event, held: &mut Option<Callback>) -> Decoded<Self::Call> {
-        // SAFETY: the daemon does not write to an event until it is released.
-        let body = unsafe { std::slice::from_raw_parts(event.body, event.len as usize) };
-        let Ok(ControlEvent::Saf(event)) = ControlEvent::decode(event.kind, body) else {
-            return Decoded::Fatal(Status::Library);
-        };
+    fn call_for(&self, event: Event, held: &mut Option<Callback>) -> Option<Self::Call> {
         *held = match event {
             Event::Done { tag, .. } | Event::View { tag: Some(tag), .. } => {
                 self.pending.remove(tag).ok().and_then(|completion| completion(self, event))
             }
             event => self.api.notify(event),
         };
-        held.as_deref().map_or(Decoded::Skip, |callback| Decoded::Call(std::ptr::from_ref(callback)))
+        held.as_deref().map(std::ptr::from_ref)
     }
 }
 
@@ -210,11 +205,11 @@ pub fn selection_object(api: ApiId, handle: u64) -> Result<SaSelectionObjectT> {
 }
 
 pub fn dispatch(api: ApiId, handle: u64, flags: u32) -> SaAisErrorT {
-    let Some(extent) = extent(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
+    let Some(mode) = mode(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
     // SAFETY: the dispatch loop holds the callback until it has returned.
-    let invoke = |session: &Session, callback: *const Invoke| unsafe { (*callback)(session, extent) };
+    let invoke = |session: &Session, callback: *const Invoke| unsafe { (*callback)(session, mode) };
     SaAisErrorT::from_status(match status(|| check(api, handle)) {
-        Status::Ok => evensong_runtime::dispatch::dispatch(handle, extent, Finalized::always(Status::Ok), invoke),
+        Status::Ok => evensong_runtime::dispatch::dispatch(handle, mode, Finalized::always(Status::Ok), invoke),
         error => error,
     })
 }

@@ -83,7 +83,7 @@ impl Cluster {
     /// Whether the daemon that told of quorum is still there, as far as that was looked at.
     pub fn hears_of_quorum(&self) -> bool {
         let instance = self.quorum.and_then(|handle| Instance::<Quorum>::get(handle).ok());
-        instance.is_some_and(|instance| !instance.connection.is_gone())
+        instance.is_some_and(|instance| !instance.connection.is_disconnected())
     }
 
     /// Readable when there is something new about quorum; none where it does not matter.

@@ -1,4 +1,4 @@
-//! Buffers that a client allocates from its connection's zero-copy area.
+//! Long-lived buffers in a connection's zero-copy area, which are known by their address.
 //!
 //! A fork shares them. Neither process can then tell when the other has finished with a buffer, so its memory is not
 //! reused for the life of the connection.
@@ -6,21 +6,11 @@
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-use evensong_proto::LOAN_LARGE;
-use evensong_shm::loans::{self, Loan, RESERVABLE_AT, RESERVABLE_UNITS};
+use evensong_proto::{Guarantee, Status, LOAN_LARGE};
+use evensong_shm::zero_copy::{Block, RESERVABLE_AT, RESERVABLE_UNITS};
 
+use super::offer;
 use crate::{sys, Connection};
-
-/// An allocated buffer. It stays mapped as long as its connection.
-#[derive(Clone, Copy, Debug)]
-pub struct SharedBuffer(pub(super) Loan);
-
-impl SharedBuffer {
-    /// Its first `len` bytes, if it has that many.
-    pub fn prefix(self, len: usize) -> Option<SharedBuffer> {
-        (len <= self.0.len as usize).then_some(SharedBuffer(Loan { len: len as u32, ..self.0 }))
-    }
-}
 
 #[derive(Default)]
 struct Entry {
@@ -29,20 +19,36 @@ struct Entry {
     fork_epoch: AtomicU64,
 }
 
-/// The buffers of one connection, by their first unit.
+/// The buffers of one connection, by their first unit. The connection owns the table, so that an entry cannot free a
+/// block of another connection.
 #[derive(Default)]
-pub struct SharedBuffers([Entry; RESERVABLE_UNITS as usize]);
+pub(crate) struct BufferTable([Entry; RESERVABLE_UNITS as usize]);
 
-impl SharedBuffers {
-    /// Allocates a zeroed buffer; `None` if the area has no space for it.
-    pub fn allocate(&self, connection: &Connection, len: usize) -> Option<NonNull<u8>> {
-        let (memory, epoch) = (&connection.memory, sys::fork_epoch()?);
-        let Loan { at, len } = loans::reserve(memory, u32::try_from(len.max(1)).ok()?)?;
-        connection.reserved_units.fetch_add(len.div_ceil(LOAN_LARGE), Ordering::Relaxed);
-        let start = memory.pointer(memory.loans(), at, len);
+/// The offset of an address in the zero-copy area, and the entry of a buffer that would start there.
+#[inline]
+fn entry(connection: &Connection, start: *const u8) -> Option<(u32, &Entry)> {
+    let memory = &connection.channel.memory;
+    let at = u32::try_from(start.addr().checked_sub(memory.pointer(memory.zero_copy(), 0, 0).addr().get())?).ok()?;
+    let offset = at.checked_sub(RESERVABLE_AT).filter(|offset| offset.is_multiple_of(LOAN_LARGE))?;
+    Some((at, connection.buffers.0.get((offset / LOAN_LARGE) as usize)?))
+}
+
+/// An allocated buffer. It stays mapped as long as its connection.
+#[derive(Clone, Copy)]
+pub struct SharedBuffer<'c> {
+    connection: &'c Connection,
+    block: Block,
+}
+
+impl<'c> SharedBuffer<'c> {
+    /// Allocates a zeroed buffer and returns its address; `None` if the area has no space for it.
+    pub fn allocate(connection: &Connection, len: usize) -> Option<NonNull<u8>> {
+        let (channel, epoch) = (&connection.channel, sys::fork_epoch()?);
+        let Block { at, len } = connection.zero_copy.reserve(channel, u32::try_from(len.max(1)).ok()?)?;
+        let start = channel.memory.pointer(channel.memory.zero_copy(), at, len);
         // SAFETY: `pointer` checked the range, which was just reserved.
         unsafe { start.write_bytes(0, len as usize) };
-        let (_, entry) = self.entry(connection, start.as_ptr())?;
+        let (_, entry) = entry(connection, start.as_ptr())?;
         entry.fork_epoch.store(epoch, Ordering::Relaxed);
         entry.len.store(len, Ordering::Release);
         Some(start)
@@ -50,28 +56,36 @@ impl SharedBuffers {
 
     /// The buffer that starts at an address.
     #[inline]
-    pub fn find(&self, connection: &Connection, start: *const u8) -> Option<SharedBuffer> {
-        let (at, entry) = self.entry(connection, start)?;
+    pub fn find(connection: &'c Connection, start: *const u8) -> Option<SharedBuffer<'c>> {
+        let (at, entry) = entry(connection, start)?;
         let len = entry.len.load(Ordering::Acquire);
-        (len != 0).then_some(SharedBuffer(Loan { at, len }))
+        (len != 0).then_some(SharedBuffer { connection, block: Block { at, len } })
     }
 
     /// Frees the buffer that starts at an address; false if there is none.
-    pub fn free(&self, connection: &Connection, start: *const u8) -> bool {
-        let Some((at, entry)) = self.entry(connection, start) else { return false };
+    pub fn free(connection: &Connection, start: *const u8) -> bool {
+        let Some((at, entry)) = entry(connection, start) else { return false };
         let len = entry.len.swap(0, Ordering::AcqRel);
         if len != 0 && sys::fork_epoch() == Some(entry.fork_epoch.load(Ordering::Relaxed)) {
-            connection.reserved_units.fetch_sub(len.div_ceil(LOAN_LARGE), Ordering::Relaxed);
-            connection.give_loan_back(Loan { at, len });
+            connection.zero_copy.unreserve(&connection.channel, Block { at, len });
         }
         len != 0
     }
 
+    /// Its first `len` bytes, if it has that many.
     #[inline]
-    fn entry(&self, connection: &Connection, start: *const u8) -> Option<(u32, &Entry)> {
-        let area = connection.memory.pointer(connection.memory.loans(), 0, 0);
-        let at = u32::try_from(start.addr().checked_sub(area.addr().get())?).ok()?;
-        let offset = at.checked_sub(RESERVABLE_AT).filter(|offset| offset.is_multiple_of(LOAN_LARGE))?;
-        Some((at, self.0.get((offset / LOAN_LARGE) as usize)?))
+    pub fn prefix(self, len: usize) -> Option<SharedBuffer<'c>> {
+        (len <= self.block.len as usize)
+            .then_some(SharedBuffer { block: Block { len: len as u32, ..self.block }, ..self })
+    }
+
+    /// Lets the daemon read the buffer as a message, and returns when it has. False: the caller must send a copy.
+    #[inline]
+    pub fn send_in_place(self, guarantee: Guarantee) -> Result<bool, Status> {
+        let least = self.connection.channel.control().offer_min().load(Ordering::Relaxed);
+        if least == 0 || !(least..=self.connection.max_atomic()).contains(&self.block.len) {
+            return Ok(false);
+        }
+        offer::send(self.connection, guarantee, self.block)
     }
 }

@@ -1,85 +1,86 @@
-//! Multicast: one record for a message up to the atomic size, fragments for a larger one.
+//! Multicast: one record for a message up to the atomic limit, fragments for a larger one.
 
+use std::io::IoSlice;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use evensong_proto::{request, Guarantee, Part, Status};
+use evensong_proto::request::{self, kind};
+use evensong_proto::{Guarantee, Part, RecordHeader, Status, LOAN_LEAST};
+use evensong_shm::zero_copy::Block;
 
-use crate::{Connection, Known};
+use crate::requests::{total_len, Request};
+use crate::Connection;
 
 /// Attempts to send one fragment, and the pause between them, as in corosync.
 const RETRIES: u32 = 100;
 const RETRY_AFTER: Duration = Duration::from_millis(10);
 
-/// Sends a message of at most [`Connection::max_atomic`] bytes, through a zero-copy buffer if possible.
+/// Sends the concatenation of `message` to the connection's group. [`Status::TryAgain`] under backpressure.
 ///
-/// # Safety
-/// Every entry of `iov` describes readable memory or has length 0, and the lengths add up to `len`.
+/// Above [`Connection::max_atomic`] bytes the call waits for the daemon and may sleep, which is a cancellation point.
+#[inline(always)]
+pub fn send(connection: &Connection, guarantee: Guarantee, message: &[IoSlice<'_>]) -> Result<(), Status> {
+    let (channel, len) = (&connection.channel, total_len(message)?);
+    if len > connection.max_atomic() {
+        return send_fragments(connection, guarantee, len, message);
+    }
+    let flags = request::mcast_flags(guarantee);
+    if len >= LOAN_LEAST && channel.control().zero_copy_enabled().load(Ordering::Relaxed) != 0 {
+        if let Some(block) = connection.zero_copy.allocate(channel, len) {
+            return send_in_block(connection, flags, block, message);
+        }
+    }
+    let header = RecordHeader { len, kind: kind::CPG_MCAST, flags, a: 0, b: 0 };
+    connection.requests.send(channel, Request { header, arguments: &[], message })
+}
+
+/// Copies a message into a zero-copy block, which the daemon returns with an event.
+fn send_in_block(connection: &Connection, flags: u16, block: Block, message: &[IoSlice<'_>]) -> Result<(), Status> {
+    let (channel, mut at) = (&connection.channel, block.at);
+    for part in message {
+        channel.memory.write(channel.memory.zero_copy(), at, part);
+        at += part.len() as u32;
+    }
+    let sent = connection.requests.send(channel, block_request(flags, block));
+    // After any other error the daemon may still deliver the block, so it must not be reused.
+    if sent == Err(Status::TryAgain) {
+        connection.zero_copy.free(channel, block);
+    }
+    sent
+}
+
+/// The request for a message in the zero-copy area.
 #[inline]
-pub unsafe fn send_atomic(
+pub(super) fn block_request(flags: u16, Block { at, len }: Block) -> Request<'static> {
+    let header = RecordHeader { len: 0, kind: kind::CPG_MCAST, flags: flags | request::LENT, a: at, b: len };
+    Request { header, arguments: &[], message: &[] }
+}
+
+#[cold]
+fn send_fragments(
     connection: &Connection,
     guarantee: Guarantee,
-    len: u32,
-    iov: &[libc::iovec],
-) -> Result<(), Status> {
-    let (kind, flags) = (request::kind::CPG_MCAST, request::mcast_flags(guarantee));
-    // SAFETY: both calls have this function's contract.
-    unsafe { connection.lend(kind, flags, iov, len).unwrap_or_else(|| connection.send(kind, flags, 0, &[], iov)) }
-}
-
-/// Sends the large messages of one connection, one at a time: their fragments must not interleave.
-pub struct Fragmenter(Known<()>);
-
-impl Default for Fragmenter {
-    fn default() -> Fragmenter {
-        Fragmenter(Known::new(()))
-    }
-}
-
-impl Fragmenter {
-    /// Sends a message larger than [`Connection::max_atomic`]. Sleeps under backpressure, which is a
-    /// cancellation point.
-    ///
-    /// # Safety
-    /// Every entry of `iov` describes readable memory or has length 0, and the lengths add up to `total`.
-    pub unsafe fn send(
-        &self,
-        connection: &Connection,
-        guarantee: Guarantee,
-        total: usize,
-        iov: &[libc::iovec],
-    ) -> Result<(), Status> {
-        let announced = u32::try_from(total).map_err(|_| Status::TooBig)?;
-        let limit = connection.max_atomic() as usize;
-        let _exclusive = connection.hold(&self.0).ok_or(Status::TryAgain)?;
-        connection.may_send()?;
-        let mut cursor = Cursor { iov, offset: 0 };
-        let mut sent = 0;
-        while sent < total {
-            let (fragment, len) = cursor.next(limit);
-            let part = match sent {
-                0 => Part::First,
-                _ if sent + len == total => Part::Last,
-                _ => Part::Continued,
-            };
-            // SAFETY: the fragment consists of parts of the caller's entries.
-            unsafe { send_fragment(connection, request::partial_flags(guarantee, part), announced, &fragment) }?;
-            sent += len;
-        }
-        Ok(())
-    }
-}
-
-/// # Safety
-/// Every entry of `fragment` describes readable memory.
-unsafe fn send_fragment(
-    connection: &Connection,
-    flags: u16,
     total: u32,
-    fragment: &[libc::iovec],
+    message: &[IoSlice<'_>],
 ) -> Result<(), Status> {
+    let _exclusive = connection.lock_checked(&connection.fragmenting).ok_or(Status::TryAgain)?;
+    connection.requests.check_backlog(&connection.channel)?;
+    let mut fragments = Fragments { parts: message, offset: 0, limit: connection.max_atomic() as usize }.peekable();
+    let mut part = Part::First;
+    while let Some(fragment) = fragments.next() {
+        if fragments.peek().is_none() {
+            part = Part::Last;
+        }
+        let flags = request::partial_flags(guarantee, part);
+        send_fragment(connection, Request::new(kind::CPG_PARTIAL_MCAST, flags, total, &[], &fragment)?)?;
+        part = Part::Continued;
+    }
+    Ok(())
+}
+
+fn send_fragment(connection: &Connection, request: Request<'_>) -> Result<(), Status> {
     for _ in 0..RETRIES {
-        // SAFETY: the call has this function's contract.
-        let reply = unsafe { connection.call(request::kind::CPG_PARTIAL_MCAST, flags, total, &[], fragment) };
+        let reply = connection.calls.call(&connection.channel, &connection.requests, request);
         match reply.map_or_else(|error| error, |(status, _)| status) {
             Status::Ok => return Ok(()),
             Status::TryAgain => std::thread::sleep(RETRY_AFTER),
@@ -89,33 +90,32 @@ unsafe fn send_fragment(
     Err(Status::TryAgain)
 }
 
-/// Walks through the entries in pieces.
-struct Cursor<'a> {
-    iov: &'a [libc::iovec],
-    /// Bytes of the first entry that are done.
+/// Splits a message into fragments of `limit` bytes, and a shorter last one.
+struct Fragments<'a> {
+    parts: &'a [IoSlice<'a>],
+    /// Bytes of the first part that are in earlier fragments.
     offset: usize,
+    limit: usize,
 }
 
-impl Cursor<'_> {
-    /// The next piece, of `limit` bytes unless fewer are left, and its length.
-    fn next(&mut self, limit: usize) -> (Vec<libc::iovec>, usize) {
-        let mut piece = Vec::new();
-        let mut len = 0;
-        while let Some((first, rest)) = self.iov.split_first() {
-            let take = (first.iov_len - self.offset).min(limit - len);
-            if take > 0 {
-                let iov_base = first.iov_base.wrapping_byte_add(self.offset);
-                piece.push(libc::iovec { iov_base, iov_len: take });
-                len += take;
-                self.offset += take;
+impl<'a> Iterator for Fragments<'a> {
+    type Item = Vec<IoSlice<'a>>;
+
+    fn next(&mut self) -> Option<Vec<IoSlice<'a>>> {
+        let (mut fragment, mut space) = (Vec::new(), self.limit);
+        while let Some((first, rest)) = self.parts.split_first() {
+            let len = (first.len() - self.offset).min(space);
+            if len > 0 {
+                fragment.push(IoSlice::new(&first[self.offset..][..len]));
+                space -= len;
+                self.offset += len;
             }
-            if self.offset < first.iov_len {
+            if self.offset < first.len() {
                 break;
             }
-            self.iov = rest;
-            self.offset = 0;
+            (self.parts, self.offset) = (rest, 0);
         }
-        (piece, len)
+        (!fragment.is_empty()).then_some(fragment)
     }
 }
 
@@ -123,33 +123,16 @@ impl Cursor<'_> {
 mod tests {
     use super::*;
 
-    fn cut(parts: &[&[u8]], limit: usize) -> Vec<Vec<u8>> {
-        let iov: Vec<libc::iovec> = parts
-            .iter()
-            .map(|part| libc::iovec { iov_base: part.as_ptr().cast_mut().cast(), iov_len: part.len() })
-            .collect();
-        let mut cursor = Cursor { iov: &iov, offset: 0 };
-        let mut out = Vec::new();
-        loop {
-            let (piece, len) = cursor.next(limit);
-            if len == 0 {
-                return out;
-            }
-            let mut bytes = Vec::new();
-            for part in &piece {
-                // SAFETY: the entries are parts of `parts`.
-                bytes
-                    .extend_from_slice(unsafe { std::slice::from_raw_parts(part.iov_base.cast::<u8>(), part.iov_len) });
-            }
-            assert_eq!(bytes.len(), len);
-            out.push(bytes);
-        }
+    fn split(parts: &[&[u8]], limit: usize) -> Vec<Vec<u8>> {
+        let parts: Vec<_> = parts.iter().map(|part| IoSlice::new(part)).collect();
+        let concat = |fragment: Vec<IoSlice<'_>>| fragment.iter().flat_map(|part| part.to_vec()).collect();
+        Fragments { parts: &parts, offset: 0, limit }.map(concat).collect()
     }
 
     #[test]
-    fn pieces_go_over_the_ends_of_entries() {
-        assert_eq!(cut(&[b"ab", b"", b"cdefg", b"h"], 3), [&b"abc"[..], b"def", b"gh"]);
-        assert_eq!(cut(&[b"abcdef"], 3), [b"abc", b"def"]);
-        assert!(cut(&[b"", b""], 3).is_empty());
+    fn fragments_span_parts() {
+        assert_eq!(split(&[b"ab", b"", b"cdefg", b"h"], 3), [&b"abc"[..], b"def", b"gh"]);
+        assert_eq!(split(&[b"abcdef", b""], 3), [b"abc", b"def"]);
+        assert!(split(&[b"", b""], 3).is_empty());
     }
 }

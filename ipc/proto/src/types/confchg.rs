@@ -2,8 +2,9 @@
 
 use crate::ids::{GroupName, NodeId, RingId};
 
-/// One process of a group.
+/// One process of a group. It has the layout of `struct cpg_address`, which the IPC records use too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(C)]
 pub struct CpgMember {
     /// Its node.
     pub node: NodeId,

@@ -7,7 +7,7 @@ pub mod types;
 
 use std::any::TypeId;
 
-use evensong_client::Extent;
+use evensong_client::Mode;
 use evensong_proto::saf::evt::{Filter, Op, PATTERNS_MAX};
 use evensong_proto::saf::{self, Answer, Event, Kind, Request};
 use evensong_proto::Status;
@@ -43,7 +43,7 @@ impl Api for Events {
 
     fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
         // A signal handler that finalizes may have interrupted the holder of the lock.
-        if let Some(mut inbox) = evensong_client::lock_shortly(&self.inbox) {
+        if let Some(mut inbox) = evensong_client::lock_with_timeout(&self.inbox) {
             inbox.release(is_closed);
         }
         event::release(is_closed);
@@ -51,11 +51,11 @@ impl Api for Events {
 }
 
 /// Fetches a batch of events, and runs the callback for each.
-fn deliver(session: &Session, extent: Extent) {
+fn deliver(session: &Session, mode: Mode) {
     let Ok(state) = session.state::<Events>() else { return };
     let Some(callback) = state.callbacks.saEvtEventDeliverCallback else { return };
     // This fails only with the connection, which the dispatch loop reports.
-    status(|| fetch(session, state, if extent == Extent::One { 1 } else { u32::MAX }));
+    status(|| fetch(session, state, if mode == Mode::One { 1 } else { u32::MAX }));
     loop {
         let mut next = None;
         guard_quick(|| {

@@ -1,5 +1,6 @@
 //! Numbers a session's events and sends them.
 
+use std::io::IoSlice;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -63,11 +64,9 @@ impl Publisher {
 }
 
 fn send(session: &Session, head: &[u8], data: &[u8]) -> Result {
-    let data = [libc::iovec { iov_base: data.as_ptr().cast_mut().cast(), iov_len: data.len() }];
     let mut blocked = None;
     loop {
-        // SAFETY: the vector describes a slice.
-        let result = unsafe { session.connection().send(PUBLISH, 0, 0, head, &data) };
+        let result = session.connection().send(PUBLISH, &[IoSlice::new(head), IoSlice::new(data)]);
         if result != Err(Status::TryAgain) {
             return result;
         }

@@ -9,14 +9,14 @@ use std::ffi::c_void;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::sync::Arc;
 
-use evensong_client::{lock_shortly, Extent};
+use evensong_client::{lock_with_timeout, Mode};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
 use evensong_runtime::Handles;
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
-use crate::arguments::{ensure, extent, negotiate};
+use crate::arguments::{ensure, mode, negotiate};
 use crate::Result;
 use schedule::{Schedule, Timer};
 use types::*;
@@ -39,7 +39,7 @@ fn get(handle: SaTmrHandleT) -> Result<Arc<Timers>> {
 }
 
 fn with<T>(handle: SaTmrHandleT, body: impl FnOnce(&mut Schedule) -> Result<T>) -> Result<T> {
-    body(&mut *lock_shortly(&get(handle)?.schedule).ok_or(Status::TryAgain)?)
+    body(&mut *lock_with_timeout(&get(handle)?.schedule).ok_or(Status::TryAgain)?)
 }
 
 pub fn initialize(callbacks: Option<&SaTmrCallbacksT>, version: Option<&mut SaVersionT>) -> Result<SaTmrHandleT> {
@@ -55,7 +55,7 @@ pub fn selection_object(handle: SaTmrHandleT) -> Result<SaSelectionObjectT> {
 
 pub fn finalize(handle: SaTmrHandleT) -> Result {
     let timers = HANDLES.remove(handle).ok_or(Status::BadHandle)?;
-    if let Some(mut schedule) = lock_shortly(&timers.schedule) {
+    if let Some(mut schedule) = lock_with_timeout(&timers.schedule) {
         schedule.wake();
     }
     Ok(())
@@ -103,16 +103,16 @@ enum Step {
 
 /// Runs callbacks. Like the runtime's dispatch loop, this frame has no destructor and holds no lock.
 pub fn dispatch(handle: SaTmrHandleT, flags: u32) -> SaAisErrorT {
-    let Some(extent) = extent(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
+    let Some(mode) = mode(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
     let mut began = None;
     loop {
         let mut step = Step::Return;
-        let status = status(|| next_step(handle, extent, &mut began).map(|next| step = next));
+        let status = status(|| next_step(handle, mode, &mut began).map(|next| step = next));
         match step {
             Step::Call(Some(callback), id, timer) => {
                 // SAFETY: the client's function, with the client's pointer.
                 unsafe { callback(id, timer.data as *const c_void, timer.expirations) };
-                if extent == Extent::One {
+                if mode == Mode::One {
                     return SaAisErrorT::SA_AIS_OK;
                 }
             }
@@ -122,19 +122,19 @@ pub fn dispatch(handle: SaTmrHandleT, flags: u32) -> SaAisErrorT {
     }
 }
 
-fn next_step(handle: SaTmrHandleT, extent: Extent, began: &mut Option<[i64; 2]>) -> Result<Step> {
+fn next_step(handle: SaTmrHandleT, mode: Mode, began: &mut Option<[i64; 2]>) -> Result<Step> {
     POLLED.set(None);
     let timers = match get(handle) {
         Err(_) if began.is_some() => return Ok(Step::Return),
         timers => timers?,
     };
-    let mut schedule = lock_shortly(&timers.schedule).ok_or(Status::TryAgain)?;
+    let mut schedule = lock_with_timeout(&timers.schedule).ok_or(Status::TryAgain)?;
     let now = schedule.now();
     let began = *began.get_or_insert(now);
     // Without the cutoff, a period shorter than its callback would keep SA_DISPATCH_ALL from returning.
-    Ok(match schedule.expire(if extent == Extent::All { began } else { now }) {
+    Ok(match schedule.expire(if mode == Mode::All { began } else { now }) {
         Some((id, timer)) => Step::Call(timers.callback, id, timer),
-        None if extent == Extent::All => Step::Return,
+        None if mode == Mode::All => Step::Return,
         None => {
             POLLED.set(Some(timers.clone()));
             Step::Wait(timers.selection_object.as_raw_fd())

@@ -1,7 +1,7 @@
-//! The two ends of a ring.
+//! The two ends of a ring buffer.
 //!
-//! Each end keeps its own position privately and publishes it; only the peer's position is
-//! read from shared memory, and checked. So a peer can at most spoil its own stream.
+//! Each end keeps its own position privately and publishes it. It reads only the peer's position from shared memory,
+//! and validates it, so a peer can corrupt only its own stream.
 
 use std::marker::PhantomData;
 use std::ptr::NonNull;
@@ -9,110 +9,83 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use evensong_proto::{RecordHeader, KIND_JUMP, RECORD_HEADER};
 
+use crate::body::Body;
 use crate::copy::{copy, prefetch, RECORDS_AHEAD};
 use crate::memory::{Area, Memory};
 use crate::plan::{place, record_size, Place, Return};
 
-/// The peer wrote a position or a record that cannot be.
+/// The peer wrote an invalid position or record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Corrupt;
-
-/// Bytes in shared memory that are to be copied somewhere else.
-#[derive(Clone, Copy, Debug)]
-pub struct Body<'a> {
-    start: NonNull<u8>,
-    len: u32,
-    memory: PhantomData<&'a Memory>,
-}
-
-impl<'a> Body<'a> {
-    /// Bytes of an ordinary slice.
-    pub fn of_slice(bytes: &'a [u8]) -> Body<'a> {
-        Body { start: NonNull::from(bytes).cast(), len: bytes.len() as u32, memory: PhantomData }
-    }
-
-    /// Bytes of an area; panics when they are not all inside.
-    pub fn of_area(memory: &'a Memory, area: Area, at: u32, len: u32) -> Body<'a> {
-        Body { start: memory.pointer(area, at, len), len, memory: PhantomData }
-    }
-
-    /// Bytes of any other mapping.
-    ///
-    /// # Safety
-    /// The range stays readable for `'a`, and no mutable reference covers it.
-    pub unsafe fn of_raw(start: NonNull<u8>, len: u32) -> Body<'a> {
-        Body { start, len, memory: PhantomData }
-    }
-
-    /// The address of the first byte.
-    pub fn as_ptr(self) -> *const u8 {
-        self.start.as_ptr()
-    }
-
-    /// Length in bytes.
-    pub fn len(self) -> u32 {
-        self.len
-    }
-
-    /// Whether there are none.
-    #[inline]
-    pub fn is_empty(self) -> bool {
-        self.len == 0
-    }
-
-    /// Takes the first `len` bytes off; panics when there are not so many.
-    #[inline]
-    pub fn split_to(&mut self, len: u32) -> Body<'a> {
-        assert!(len <= self.len, "more than there is");
-        let first = Body { len, ..*self };
-        // SAFETY: `len` bytes on is inside what this stands for, or just behind it.
-        self.start = unsafe { self.start.add(len as usize) };
-        self.len -= len;
-        first
-    }
-
-    /// Copies the bytes into a slice of the same length.
-    pub fn copy_to(self, into: &mut [u8]) {
-        assert!(into.len() == self.len as usize, "lengths differ");
-        // SAFETY: both ranges have this length and cannot overlap: one is exclusively borrowed.
-        unsafe { copy(self.start.as_ptr(), into.as_mut_ptr(), into.len()) }
-    }
-
-    /// Copies the bytes to the end of `into`.
-    pub fn append_to(self, into: &mut Vec<u8>) {
-        into.reserve(self.len as usize);
-        // SAFETY: room was reserved; the source range was checked when the body was made. The
-        // peer may write meanwhile, which can only change the bytes.
-        unsafe {
-            let end = into.as_mut_ptr().add(into.len());
-            copy(self.start.as_ptr(), end, self.len as usize);
-            into.set_len(into.len() + self.len as usize);
-        }
-    }
-}
 
 /// A record that a [`Consumer`] found: its header (a copy) and where its body lies.
 #[derive(Clone, Copy, Debug)]
 pub struct Record {
     /// Header, copied once.
     pub header: RecordHeader,
-    /// Offset of the body in the ring.
+    /// Offset of the body in the ring buffer.
     pub at: u32,
     /// Position after the record.
     pub end: u32,
 }
 
 fn is_position(at: u32, area: Area) -> bool {
-    at <= area.size && at.is_multiple_of(RECORD_HEADER)
+    at <= area.size() && at.is_multiple_of(RECORD_HEADER)
 }
 
-/// How much of a ring may be used.
+/// How much of a ring buffer may be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// What [`Producer::set_share`] says.
-    Share,
+    /// The part given to [`Producer::set_quota`].
+    Quota,
     /// All of it.
-    Ring,
+    All,
+}
+
+/// The unwritten part of a record's body. It cannot be moved to another record:
+///
+/// ```compile_fail,E0521
+/// # use evensong_shm::{Control, Memory, Producer, Reach};
+/// fn swap(outer: &mut evensong_shm::BodyWriter<'_>, producer: &mut Producer, memory: &Memory) {
+///     let head = Control(memory).event_head();
+///     let _ = producer.push_with(memory, head, Default::default(), Reach::All, |inner| std::mem::swap(outer, inner));
+/// }
+/// ```
+#[derive(Debug)]
+pub struct BodyWriter<'a> {
+    next: NonNull<u8>,
+    left: usize,
+    /// Invariant, so that the writers of two records cannot be swapped and outlive their memory.
+    record: PhantomData<fn(&'a ()) -> &'a ()>,
+}
+
+impl BodyWriter<'_> {
+    /// Appends bytes; panics if they exceed the record.
+    #[inline]
+    pub fn put(&mut self, part: Body<'_>) {
+        // SAFETY: a `Body` is readable.
+        unsafe { self.append(part.as_ptr(), part.len() as usize) }
+    }
+
+    /// As [`BodyWriter::put`], for a slice.
+    #[inline]
+    pub fn put_slice(&mut self, part: &[u8]) {
+        // SAFETY: a slice is readable.
+        unsafe { self.append(part.as_ptr(), part.len()) }
+    }
+
+    /// # Safety
+    /// `len` bytes at `from` are readable.
+    #[inline(always)]
+    unsafe fn append(&mut self, from: *const u8, len: usize) {
+        assert!(len <= self.left, "parts longer than the record");
+        // SAFETY: this function's contract, and `left` bytes at `next` are reserved.
+        unsafe {
+            copy(from, self.next.as_ptr(), len);
+            self.next = self.next.add(len);
+        }
+        self.left -= len;
+    }
 }
 
 /// The writing end.
@@ -120,8 +93,8 @@ pub enum Reach {
 pub struct Producer {
     area: Area,
     back: Return,
-    /// The part at the start of the ring that is used while [`Reach::Share`] is asked for.
-    share: u32,
+    /// Bytes at the start of the ring buffer that [`Reach::Quota`] allows.
+    quota: u32,
     /// Where the next record goes; may be ahead of what is published.
     tail: u32,
     /// The consumer's position as last read.
@@ -131,9 +104,9 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// The writing end of a fresh ring.
+    /// The writing end of an empty ring buffer.
     pub fn new(area: Area, back: Return) -> Producer {
-        Producer { area, back, share: area.size, tail: 0, head: 0, end: 0 }
+        Producer { area, back, quota: area.size(), tail: 0, head: 0, end: 0 }
     }
 
     /// Position to publish.
@@ -141,7 +114,7 @@ impl Producer {
         self.tail
     }
 
-    /// Goes on where another process that has this end, too, left off: a fork shares it.
+    /// Adopts the position of another process that has this end after a fork.
     #[inline]
     pub fn follow(&mut self, tail: u32, head: &AtomicU32) -> Result<(), Corrupt> {
         if tail == self.tail {
@@ -151,7 +124,7 @@ impl Producer {
             return Err(Corrupt);
         }
         self.tail = tail;
-        // The head known is too old to be judged by the new tail.
+        // The cached head may be behind the new tail.
         self.refresh(head)
     }
 
@@ -160,20 +133,20 @@ impl Producer {
         self.back = back;
     }
 
-    /// How much of the ring is used from now on where [`Reach::Share`] is asked for; 0: all of it.
+    /// Sets the bytes that [`Reach::Quota`] allows; 0: all.
     #[inline]
-    pub fn set_share(&mut self, share: u32) {
-        self.share = if share == 0 { self.area.size } else { share.min(self.area.size) };
+    pub fn set_quota(&mut self, quota: u32) {
+        self.quota = if quota == 0 { self.area.size() } else { quota.min(self.area.size()) };
     }
 
-    /// A record may need more than the share: four of its size always have a place.
+    /// A record may need more than the quota: four of its size always have a place.
     fn place(&self, need: u32, reach: Reach) -> Option<Place> {
-        let share = self.share.max(need.saturating_mul(4)).min(self.area.size);
-        let placed = place(self.tail, self.head, need, share, self.back);
-        if reach == Reach::Share || share == self.area.size {
+        let quota = self.quota.max(need.saturating_mul(4)).min(self.area.size());
+        let placed = place(self.tail, self.head, need, quota, self.back);
+        if reach == Reach::Quota || quota == self.area.size() {
             return placed;
         }
-        placed.or_else(|| place(self.tail, self.head, need, self.area.size, self.back))
+        placed.or_else(|| place(self.tail, self.head, need, self.area.size(), self.back))
     }
 
     fn refresh(&mut self, head: &AtomicU32) -> Result<(), Corrupt> {
@@ -186,9 +159,9 @@ impl Producer {
     }
 
     /// Whether a record with a body of `len` bytes fits now; reads the consumer's position
-    /// only when the one known is not good enough.
+    /// only if the cached one leaves too little space.
     #[inline]
-    pub fn has_room(&mut self, head: &AtomicU32, len: u32, reach: Reach) -> Result<bool, Corrupt> {
+    pub fn has_space(&mut self, head: &AtomicU32, len: u32, reach: Reach) -> Result<bool, Corrupt> {
         let need = record_size(len);
         if self.place(need, reach).is_some() {
             return Ok(true);
@@ -215,11 +188,11 @@ impl Producer {
         if self.tail >= self.head {
             return Ok(self.tail - self.head);
         }
-        let size = if self.head <= self.share { self.share } else { self.area.size };
+        let size = if self.head <= self.quota { self.quota } else { self.area.size() };
         Ok(size - (self.head - self.tail))
     }
 
-    /// Bytes that are unread, as of now. There may be no room though they are few: this end may have gone back to the
+    /// Bytes that are unread, as of now. There may be no free space though they are few: this end may have gone back to the
     /// start early.
     #[inline]
     pub fn unread(&mut self, head: &AtomicU32) -> Result<u32, Corrupt> {
@@ -228,8 +201,10 @@ impl Producer {
         Ok(before.saturating_add(self.tail).saturating_sub(self.head))
     }
 
-    /// Writes a record made of `parts`; `Ok(false)` when there is no room. Not visible to the
-    /// consumer before the tail is published.
+    /// Writes a record made of `parts`; `Ok(false)` if it does not fit. The consumer sees it once the tail is published.
+    ///
+    /// # Panics
+    /// If the lengths of `parts` do not add up to `header.len`.
     #[inline]
     pub fn push(
         &mut self,
@@ -239,24 +214,31 @@ impl Producer {
         parts: &[Body<'_>],
         reach: Reach,
     ) -> Result<bool, Corrupt> {
+        self.push_with(memory, head, header, reach, |body| parts.iter().for_each(|part| body.put(*part)))
+    }
+
+    /// As [`Producer::push`], with a body that `fill` writes.
+    #[inline(always)]
+    pub fn push_with(
+        &mut self,
+        memory: &Memory,
+        head: &AtomicU32,
+        header: RecordHeader,
+        reach: Reach,
+        fill: impl for<'a> FnOnce(&mut BodyWriter<'a>),
+    ) -> Result<bool, Corrupt> {
         let need = record_size(header.len);
-        let Some(mut target) = self.reserve(memory, head, need, reach)? else { return Ok(false) };
+        let Some(target) = self.reserve(memory, head, need, reach)? else { return Ok(false) };
         prefetch(target.as_ptr().wrapping_add(RECORDS_AHEAD as usize), true);
-        let bytes = header.to_bytes();
-        let mut room = header.len;
-        // SAFETY: `pointer` checked that `need` bytes lie inside; the parts together are no
-        // longer than the body, which is checked as they are copied.
-        unsafe {
-            std::ptr::copy_nonoverlapping(bytes.as_ptr(), target.as_ptr(), bytes.len());
-            target = target.add(bytes.len());
-            for part in parts {
-                assert!(part.len <= room, "parts longer than the record");
-                copy(part.start.as_ptr(), target.as_ptr(), part.len as usize);
-                target = target.add(part.len as usize);
-                room -= part.len;
-            }
-        }
-        assert!(room == 0, "parts shorter than the record");
+        // SAFETY: `reserve` checked `need` bytes. No area is large enough for a saturated size, so they cover the header
+        // and the body. A byte array needs no alignment.
+        let next = unsafe {
+            target.cast().write(header.to_bytes());
+            target.add(RECORD_HEADER as usize)
+        };
+        let mut body = BodyWriter { next, left: header.len as usize, record: PhantomData };
+        fill(&mut body);
+        assert!(body.left == 0, "parts shorter than the record");
         self.tail += need;
         Ok(true)
     }
@@ -270,12 +252,12 @@ impl Producer {
         headers: impl Iterator<Item = RecordHeader>,
         records: Body<'_>,
     ) -> Result<bool, Corrupt> {
-        let Some(target) = self.reserve(memory, head, records.len, Reach::Ring)? else { return Ok(false) };
+        let Some(target) = self.reserve(memory, head, records.len(), Reach::All)? else { return Ok(false) };
         // SAFETY: `reserve` checked the range.
-        unsafe { copy(records.as_ptr(), target.as_ptr(), records.len as usize) };
+        unsafe { copy(records.as_ptr(), target.as_ptr(), records.len() as usize) };
         let mut at = 0;
         for header in headers {
-            assert!(record_size(header.len) <= records.len - at, "headers longer than the records");
+            assert!(record_size(header.len) <= records.len() - at, "headers longer than the records");
             // SAFETY: the record lies inside the reserved range, and a byte array needs no alignment.
             unsafe { target.add(at as usize).cast().write(header.to_bytes()) };
             at += record_size(header.len);
@@ -289,7 +271,7 @@ impl Producer {
                 }
             }
         }
-        assert!(at == records.len, "headers shorter than the records");
+        assert!(at == records.len(), "headers shorter than the records");
         self.tail += at;
         Ok(true)
     }
@@ -303,7 +285,7 @@ impl Producer {
         need: u32,
         reach: Reach,
     ) -> Result<Option<NonNull<u8>>, Corrupt> {
-        let limit = if self.tail < self.head { self.head } else { self.back.free.min(self.share) };
+        let limit = if self.tail < self.head { self.head } else { self.back.free.min(self.quota) };
         let fits = u64::from(self.tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(limit);
         Ok((fits || self.find_space(memory, head, need, reach)?).then(|| memory.pointer(self.area, self.tail, need)))
     }
@@ -332,18 +314,18 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    /// The reading end of a ring, from `head` on.
+    /// The reading end of a ring buffer, from `head` on.
     pub fn new(area: Area, head: u32) -> Consumer {
         Consumer { area, head, tail: head }
     }
 
-    /// Goes on where another process that has this end, too, left off: a fork shares it.
+    /// Adopts the position of another process that has this end after a fork.
     #[inline]
     pub fn follow(&mut self, head: u32) -> Result<(), Corrupt> {
         if !is_position(head, self.area) {
             return Err(Corrupt);
         }
-        // As if nothing were known beyond it: the next look takes the producer's word.
+        // The next `peek` reloads the producer's position.
         (self.head, self.tail) = (head, head);
         Ok(())
     }
@@ -384,7 +366,7 @@ impl Consumer {
             self.head = 0;
             header = self.header_here(memory)?;
         }
-        let limit = if self.tail > self.head { self.tail } else { self.area.size };
+        let limit = if self.tail > self.head { self.tail } else { self.area.size() };
         let end = u64::from(self.head) + u64::from(RECORD_HEADER) + u64::from(header.len);
         let end = end.next_multiple_of(u64::from(RECORD_HEADER));
         if header.kind == KIND_JUMP || end > u64::from(limit) {
@@ -400,7 +382,7 @@ impl Consumer {
     /// The next record, if it is valid, known to be published, and follows the previous one without a gap.
     #[inline(always)]
     pub fn peek_adjacent(&self, memory: &Memory) -> Option<Record> {
-        let limit = if self.tail >= self.head { self.tail.min(self.area.size) } else { self.area.size };
+        let limit = if self.tail >= self.head { self.tail.min(self.area.size()) } else { self.area.size() };
         let space = limit.checked_sub(self.head + RECORD_HEADER)? / RECORD_HEADER * RECORD_HEADER;
         let header = RecordHeader::from_bytes(&memory.read_header(self.area, self.head));
         if header.kind == KIND_JUMP || header.len > space || !is_position(self.tail, self.area) {
@@ -417,7 +399,7 @@ impl Consumer {
 
     #[inline]
     fn header_here(&self, memory: &Memory) -> Result<RecordHeader, Corrupt> {
-        if self.head + RECORD_HEADER > self.area.size {
+        if self.head + RECORD_HEADER > self.area.size() {
             return Err(Corrupt);
         }
         Ok(RecordHeader::from_bytes(&memory.read_header(self.area, self.head)))
@@ -451,20 +433,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ring_is_full_after_an_early_return_though_little_is_unread() {
+    fn a_ring_buffer_is_full_after_an_early_return_though_little_is_unread() {
         let (memory, _fd) = Memory::create(Welcome::accept(2 << 20)).expect("shared memory");
         let area = memory.events();
         let mut producer = Producer::new(area, Return::within(256 << 10));
         let (head, data) = (AtomicU32::new(0), vec![0; 60_000]);
         let header = RecordHeader { len: data.len() as u32, ..RecordHeader::default() };
         let push = |producer: &mut Producer| {
-            producer.push(&memory, &head, header, &[Body::of_slice(&data)], Reach::Ring).expect("positions are right")
+            producer.push(&memory, &head, header, &[Body::of_slice(&data)], Reach::All).expect("positions are right")
         };
         (0..5).for_each(|_| assert!(push(&mut producer)));
         head.store(4 * record_size(header.len), Ordering::Release);
         assert!(push(&mut producer) && producer.tail() == record_size(header.len), "back at the start");
         while push(&mut producer) {}
-        assert!(producer.unread(&head).expect("right") < area.size / 2);
-        assert!(producer.occupied(&head).expect("right") > area.size / 2);
+        assert!(producer.unread(&head).expect("right") < area.size() / 2);
+        assert!(producer.occupied(&head).expect("right") > area.size() / 2);
     }
 }

@@ -1,13 +1,11 @@
-//! Memory that a client lends for its own large messages.
+//! The allocator of the zero-copy area, which holds a client's own large messages.
 //!
 //! On a single node the sender receives its message in place, and the daemon copies it only for other members. The
 //! buffers of `cpg_zcb_alloc` are allocated here too.
 //!
-//! The client alone manages the memory. It is cut into
-//! small and large units, and bits in the control page say which are in use; the lowest free ones are
-//! taken first, so that a pair of threads that keeps pace works in memory that stays in the cache.
-//! Unlike places in a ring, units are given back in any order: a callback that takes long holds up
-//! nobody. Whoever finds none free sends through the request ring.
+//! Only the client allocates and frees. The area consists of small and large units, with a bitmap in the control page.
+//! The lowest free units are used first, so that they stay in the cache. Blocks are freed in any order, so a slow
+//! callback delays no other message.
 
 use std::sync::atomic::Ordering;
 
@@ -16,12 +14,12 @@ use evensong_proto::{LOAN_LARGE, LOAN_LARGE_WORDS, LOAN_SMALL, LOAN_SMALL_WORDS}
 use crate::control::Control;
 use crate::memory::Memory;
 
-/// Units in use, from `at` on.
+/// Consecutive allocated units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Loan {
-    /// Offset of the first byte in the area of loans.
+pub struct Block {
+    /// Offset of the first byte in the zero-copy area.
     pub at: u32,
-    /// Bytes, of which the last unit may have more.
+    /// Length in bytes; the last unit may be partly used.
     pub len: u32,
 }
 
@@ -55,13 +53,13 @@ impl Class {
         self.first..self.first + self.words
     }
 
-    /// The bits of units that `len` bytes take, before they are shifted to their place.
+    /// The bits of units that `len` bytes need, before they are shifted to their place.
     fn bits(self, len: u32) -> u32 {
         u32::MAX.checked_shr(32 - len.div_ceil(self.unit).min(32)).unwrap_or(0)
     }
 }
 
-/// The first of `count` free units in a row.
+/// The first of `count` consecutive free units.
 fn first_run(used: u32, count: u32) -> Option<u32> {
     let mut starts = !used;
     for further in 1..count.min(33) {
@@ -70,29 +68,29 @@ fn first_run(used: u32, count: u32) -> Option<u32> {
     (starts != 0).then(|| starts.trailing_zeros())
 }
 
-/// Takes units for `len` bytes, if there are enough in a row.
-pub fn take(memory: &Memory, len: u32) -> Option<Loan> {
-    take_from(memory, if len <= SMALL_MAX { SMALL } else { LARGE }, len)
+/// Allocates consecutive units for `len` bytes.
+pub fn allocate(memory: &Memory, len: u32) -> Option<Block> {
+    allocate_from(memory, if len <= SMALL_MAX { SMALL } else { LARGE }, len)
 }
 
-/// Takes large units for a long-lived buffer. Half of them always remain for [`take`].
-pub fn reserve(memory: &Memory, len: u32) -> Option<Loan> {
-    take_from(memory, RESERVABLE, len)
+/// Allocates large units for a long-lived buffer. Half of them always remain for [`allocate`].
+pub fn reserve(memory: &Memory, len: u32) -> Option<Block> {
+    allocate_from(memory, RESERVABLE, len)
 }
 
-fn take_from(memory: &Memory, class: Class, len: u32) -> Option<Loan> {
-    if memory.loans().size < LARGE.end() {
+fn allocate_from(memory: &Memory, class: Class, len: u32) -> Option<Block> {
+    if memory.zero_copy().size() < LARGE.end() {
         return None;
     }
     for word in class.words() {
-        let bits = Control(memory).loans_used(word);
+        let bits = Control(memory).zero_copy_bitmap(word);
         let mut used = bits.load(Ordering::Relaxed);
         while let Some(first) = first_run(used, len.div_ceil(class.unit)) {
             let taken = used | class.bits(len) << first;
             match bits.compare_exchange_weak(used, taken, Ordering::Acquire, Ordering::Relaxed) {
                 Ok(_) => {
                     let at = class.at + ((word - class.first) * 32 + first) * class.unit;
-                    return Some(Loan { at, len });
+                    return Some(Block { at, len });
                 }
                 Err(now) => used = now,
             }
@@ -102,15 +100,15 @@ fn take_from(memory: &Memory, class: Class, len: u32) -> Option<Loan> {
 }
 
 /// Frees units. True: half of those of their size are free now, not counting `reserved` large ones.
-pub fn give_back(memory: &Memory, loan: Loan, reserved: u32) -> bool {
-    let class = if loan.at < SMALL.end() { SMALL } else { LARGE };
-    let first = (loan.at - class.at) / class.unit;
+pub fn free(memory: &Memory, block: Block, reserved: u32) -> bool {
+    let class = if block.at < SMALL.end() { SMALL } else { LARGE };
+    let first = (block.at - class.at) / class.unit;
     if first >= class.words * 32 {
         return false;
     }
-    let bits = class.bits(loan.len) << (first % 32);
-    Control(memory).loans_used(class.first + first / 32).fetch_and(!bits, Ordering::Release);
-    let used = |word| Control(memory).loans_used(word).load(Ordering::Relaxed).count_ones();
+    let bits = class.bits(block.len) << (first % 32);
+    Control(memory).zero_copy_bitmap(class.first + first / 32).fetch_and(!bits, Ordering::Release);
+    let used = |word| Control(memory).zero_copy_bitmap(word).load(Ordering::Relaxed).count_ones();
     class.words().map(used).sum::<u32>() <= class.words * 16 + if class == LARGE { reserved / 2 } else { 0 }
 }
 
@@ -133,27 +131,27 @@ mod tests {
     }
 
     #[test]
-    fn no_two_loans_share_memory_and_all_comes_back() {
+    fn blocks_do_not_overlap_and_all_are_freed() {
         let (memory, _fd) = Memory::create(Welcome::accept(8 << 20)).expect("shared memory");
-        let mut loans = Vec::new();
+        let mut blocks = Vec::new();
         let lens = [40_000, 1 << 20, 65_536, 65_537, 200_000, 5000, 8192, 8193, 30_000];
-        for turn in 0..900 {
-            loans.extend(take(&memory, lens[turn % lens.len()]));
+        for n in 0..900 {
+            blocks.extend(allocate(&memory, lens[n % lens.len()]));
         }
-        loans.sort_by_key(|loan| loan.at);
-        assert!(loans.len() > 50, "{loans:?}");
-        assert!(loans.windows(2).all(|pair| pair[0].at + pair[0].len <= pair[1].at), "{loans:?}");
-        assert!(loans.iter().all(|loan| loan.at + loan.len <= memory.loans().size));
-        for loan in loans {
-            give_back(&memory, loan, 0);
+        blocks.sort_by_key(|block| block.at);
+        assert!(blocks.len() > 50, "{blocks:?}");
+        assert!(blocks.windows(2).all(|pair| pair[0].at + pair[0].len <= pair[1].at), "{blocks:?}");
+        assert!(blocks.iter().all(|block| block.at + block.len <= memory.zero_copy().size()));
+        for block in blocks {
+            free(&memory, block, 0);
         }
-        assert!((0..6).all(|word| Control(&memory).loans_used(word).load(Ordering::Relaxed) == 0));
-        assert_eq!(take(&memory, 1), Some(Loan { at: 0, len: 1 }), "the lowest first");
+        assert!((0..6).all(|word| Control(&memory).zero_copy_bitmap(word).load(Ordering::Relaxed) == 0));
+        assert_eq!(allocate(&memory, 1), Some(Block { at: 0, len: 1 }), "the lowest first");
     }
 
     #[test]
-    fn small_rings_come_without_loans() {
+    fn small_ring_buffers_come_without_the_area() {
         let (memory, _fd) = Memory::create(Welcome::accept(2 << 20)).expect("shared memory");
-        assert_eq!(take(&memory, 40_000), None);
+        assert_eq!(allocate(&memory, 40_000), None);
     }
 }

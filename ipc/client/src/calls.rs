@@ -1,0 +1,94 @@
+//! Synchronous calls: one request at a time, and its reply from the reply area.
+
+use std::sync::atomic::Ordering;
+
+use evensong_proto::Status;
+use evensong_shm::{futex_wait, signal};
+
+use crate::channel::Channel;
+use crate::mutex::CheckedMutex;
+use crate::requests::{Request, RequestQueue, LIVENESS_INTERVAL};
+
+/// How often a call checks for its reply before it sleeps.
+const REPLY_SPINS: u32 = 400;
+
+/// Serializes the calls of a connection.
+#[derive(Default)]
+pub struct Calls(CheckedMutex<()>);
+
+impl Calls {
+    /// Sends a request, and returns the status and body of its reply.
+    pub fn call(
+        &self,
+        channel: &Channel,
+        requests: &RequestQueue,
+        mut request: Request<'_>,
+    ) -> Result<(Status, Vec<u8>), Status> {
+        let guard = self.0.lock(&channel.creator);
+        // A signal handler that has interrupted a call proceeds without the lock. Its reply may overwrite that of the
+        // interrupted call, which then fails; most such handlers exit.
+        let nested = guard.is_none();
+        if nested && !self.0.is_held_by_this_thread() {
+            return Err(Status::TryAgain);
+        }
+        // One atomic step, because of such handlers. 0 is not a valid number.
+        let next = || channel.control().call_seq().fetch_add(1, Ordering::Relaxed).wrapping_add(1);
+        let number = Some(next()).filter(|number| *number != 0).unwrap_or_else(next);
+        request.header.b = number;
+        // This may be the only thread that dispatches, and earlier requests may need space for their events. The flag
+        // makes the daemon queue those in its backlog.
+        let waits = channel.control().call_waits();
+        waits.store(1, Ordering::Relaxed);
+        let reply = requests.send_blocking(channel, request).and_then(|()| {
+            wait_for_reply(channel, number)?;
+            read_reply(channel, number)
+        });
+        waits.store(u32::from(nested), Ordering::Relaxed);
+        reply
+    }
+}
+
+fn wait_for_reply(channel: &Channel, number: u32) -> Result<(), Status> {
+    let control = channel.control();
+    let seq = control.reply_seq();
+    for _ in 0..REPLY_SPINS {
+        if is_answered(seq.load(Ordering::Acquire), number) {
+            return Ok(());
+        }
+        std::hint::spin_loop();
+    }
+    loop {
+        let now = signal::announce(control.reply_waiting(), seq);
+        if is_answered(now, number) {
+            signal::withdraw(control.reply_waiting());
+            return Ok(());
+        }
+        futex_wait(seq, now, LIVENESS_INTERVAL);
+        if !is_answered(seq.load(Ordering::Acquire), number) && !channel.check_alive() {
+            return Err(Status::Library);
+        }
+    }
+}
+
+fn read_reply(channel: &Channel, number: u32) -> Result<(Status, Vec<u8>), Status> {
+    let area = channel.memory.replies();
+    let header = channel.memory.read_header(area, 0);
+    let word = |at: usize| u32::from_ne_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
+    let (answered, status, len, start) = (word(0), word(4), word(8), header.len() as u32);
+    if answered != number && is_answered(answered, number) {
+        // The reply to a concurrent call of a forked process or a signal handler has overwritten this one.
+        return Err(Status::Library);
+    }
+    if answered != number || len > area.size() - start {
+        channel.set_disconnected();
+        return Err(Status::Library);
+    }
+    let mut body = vec![0; len as usize];
+    channel.memory.read(area, start, &mut body);
+    Ok((Status::from_code(status).unwrap_or(Status::Library), body))
+}
+
+/// Whether the request answered last is this one or a later one.
+fn is_answered(last: u32, number: u32) -> bool {
+    last.wrapping_sub(number) < u32::MAX / 2
+}

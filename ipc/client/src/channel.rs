@@ -1,0 +1,98 @@
+//! The socket and the shared memory of a connection, and whether the daemon is still there.
+
+use std::io::ErrorKind;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use evensong_shm::{Control, Memory};
+
+use crate::activity::Activity;
+use crate::fork::Creator;
+use crate::sys;
+
+/// The byte that wakes the daemon.
+#[derive(Clone, Copy)]
+#[repr(u8)]
+pub enum Wakeup {
+    /// There are new requests, or space for events.
+    Work = b'.',
+    /// The daemon should make the socket readable again.
+    Renotify = b'R',
+}
+
+/// What the sending, calling and dispatching parts of a connection have in common.
+pub struct Channel {
+    socket: sys::Socket,
+    pub memory: Memory,
+    pub creator: Creator,
+    pub activity: Activity,
+    disconnected: AtomicBool,
+}
+
+// SAFETY: only `memory` is not `Sync`, and this crate orders all access to its areas, which are disjoint. Requests are
+// written under the lock of `RequestQueue`. Events are read under the lock of `EventQueue`, or by the one `Dispatch`
+// that has claimed them. A zero-copy block has one owner at a time. This process never writes to the reply area.
+unsafe impl Sync for Channel {}
+
+impl Channel {
+    pub fn new(socket: OwnedFd, memory: Memory) -> Channel {
+        Channel {
+            socket: sys::Socket::new(socket),
+            memory,
+            creator: Creator::current(),
+            activity: Activity::default(),
+            disconnected: AtomicBool::new(false),
+        }
+    }
+
+    #[inline]
+    pub fn fd(&self) -> RawFd {
+        self.socket.fd()
+    }
+
+    #[inline]
+    pub fn control(&self) -> Control<'_> {
+        Control(&self.memory)
+    }
+
+    /// Whether the daemon has events that did not fit into the ring buffer.
+    #[inline]
+    pub fn has_backlog(&self) -> bool {
+        self.control().event_backlog().load(Ordering::Relaxed) != 0
+    }
+
+    #[inline]
+    pub fn is_disconnected(&self) -> bool {
+        self.disconnected.load(Ordering::Relaxed)
+    }
+
+    pub fn set_disconnected(&self) {
+        self.disconnected.store(true, Ordering::Relaxed);
+    }
+
+    /// Polls the socket; false if the connection has ended.
+    pub fn check_alive(&self) -> bool {
+        if !self.is_disconnected() && sys::hung_up(self.fd()) {
+            self.set_disconnected();
+        }
+        !self.is_disconnected()
+    }
+
+    /// Wakes the daemon. A full socket buffer is no error: the daemon has bytes to read.
+    pub fn wake_daemon(&self, reason: Wakeup) {
+        // A daemon that wakes up on this thread's CPU would preempt the thread.
+        self.control().client_cpu().store(sys::cpu() + 1, Ordering::Relaxed);
+        if let Err(error) = sys::send_byte(self.fd(), reason as u8) {
+            if !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) {
+                self.set_disconnected();
+            }
+        }
+    }
+}
+
+impl AsFd for Channel {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        // SAFETY: the socket is open as long as `self` exists.
+        unsafe { BorrowedFd::borrow_raw(self.fd()) }
+    }
+}

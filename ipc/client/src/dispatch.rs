@@ -1,0 +1,297 @@
+//! One dispatch call: receives the events of a connection, one at a time.
+
+use std::ptr::NonNull;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use evensong_proto::event::{self, kind};
+use evensong_proto::{RecordHeader, Status};
+
+use crate::claims::ClaimId;
+use crate::event::{Decode, Record};
+use crate::events::{Claimed, EventQueue};
+use crate::mutex::CheckedGuard;
+use crate::reassembly::Progress;
+use crate::{readiness, Connection};
+
+/// How often [`Mode::All`] continues because an event arrived just as it was about to end.
+const EXTENSIONS_MAX: u32 = 64;
+/// Longest wait for the daemon's backlog before a recheck; another thread may take the events meanwhile.
+const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);
+
+/// How many events a dispatch call delivers, and whether it waits for them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// Waits for one event.
+    One,
+    /// All pending events, without waiting.
+    All,
+    /// Events until the connection ends.
+    Blocking,
+    /// One event if there is one, else `CS_ERR_TRY_AGAIN`.
+    OneNonblocking,
+}
+
+/// The next step of a dispatch call.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Next<E> {
+    /// An event.
+    Event(E),
+    /// No event is pending. Wait until the connection's descriptor is readable, then continue.
+    Wait,
+    /// The call has delivered what its [`Mode`] asks for.
+    Done,
+}
+
+impl<E> Next<E> {
+    /// Transforms the event.
+    #[inline(always)]
+    pub fn map<R>(self, transform: impl FnOnce(E) -> R) -> Next<R> {
+        match self {
+            Next::Event(event) => Next::Event(transform(event)),
+            Next::Wait => Next::Wait,
+            Next::Done => Next::Done,
+        }
+    }
+}
+
+/// One dispatch call. Several may run on a connection at once; each event goes to one of them.
+///
+/// An event borrows the dispatch call, because the next step lets the daemon overwrite it:
+///
+/// ```compile_fail,E0499
+/// # use evensong_client::{cpg::Event, Dispatch};
+/// fn keep(dispatch: &mut Dispatch<'_>) {
+///     let first = dispatch.next_event::<Event>();
+///     let second = dispatch.next_event::<Event>();
+///     drop((first, second));
+/// }
+/// ```
+///
+/// A copy would release the event early, so there is none:
+///
+/// ```compile_fail,E0277
+/// fn cloned<T: Clone>() {}
+/// cloned::<evensong_client::Dispatch<'_>>();
+/// ```
+pub struct Dispatch<'c> {
+    connection: &'c Connection,
+    mode: Mode,
+    /// The event that was delivered last.
+    current: Option<ClaimId>,
+    /// Its body, if it was reassembled.
+    reassembled: Option<Box<[u8]>>,
+    /// A mode that delivers one event has done so.
+    complete: bool,
+    /// The remaining fragments of a message are pending.
+    in_message: bool,
+    extensions: u32,
+    /// The socket's readiness needs no update on drop.
+    finished: bool,
+}
+
+/// An event, with the lock under which it was claimed.
+type Locked<'c> = (CheckedGuard<'c, EventQueue>, Claimed);
+
+impl<'c> Dispatch<'c> {
+    /// Starts a dispatch call.
+    #[inline]
+    pub fn new(connection: &'c Connection, mode: Mode) -> Dispatch<'c> {
+        Dispatch {
+            connection,
+            mode,
+            current: None,
+            reassembled: None,
+            complete: false,
+            in_message: false,
+            extensions: 0,
+            finished: false,
+        }
+    }
+
+    /// Releases the previous event and returns the next, as the event type of the connection's service.
+    ///
+    /// # Errors
+    /// [`Status::Library`] if the connection has ended and all its events are delivered, or if the event is not an `E`.
+    /// [`Status::NoMemory`] if a large message was dropped. [`Status::TryAgain`] as [`Mode::OneNonblocking`] says.
+    #[inline(always)]
+    pub fn next_event<'e, E: Decode<'e>>(&'e mut self) -> Result<Next<E>, Status> {
+        match self.next_record(|record| record)? {
+            Next::Event(record) => E::decode(record).map(Next::Event),
+            Next::Wait => Ok(Next::Wait),
+            Next::Done => Ok(Next::Done),
+        }
+    }
+
+    /// As [`Dispatch::next_event`], but passes the undecoded event to `inspect` while other threads are locked out. So
+    /// `inspect` sees all events in order, even if several threads dispatch. It must not wait for the daemon.
+    #[inline(always)]
+    pub fn next_record<'e, R>(&'e mut self, inspect: impl FnOnce(Record<'e>) -> R) -> Result<Next<R>, Status> {
+        self.reassembled = None;
+        if self.complete {
+            return Ok(Next::Done);
+        }
+        let (_events, Claimed { header, body }) = match self.claim_adjacent() {
+            Some(locked) => locked,
+            None => match self.search()? {
+                Next::Event(locked) => locked,
+                Next::Wait => return Ok(Next::Wait),
+                Next::Done => return Ok(Next::Done),
+            },
+        };
+        // SAFETY: the range is `self.reassembled`, or shared memory that `self.current` claims from other threads and
+        // from the daemon. Both last until `self` is used again, which `'e` prevents, and `'c` keeps the memory mapped.
+        let body = unsafe { std::slice::from_raw_parts_mut(body.as_ptr(), header.len as usize) };
+        Ok(Next::Event(inspect(Record { header, body })))
+    }
+
+    /// Whether the last step returned an event.
+    #[inline]
+    pub fn has_event(&self) -> bool {
+        self.current.is_some()
+    }
+
+    /// Releases the current event but leaves the socket alone, for a thread that ends inside a callback.
+    pub fn abandon(mut self) {
+        self.finished = true;
+    }
+
+    #[inline(always)]
+    fn claim_adjacent(&mut self) -> Option<Locked<'c>> {
+        let current = self.current.as_ref()?;
+        let mut events = self.connection.events()?;
+        let claimed = events.claim_adjacent(&self.connection.channel, current)?;
+        Some((events, claimed))
+    }
+
+    #[inline(never)]
+    fn search(&mut self) -> Result<Next<Locked<'c>>, Status> {
+        let Connection { channel, zero_copy, .. } = self.connection;
+        self.finished = self.mode == Mode::All && !self.has_event() && !self.in_message && readiness::is_idle(channel);
+        if self.finished {
+            return Ok(Next::Done);
+        }
+        loop {
+            let mut events = self.connection.events().ok_or(Status::Library)?;
+            match self.current.take() {
+                Some(id) => events.release(channel, zero_copy, id),
+                None => events.resume(channel),
+            }
+            let Some(mut claimed) = self.claim(&mut events)? else {
+                drop(events);
+                match self.on_empty()? {
+                    Some(next) => return Ok(next),
+                    None => continue,
+                }
+            };
+            if claimed.header.kind == kind::CPG_PARTIAL_DELIVER {
+                match self.reassemble(&mut events, claimed)? {
+                    Some(message) => claimed = message,
+                    None if self.complete => return Ok(Next::Done),
+                    None => continue,
+                }
+            }
+            self.count_event();
+            return Ok(Next::Event((events, claimed)));
+        }
+    }
+
+    /// Claims the next event. If there is none, [`Mode::All`] finishes under the same lock.
+    #[inline(always)]
+    fn claim(&mut self, events: &mut EventQueue) -> Result<Option<Claimed>, Status> {
+        let Connection { channel, zero_copy, .. } = self.connection;
+        loop {
+            if let Some((id, claimed)) = events.claim(channel, zero_copy)? {
+                self.current = Some(id);
+                return Ok(Some(claimed));
+            }
+            if self.mode != Mode::All || self.extensions == EXTENSIONS_MAX {
+                return Ok(None);
+            }
+            self.finished = events.try_finish(channel);
+            if self.finished {
+                return Ok(None);
+            }
+            self.extensions += 1;
+        }
+    }
+
+    #[inline]
+    fn count_event(&mut self) {
+        self.complete = matches!(self.mode, Mode::One | Mode::OneNonblocking);
+        self.in_message = false;
+    }
+
+    /// Adds a claimed fragment to its message, and returns the message if it is complete.
+    #[cold]
+    fn reassemble(&mut self, events: &mut EventQueue, claimed: Claimed) -> Result<Option<Claimed>, Status> {
+        let Claimed { header, body } = claimed;
+        // SAFETY: `self.current` claims the range until after this function.
+        let body = unsafe { std::slice::from_raw_parts(body.as_ptr(), header.len as usize) };
+        let (part, len) = event::decode_partial(header.flags, body).map_err(|_| Status::Library)?;
+        match events.reassembly.add(part, len, &body[event::PARTIAL_PREFIX..]) {
+            Progress::Incomplete => self.in_message = true,
+            Progress::Stray => self.count_event(),
+            Progress::NoMemory => return Err(Status::NoMemory),
+            Progress::Complete(message) => {
+                let message = &mut **self.reassembled.insert(message.into_boxed_slice());
+                let header = RecordHeader { len: message.len() as u32, kind: kind::CPG_DELIVER, flags: 0, ..header };
+                return Ok(Some(Claimed { header, body: NonNull::from(message).cast() }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The step to return when the ring buffer is empty; `None` to search again.
+    #[inline(always)]
+    fn on_empty<E>(&mut self) -> Result<Option<Next<E>>, Status> {
+        match self.mode {
+            Mode::One | Mode::Blocking => Ok(self.prepare_wait().then_some(Next::Wait)),
+            Mode::All if (self.in_message || self.connection.channel.has_backlog()) && self.await_backlog() => {
+                self.finished = false;
+                Ok(None)
+            }
+            Mode::All => Ok(Some(Next::Done)),
+            Mode::OneNonblocking if self.in_message && self.await_backlog() => Ok(None),
+            Mode::OneNonblocking => Err(Status::TryAgain),
+        }
+    }
+
+    fn prepare_wait(&self) -> bool {
+        self.connection.events().is_none_or(|mut events| events.prepare_wait(&self.connection.channel))
+    }
+
+    /// Waits for events that did not fit into the ring buffer; false if there are none. The daemon already has them, so
+    /// the modes that do not block may wait too.
+    fn await_backlog(&self) -> bool {
+        let channel = &self.connection.channel;
+        if channel.control().event_backlog().load(Ordering::Acquire) == 0 {
+            // The last of them may have arrived since the ring buffer was checked.
+            return self.connection.events().is_some_and(|mut events| !events.is_empty(channel));
+        }
+        if self.prepare_wait() {
+            self.connection.wait(BACKLOG_TIMEOUT);
+        }
+        true
+    }
+
+    fn finish(&mut self) {
+        let Connection { channel, zero_copy, .. } = self.connection;
+        let Some(mut events) = self.connection.events() else { return };
+        if let Some(id) = self.current.take() {
+            events.release(channel, zero_copy, id);
+        }
+        if !self.finished {
+            events.finish(channel);
+        }
+    }
+}
+
+impl Drop for Dispatch<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        if self.has_event() || !self.finished {
+            self.finish();
+        }
+    }
+}

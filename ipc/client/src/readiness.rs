@@ -1,0 +1,180 @@
+//! Keeps the socket readable exactly while an event is pending.
+//!
+//! The daemon sends one byte for the first event after the client has armed the socket. The client reads that byte only
+//! when it has drained the ring buffer; it then arms the socket again and rechecks.
+
+use std::io::ErrorKind;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use evensong_shm::{signal, Consumer};
+
+use crate::channel::{Channel, Wakeup};
+use crate::sys;
+
+/// Limits of the adaptive spin before a blocking wait.
+const SPIN_MIN: u32 = 4;
+const SPIN_MAX: u32 = 60;
+/// Attempts to read a byte that the daemon is about to send, and the spins between them, before sleeping.
+const BYTE_ATTEMPTS: u32 = 40;
+const BYTE_SPINS: u32 = 8;
+/// Longest sleep for that byte before a recheck.
+const BYTE_TIMEOUT: Duration = Duration::from_millis(2);
+/// Consecutive round trips after which the client counts as playing ping-pong.
+const PING_PONG_ROUNDS: u32 = 4;
+
+pub struct Readiness {
+    /// The socket is neither armed nor readable, because an event arrived while it was being armed.
+    byte_missing: bool,
+    spins: u32,
+    /// Consecutive times that the queue was drained after exactly one message was sent.
+    round_trips: u32,
+    /// The client dispatches without waiting for the socket, and the daemon has been told.
+    polling: bool,
+}
+
+/// The result of reading the daemon's byte.
+enum Drained {
+    Byte,
+    /// The daemon found no event to notify of, and has armed the socket again.
+    Rearmed,
+    /// An event has arrived, or the connection has ended.
+    Interrupted,
+}
+
+impl Readiness {
+    pub fn new() -> Readiness {
+        Readiness { byte_missing: false, spins: SPIN_MAX, round_trips: 0, polling: false }
+    }
+
+    #[inline]
+    pub fn is_byte_missing(&self) -> bool {
+        self.byte_missing
+    }
+
+    /// An armed socket is not readable, so a client that dispatches then has not waited for it.
+    #[inline]
+    pub fn detect_polling(&mut self, channel: &Channel) {
+        self.set_polling(channel, channel.control().event_armed().load(Ordering::Relaxed) != 0);
+    }
+
+    /// Tells the daemon whether it may defer wake-ups.
+    #[inline]
+    pub fn set_polling(&mut self, channel: &Channel, polling: bool) {
+        if self.polling != polling {
+            self.polling = polling;
+            channel.control().event_polling().store(u32::from(polling), Ordering::Relaxed);
+        }
+    }
+
+    /// Called when the queue is drained: detects a client that sends one message, polls, dispatches, and repeats.
+    #[inline]
+    pub fn detect_ping_pong(&mut self, channel: &Channel) {
+        self.round_trips = match channel.activity.take_messages() {
+            0 => return,
+            1 if !self.polling => (self.round_trips + 1).min(PING_PONG_ROUNDS),
+            _ => 0,
+        };
+        channel.activity.set_ping_pong(self.round_trips == PING_PONG_ROUNDS);
+    }
+
+    /// Spins briefly; true if an event has arrived. Each miss shortens the next spin.
+    pub fn spin(&mut self, channel: &Channel, consumer: &mut Consumer) -> bool {
+        for spin in 0..self.spins {
+            if !consumer.is_empty(channel.control().event_tail()) {
+                self.spins = (self.spins + spin / 4 + 1).min(SPIN_MAX);
+                return true;
+            }
+            std::hint::spin_loop();
+        }
+        self.spins = (self.spins - self.spins / 8).max(SPIN_MIN);
+        false
+    }
+
+    /// Reads the daemon's byte and arms the socket; false if an event has arrived.
+    pub fn arm(&mut self, channel: &Channel, consumer: &mut Consumer) -> bool {
+        let (armed, tail) = (channel.control().event_armed(), channel.control().event_tail());
+        if armed.load(Ordering::Acquire) != 0 {
+            // The daemon will send a byte for any event after this check.
+            return consumer.is_empty(tail);
+        }
+        if !self.byte_missing {
+            match drain(channel, consumer) {
+                Drained::Byte => {}
+                // Arming twice could cause two bytes: the daemon may have disarmed the socket again by now.
+                Drained::Rearmed => return consumer.is_empty(tail),
+                Drained::Interrupted => return false,
+            }
+        }
+        signal::announce(armed, tail);
+        let empty = consumer.is_empty(tail);
+        self.byte_missing = !empty && signal::withdraw(armed);
+        empty
+    }
+
+    /// Replaces the missing byte before an event is delivered: its callback or another thread may poll for the next.
+    #[cold]
+    pub fn restore(&mut self, channel: &Channel, consumer: &mut Consumer) {
+        self.byte_missing = false;
+        let (armed, tail) = (channel.control().event_armed(), channel.control().event_tail());
+        if consumer.is_empty(tail) {
+            signal::announce(armed, tail);
+            if consumer.is_empty(tail) || !signal::withdraw(armed) {
+                return;
+            }
+        }
+        self.request_byte(channel);
+    }
+
+    /// Asks the daemon to make the socket readable.
+    pub fn request_byte(&mut self, channel: &Channel) {
+        channel.wake_daemon(Wakeup::Renotify);
+        self.byte_missing = false;
+    }
+}
+
+/// Whether a dispatch of all events can return without taking the lock: the queue is drained, the socket is armed, and
+/// a send has checked the daemon's liveness since the last call. This is the usual case for a client that alternates
+/// between sending and dispatching.
+#[inline]
+pub fn is_idle(channel: &Channel) -> bool {
+    let control = channel.control();
+    control.event_tail().load(Ordering::Relaxed) == control.event_head().load(Ordering::Relaxed)
+        && control.event_polling().load(Ordering::Relaxed) != 0
+        && control.event_armed().load(Ordering::Relaxed) != 0
+        && channel.activity.take_sent()
+        && !channel.is_disconnected()
+}
+
+/// Reads the byte that is in the socket or about to be sent.
+fn drain(channel: &Channel, consumer: &mut Consumer) -> Drained {
+    let mut attempts = 0;
+    loop {
+        match sys::receive_byte(channel.fd()) {
+            Ok(0) => channel.set_disconnected(),
+            Ok(_) => return Drained::Byte,
+            // The daemon has disarmed the socket and not yet sent the byte. Sleeping would cost more than the wait.
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                if channel.control().event_armed().load(Ordering::Acquire) != 0 {
+                    return Drained::Rearmed;
+                }
+                // A requested byte can take long if the daemon is busy.
+                if !consumer.is_empty(channel.control().event_tail()) {
+                    return Drained::Interrupted;
+                }
+                attempts += 1;
+                if attempts > BYTE_ATTEMPTS {
+                    // Rearming does not make the socket readable, hence the timeout.
+                    sys::poll_in(channel.fd(), BYTE_TIMEOUT);
+                } else {
+                    (0..BYTE_SPINS).for_each(|_| std::hint::spin_loop());
+                }
+            }
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(_) => channel.set_disconnected(),
+        }
+        if channel.is_disconnected() {
+            return Drained::Interrupted;
+        }
+    }
+}

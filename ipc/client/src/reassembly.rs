@@ -1,0 +1,75 @@
+//! Reassembly of a large cpg message.
+//!
+//! The daemon sends the fragments of a message consecutively, once it has all of them. So there is one message at a
+//! time, and its memory can be allocated at the first fragment.
+
+use evensong_proto::Part;
+
+/// The result of adding a fragment.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Progress {
+    Incomplete,
+    Complete(Vec<u8>),
+    NoMemory,
+    /// The fragment does not continue the current message; both are dropped.
+    Stray,
+}
+
+/// The message that a connection is receiving.
+#[derive(Default)]
+pub struct Reassembly {
+    bytes: Vec<u8>,
+    /// Length of the whole message; 0: there is none.
+    total: usize,
+}
+
+impl Reassembly {
+    /// Adds a fragment of a message of `total` bytes.
+    pub fn add(&mut self, part: Part, total: u32, fragment: &[u8]) -> Progress {
+        if part == Part::First {
+            *self = Reassembly::default();
+            if self.bytes.try_reserve_exact(total as usize).is_err() {
+                return Progress::NoMemory;
+            }
+            self.total = total as usize;
+        }
+        let len = self.bytes.len() + fragment.len();
+        if self.total != total as usize || len > self.total || (part == Part::Last && len != self.total) {
+            *self = Reassembly::default();
+            return Progress::Stray;
+        }
+        self.bytes.extend_from_slice(fragment);
+        match part {
+            Part::Last => Progress::Complete(std::mem::take(self).bytes),
+            _ => Progress::Incomplete,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn adds_add_up() {
+        let mut message = Reassembly::default();
+        assert_eq!(message.add(Part::First, 5, b"ab"), Progress::Incomplete);
+        assert_eq!(message.add(Part::Continued, 5, b"cd"), Progress::Incomplete);
+        assert_eq!(message.add(Part::Last, 5, b"e"), Progress::Complete(b"abcde".to_vec()));
+        assert_eq!(message.add(Part::Last, 5, b"e"), Progress::Stray, "it was already delivered");
+    }
+
+    #[test]
+    fn inconsistent_fragments_are_dropped() {
+        let mut message = Reassembly::default();
+        assert_eq!(message.add(Part::Last, 2, b"ab"), Progress::Stray);
+        message.add(Part::First, 3, b"ab");
+        assert_eq!(message.add(Part::Continued, 3, b"cd"), Progress::Stray);
+        assert_eq!(message.add(Part::Last, 3, b"c"), Progress::Stray);
+        message.add(Part::First, 3, b"ab");
+        assert_eq!(message.add(Part::Last, 4, b"cd"), Progress::Stray);
+        message.add(Part::First, 9, b"ab");
+        message.add(Part::First, 2, b"x");
+        assert_eq!(message.add(Part::Last, 2, b"y"), Progress::Complete(b"xy".to_vec()));
+    }
+}

@@ -1,0 +1,141 @@
+//! Tests against a mock of the daemon's end: event lifetimes, ownership of zero-copy blocks, and invalid records.
+
+use std::io::{IoSlice, Write};
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::sync::atomic::Ordering;
+
+use evensong_proto::event::{self, kind};
+use evensong_proto::ids::NodeId;
+use evensong_proto::{request, Guarantee, RecordHeader, Status, Welcome, DEFAULT_RING, LOANS_SIZE, LOAN_LEAST};
+use evensong_shm::{signal, zero_copy, Body, Consumer, Control, Memory, Producer, Reach, Return};
+
+use crate::cpg::{self, Event, SharedBuffer};
+use crate::{Connection, Dispatch, Mode, Next};
+
+struct Daemon {
+    socket: UnixStream,
+    memory: Memory,
+    events: Producer,
+}
+
+fn connect() -> (Daemon, Connection) {
+    let layout = Welcome::accept(DEFAULT_RING);
+    let (memory, fd) = Memory::create(layout).expect("shared memory");
+    let (socket, client) = UnixStream::pair().expect("sockets");
+    let connection = Connection::new(client.into(), Memory::receive(fd.as_fd(), layout).expect("a mapping"));
+    let events = Producer::new(memory.events(), Return::within(DEFAULT_RING));
+    (Daemon { socket, memory, events }, connection)
+}
+
+impl Daemon {
+    fn push(&mut self, header: RecordHeader, body: &[u8]) {
+        let control = Control(&self.memory);
+        let pushed = self.events.push(&self.memory, control.event_head(), header, &[Body::of_slice(body)], Reach::All);
+        assert_eq!(pushed, Ok(true));
+        if signal::publish(control.event_tail(), self.events.tail(), control.event_armed()) {
+            self.socket.write_all(b".").expect("a wake-up");
+        }
+    }
+
+    fn deliver(&mut self, data: &[u8]) {
+        self.push(event::cpg_deliver(NodeId(1), 2, data.len() as u32), data);
+    }
+
+    fn event_head(&self) -> u32 {
+        Control(&self.memory).event_head().load(Ordering::Acquire)
+    }
+
+    fn first_request(&self) -> RecordHeader {
+        let record = Consumer::new(self.memory.requests(), 0).peek(&self.memory, Control(&self.memory).request_tail());
+        record.expect("a valid record").expect("a request").header
+    }
+}
+
+fn message<'a>(dispatch: &'a mut Dispatch<'_>) -> &'a [u8] {
+    match dispatch.next_event() {
+        Ok(Next::Event(Event::Message(message))) => message.data,
+        other => panic!("no message: {other:?}"),
+    }
+}
+
+#[test]
+fn another_dispatch_call_does_not_free_a_borrowed_event() {
+    let (mut daemon, connection) = connect();
+    [b"one", b"two", b"six"].into_iter().for_each(|data| daemon.deliver(data));
+    let (mut first, mut second) = (Dispatch::new(&connection, Mode::One), Dispatch::new(&connection, Mode::All));
+    let borrowed = message(&mut first);
+    assert_eq!(message(&mut second), b"two");
+    assert_eq!(message(&mut second), b"six");
+    assert_eq!(second.next_event::<Event>(), Ok(Next::Done));
+    drop(second);
+    assert_eq!((borrowed, daemon.event_head()), (&b"one"[..], 0));
+    drop(first);
+    assert_eq!(daemon.event_head(), daemon.events.tail());
+}
+
+#[test]
+fn a_block_outside_the_zero_copy_area_ends_the_connection() {
+    let delivery = |at, len| {
+        let (header, place) = event::cpg_deliver_lent(NodeId(1), 2, at, len);
+        (header, place.to_vec())
+    };
+    let truncated = (RecordHeader { len: 0, ..delivery(0, 1).0 }, Vec::new());
+    let returned = (event::loan_back(LOANS_SIZE, 1), Vec::new());
+    for (header, body) in [delivery(LOANS_SIZE - 1, 2), delivery(u32::MAX, 2), truncated, returned] {
+        let (mut daemon, connection) = connect();
+        daemon.push(header, &body);
+        assert_eq!(Dispatch::new(&connection, Mode::All).next_event::<Event>(), Err(Status::Library));
+        assert!(connection.is_disconnected());
+    }
+}
+
+#[test]
+fn a_malformed_event_is_an_error_and_the_next_is_delivered() {
+    let (mut daemon, connection) = connect();
+    for kind in [kind::CPG_CONFCHG, kind::CPG_TOTEM_CONFCHG, kind::CPG_PARTIAL_DELIVER, kind::EVS_DELIVER] {
+        daemon.push(RecordHeader { len: 3, kind, ..RecordHeader::default() }, b"bad");
+        daemon.deliver(b"good");
+        let mut dispatch = Dispatch::new(&connection, Mode::All);
+        assert_eq!(dispatch.next_event::<Event>(), Err(Status::Library));
+        assert_eq!(message(&mut dispatch), b"good");
+    }
+}
+
+#[test]
+fn a_block_is_not_reused_after_a_failed_send_that_the_daemon_can_see() {
+    let (daemon, connection) = connect();
+    Control(&daemon.memory).zero_copy_enabled().store(1, Ordering::Relaxed);
+    daemon.socket.shutdown(std::net::Shutdown::Both).expect("a connected socket");
+    let data = [1; LOAN_LEAST as usize];
+    assert_eq!(cpg::send(&connection, Guarantee::Agreed, &[IoSlice::new(&data)]), Err(Status::Library));
+    let (at, len) = request::lent(&daemon.first_request()).expect("a valid request").expect("a block");
+    assert_ne!(zero_copy::allocate(&daemon.memory, len).expect("a free block").at, at);
+}
+
+#[test]
+fn a_generic_request_cannot_name_a_block() {
+    let (daemon, connection) = connect();
+    assert_eq!(connection.send(request::kind::CPG_MCAST, &[IoSlice::new(&[0xff; 32])]), Ok(()));
+    assert_eq!(request::lent(&daemon.first_request()), Ok(None));
+}
+
+#[test]
+fn a_buffer_is_freed_once_and_only_by_its_connection() {
+    let ((_first, owner), (_second, other)) = (connect(), connect());
+    let start = SharedBuffer::allocate(&owner, 100).expect("a buffer").as_ptr();
+    assert!(SharedBuffer::allocate(&other, 100).is_some());
+    assert!(SharedBuffer::find(&other, start).is_none() && !SharedBuffer::free(&other, start));
+    assert!(SharedBuffer::free(&owner, start) && !SharedBuffer::free(&owner, start));
+}
+
+#[test]
+fn a_length_above_4_gib_is_rejected() {
+    let (_daemon, connection) = connect();
+    let data = vec![0; 1 << 20];
+    let mut parts = vec![IoSlice::new(&data); 4096];
+    parts.push(IoSlice::new(b"x"));
+    assert_eq!(cpg::send(&connection, Guarantee::Agreed, &parts), Err(Status::TooBig));
+    assert_eq!(crate::evs::send(&connection, Guarantee::Agreed, None, &parts), Err(Status::TooBig));
+    assert_eq!(connection.send(request::kind::CPG_MCAST, &parts), Err(Status::TooBig));
+}
