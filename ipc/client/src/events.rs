@@ -163,7 +163,7 @@ impl EventQueue {
     /// Prepares a blocking wait on the socket; false if an event has arrived.
     pub fn prepare_wait(&mut self, channel: &Channel) -> bool {
         channel.activity.note_dispatcher();
-        if self.readiness.spin(channel, &mut self.consumer) {
+        if !self.is_empty(channel) {
             return false;
         }
         self.readiness.set_polling(channel, false);

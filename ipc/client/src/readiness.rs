@@ -12,9 +12,6 @@ use evensong_shm::{signal, Consumer};
 use crate::channel::{Channel, Wakeup};
 use crate::sys;
 
-/// Limits of the adaptive spin before a blocking wait.
-const SPIN_MIN: u32 = 4;
-const SPIN_MAX: u32 = 60;
 /// Attempts to read a byte that the daemon is about to send, and the spins between them, before sleeping.
 const BYTE_ATTEMPTS: u32 = 40;
 const BYTE_SPINS: u32 = 8;
@@ -26,7 +23,6 @@ const PING_PONG_ROUNDS: u32 = 4;
 pub struct Readiness {
     /// The socket is neither armed nor readable, because an event arrived while it was being armed.
     byte_missing: bool,
-    spins: u32,
     /// Consecutive times that the queue was drained after exactly one message was sent.
     round_trips: u32,
     /// The client dispatches without waiting for the socket, and the daemon has been told.
@@ -44,7 +40,7 @@ enum Drained {
 
 impl Readiness {
     pub fn new() -> Readiness {
-        Readiness { byte_missing: false, spins: SPIN_MAX, round_trips: 0, polling: false }
+        Readiness { byte_missing: false, round_trips: 0, polling: false }
     }
 
     #[inline]
@@ -76,19 +72,6 @@ impl Readiness {
             _ => 0,
         };
         channel.activity.set_ping_pong(self.round_trips == PING_PONG_ROUNDS);
-    }
-
-    /// Spins briefly; true if an event has arrived. Each miss shortens the next spin.
-    pub fn spin(&mut self, channel: &Channel, consumer: &mut Consumer) -> bool {
-        for spin in 0..self.spins {
-            if !consumer.is_empty(channel.control().event_tail()) {
-                self.spins = (self.spins + spin / 4 + 1).min(SPIN_MAX);
-                return true;
-            }
-            std::hint::spin_loop();
-        }
-        self.spins = (self.spins - self.spins / 8).max(SPIN_MIN);
-        false
     }
 
     /// Reads the daemon's byte and arms the socket; false if an event has arrived.
