@@ -73,9 +73,6 @@ mod avx2 {
     }
 }
 
-/// Bytes by which a ring buffer's ends prefetch ahead of short records, whose lines the peer's CPU owns.
-pub(crate) const RECORDS_AHEAD: u32 = 512;
-
 /// Prefetches two lines for writing or for reading. Any address is allowed.
 #[inline]
 pub(crate) fn prefetch(at: *const u8, write: bool) {

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use evensong_proto::{RecordHeader, KIND_JUMP, RECORD_HEADER};
 
 use crate::body::Body;
-use crate::copy::{copy, prefetch, RECORDS_AHEAD};
+use crate::copy::{copy, prefetch};
 use crate::memory::{Area, Memory};
 use crate::plan::{place, record_size, Place, Return};
 
@@ -229,7 +229,6 @@ impl Producer {
     ) -> Result<bool, Corrupt> {
         let need = record_size(header.len);
         let Some(target) = self.reserve(memory, head, need, reach)? else { return Ok(false) };
-        prefetch(target.as_ptr().wrapping_add(RECORDS_AHEAD as usize), true);
         // SAFETY: `reserve` checked `need` bytes. No area is large enough for a saturated size, so they cover the header
         // and the body. A byte array needs no alignment.
         let next = unsafe {
@@ -371,10 +370,6 @@ impl Consumer {
         let end = end.next_multiple_of(u64::from(RECORD_HEADER));
         if header.kind == KIND_JUMP || end > u64::from(limit) {
             return Err(Corrupt);
-        }
-        // Not near the tail, where the producer is writing.
-        if limit - self.head > 2 * RECORDS_AHEAD {
-            prefetch(memory.pointer(self.area, self.head + RECORDS_AHEAD, 0).as_ptr(), false);
         }
         Ok(Some(Record { header, at: self.head + RECORD_HEADER, end: end as u32 }))
     }
