@@ -334,11 +334,6 @@ impl Consumer {
         self.head
     }
 
-    /// Whether nothing is left up to the producer's position as last read.
-    pub fn is_caught_up(&self) -> bool {
-        self.head == self.tail
-    }
-
     /// Whether nothing is left, looking at the producer's position if needed.
     #[inline]
     pub fn is_empty(&mut self, tail: &AtomicU32) -> bool {
