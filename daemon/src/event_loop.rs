@@ -379,12 +379,7 @@ impl<S: Surroundings> EventLoop<S> {
         let start = Instant::now();
         let limit = self.spin;
         let mut look = SPIN_LOOK;
-        let ready = |(id, _): &(ClientId, u32)| {
-            self.ipc
-                .clients
-                .get(*id)
-                .is_some_and(|client| client.wait.is_none() && client.connection.is_worth_spinning())
-        };
+        let ready = |(id, _): &(ClientId, u32)| self.ipc.clients.get(*id).is_some_and(|client| client.wait.is_none());
         if !self.active.iter().any(ready) || !self.node.has_token() || self.neighbour.is_in_the_way() {
             return Ok(false);
         }

@@ -209,11 +209,6 @@ pub trait Connection: Debug {
     /// The server polls for requests again, so the client need not signal them.
     fn resume(&mut self) {}
 
-    /// Whether the event loop should spin for this client's next request.
-    fn is_worth_spinning(&self) -> bool {
-        true
-    }
-
     /// The CPU from which the client last woke the daemon, if known.
     fn cpu(&self) -> Option<usize> {
         None

@@ -6,8 +6,6 @@ use super::connection::QueueLevel;
 
 /// With several nodes, a reader is behind from this many unread bytes, beyond which events leave the CPU cache.
 const BEHIND: u32 = 3_000_000;
-/// It has caught up below this many, which must last until the release has gone around the ring.
-const CAUGHT_UP: u32 = 2_500_000;
 /// Delivered bytes between two checks for space in the event queue.
 const PROBE: u32 = 4096;
 /// Delivered bytes between two measurements of a reader.
@@ -56,7 +54,7 @@ impl Lag {
             || match (multi_node, self.behind) {
                 (false, behind) => behind && level.occupied > level.quota / 2,
                 (true, false) => level.unread >= BEHIND,
-                (true, true) => level.unread >= CAUGHT_UP.min(level.quota / 2),
+                (true, true) => level.unread >= BEHIND.min(level.quota / 2),
             };
     }
 
@@ -99,7 +97,7 @@ mod tests {
         };
         let alone = [(7_000_000, false), (8_000_000, true), (4_000_001, false), (4_000_000, false)];
         assert_eq!(alone.map(|(unread, full)| measure((unread, full, false))), [false, true, true, false]);
-        let shared = [BEHIND - 1, BEHIND, CAUGHT_UP, CAUGHT_UP - 1];
+        let shared = [BEHIND - 1, BEHIND, BEHIND, BEHIND - 1];
         assert_eq!(shared.map(|unread| measure((unread, false, true))), [false, true, true, false]);
     }
 

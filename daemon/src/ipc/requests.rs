@@ -109,10 +109,8 @@ impl Requests {
     ) -> Result<(), Fault> {
         while served.requests < BATCH_REQUESTS && served.bytes < BATCH_BYTES {
             let Some(client) = server.clients.get(id).filter(|client| !client.closing) else { break };
-            // A request that had to wait probably still has to, so those behind it are not decoded yet.
-            let most = if client.wait.is_some() && served.requests == 0 { 1 } else { BURST_MESSAGES };
             self.lens.clear();
-            if let Some(burst) = &mut client.connection.peek_burst(most, &mut self.lens) {
+            if let Some(burst) = &mut client.connection.peek_burst(BURST_MESSAGES, &mut self.lens) {
                 let done = self.execute_burst(id, burst, server, node, router, now);
                 *served =
                     Served { requests: served.requests + done.requests, bytes: served.bytes + done.bytes, ..done };
