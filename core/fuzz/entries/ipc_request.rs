@@ -176,12 +176,7 @@ impl Run {
                     // Frames are delivered when the ring is ready for them, by then others
                     // may listen.
                     if matches!(payload, Payload::Caller { .. }) {
-                        let (sender, recipients) = expected.as_mut().expect("a message was submitted");
-                        if to == *sender {
-                            assert!(std::mem::take(&mut recipients.sender), "the sender was not counted");
-                        } else {
-                            recipients.others = recipients.others.checked_sub(1).expect("an uncounted recipient");
-                        }
+                        count_recipient(expected.as_mut().expect("a message was submitted"), to);
                     }
                     assert!(payload.len() <= MAX_BODY, "the message does not fit");
                     to
@@ -308,4 +303,13 @@ fn sensible(script: &mut Script<'_>, service: Service) -> (RecordHeader, Vec<u8>
         _ => Vec::new(),
     };
     (RecordHeader { len: body.len() as u32, kind, flags, a, b: 1 }, body)
+}
+
+/// Takes `to` off the recipients that the node named for a message of `sender`.
+fn count_recipient((sender, recipients): &mut (ClientId, Recipients), to: ClientId) {
+    if to == *sender {
+        assert!(std::mem::take(&mut recipients.sender), "the sender was not counted");
+    } else {
+        recipients.others = recipients.others.checked_sub(1).expect("an uncounted recipient");
+    }
 }

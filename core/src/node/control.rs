@@ -49,7 +49,7 @@ impl Control {
             now: shared.now,
             config: &shared.config,
             members: shared.ring.members(),
-            all_ours: shared.negotiation.features().all_evensong,
+            all_evensong: shared.negotiation.features().all_evensong,
             links: &self.links,
             maps: &mut self.maps,
             outputs: &mut shared.outputs,

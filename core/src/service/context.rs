@@ -90,7 +90,7 @@ pub struct Context<'a> {
     /// Members of the ring as of the last regular configuration.
     pub members: &'a [NodeId],
     /// Whether all of them are nodes of ours.
-    pub all_ours: bool,
+    pub all_evensong: bool,
     /// What is known of the network.
     pub links: &'a [Link],
     /// The maps; whoever tracks a key is told of changes.

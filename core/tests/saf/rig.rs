@@ -71,7 +71,7 @@ impl Rig {
             now: self.now.after(Span(at as u64 * 1_000_000_000_000)),
             config: &node.config,
             members: &[],
-            all_ours: true,
+            all_evensong: true,
             links: &[],
             maps: &mut Maps::default(),
             outputs: &mut outputs,

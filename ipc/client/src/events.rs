@@ -12,7 +12,7 @@ use evensong_shm::{signal, Area, Consumer, Record};
 use crate::channel::{Channel, Wakeup};
 use crate::claims::{ClaimId, Claims};
 use crate::readiness::Readiness;
-use crate::reassembly::Reassembly;
+use crate::reassembly::PartialMessage;
 use crate::sys;
 use crate::zero_copy::Allocator;
 
@@ -34,7 +34,7 @@ pub struct EventQueue {
     readiness: Readiness,
     liveness_checked: Duration,
     /// Kept here because different threads may take the fragments of one message.
-    pub reassembly: Reassembly,
+    pub reassembly: PartialMessage,
 }
 
 impl EventQueue {
@@ -45,7 +45,7 @@ impl EventQueue {
             published: 0,
             readiness: Readiness::new(),
             liveness_checked: Duration::ZERO,
-            reassembly: Reassembly::default(),
+            reassembly: PartialMessage::default(),
         }
     }
 

@@ -17,17 +17,17 @@ pub enum Progress {
 
 /// The message that a connection is receiving.
 #[derive(Default)]
-pub struct Reassembly {
+pub struct PartialMessage {
     bytes: Vec<u8>,
     /// Length of the whole message; 0: there is none.
     total: usize,
 }
 
-impl Reassembly {
+impl PartialMessage {
     /// Adds a fragment of a message of `total` bytes.
     pub fn add(&mut self, part: Part, total: u32, fragment: &[u8]) -> Progress {
         if part == Part::First {
-            *self = Reassembly::default();
+            *self = PartialMessage::default();
             if self.bytes.try_reserve_exact(total as usize).is_err() {
                 return Progress::NoMemory;
             }
@@ -35,7 +35,7 @@ impl Reassembly {
         }
         let len = self.bytes.len() + fragment.len();
         if self.total != total as usize || len > self.total || (part == Part::Last && len != self.total) {
-            *self = Reassembly::default();
+            *self = PartialMessage::default();
             return Progress::Stray;
         }
         self.bytes.extend_from_slice(fragment);
@@ -52,7 +52,7 @@ mod tests {
 
     #[test]
     fn adds_add_up() {
-        let mut message = Reassembly::default();
+        let mut message = PartialMessage::default();
         assert_eq!(message.add(Part::First, 5, b"ab"), Progress::Incomplete);
         assert_eq!(message.add(Part::Continued, 5, b"cd"), Progress::Incomplete);
         assert_eq!(message.add(Part::Last, 5, b"e"), Progress::Complete(b"abcde".to_vec()));
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn inconsistent_fragments_are_dropped() {
-        let mut message = Reassembly::default();
+        let mut message = PartialMessage::default();
         assert_eq!(message.add(Part::Last, 2, b"ab"), Progress::Stray);
         message.add(Part::First, 3, b"ab");
         assert_eq!(message.add(Part::Continued, 3, b"cd"), Progress::Stray);

@@ -30,7 +30,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             continue;
         }
         let target = Target::form(session, &[Build::Evensong], nodes, &Config::default())?.remove(0);
-        let ring = Ring { session, extent, target, case, nodes };
+        let ring = Cluster { session, extent, target, case, nodes };
         ring.writes(report)?;
         ring.events(report)?;
         if let Some(lab) = ring.target.lab().filter(|_| nodes > 1) {
@@ -40,7 +40,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     Ok(())
 }
 
-struct Ring<'a> {
+struct Cluster<'a> {
     session: &'a Session,
     extent: Extent,
     target: Target<'a>,
@@ -48,7 +48,7 @@ struct Ring<'a> {
     nodes: usize,
 }
 
-impl Ring<'_> {
+impl Cluster<'_> {
     fn row(&self, name: &str, unit: &str, reference: &str) -> Row {
         Row::new(SPEC.key, &format!("{}, {name}", self.case), unit, reference)
     }
@@ -59,7 +59,7 @@ impl Ring<'_> {
     }
 
     fn writes(&self, report: &mut Report) -> Result<(), String> {
-        let Ring { session, target, extent: Extent { runs, seconds, .. }, .. } = self;
+        let Cluster { session, target, extent: Extent { runs, seconds, .. }, .. } = self;
         let sizes = [1, 1001];
         let mut rows = sizes.map(|size| self.row(&format!("checkpoint write, {size} B"), "us", "cpg round trip"));
         for _ in 0..*runs {
@@ -76,7 +76,7 @@ impl Ring<'_> {
     }
 
     fn events(&self, report: &mut Report) -> Result<(), String> {
-        let Ring { session, target, extent, .. } = self;
+        let Cluster { session, target, extent, .. } = self;
         let sizes = [100, 1000, 50_000];
         let mut rows = sizes.map(|size| self.row(&format!("events to a subscriber, {size} B"), "msg/s", "cpg"));
         for _ in 0..extent.runs {
@@ -91,7 +91,7 @@ impl Ring<'_> {
     }
 
     fn transfer(&self, lab: &Lab, report: &mut Report) -> Result<(), String> {
-        let Ring { session, extent, .. } = self;
+        let Cluster { session, extent, .. } = self;
         let megabytes = if extent.quick { 20 } else { 100 };
         self.target.run("ckpt", &format!("ckptbench -f {megabytes}"), 0.0)?;
         let mut rows = [

@@ -55,7 +55,7 @@ pub enum Profile {
 
 /// Load of the clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Load {
+pub struct ClientLoad {
     /// cpg clients on each host.
     pub cpg: usize,
     /// evs clients on each host.
@@ -154,7 +154,7 @@ pub struct Options {
     /// Frames, and hops of the token, that a ring numbers before their numbers wrap; 0: numbers start at 0.
     pub wrap: u32,
     /// Clients.
-    pub load: Load,
+    pub load: ClientLoad,
     /// How long faults go on, in nanoseconds.
     pub fault_time: u64,
     /// How long clients go on sending after that, in nanoseconds.
@@ -246,7 +246,7 @@ impl Options {
             options.outage = 4000 * MILLI;
             options.fault_time = 1_800_000 * MILLI;
             options.events_max = 0;
-            options.load = Load { think: 200 * MILLI, burst: 2, longest: 20_000, ..options.load };
+            options.load = ClientLoad { think: 200 * MILLI, burst: 2, longest: 20_000, ..options.load };
         }
         options
     }
@@ -306,7 +306,7 @@ impl Options {
             wiped: 0,
             plain_hosts: 0,
             wrap: 0,
-            load: Load {
+            load: ClientLoad {
                 cpg: 4,
                 evs: 0,
                 groups: 1,
@@ -352,7 +352,7 @@ fn draw_plain(options: &mut Options) {
     options.totem.window_size = Some(10);
     options.totem.max_messages = Some(3);
     let longest = 3 * u64::from(options.frame_size);
-    options.load = Load { partial: 0, longest, long: 800_000, think: 2 * MILLI, burst: 10, ..options.load };
+    options.load = ClientLoad { partial: 0, longest, long: 800_000, think: 2 * MILLI, burst: 10, ..options.load };
 }
 
 /// Ids are mostly small, sometimes far apart, and not always in the order of the hosts.
@@ -391,9 +391,9 @@ fn draw_totem(rng: &mut Rng) -> TotemOptions {
     }
 }
 
-fn draw_load(rng: &mut Rng, profile: Profile) -> Load {
+fn draw_load(rng: &mut Rng, profile: Profile) -> ClientLoad {
     let light = profile == Profile::Membership;
-    Load {
+    ClientLoad {
         cpg: rng.pick(&[1, 2, 3]),
         evs: rng.pick(&[0, 1, 2]),
         groups: rng.pick(&[1, 2, 3]),

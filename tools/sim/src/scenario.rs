@@ -5,7 +5,7 @@ use evensong_core::config::{TotemConfig, TotemOptions};
 use evensong_proto::ids::NodeId;
 
 use crate::check::Wrong;
-use crate::options::{Load, Options, Profile};
+use crate::options::{ClientLoad, Options, Profile};
 use crate::run::{self, Outcome};
 use crate::workload::{Program, Spec};
 use crate::world::World;
@@ -42,7 +42,7 @@ impl Scenario {
         options.totem = TotemOptions { token: Some(1000), token_coefficient: Some(0), ..TotemOptions::default() };
         options.link.delay = MILLI / 10;
         options.link.jitter = MILLI / 10;
-        options.load = Load {
+        options.load = ClientLoad {
             cpg: 2,
             evs: 1,
             groups: 2,

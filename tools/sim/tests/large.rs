@@ -1,7 +1,7 @@
 //! Rings of many nodes, on virtual time: they form, deliver, lose a member and take it in again, fall
 //! apart and heal. A debug build has an eighth of the nodes.
 
-use evensong_sim::options::Load;
+use evensong_sim::options::ClientLoad;
 use evensong_sim::scenario::{rounds, Scenario};
 
 const MILLI: u64 = 1_000_000;
@@ -10,7 +10,7 @@ const MILLI: u64 = 1_000_000;
 fn many(hosts: usize) -> Scenario {
     let mut options = Scenario::options(hosts);
     // A list of members shows 128.
-    options.load = Load { cpg: 1, evs: 0, groups: 4, think: 1000 * MILLI, burst: 2, ..options.load };
+    options.load = ClientLoad { cpg: 1, evs: 0, groups: 4, think: 1000 * MILLI, burst: 2, ..options.load };
     let mut scenario = Scenario::with(options);
     scenario.wait_for_one_ring(scenario.settle_ms());
     delivers(&mut scenario);

@@ -57,7 +57,7 @@ impl Pload {
         if count == 0 || size > SIZE_MAX {
             return Outcome::Refused(Status::InvalidParam);
         }
-        if !context.all_ours {
+        if !context.all_evensong {
             return Outcome::Refused(Status::NotSupported);
         }
         context.sends.push(Outgoing::new(|out| LoadExec::Start { count, size }.encode(out)));

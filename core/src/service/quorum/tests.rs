@@ -44,7 +44,7 @@ impl One {
             now: Instant(0),
             config: &self.config,
             members: &[],
-            all_ours: true,
+            all_evensong: true,
             links: &[],
             maps: &mut Maps::default(),
             outputs: &mut self.outputs,

@@ -72,7 +72,7 @@ impl Counter {
             state.record_id_range(context);
         }
         let device_wins = state.device.master_wins() && state.nodes.any_member(flag::DEVICE_WINS | flag::DEVICE_VOTES);
-        let quorate = enough || device_wins || self.wins_tie(state, total, !context.all_ours);
+        let quorate = enough || device_wins || self.wins_tie(state, total, !context.all_evensong);
         state.set_verdict(quorate, context)
     }
 

@@ -38,7 +38,7 @@ impl One {
             now,
             config: &self.config,
             members: &[],
-            all_ours: true,
+            all_evensong: true,
             links: &[],
             maps: &mut self.maps,
             outputs: &mut self.outputs,

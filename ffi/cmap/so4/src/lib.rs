@@ -739,7 +739,7 @@ pub extern "C" fn cmap_iter_finalize(handle: cmap_handle_t, iter_handle: cmap_it
 /// - `CS_ERR_INVALID_PARAM`: `notify_fn` is NULL, or `track_type` has unknown bits.
 /// - `CS_ERR_NOT_SUPPORTED`: A prefix of the statistics map is tracked without both
 ///   `CMAP_TRACK_ADD` and `CMAP_TRACK_DELETE`.
-/// - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers.
+/// - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers, or the node 131,072.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_track_add(
     handle: cmap_handle_t,

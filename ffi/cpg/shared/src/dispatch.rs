@@ -60,7 +60,7 @@ pub struct Change {
 
 /// A change of the ring.
 #[derive(Clone, Copy, Debug)]
-pub struct Ring {
+pub struct TotemChange {
     /// The new one.
     pub id: RingId,
     /// Its members.
@@ -74,7 +74,7 @@ pub struct Ring {
 pub enum Call {
     Deliver(Message),
     Change(Change),
-    Ring(Ring),
+    Ring(TotemChange),
 }
 
 /// The state of one dispatch call.
@@ -132,7 +132,7 @@ impl<G: Generation> Source for Instance<G> {
                 Call::Change(Change { group: self.names.current(), members, left, joined })
             }
             Event::RingChange(RingChange { ring, members, .. }) => {
-                Call::Ring(Ring { id: ring, members: members.as_ptr().cast(), count: members.len() as u32 })
+                Call::Ring(TotemChange { id: ring, members: members.as_ptr().cast(), count: members.len() as u32 })
             }
         })
     }

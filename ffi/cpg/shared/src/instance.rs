@@ -8,7 +8,7 @@ use evensong_client::Connection;
 use evensong_proto::Status;
 use evensong_runtime::{Handles, Turns};
 
-use crate::dispatch::{Change, Message, Ring, Turn};
+use crate::dispatch::{Change, Message, TotemChange, Turn};
 use crate::names::Names;
 
 /// The callbacks of a generation. A generic crate has no statics of its own for each of them, so
@@ -46,7 +46,7 @@ pub trait Generation: Copy + Send + Sync + 'static {
     /// # Safety
     ///
     /// As [`Generation::deliver`].
-    unsafe fn ring(self, _handle: u64, _ring: Ring) {}
+    unsafe fn ring(self, _handle: u64, _ring: TotemChange) {}
 
     /// The handle was finalized; its connection still stands.
     fn finalized(_instance: &Instance<Self>) {}

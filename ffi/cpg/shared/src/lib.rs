@@ -26,7 +26,7 @@ pub use calls::{
     answer, context_get, context_set, fd_get, finalize, flow_control, get, group_of, initialize, join, leave,
     local_get, membership,
 };
-pub use dispatch::{dispatch, Change, List, Message, Ring, Turn};
+pub use dispatch::{dispatch, Change, List, Message, TotemChange, Turn};
 pub use evensong_client::Mode;
 pub use instance::{with, Generation, Instance};
 pub use names::c_name;

@@ -2,7 +2,7 @@
 
 use std::thread::LocalKey;
 
-use evensong_cpg::{Buffers, Change, Generation, Instance, Message, Ring, Turn, ZeroCopy};
+use evensong_cpg::{Buffers, Change, Generation, Instance, Message, TotemChange, Turn, ZeroCopy};
 use evensong_runtime::{Handles, Turns};
 use parking_lot::Mutex;
 
@@ -64,7 +64,7 @@ impl Generation for Callbacks {
         }
     }
 
-    unsafe fn ring(self, handle: u64, ring: Ring) {
+    unsafe fn ring(self, handle: u64, ring: TotemChange) {
         if let Some(call) = self.totem_confchg {
             let id = cpg_ring_id { nodeid: ring.id.rep.0, seq: ring.id.seq };
             // SAFETY: as above.

@@ -24,7 +24,7 @@ struct Hop {
 }
 
 #[derive(Debug)]
-struct Ring {
+struct TokenPath {
     id: [u8; 12],
     /// Whether it was watched from its first hop on. Otherwise what was seen of it is forgotten,
     /// may be sent again, and nothing can be said of the order.
@@ -36,7 +36,7 @@ struct Ring {
 /// Tokens of the rings that were seen last.
 #[derive(Debug)]
 pub struct Tokens {
-    rings: Vec<Ring>,
+    rings: Vec<TokenPath>,
     keep: usize,
     forgot: bool,
     /// Number of the first hop on every ring.
@@ -85,10 +85,10 @@ impl Tokens {
             if self.rings.len() == RINGS {
                 self.rings.remove(0);
             }
-            self.rings.push(Ring { id, whole: !self.forgot || number == self.first, hops: [hop].into() });
+            self.rings.push(TokenPath { id, whole: !self.forgot || number == self.first, hops: [hop].into() });
             return Ok(());
         };
-        let Ring { hops, whole, .. } = &mut self.rings[at];
+        let TokenPath { hops, whole, .. } = &mut self.rings[at];
         if let Some(same) = hops.iter().rev().find(|other| other.number == number) {
             if (same.from, same.to, same.frame) != (hop.from, hop.to, hop.frame) {
                 return wrong(

@@ -152,7 +152,7 @@ impl<'a> Runner<'a> {
             now: Instant(0),
             config: &self.config,
             members: &[],
-            all_ours: true,
+            all_evensong: true,
             links: &[],
             maps: &mut self.maps,
             outputs: &mut self.outputs,
