@@ -28,7 +28,10 @@ fn add_interfaces(node: &Node, count: usize) {
 /// One test, so that the load of one part does not preempt the daemons of another.
 #[test]
 fn no_iteration_takes_a_tenth_of_the_token_timeout() {
-    heavy_use("vector delete ckpt msg evt retained lck cpg evs evs-short cmap trackers connections", "delete");
+    heavy_use(
+        "vector delete ckpt msg evt retained lck cpg evs evs-short evs-medium cmap trackers connections",
+        "delete",
+    );
     for transport in ["knet", "udpu"] {
         case_c01_interface_events_while_the_kernel_holds_its_lock(transport);
     }

@@ -296,6 +296,11 @@ static void use_evs_short(void)
 	fan_out(5000, 1);
 }
 
+static void use_evs_medium(void)
+{
+	fan_out(1000, 1000);
+}
+
 static void on_change(cmap_handle_t handle, cmap_track_handle_t tracker, int32_t event, const char *key,
 		      struct cmap_notify_value new, struct cmap_notify_value old, void *context)
 {
@@ -375,7 +380,7 @@ int main(int argc, char **argv)
 		{ "cpg", use_cpg }, { "evs", use_evs }, { "cmap", use_cmap }, { "connections", use_connections },
 		{ "evs-short", use_evs_short }, { "retained", use_retained }, { "vector", write_vector },
 		{ "sections", use_sections }, { "list", list_sections }, { "delete", delete_checkpoint },
-		{ "trackers", use_trackers },
+		{ "trackers", use_trackers }, { "evs-medium", use_evs_medium },
 	};
 
 	for (size_t i = 0; argc == 2 && i < sizeof(uses) / sizeof(*uses); i++)

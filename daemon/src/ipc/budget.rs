@@ -2,12 +2,16 @@
 
 use std::time::{Duration, Instant};
 
+use evensong_proto::Payload;
+
 /// Longer than any pass over the clients, so only a large fan-out reaches it.
 const BUDGET: Duration = Duration::from_millis(20);
 /// Bytes between two readings of the clock.
 const CHECK_EVERY: u64 = 4 << 20;
 /// Counted for each copy in addition to its bytes.
 const OVERHEAD: u64 = 256;
+/// The least memory that a shared copy takes.
+const PAGE: u32 = 4096;
 
 /// The budget of the current iteration.
 #[derive(Debug)]
@@ -15,12 +19,14 @@ pub struct CopyBudget {
     start: Instant,
     unchecked: u64,
     spent: bool,
+    /// The payload that is being delivered late, and the bytes of its copies.
+    copied: Option<(Payload, u32)>,
 }
 
 impl CopyBudget {
     /// The budget of an iteration that began at `start`.
     pub fn new(start: Instant) -> CopyBudget {
-        CopyBudget { start, unchecked: 0, spent: false }
+        CopyBudget { start, unchecked: 0, spent: false, copied: None }
     }
 
     /// Counts a copy.
@@ -30,6 +36,13 @@ impl CopyBudget {
         if self.unchecked >= CHECK_EVERY {
             (self.unchecked, self.spent) = (0, self.start.elapsed() >= BUDGET);
         }
+    }
+
+    /// Counts a recipient of `payload`. True once their copies would take more than a shared one.
+    #[cold]
+    pub fn is_worth_sharing(&mut self, payload: Payload) -> bool {
+        let before = self.copied.filter(|(last, _)| *last == payload).map_or(0, |(_, bytes)| bytes);
+        self.copied.insert((payload, before.saturating_add(payload.len()))).1 >= PAGE
     }
 
     /// Whether further copies should wait for the next iteration.

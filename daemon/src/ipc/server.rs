@@ -14,7 +14,7 @@ use evensong_shm::Body;
 
 use super::budget::CopyBudget;
 use super::burst::{next_payload, Burst};
-use super::chunk::{Chunk, Pool, CHUNK};
+use super::chunk::{Chunk, Pool};
 use super::client::Client;
 use super::clients::Clients;
 use super::connection::{Event, Load};
@@ -29,8 +29,6 @@ use super::Limits;
 const TRIM_EVERY: Duration = Duration::from_secs(1);
 /// A smaller backlog is never sacrificed for a fragment.
 const BACKLOG_SPARED: u64 = 8 << 20;
-/// Shorter messages are copied even after the budget is spent.
-const SHARED_MIN: u32 = 4096;
 
 /// The IPC server.
 #[derive(Debug)]
@@ -171,7 +169,7 @@ impl Server {
     /// Delivers the event for a message. Once the budget is spent, its recipients share one copy in their backlogs.
     #[inline(always)]
     pub fn deliver_message(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
-        if self.budget.is_spent() && payload.len() >= SHARED_MIN {
+        if self.budget.is_spent() && self.budget.is_worth_sharing(payload) {
             return self.deliver_shared(to, payload, event);
         }
         self.deliver(to, event);
@@ -179,8 +177,7 @@ impl Server {
 
     #[cold]
     fn deliver_shared(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
-        // A long iteration is the lesser evil where the detour could cost a client its connection.
-        let affordable = self.pool.used() + u64::from(payload.len()) + CHUNK as u64 <= self.pool_target();
+        let affordable = self.pool.used() + u64::from(payload.len()) <= self.pool_target();
         let body = affordable.then(|| self.share(payload, event.message())).flatten();
         self.clients.get(to).into_iter().for_each(|client| client.backlog.share(body.clone()));
         self.deliver(to, event);
@@ -222,9 +219,7 @@ impl Server {
         self.budget.charge(len.into());
         self.clients.stats.events += 1;
         self.clients.mark_dirty(to);
-        if queued == Some(true) && self.pool.used() > self.pool_max() {
-            self.close_largest_backlog(0);
-        }
+        while queued == Some(true) && self.pool.used() > self.pool_max() && self.free_memory(0).is_some() {}
     }
 
     /// Delivers a burst that has just been ordered; `own`: to its sender.
@@ -336,7 +331,7 @@ impl Server {
     /// Stores a delivered payload. Clients with a large backlog make way for it, or all recipients would lose it.
     fn store(&mut self, len: u32, data: &[Body<'_>]) -> Option<Rc<Chunk>> {
         while !self.has_fragment_memory(len.into()) {
-            self.close_largest_backlog(BACKLOG_SPARED)?;
+            self.free_memory(BACKLOG_SPARED)?;
         }
         let mut chunk = self.pool.allocate(len as usize)?;
         chunk.append(data);
@@ -377,8 +372,18 @@ impl Server {
         self.pool_max() / 4 * 3
     }
 
-    /// Disconnects the client with the largest backlog from other senders, if that exceeds `least` bytes.
-    fn close_largest_backlog(&mut self, least: u64) -> Option<ClientId> {
+    /// Drains all backlogs, whatever the budget: a long iteration is better than a lost client. If that frees nothing,
+    /// disconnects the client with the largest backlog from other senders, provided that it exceeds `least` bytes.
+    #[cold]
+    fn free_memory(&mut self, least: u64) -> Option<()> {
+        let before = self.pool.used();
+        for id in self.clients.ids() {
+            self.clients.with(id, |client| client.backlog.drain(|entry| client.connection.push_queued(entry)));
+            self.clients.mark_dirty(id);
+        }
+        if self.pool.used() < before {
+            return Some(());
+        }
         let sizes = self.clients.iter().map(|(id, client)| (client.backlog.bytes() - client.backlog.own_bytes(), id));
         let (bytes, id) = sizes.max().filter(|(bytes, _)| *bytes > least)?;
         let reason = format!(
@@ -386,6 +391,6 @@ impl Server {
              is the largest"
         );
         self.clients.close(id, Fault::slow(reason));
-        Some(id)
+        Some(())
     }
 }

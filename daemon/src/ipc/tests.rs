@@ -263,6 +263,16 @@ fn a_late_iteration_leaves_copies_to_the_next_ones() {
 }
 
 #[test]
+fn late_iterations_cost_no_client_its_connection() {
+    let mut rig = Rig::new(Limits { kept_max: 2 << 20, ..Limits::default() }, &["a"; 200]);
+    rig.now.system = Instant::now() - 10 * SECOND;
+    rig.send(0, 200, 2000);
+    rig.run(Duration::from_millis(100), &[]);
+    assert_eq!(rig.closed(), []);
+    assert!((0..200).all(|client| rig.received(client) == 200));
+}
+
+#[test]
 fn a_senders_own_messages_go_through_its_backlog_in_order() {
     let mut rig = Rig::new(Limits::default(), &["a"]);
     rig.send(0, 200, 100_000);
