@@ -23,8 +23,6 @@ const SHARED_MIN: Span = Span::from_millis(20);
 const SHARED_MAX: Span = Span::from_millis(500);
 /// Frames of a visit that heavy local senders leave to light ones.
 const LIGHT_RESERVE: u32 = 3;
-/// With progress reports, a visit may take this long per receiver at the fallback rate, whatever the token timeout.
-const VISIT_TIME: Span = Span::from_millis(400);
 /// corosync's default `netmtu` on udpu.
 const UDPU_FRAME: u32 = 1500;
 
@@ -402,9 +400,7 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, env: &En
         receivers,
         corosync: (config.max_messages, size.is_large(false)),
     };
-    // Progress reports postpone the token timeout, but not the heartbeat timeout.
-    let own_limit = if env.is_adaptive() && config.heartbeat.is_none() { VISIT_TIME.0 * receivers } else { 0 };
-    (bounds.draining_within(Span(own_limit.max(bounds.timeout.0 / 3 * 2))), large_frames)
+    (bounds.draining_within(Span(bounds.timeout.0 / 3 * 2)), large_frames)
 }
 
 #[cfg(test)]
@@ -446,17 +442,6 @@ mod tests {
         policy.on_sent(&mut token, Sent::default(), Sent { frames: 30, bytes: 0 }, true, &env);
         assert_eq!((policy.end_visit(&mut token, 30, 1400, &env), token.backlog), (4, 30));
         policy.check(&env);
-    }
-
-    #[test]
-    fn a_short_token_timeout_limits_a_visit_only_without_progress_reports() {
-        let (mut policy, _, mut env) = ring(Some(3000));
-        env.config.token = Span::from_millis(1000);
-        for (heartbeat, frames) in [(None, 333), (Some(Span::from_millis(999)), 17)] {
-            env.config.heartbeat = heartbeat;
-            policy.reset(32, &env);
-            assert_eq!(policy.bounds.visit, frames);
-        }
     }
 
     #[test]
