@@ -87,6 +87,9 @@ impl FailureDetector {
     /// Applies a shorter token timeout at once, because the token may never come again.
     pub fn reconfigure(&mut self, env: &Env) {
         self.token.hasten(env.now.after(env.config.token));
+        if env.config.heartbeat.is_none() {
+            self.heartbeat.stop();
+        }
     }
 
     /// This node has sent a commit token or created the regular one.
@@ -238,6 +241,15 @@ mod tests {
             detector.on_report(PEER, Seq(report), &at(ms));
         }
         assert_eq!([3499, 3500].map(|ms| detector.poll(at(ms).now)), [None, Some(Suspicion::TokenTimeout)]);
+    }
+
+    #[test]
+    fn a_reload_that_disables_heartbeats_stops_their_timer() {
+        let (mut detector, mut env) = (FailureDetector::default(), at(0));
+        env.config.heartbeat = Some(Span::from_millis(100));
+        detector.on_visit(None, &env);
+        detector.reconfigure(&at(50));
+        assert_eq!(detector.poll(at(200).now), None);
     }
 
     #[test]

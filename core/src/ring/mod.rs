@@ -145,9 +145,7 @@ impl<M> Ring<M> {
     pub fn set_features(&mut self, features: RingFeatures) {
         let changed = std::mem::replace(&mut self.env.features, features).all_evensong != features.all_evensong;
         let resize = changed && self.policy.frame_size_mut().datagram.is_some();
-        if resize || self.env.is_adaptive() {
-            self.configure(resize);
-        }
+        self.configure(resize);
         let queue = self.outbox.regular_mut();
         if features.all_evensong || queue.fills() {
             queue.restart();
