@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
@@ -13,7 +13,8 @@ use evensong_proto::Status;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
-use super::listener::{Gate, Handshake, Listener, Peer, Progress};
+use super::listener::{Answer, Continuation, Dialect, Gate, Listener, Peer, Progress, Refusal};
+use super::shared::send;
 
 /// Longest time from connect to a complete handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,13 +24,39 @@ const PENDING_MAX: usize = 256;
 #[derive(Debug)]
 struct Pending {
     peer: Peer,
-    handshake: Box<dyn Handshake>,
+    /// Index of its listener.
+    listener: usize,
+    request: Vec<u8>,
+    continuation: Option<Box<dyn Continuation>>,
     expires: Instant,
 }
 
 impl Pending {
     fn deadline(&self) -> Instant {
-        self.handshake.deadline().map_or(self.expires, |deadline| deadline.min(self.expires))
+        let deadline = self.continuation.as_ref().and_then(|rest| rest.deadline());
+        deadline.map_or(self.expires, |deadline| deadline.min(self.expires))
+    }
+
+    fn proceed(&mut self, dialect: &dyn Dialect, gate: &Gate<'_>, now: Instant) -> Result<Progress, Refusal> {
+        let Pending { peer, request, continuation, .. } = self;
+        if let Some(rest) = continuation {
+            return rest.proceed(peer);
+        }
+        while dialect.request_size(request) != Some(request.len()) {
+            let missing = dialect.request_size(request).map_or(0, |size| size - request.len());
+            match (&peer.stream).take(missing as u64).read_to_end(request) {
+                Ok(1..) => {}
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(Progress::Waiting),
+                _ if request.is_empty() => return Ok(Progress::Ended(None)),
+                _ => return dialect.malformed(peer).map_or(Ok(Progress::Ended(None)), Err),
+            }
+        }
+        gate.authorize(peer)?;
+        match dialect.answer(request, peer, gate, now)? {
+            Answer::Final(progress) => return Ok(progress),
+            Answer::Continue(rest) => *continuation = Some(rest),
+        }
+        Ok(Progress::Waiting)
     }
 }
 
@@ -98,21 +125,25 @@ impl Acceptor {
         let key = self.next_key;
         self.next_key += 1;
         self.epoll.add(&peer.stream, EpollEvent::new(EpollFlags::EPOLLIN, key))?;
-        let handshake = self.listeners[listener].dialect.handshake();
-        self.pending.insert(key, Pending { peer, handshake, expires: now + HANDSHAKE_TIMEOUT });
+        let expires = now + HANDSHAKE_TIMEOUT;
+        self.pending.insert(key, Pending { peer, listener, request: Vec::new(), continuation: None, expires });
         Ok(key)
     }
 
     fn proceed(&mut self, key: u64, gate: &Gate<'_>, now: Instant) -> Option<Progress> {
         let pending = self.pending.get_mut(&key)?;
-        let progress = match pending.handshake.proceed(&pending.peer, gate, now) {
-            Progress::Waiting if now < pending.expires => return Some(Progress::Waiting),
-            Progress::Waiting => Progress::Ended(Some(format!(
-                "Process {} refused: no complete handshake within {} s",
-                pending.peer.credentials.pid(),
-                HANDSHAKE_TIMEOUT.as_secs()
-            ))),
-            done => done,
+        let dialect = &*self.listeners[pending.listener].dialect;
+        let progress = match pending.proceed(dialect, gate, now) {
+            Ok(Progress::Waiting) if now < pending.expires => return Some(Progress::Waiting),
+            Ok(Progress::Waiting) => {
+                let reason = format!("no complete handshake within {} s", HANDSHAKE_TIMEOUT.as_secs());
+                Progress::Ended(pending.peer.refusal(Status::Timeout, reason).text)
+            }
+            Ok(done) => done,
+            Err(Refusal { status, text }) => {
+                let _peer_may_be_gone = send(&pending.peer.stream, &dialect.encode_refusal(status));
+                Progress::Ended(text)
+            }
         };
         self.remove(key);
         Some(progress)
@@ -128,9 +159,9 @@ impl Acceptor {
     /// Without a free descriptor a peer would wait forever and keep the listener ready.
     fn refuse_next(&mut self, listener: usize) {
         self.spare = None;
-        let Listener { socket, dialect } = &self.listeners[listener];
+        let Listener { socket, dialect, .. } = &self.listeners[listener];
         if let Ok((stream, _)) = socket.accept() {
-            dialect.refuse(&stream, Status::NoResources);
+            let _peer_may_be_gone = send(&stream, &dialect.encode_refusal(Status::NoResources));
         }
         self.spare = File::open("/dev/null").ok();
     }

@@ -3,8 +3,11 @@
 //! Any process may connect, so that it can tell a refusal from a missing daemon. The peer's credentials
 //! (`SO_PEERCRED`) decide whether it is accepted.
 
-use std::fmt::Debug;
-use std::os::unix::net::{UnixListener, UnixStream};
+use std::fmt::{Debug, Display};
+use std::io;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::path::PathBuf;
 use std::time::Instant;
 
 use evensong_core::node::Node;
@@ -21,27 +24,54 @@ pub struct Listener {
     pub socket: UnixListener,
     /// Its dialect.
     pub dialect: Box<dyn Dialect>,
+    /// Its socket file, which is removed on drop.
+    pub path: Option<PathBuf>,
 }
 
-/// The listening side of a wire dialect.
+impl Drop for Listener {
+    fn drop(&mut self) {
+        let _may_be_gone = self.path.as_ref().map(std::fs::remove_file);
+    }
+}
+
+/// Foreign clients connect with the full size of `sockaddr_un`, which makes the padding part of the name.
+pub fn bind_abstract(name: &str) -> io::Result<UnixListener> {
+    UnixListener::bind_addr(&SocketAddr::from_abstract_name(format!("{name:\0<107}"))?)
+}
+
+/// The listening side of a wire dialect. The acceptor reads the request, authorizes the peer and sends any refusal.
 pub trait Dialect: Debug {
-    /// The handshake for a new peer.
-    fn handshake(&mut self) -> Box<dyn Handshake>;
+    /// The size of the handshake request, as far as the `received` bytes show; `None` if they are invalid.
+    fn request_size(&self, received: &[u8]) -> Option<usize>;
 
-    /// Refuses a peer without reading from it, if the dialect has a way to.
-    fn refuse(&self, _stream: &UnixStream, _status: Status) {}
-}
-
-/// The state of one pending connection. The acceptor bounds their number and lifetime.
-pub trait Handshake: Debug {
-    /// Continues after the peer connected, when its socket is readable, and at [`Handshake::deadline`].
-    /// The acceptor closes `peer.stream` afterwards, so an accepted connection keeps a duplicate.
-    fn proceed(&mut self, peer: &Peer, gate: &Gate<'_>, now: Instant) -> Progress;
-
-    /// When to continue even without input. Checked after every step of any handshake.
-    fn deadline(&self) -> Option<Instant> {
+    /// The refusal for an invalid or truncated request; without one, the socket is closed silently.
+    fn malformed(&self, _peer: &Peer) -> Option<Refusal> {
         None
     }
+
+    /// Answers an authorized peer. The acceptor closes `peer.stream`, so an accepted connection keeps a duplicate.
+    fn answer(&self, request: &[u8], peer: &Peer, gate: &Gate<'_>, now: Instant) -> Result<Answer, Refusal>;
+
+    /// Encodes the reply to a refused peer.
+    fn encode_refusal(&self, status: Status) -> Vec<u8>;
+}
+
+/// The result of a handshake request.
+#[derive(Debug)]
+pub enum Answer {
+    /// The handshake is over.
+    Final(Progress),
+    /// The connection stays pending.
+    Continue(Box<dyn Continuation>),
+}
+
+/// The rest of a handshake that takes more than one request. The acceptor bounds its lifetime.
+pub trait Continuation: Debug {
+    /// Continues when the peer's socket is readable, and at [`Continuation::deadline`].
+    fn proceed(&self, peer: &Peer) -> Result<Progress, Refusal>;
+
+    /// When to continue even without input. Checked after every step of any handshake.
+    fn deadline(&self) -> Option<Instant>;
 }
 
 /// The other end of a pending connection.
@@ -51,6 +81,20 @@ pub struct Peer {
     pub stream: UnixStream,
     /// Its process and effective ids according to the kernel.
     pub credentials: UnixCredentials,
+}
+
+impl Peer {
+    /// Accepts it as a client. `pid`: its process id in its own namespace, if the dialect transmits that.
+    pub fn accept(&self, connection: impl Connection + 'static, service: Service, pid: Option<u32>) -> Answer {
+        let (connection, peer_pid, uid) = (Box::new(connection), self.credentials.pid(), self.credentials.uid());
+        let pid = pid.unwrap_or(peer_pid as u32);
+        Answer::Final(Progress::Accepted(Accepted { connection, service, pid, peer_pid, uid }))
+    }
+
+    /// A refusal with a log line.
+    pub fn refusal(&self, status: Status, reason: impl Display) -> Refusal {
+        Refusal { status, text: Some(format!("Process {} refused: {reason}", self.credentials.pid())) }
+    }
 }
 
 /// The result of a handshake step.
@@ -114,7 +158,6 @@ impl Gate<'_> {
             return Err(Refusal { status: Status::Library, text: None });
         }
         let Some(setting) = self.server.exhausted_limit(memory) else { return Ok(()) };
-        let text = format!("Process {} refused: the limit evensong.{setting} is reached", peer.credentials.pid());
-        Err(Refusal { status: Status::NoResources, text: Some(text) })
+        Err(peer.refusal(Status::NoResources, format!("the limit evensong.{setting} is reached")))
     }
 }

@@ -9,7 +9,7 @@ use evensong_proto::{event, request, Payload, Reply, Service, LOAN_LEAST};
 use evensong_shm::offer::Offer;
 use evensong_shm::{futex_wake, signal, Body, Control, Memory};
 use nix::errno::Errno;
-use nix::sys::socket::{recv, send, MsgFlags};
+use nix::sys::socket::{recv, MsgFlags};
 
 use super::coalescing::Coalescing;
 use super::events::EventQueue;
@@ -19,6 +19,7 @@ use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::burst::Burst;
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load, QueueLevel};
 use crate::ipc::fault::Fault;
+use crate::ipc::shared::send;
 
 /// Smallest quota of the request ring buffer, however many clients send.
 const QUOTA_MIN: u32 = 16 * 1024;
@@ -91,7 +92,7 @@ impl NativeConnection {
 
     fn notify(&self) {
         // A full socket is readable anyway, and polling reports a closed one.
-        let _sent = send(self.socket.as_raw_fd(), b"!", MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL);
+        let _sent = send(&self.socket, b"!");
     }
 }
 

@@ -2,16 +2,16 @@
 
 use std::io::{self, ErrorKind, Read};
 use std::net::Shutdown;
-use std::os::fd::{AsFd, AsRawFd};
+use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::rc::Rc;
 
 use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
-use nix::sys::socket::{self, MsgFlags};
 
 use super::codec::{Headers, Malformed};
 use super::outbox::Outbox;
 use crate::ipc::fault::Fault;
+use crate::ipc::shared::send;
 use crate::sys::socket::peer_has_read_all;
 
 /// Bytes that are read before the size of a request is known.
@@ -21,11 +21,6 @@ const REPLIES_MAX: usize = 64 * 1024;
 /// Edge-triggered, so that a blocked request does not keep the descriptor ready.
 pub const INPUT: EpollFlags = EpollFlags::EPOLLIN.union(EpollFlags::EPOLLRDHUP).union(EpollFlags::EPOLLET);
 pub const HANG_UP: EpollFlags = EpollFlags::EPOLLRDHUP.union(EpollFlags::EPOLLHUP).union(EpollFlags::EPOLLERR);
-
-/// Writes without blocking and without `SIGPIPE`.
-pub fn send(stream: &UnixStream, bytes: &[u8]) -> io::Result<usize> {
-    Ok(socket::send(stream.as_raw_fd(), bytes, MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT)?)
-}
 
 /// A non-blocking socket with its buffers.
 #[derive(Debug)]

@@ -1,10 +1,11 @@
-//! Pairs the two sockets of a client.
+//! Answers the handshakes of this family, and pairs the two sockets of a stream client.
 //!
 //! The first socket stays a pending connection until the second presents its cookie, so the acceptor's limits bound
 //! half-open pairs too. A cookie is random, works once, and only with the credentials that it was issued to.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::net::UnixStream;
 use std::rc::{Rc, Weak};
@@ -13,14 +14,14 @@ use std::time::Instant;
 use evensong_proto::{Service, Status};
 use nix::sys::socket::UnixCredentials;
 
-use super::channel::send;
 use super::codec::setup::{self, Setup, COOKIE_MIN};
+use super::codec::shm::Files;
 use super::codec::{Headers, Malformed};
 use super::connection::Pair;
-use super::greeting::{self, refusal};
 use super::session::Session;
-use super::shm::{accept_segment, Registry};
-use crate::ipc::listener::{Accepted, Dialect, Gate, Handshake, Peer, Progress, Refusal};
+use super::shm::{accept_files, accept_segment, Registry};
+use crate::ipc::listener::{Answer, Continuation, Dialect, Gate, Peer, Progress, Refusal};
+use crate::ipc::shared::send;
 
 /// A first socket that waits for its second.
 #[derive(Debug)]
@@ -33,23 +34,43 @@ struct Half {
     opened: Instant,
 }
 
-impl Half {
-    fn is_paired(&self) -> bool {
-        self.stream.borrow().is_none()
+impl Continuation for Rc<Half> {
+    fn proceed(&self, peer: &Peer) -> Result<Progress, Refusal> {
+        if self.stream.borrow().is_none() {
+            return Ok(Progress::Ended(None));
+        }
+        match (&peer.stream).read(&mut [0]) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(Progress::Waiting),
+            _ => Err(refusal(peer, Status::Library, "it used or closed its first socket before opening the second")),
+        }
+    }
+
+    /// A first socket is due as soon as it is paired, so that the acceptor lets go of it.
+    fn deadline(&self) -> Option<Instant> {
+        self.stream.borrow().is_none().then_some(self.opened)
     }
 }
 
-/// The dialect. Clones share the issued cookies.
-#[derive(Clone, Debug)]
+/// The handshakes that a socket accepts.
+#[derive(Clone, Copy, Debug)]
+pub enum Protocol {
+    /// Those of openais and corosync 0.92. `cpg_flow_control`: stream clients of cpg are of 0.80.2 or later.
+    Openais { cpg_flow_control: bool },
+    /// That of corosync 1.
+    Corosync1,
+}
+
+/// The dialect of one socket.
+#[derive(Debug)]
 pub struct Openais {
-    cookies: Rc<RefCell<BTreeMap<u32, Weak<Half>>>>,
-    cpg_flow_control: bool,
+    cookies: RefCell<BTreeMap<u32, Weak<Half>>>,
+    protocol: Protocol,
     registry: Registry,
 }
 
 impl Openais {
-    pub fn new(cpg_flow_control: bool, registry: Registry) -> Openais {
-        Openais { cookies: Rc::default(), cpg_flow_control, registry }
+    pub fn new(protocol: Protocol, registry: Registry) -> Openais {
+        Openais { cookies: RefCell::default(), protocol, registry }
     }
 
     fn issue(&self, half: &Rc<Half>) -> io::Result<u32> {
@@ -74,83 +95,59 @@ impl Openais {
 }
 
 impl Dialect for Openais {
-    fn handshake(&mut self) -> Box<dyn Handshake> {
-        Box::new(Pending { dialect: self.clone(), frame: Vec::new(), half: None })
-    }
-
-    fn refuse(&self, stream: &UnixStream, status: Status) {
-        greeting::refuse(stream, status);
-    }
-}
-
-/// The handshake of one socket.
-#[derive(Debug)]
-struct Pending {
-    dialect: Openais,
-    frame: Vec<u8>,
-    /// Set once a first socket has its cookie.
-    half: Option<Rc<Half>>,
-}
-
-impl Pending {
-    fn step(&mut self, peer: &Peer, gate: &Gate<'_>, now: Instant) -> Result<Progress, Refusal> {
-        let malformed = |error: Malformed| refusal(peer, Status::Library, error);
-        if let Some(progress) = greeting::receive(peer, &mut self.frame, setup::size)? {
-            return Ok(progress);
+    fn request_size(&self, received: &[u8]) -> Option<usize> {
+        match self.protocol {
+            Protocol::Openais { .. } => setup::size(received).ok(),
+            Protocol::Corosync1 => Some(Files::size(received)),
         }
-        gate.authorize(peer)?;
+    }
+
+    fn malformed(&self, peer: &Peer) -> Option<Refusal> {
+        Some(refusal(peer, Status::Library, Malformed::Handshake))
+    }
+
+    fn answer(&self, request: &[u8], peer: &Peer, gate: &Gate<'_>, now: Instant) -> Result<Answer, Refusal> {
+        let malformed = |error: Malformed| refusal(peer, Status::Library, error);
+        let Protocol::Openais { cpg_flow_control } = self.protocol else {
+            return accept_files(peer, gate, &self.registry, Files::decode(request).map_err(malformed)?);
+        };
         let capacity = gate.server.limits().ring_size;
         let failed = |error: io::Error| refusal(peer, Status::NoResources, error);
         let stream = peer.stream.try_clone().map_err(failed)?;
-        match setup::decode(&self.frame).map_err(malformed)? {
-            Setup::Segment { service, keys } => accept_segment(peer, gate, &self.dialect.registry, service, keys),
+        match setup::decode(request).map_err(malformed)? {
+            Setup::Segment { service, keys } => accept_segment(peer, gate, &self.registry, service, keys),
             Setup::Open { headers, service } => {
-                let service = greeting::service(peer, headers, service)?;
+                let service = supported_service(peer, headers, service)?;
                 gate.admit(peer, service, Pair::memory(capacity))?;
                 let stream = RefCell::new(Some(stream));
                 let half = Rc::new(Half { stream, credentials: peer.credentials, headers, service, opened: now });
-                let cookie = self.dialect.issue(&half).map_err(failed)?;
+                let cookie = self.issue(&half).map_err(failed)?;
                 send(&peer.stream, &setup::opened(headers, cookie)).map_err(failed)?;
-                self.half = Some(half);
-                Ok(Progress::Waiting)
+                Ok(Answer::Continue(Box::new(half)))
             }
             Setup::Attach { service, cookie, unread } => {
                 let unknown = || refusal(peer, Status::Access, "its cookie has expired or was not issued to it");
-                let (first, half) = self.dialect.redeem(cookie, service, peer).ok_or_else(unknown)?;
+                let (first, half) = self.redeem(cookie, service, peer).ok_or_else(unknown)?;
                 gate.admit(peer, half.service, Pair::memory(capacity))?;
-                let session = Session::new(half.headers, half.service, self.dialect.cpg_flow_control);
-                let connection = Box::new(Pair::new([first, stream], unread, session, capacity).map_err(failed)?);
+                let session = Session::new(half.headers, half.service, cpg_flow_control);
+                let connection = Pair::new([first, stream], unread, session, capacity).map_err(failed)?;
                 send(&peer.stream, &setup::attached(half.headers)).map_err(failed)?;
-                let peer_pid = peer.credentials.pid();
-                Ok(Progress::Accepted(Accepted {
-                    connection,
-                    service: half.service,
-                    pid: peer_pid as u32,
-                    peer_pid,
-                    uid: peer.credentials.uid(),
-                }))
+                Ok(peer.accept(connection, half.service, None))
             }
         }
     }
+
+    fn encode_refusal(&self, status: Status) -> Vec<u8> {
+        setup::rejected(status).to_vec()
+    }
 }
 
-impl Handshake for Pending {
-    fn proceed(&mut self, peer: &Peer, gate: &Gate<'_>, now: Instant) -> Progress {
-        let result = match &self.half {
-            None => self.step(peer, gate, now),
-            Some(half) if half.is_paired() => Ok(Progress::Ended(None)),
-            Some(_) => match (&peer.stream).read(&mut [0]) {
-                Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(Progress::Waiting),
-                _ => {
-                    Err(refusal(peer, Status::Library, "it used or closed its first socket before opening the second"))
-                }
-            },
-        };
-        greeting::conclude(peer, result)
-    }
+pub fn supported_service(peer: &Peer, headers: Headers, id: u32) -> Result<Service, Refusal> {
+    let reason = || format!("service {id} is not supported, only evs and cpg are; link the client dynamically");
+    setup::service(headers, id).ok_or_else(|| refusal(peer, Status::NotSupported, reason()))
+}
 
-    /// A first socket is due as soon as it is paired, so that the acceptor lets go of it.
-    fn deadline(&self) -> Option<Instant> {
-        self.half.as_ref().filter(|half| half.is_paired()).map(|half| half.opened)
-    }
+pub fn refusal(peer: &Peer, status: Status, reason: impl Display) -> Refusal {
+    let pid = peer.credentials.pid();
+    Refusal { status, text: Some(format!("Process {pid} (openais or corosync 1 library) refused: {reason}")) }
 }

@@ -7,43 +7,41 @@
 mod channel;
 mod codec;
 mod connection;
-mod greeting;
 mod handshake;
 mod outbox;
 mod session;
 mod shm;
 
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixListener};
 use std::path::Path;
 
+use handshake::{Openais, Protocol};
+
 use super::fault::Fault;
-use super::listener::{Dialect, Listener};
+use super::listener::{bind_abstract, Listener};
 use crate::log::{self, Subsystem};
 
 /// Listens on the abstract sockets. `cpg_flow_control`: cpg clients are of 0.80.2 or later, not of 0.78 to 0.80.1.
 pub fn listen(run_dir: &Path, cpg_flow_control: bool) -> impl Iterator<Item = Listener> {
     let registry = shm::Registry::recover(run_dir);
-    let streams = |flow_control| Box::new(handshake::Openais::new(flow_control, registry.clone()));
-    let listeners = [
-        bind("libais.socket", "openais", streams(cpg_flow_control)),
-        bind("libcorosync.socket", "corosync 0.92", streams(true)),
-        bind("corosync.ipc", "corosync 1", Box::new(shm::Corosync1(registry))),
+    let sockets = [
+        ("libais.socket", "openais", Protocol::Openais { cpg_flow_control }),
+        ("libcorosync.socket", "corosync 0.92", Protocol::Openais { cpg_flow_control: true }),
+        ("corosync.ipc", "corosync 1", Protocol::Corosync1),
     ];
-    listeners.into_iter().flatten()
+    sockets
+        .into_iter()
+        .filter_map(move |(name, release, protocol)| bind(name, release, Openais::new(protocol, registry.clone())))
 }
 
-fn bind(name: &str, release: &str, dialect: Box<dyn Dialect>) -> Option<Listener> {
-    // Clients connect with the full size of `sockaddr_un`, which makes the padding part of the name.
-    let address = SocketAddr::from_abstract_name(format!("{name:\0<107}"));
-    let socket = address.and_then(|address| UnixListener::bind_addr(&address)).inspect_err(|error| {
+fn bind(name: &str, release: &str, dialect: Openais) -> Option<Listener> {
+    let socket = bind_abstract(name).inspect_err(|error| {
         log::warning!(
             Subsystem::Main,
             "Cannot listen on the abstract socket {name}: {error}. Statically linked {release} clients will not reach \
              this daemon. Stop the process that holds the name (ss -xlp) and restart, or set evensong.foreign_ipc to no"
         );
     });
-    Some(Listener { socket: socket.ok()?, dialect })
+    Some(Listener { socket: socket.ok()?, dialect: Box::new(dialect), path: None })
 }
 
 impl From<codec::Malformed> for Fault {

@@ -2,17 +2,14 @@
 
 use std::fs::{self, Permissions};
 use std::io;
-use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
-use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
-
-use evensong_proto::{Service, Status};
+use std::os::unix::net::UnixListener;
+use std::path::Path;
 
 use super::codec::SERVICES;
 use super::files;
-use super::handshake::{self, QbHandshake};
-use crate::ipc::listener::{Dialect, Handshake, Listener};
+use super::handshake::Qb;
+use crate::ipc::listener::{bind_abstract, Listener};
 use crate::log::{self, Subsystem};
 
 /// If this file exists, libqb connects to socket files instead of abstract names.
@@ -28,7 +25,7 @@ pub fn listen() -> Vec<Listener> {
     for (service, name) in SERVICES {
         for path in directories.iter().map(|directory| Some(Path::new(directory).join(name))).chain([None]) {
             match path.as_deref().map_or_else(|| bind_abstract(name), bind_file) {
-                Ok(socket) => listeners.push(Listener { socket, dialect: Box::new(Qb { service, path }) }),
+                Ok(socket) => listeners.push(Listener { socket, dialect: Box::new(Qb(service)), path }),
                 Err(error) => log::warning!(
                     Subsystem::Main,
                     "Cannot listen on {}: {error}. Clients with corosync's lib{name} will not reach this daemon \
@@ -41,11 +38,6 @@ pub fn listen() -> Vec<Listener> {
     listeners
 }
 
-fn bind_abstract(name: &str) -> io::Result<UnixListener> {
-    // Clients connect with the full size of `sockaddr_un`, which makes the padding part of the name.
-    UnixListener::bind_addr(&SocketAddr::from_abstract_name(format!("{name:\0<107}"))?)
-}
-
 fn bind_file(path: &Path) -> io::Result<UnixListener> {
     if fs::symlink_metadata(path).is_ok_and(|file| file.file_type().is_socket()) {
         fs::remove_file(path)?;
@@ -53,28 +45,4 @@ fn bind_file(path: &Path) -> io::Result<UnixListener> {
     let socket = UnixListener::bind(path)?;
     fs::set_permissions(path, Permissions::from_mode(0o666))?;
     Ok(socket)
-}
-
-#[derive(Debug)]
-struct Qb {
-    service: Service,
-    /// The socket file, which is removed on drop.
-    path: Option<PathBuf>,
-}
-
-impl Dialect for Qb {
-    fn handshake(&mut self) -> Box<dyn Handshake> {
-        Box::new(QbHandshake::new(self.service))
-    }
-
-    fn refuse(&self, stream: &UnixStream, status: Status) {
-        handshake::refuse(stream, status);
-    }
-}
-
-impl Drop for Qb {
-    fn drop(&mut self) {
-        // It may be gone already.
-        let _gone = self.path.as_ref().map(fs::remove_file);
-    }
 }

@@ -1,17 +1,26 @@
-//! Memory and files that a client of a foreign dialect controls: it can name, overwrite and truncate them.
+//! What the dialects share. A foreign client controls its memory and files: it can name, overwrite and truncate them.
 
 mod file;
 mod semaphore;
 mod zero_copy;
 
+use std::io;
+use std::os::fd::AsRawFd;
+
 use evensong_shm::Body;
 pub use file::ClientFile;
+use nix::sys::socket::{self, MsgFlags};
 pub use semaphore::Semaphore;
 pub use zero_copy::ZeroCopyBuffers;
 
 use super::connection::Buffer;
 use super::fault::Fault;
 use crate::sys::mapping::Mapping;
+
+/// Writes without blocking and without `SIGPIPE`.
+pub fn send(socket: &impl AsRawFd, bytes: &[u8]) -> io::Result<usize> {
+    Ok(socket::send(socket.as_raw_fd(), bytes, MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT)?)
+}
 
 /// Fails if an earlier access to the mapping has faulted.
 #[inline]

@@ -5,9 +5,7 @@
 
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::net::UnixStream;
 use std::sync::Arc;
-use std::time::Instant;
 
 use evensong_proto::{Service, Status};
 use nix::errno::Errno;
@@ -17,12 +15,11 @@ use super::connection::{Resources, SharedMemory};
 use super::objects::{claim_segment, Registry};
 use super::ring::{Region, Ring};
 use super::semaphores::{Posix, Semaphores};
-use crate::ipc::listener::{Accepted, Dialect, Gate, Handshake, Peer, Progress, Refusal};
-use crate::ipc::openais::channel::send;
+use crate::ipc::listener::{Answer, Gate, Peer, Refusal};
 use crate::ipc::openais::codec::shm::{Files, PREFIXES};
 use crate::ipc::openais::codec::{setup, Headers, Library};
-use crate::ipc::openais::greeting::{self, refusal};
-use crate::ipc::shared::ClientFile;
+use crate::ipc::openais::handshake::{refusal, supported_service};
+use crate::ipc::shared::{send, ClientFile};
 use crate::sys::mapping::Mapping;
 
 /// Size of each of the three buffers in the segment of openais; the ring's indexes follow them.
@@ -35,7 +32,7 @@ pub fn accept_segment(
     registry: &Registry,
     service: u32,
     (segment, semaphores): (u32, u32),
-) -> Result<Progress, Refusal> {
+) -> Result<Answer, Refusal> {
     // Only a segment names its creator, which shows that both keys refer to the daemon's IPC namespace.
     let memory = Arc::new(claim_segment(segment, 3 * BUFFER + 8, &peer.credentials).map_err(unusable(peer))?);
     let set = registry.claim(semaphores, &peer.credentials).map_err(unusable(peer))?;
@@ -47,69 +44,32 @@ pub fn accept_segment(
         semaphores: Semaphores::SystemV(set.set),
         _set: Some(set),
     };
-    accept(peer, gate, greeting::service(peer, Headers::Wide, service)?, Library::Openais, resources)
+    accept(peer, gate, supported_service(peer, Headers::Wide, service)?, Library::Openais, resources)
 }
 
-/// The dialect of corosync 1.
-#[derive(Debug)]
-pub struct Corosync1(pub Registry);
-
-impl Dialect for Corosync1 {
-    fn handshake(&mut self) -> Box<dyn Handshake> {
-        Box::new(Pending { registry: self.0.clone(), frame: Vec::new() })
-    }
-
-    fn refuse(&self, stream: &UnixStream, status: Status) {
-        greeting::refuse(stream, status);
-    }
-}
-
-#[derive(Debug)]
-struct Pending {
-    registry: Registry,
-    frame: Vec<u8>,
-}
-
-impl Pending {
-    fn step(&mut self, peer: &Peer, gate: &Gate<'_>) -> Result<Progress, Refusal> {
-        if let Some(progress) = greeting::receive(peer, &mut self.frame, |bytes| Ok(Files::size(bytes)))? {
-            return Ok(progress);
+/// Accepts an authorized client of corosync 1, which has sent the names of its files.
+pub fn accept_files(peer: &Peer, gate: &Gate<'_>, registry: &Registry, setup: Files<'_>) -> Result<Answer, Refusal> {
+    let [control, request, response, events] =
+        std::array::from_fn(|at| map(setup.files[at], PREFIXES[at], peer.credentials.uid()).map_err(unusable(peer)));
+    let control = control?;
+    let (wide, semaphores, _set) = match Posix::detect(&control.memory) {
+        Some(posix) => (Ok(posix.is_wide()), Semaphores::Posix(posix), None),
+        None => {
+            let set = registry.claim(setup.semaphores, &peer.credentials).map_err(|error| {
+                refusal(peer, Status::Library, format!("no semaphores of glibc 2.21 or later, and no {error}"))
+            })?;
+            (is_wide(peer.credentials.pid()), Semaphores::SystemV(set.set), Some(set))
         }
-        gate.authorize(peer)?;
-        let setup = Files::decode(&self.frame).map_err(|error| refusal(peer, Status::Library, error))?;
-        let [control, request, response, events] = std::array::from_fn(|at| {
-            map(setup.files[at], PREFIXES[at], peer.credentials.uid()).map_err(unusable(peer))
-        });
-        let control = control?;
-        let (wide, semaphores, _set) = match Posix::detect(&control.memory) {
-            Some(posix) => (Ok(posix.is_wide()), Semaphores::Posix(posix), None),
-            None => {
-                let set = self.registry.claim(setup.semaphores, &peer.credentials).map_err(|error| {
-                    refusal(peer, Status::Library, format!("no semaphores of glibc 2.21 or later, and no {error}"))
-                })?;
-                (is_wide(peer.credentials.pid()), Semaphores::SystemV(set.set), Some(set))
-            }
-        };
-        let wide = wide.map_err(|error| {
-            refusal(
-                peer,
-                Status::Library,
-                format!("cannot read its word size from /proc: {error}; link it dynamically"),
-            )
-        })?;
-        let ring = Ring::new(events?, control);
-        let library = Library::Corosync { wide, event_max: ring.capacity() as usize };
-        let resources = Resources { request: request?, response: response?, ring, semaphores, _set };
-        let service = greeting::service(peer, Headers::Wide, setup.service)
-            .map_err(|refusal| Refusal { status: Status::NotExist, ..refusal })?;
-        accept(peer, gate, service, library, resources)
-    }
-}
-
-impl Handshake for Pending {
-    fn proceed(&mut self, peer: &Peer, gate: &Gate<'_>, _now: Instant) -> Progress {
-        greeting::conclude(peer, self.step(peer, gate))
-    }
+    };
+    let wide = wide.map_err(|error| {
+        refusal(peer, Status::Library, format!("cannot read its word size from /proc: {error}; link it dynamically"))
+    })?;
+    let ring = Ring::new(events?, control);
+    let library = Library::Corosync { wide, event_max: ring.capacity() as usize };
+    let resources = Resources { request: request?, response: response?, ring, semaphores, _set };
+    let service = supported_service(peer, Headers::Wide, setup.service)
+        .map_err(|refusal| Refusal { status: Status::NotExist, ..refusal })?;
+    accept(peer, gate, service, library, resources)
 }
 
 fn accept(
@@ -118,19 +78,12 @@ fn accept(
     service: Service,
     library: Library,
     resources: Resources,
-) -> Result<Progress, Refusal> {
+) -> Result<Answer, Refusal> {
     gate.admit(peer, service, resources.memory())?;
     let failed = |error: io::Error| refusal(peer, Status::NoResources, error);
-    let connection = Box::new(SharedMemory::new(peer, service, library, resources).map_err(failed)?);
+    let connection = SharedMemory::new(peer, service, library, resources).map_err(failed)?;
     send(&peer.stream, &setup::mapped()).map_err(failed)?;
-    let peer_pid = peer.credentials.pid();
-    Ok(Progress::Accepted(Accepted {
-        connection,
-        service,
-        pid: peer_pid as u32,
-        peer_pid,
-        uid: peer.credentials.uid(),
-    }))
+    Ok(peer.accept(connection, service, None))
 }
 
 fn unusable(peer: &Peer) -> impl Fn(io::Error) -> Refusal + '_ {

@@ -13,5 +13,5 @@ mod ring;
 mod semaphores;
 mod waiter;
 
-pub use handshake::{accept_segment, Corosync1};
+pub use handshake::{accept_files, accept_segment};
 pub use objects::Registry;

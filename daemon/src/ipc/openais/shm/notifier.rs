@@ -14,8 +14,9 @@ use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFl
 use super::semaphores::Semaphores;
 use crate::ipc::connection::Liveness;
 use crate::ipc::fault::Fault;
-use crate::ipc::openais::channel::{send, HANG_UP, INPUT};
+use crate::ipc::openais::channel::{HANG_UP, INPUT};
 use crate::ipc::openais::codec::shm::{new_owner, NOTICE_SIZE};
+use crate::ipc::shared::send;
 use crate::sys::socket::peer_has_read_all;
 
 /// Keys in the epoll set.
