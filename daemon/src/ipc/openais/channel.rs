@@ -11,16 +11,13 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 use super::codec::{Headers, Malformed};
 use super::outbox::Outbox;
 use crate::ipc::fault::Fault;
-use crate::ipc::shared::send;
+use crate::ipc::shared::{send, INPUT};
 use crate::sys::socket::peer_has_read_all;
 
 /// Bytes that are read before the size of a request is known.
 const READ_AHEAD: usize = 16 * 1024;
 /// Most bytes of replies that may wait behind a full socket. The libraries make one call at a time.
 const REPLIES_MAX: usize = 64 * 1024;
-/// Edge-triggered, so that a blocked request does not keep the descriptor ready.
-pub const INPUT: EpollFlags = EpollFlags::EPOLLIN.union(EpollFlags::EPOLLRDHUP).union(EpollFlags::EPOLLET);
-pub const HANG_UP: EpollFlags = EpollFlags::EPOLLRDHUP.union(EpollFlags::EPOLLHUP).union(EpollFlags::EPOLLERR);
 
 /// A non-blocking socket with its buffers.
 #[derive(Debug)]

@@ -12,15 +12,16 @@ use std::time::Instant;
 use evensong_proto::ids::NodeId;
 use evensong_proto::{Part, Reply, Request, Status};
 use evensong_shm::Body;
-use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollFlags};
 
-use super::channel::{Channel, HANG_UP};
+use super::channel::Channel;
 use super::codec::{Call, EVENT_MAX, REQUEST_MAX};
 use super::outbox::Outbox;
 use super::session::{must_retry, Session};
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
+use crate::ipc::shared::{ready_events, HANG_UP};
 
 /// The request that is being served.
 #[derive(Debug)]
@@ -124,10 +125,7 @@ impl Connection for Pair {
     }
 
     fn on_ready(&mut self) -> Result<Liveness, Fault> {
-        let mut events = [EpollEvent::empty(); 2];
-        // After an interrupted wait the descriptor is still ready.
-        let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
-        for event in &events[..count] {
+        for event in ready_events(&self.epoll) {
             self.channels[event.data() as usize].readable |= event.events().contains(EpollFlags::EPOLLIN);
             if event.events().intersects(HANG_UP) {
                 self.liveness = Liveness::HungUp;

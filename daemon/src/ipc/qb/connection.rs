@@ -10,7 +10,7 @@ use super::events::EventQueue;
 use super::files::Directory;
 use super::notifier::Notifier;
 use super::requests::RequestQueue;
-use super::ring::{self, Consumer, Producer, Ring};
+use super::ring::{self, Consumer, Producer, RingBuffer};
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
@@ -33,7 +33,7 @@ pub struct QbConnection {
 impl QbConnection {
     /// Creates the ring buffers. `event_max`: the largest event that the client can read.
     pub fn new(peer: &Peer, mut directory: Directory, service: Service, event_max: u32) -> io::Result<QbConnection> {
-        let [requests, responses, events] = RINGS.map(|name| Ring::create(&mut directory, name));
+        let [requests, responses, events] = RINGS.map(|name| RingBuffer::create(&mut directory, name));
         let (requests, responses) = (Consumer::new(requests?), Producer::new(responses?));
         Ok(QbConnection {
             directory: Some(directory),
@@ -52,7 +52,7 @@ impl QbConnection {
     #[inline]
     fn complete_call(&mut self) {
         if self.requests.has_response() {
-            self.notifier.signal(self.events.ring.publish());
+            self.notifier.socket.signal(self.events.ring.publish());
             self.end_batch();
             self.requests.publish_response();
         }
@@ -78,7 +78,7 @@ fn check_layout(directory: &Directory) -> Result<(), Fault> {
 
 impl Connection for QbConnection {
     fn fd(&self) -> BorrowedFd<'_> {
-        self.notifier.as_fd()
+        self.notifier.socket.epoll.0.as_fd()
     }
 
     fn on_ready(&mut self) -> Result<Liveness, Fault> {
@@ -152,11 +152,11 @@ impl Connection for QbConnection {
     }
 
     fn notify_on_space(&mut self) {
-        self.notifier.notify_on_space();
+        self.notifier.socket.notify_on_space();
     }
 
     fn flush(&mut self, _backlog: BacklogState) -> bool {
-        self.notifier.signal(self.events.ring.publish());
+        self.notifier.socket.signal(self.events.ring.publish());
         false
     }
 

@@ -43,15 +43,15 @@ fn chunk_size(len: u32) -> u32 {
 
 /// The two mappings of a ring buffer.
 #[derive(Debug)]
-pub struct Ring {
+pub struct RingBuffer {
     header: Mapping,
     data: Rc<Mapping>,
     size: u32,
 }
 
-impl Ring {
+impl RingBuffer {
     /// Creates the files `NAME-header` and `NAME-data`.
-    pub fn create(directory: &mut Directory, name: &str) -> io::Result<Ring> {
+    pub fn create(directory: &mut Directory, name: &str) -> io::Result<RingBuffer> {
         let (header_name, data_name, size) = (format!("{name}-header"), format!("{name}-data"), DATA_SIZE);
         let header = Mapping::new(&directory.file(&header_name, HEADER_SIZE)?, HEADER_SIZE)?;
         let data = Rc::new(Mapping::circular(&directory.file(&data_name, size)?, size)?);
@@ -63,7 +63,7 @@ impl Ring {
         if header.is_lost() {
             return Err(nix::Error::ENOSPC.into());
         }
-        Ok(Ring { header, data, size })
+        Ok(RingBuffer { header, data, size })
     }
 
     fn wrap(&self, position: u32) -> u32 {
@@ -79,7 +79,7 @@ impl Ring {
     }
 }
 
-impl Drop for Ring {
+impl Drop for RingBuffer {
     /// The client sends only while there are two references.
     fn drop(&mut self) {
         self.header.word(REFERENCES).fetch_sub(1, Release);
@@ -96,7 +96,7 @@ pub struct Chunk {
 /// The reading end.
 #[derive(Debug)]
 pub struct Consumer {
-    ring: Ring,
+    ring: RingBuffer,
     position: u32,
     /// Unread chunks as of the last [`Consumer::refresh`].
     known: u32,
@@ -107,7 +107,7 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    pub fn new(ring: Ring) -> Consumer {
+    pub fn new(ring: RingBuffer) -> Consumer {
         Consumer { ring, position: 0, known: 0, consumed: 0, scanned: (0, 0) }
     }
 
@@ -182,7 +182,7 @@ impl Consumer {
 /// The writing end. It never fills the ring buffer completely, so equal positions mean "empty".
 #[derive(Debug)]
 pub struct Producer {
-    ring: Ring,
+    ring: RingBuffer,
     position: u32,
     /// An upper bound of the unread bytes.
     unread: u32,
@@ -192,7 +192,7 @@ pub struct Producer {
 }
 
 impl Producer {
-    pub fn new(ring: Ring) -> Producer {
+    pub fn new(ring: RingBuffer) -> Producer {
         Producer { ring, position: 0, unread: 0, written: 0, unpublished: 0 }
     }
 
@@ -266,7 +266,7 @@ mod tests {
         header.set_len(HEADER_SIZE.into())?;
         data.set_len(size.into())?;
         let data = Rc::new(Mapping::circular(&data, size)?);
-        let ring = || Mapping::new(&header, HEADER_SIZE).map(|header| Ring { header, data: data.clone(), size });
+        let ring = || Mapping::new(&header, HEADER_SIZE).map(|header| RingBuffer { header, data: data.clone(), size });
         Ok((Producer::new(ring()?), Consumer::new(ring()?)))
     }
 

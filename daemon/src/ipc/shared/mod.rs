@@ -1,5 +1,6 @@
 //! What the dialects share. A foreign client controls its memory and files: it can name, overwrite and truncate them.
 
+mod event_socket;
 mod file;
 mod semaphore;
 mod zero_copy;
@@ -8,7 +9,9 @@ use std::io;
 use std::os::fd::AsRawFd;
 
 use evensong_shm::Body;
+pub use event_socket::EventSocket;
 pub use file::ClientFile;
+use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags, EpollTimeout};
 use nix::sys::socket::{self, MsgFlags};
 pub use semaphore::Semaphore;
 pub use zero_copy::ZeroCopyBuffers;
@@ -16,6 +19,18 @@ pub use zero_copy::ZeroCopyBuffers;
 use super::connection::Buffer;
 use super::fault::Fault;
 use crate::sys::mapping::Mapping;
+
+/// Edge-triggered, so that a blocked request does not keep the descriptor ready.
+pub const INPUT: EpollFlags = EpollFlags::EPOLLIN.union(EpollFlags::EPOLLRDHUP).union(EpollFlags::EPOLLET);
+pub const HANG_UP: EpollFlags = EpollFlags::EPOLLRDHUP.union(EpollFlags::EPOLLHUP).union(EpollFlags::EPOLLERR);
+
+/// The events of a connection's own epoll set, which has at most three members.
+pub fn ready_events(epoll: &Epoll) -> impl Iterator<Item = EpollEvent> + use<> {
+    let mut events = [EpollEvent::empty(); 3];
+    // After an interrupted wait the descriptor is still ready.
+    let count = epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
+    events.into_iter().take(count)
+}
 
 /// Writes without blocking and without `SIGPIPE`.
 pub fn send(socket: &impl AsRawFd, bytes: &[u8]) -> io::Result<usize> {

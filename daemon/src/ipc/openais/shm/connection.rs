@@ -10,7 +10,7 @@ use evensong_shm::Body;
 
 use super::notifier::Notifier;
 use super::objects::ClaimedSet;
-use super::ring::{Region, Ring};
+use super::ring::{Region, RingBuffer};
 use super::semaphores::{Role, Semaphores};
 use super::waiter::Waiter;
 use crate::ipc::backlog::{Backlog, Queued};
@@ -31,7 +31,7 @@ const ZERO_COPY_HEADERS: u64 = 16 + 40;
 pub struct Resources {
     pub request: Region,
     pub response: Region,
-    pub ring: Ring,
+    pub ring: RingBuffer,
     pub semaphores: Semaphores,
     /// Removes System V semaphores on drop.
     pub _set: Option<ClaimedSet>,
@@ -147,7 +147,7 @@ fn copy_request(memory: &Mapping, at: u32, len: u32, frame: &mut Vec<u8>) -> Res
 
 impl Connection for SharedMemory {
     fn fd(&self) -> BorrowedFd<'_> {
-        self.notifier.as_fd()
+        self.notifier.socket.epoll.0.as_fd()
     }
 
     fn on_ready(&mut self) -> Result<Liveness, Fault> {

@@ -13,7 +13,7 @@ use nix::fcntl::{fallocate, FallocateFlags};
 
 use super::connection::{Resources, SharedMemory};
 use super::objects::{claim_segment, Registry};
-use super::ring::{Region, Ring};
+use super::ring::{Region, RingBuffer};
 use super::semaphores::{Posix, Semaphores};
 use crate::ipc::listener::{Answer, Gate, Peer, Refusal};
 use crate::ipc::openais::codec::shm::{Files, PREFIXES};
@@ -40,7 +40,7 @@ pub fn accept_segment(
     let resources = Resources {
         request: region(0, BUFFER),
         response: region(1, BUFFER),
-        ring: Ring::new(region(2, BUFFER), region(3, 8)),
+        ring: RingBuffer::new(region(2, BUFFER), region(3, 8)),
         semaphores: Semaphores::SystemV(set.set),
         _set: Some(set),
     };
@@ -64,7 +64,7 @@ pub fn accept_files(peer: &Peer, gate: &Gate<'_>, registry: &Registry, setup: Fi
     let wide = wide.map_err(|error| {
         refusal(peer, Status::Library, format!("cannot read its word size from /proc: {error}; link it dynamically"))
     })?;
-    let ring = Ring::new(events?, control);
+    let ring = RingBuffer::new(events?, control);
     let library = Library::Corosync { wide, event_max: ring.capacity() as usize };
     let resources = Resources { request: request?, response: response?, ring, semaphores, _set };
     let service = supported_service(peer, Headers::Wide, setup.service)

@@ -22,7 +22,7 @@ pub struct Region {
 
 /// The writing side of the ring. Positions count bytes since the connection began.
 #[derive(Debug)]
-pub struct Ring {
+pub struct RingBuffer {
     data: Region,
     /// The read index, then the write index.
     indexes: Region,
@@ -34,9 +34,9 @@ pub struct Ring {
     unpublished: u32,
 }
 
-impl Ring {
-    pub fn new(data: Region, indexes: Region) -> Ring {
-        Ring { data, indexes, read: 0, published: 0, end: 0, filled: 0, unpublished: 0 }
+impl RingBuffer {
+    pub fn new(data: Region, indexes: Region) -> RingBuffer {
+        RingBuffer { data, indexes, read: 0, published: 0, end: 0, filled: 0, unpublished: 0 }
     }
 
     /// Most bytes at a time. A completely full ring would look empty.
@@ -44,7 +44,7 @@ impl Ring {
         self.data.len - ALIGN
     }
 
-    /// Bytes read as of the last [`Ring::unread`].
+    /// Bytes read as of the last [`RingBuffer::unread`].
     pub fn read(&self) -> u64 {
         self.read
     }
@@ -108,12 +108,12 @@ mod tests {
 
     const LEN: u32 = 200;
 
-    fn ring() -> (Ring, Arc<Mapping>) {
+    fn ring() -> (RingBuffer, Arc<Mapping>) {
         let file = tempfile::tempfile().expect("a temporary file");
         file.set_len(4096).expect("space");
         let memory = Arc::new(Mapping::new(&file, LEN + 8).expect("a mapping"));
         let region = |at, len| Region { memory: memory.clone(), at, len };
-        (Ring::new(region(8, LEN), region(0, 8)), memory)
+        (RingBuffer::new(region(8, LEN), region(0, 8)), memory)
     }
 
     proptest! {

@@ -1,0 +1,94 @@
+//! A socket that carries one byte per event, in the epoll set that the event loop polls for its connection.
+//!
+//! The client does not report free space. But the kernel signals writability whenever the client has read all bytes of
+//! one `send`, so edge-triggered polling follows its progress.
+
+use std::io::{self, ErrorKind};
+use std::os::unix::net::UnixStream;
+use std::time::Duration;
+
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
+use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
+
+use super::{send, INPUT};
+
+/// Most bytes per `send`, so that space is reported before the event ring buffer runs empty.
+const SEND_MAX: usize = 512;
+
+/// The socket, its epoll set, and a timer that is created on first use.
+#[derive(Debug)]
+pub struct EventSocket {
+    pub stream: UnixStream,
+    pub epoll: Epoll,
+    interest: EpollFlags,
+    /// Bytes for events that the socket has not accepted yet.
+    owed: usize,
+    /// Whether the next progress of the reader must be reported.
+    wants_space: bool,
+    timer: Option<TimerFd>,
+}
+
+impl EventSocket {
+    /// Keys in the epoll set.
+    pub const SOCKET: u64 = 0;
+    pub const TIMER: u64 = 1;
+
+    pub fn new(stream: UnixStream) -> io::Result<EventSocket> {
+        let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
+        epoll.add(&stream, EpollEvent::new(INPUT, Self::SOCKET))?;
+        Ok(EventSocket { stream, epoll, interest: INPUT, owed: 0, wants_space: false, timer: None })
+    }
+
+    /// Signals `count` published events.
+    pub fn signal(&mut self, count: u32) {
+        let was_full = self.owed > 0;
+        self.owed += count as usize;
+        if !was_full {
+            self.send_owed();
+        }
+    }
+
+    pub fn send_owed(&mut self) {
+        while self.owed > 0 {
+            match send(&self.stream, &[0; SEND_MAX][..self.owed.min(SEND_MAX)]) {
+                Ok(sent) => self.owed -= sent,
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => self.owed = 0,
+                Err(_) => return self.watch(EpollFlags::EPOLLOUT, true),
+            }
+        }
+    }
+
+    /// Makes the epoll set ready when the client has read signals.
+    pub fn notify_on_space(&mut self) {
+        self.wants_space = true;
+        self.watch(EpollFlags::EPOLLOUT, true);
+    }
+
+    /// Ends a notification. The interest in space outlasts one: the server usually asks again, and registering
+    /// reports at once.
+    pub fn rearm(&mut self) {
+        let wanted = std::mem::take(&mut self.wants_space);
+        self.watch(EpollFlags::EPOLLOUT, wanted || self.owed > 0);
+    }
+
+    pub fn watch(&mut self, flag: EpollFlags, on: bool) {
+        if self.interest.contains(flag) != on {
+            self.interest.toggle(flag);
+            // Cannot fail: the socket is open and registered.
+            let _registered = self.epoll.modify(&self.stream, &mut EpollEvent::new(self.interest, Self::SOCKET));
+        }
+    }
+
+    /// Makes the epoll set ready after `delay`.
+    pub fn start_timer(&mut self, delay: Duration) -> nix::Result<()> {
+        let timer = match &mut self.timer {
+            Some(timer) => timer,
+            none => {
+                let timer = TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC)?;
+                self.epoll.add(&timer, EpollEvent::new(INPUT, Self::TIMER))?;
+                none.insert(timer)
+            }
+        };
+        timer.set(Expiration::OneShot(delay.into()), TimerSetTimeFlags::empty())
+    }
+}
