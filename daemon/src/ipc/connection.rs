@@ -155,7 +155,9 @@ pub trait Connection: Debug {
 
     /// The peeked request is about to be executed. `loopback`: it is a message that is delivered before
     /// [`Connection::consume`], and its sender is a recipient.
-    fn begin(&mut self, loopback: bool) -> Result<(), Fault>;
+    fn begin(&mut self, _loopback: bool) -> Result<(), Fault> {
+        Ok(())
+    }
 
     /// The peeked request has been executed and its payload is no longer needed. The node does not reply to
     /// unfragmented multicasts: a dialect that acknowledges them does so here.

@@ -15,22 +15,13 @@ use evensong_shm::Body;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollFlags};
 
 use super::channel::Channel;
-use super::codec::{Call, EVENT_MAX, REQUEST_MAX};
+use super::codec::{EVENT_MAX, REQUEST_MAX};
 use super::outbox::Outbox;
-use super::session::{must_retry, Session};
+use super::session::{Current, Session};
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::{ready_events, HANG_UP};
-
-/// The request that is being served.
-#[derive(Debug)]
-struct Current {
-    call: Call,
-    channel: usize,
-    size: usize,
-    since: Instant,
-}
 
 /// The connection of one openais client.
 #[derive(Debug)]
@@ -40,7 +31,8 @@ pub struct Pair {
     /// The channel of the first cpg join.
     joined_on: Option<usize>,
     session: Session,
-    current: Option<Current>,
+    /// With the channel that carried it.
+    current: Option<(Current, usize)>,
     /// The event queue is full from this many bytes; the last event may exceed them.
     capacity: u32,
     backlogged: bool,
@@ -101,7 +93,7 @@ impl Pair {
         Ok(())
     }
 
-    fn next_request(&mut self) -> Result<Option<Current>, Fault> {
+    fn next_request(&mut self) -> Result<Option<(Current, usize)>, Fault> {
         for channel in 0..2 {
             let Some(size) = self.channels[channel].receive()? else { continue };
             self.resolve_probes()?;
@@ -109,7 +101,7 @@ impl Pair {
             if matches!(call.request, Ok(Request::CpgJoin { .. })) {
                 self.joined_on.get_or_insert(channel);
             }
-            return Ok(Some(Current { call, channel, size, since: Instant::now() }));
+            return Ok(Some((Current { call, size, since: Instant::now() }, channel)));
         }
         Ok(None)
     }
@@ -151,23 +143,12 @@ impl Connection for Pair {
     }
 
     fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
-        match self.current.as_ref().map(|current| current.since) {
-            Some(since) if must_retry(self.level()?, since) => self.finish(Status::TryAgain)?,
-            Some(_) => {}
-            None => self.current = self.next_request()?,
+        let events = self.current.is_some().then(|| self.level()).transpose()?;
+        if self.current.is_none() {
+            self.current = self.next_request()?;
         }
-        let Some(Current { call, channel, size, .. }) = &self.current else { return Ok(None) };
-        match call.request.clone() {
-            Ok(request) => {
-                let (buffer, at) = (self.channels[*channel].input().clone(), (size - call.message) as u32);
-                Ok(Some(Incoming { request, buffer, at, size: *size as u32 }))
-            }
-            Err(status) => self.finish(status).map(|()| None),
-        }
-    }
-
-    fn begin(&mut self, _loopback: bool) -> Result<(), Fault> {
-        Ok(())
+        let incoming = self.current.as_ref().map(|(current, at)| current.incoming(self.channels[*at].input(), events));
+        incoming.transpose().or_else(|status| self.finish(status).map(|()| None))
     }
 
     /// Acknowledges a multicast. The node has already answered any other request of evs and cpg.
@@ -176,7 +157,7 @@ impl Connection for Pair {
     }
 
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
-        let Some(Current { call, channel, size, .. }) = self.current.take() else { return Ok(()) };
+        let Some((Current { call, size, .. }, channel)) = self.current.take() else { return Ok(()) };
         self.channels[channel].consume(size);
         self.scratch.clear();
         let short = self.session.reply(&mut self.scratch, &call, reply)?;
@@ -226,7 +207,7 @@ impl Connection for Pair {
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {
         let (unread, read) = (self.events().len() as u32, self.events().written());
-        // No call keeps a lagging client from reading; see `must_retry`.
+        // No call keeps a lagging client from reading; see `Current::incoming`.
         Ok(QueueLevel { unread, occupied: unread, quota: self.capacity, read, in_call: false })
     }
 

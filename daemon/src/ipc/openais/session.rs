@@ -4,6 +4,7 @@
 //! leave those checks to the daemon, so the session tracks what the client has joined.
 
 use std::net::IpAddr;
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use evensong_proto::ids::{GroupName, NodeId};
@@ -13,16 +14,34 @@ use evensong_proto::{Reply, ReplyBody, Request, Service, Status};
 use super::codec::cpg::Cpg;
 use super::codec::evs::Evs;
 use super::codec::{Call, Headers, Library, Malformed, Overflow};
-use crate::ipc::connection::{Event, QueueLevel};
+use crate::ipc::connection::{Event, Incoming, QueueLevel};
 use crate::ipc::reassembly::Fragment;
 
 /// How long a blocked call may keep a client from its queued events.
 const BLOCKED_MAX: Duration = Duration::from_millis(50);
 
-/// A blocked call normally waits for its reply. The client cannot dispatch meanwhile, so when its events pile up
-/// the call fails with `CS_ERR_TRY_AGAIN` instead; otherwise it would wait for itself or count as a slow reader.
-pub fn must_retry(events: QueueLevel, blocked_since: Instant) -> bool {
-    events.unread > events.quota / 2 || (events.unread > 0 && blocked_since.elapsed() >= BLOCKED_MAX)
+/// The call that is being served.
+#[derive(Debug)]
+pub struct Current {
+    pub call: Call,
+    /// Length of its frame.
+    pub size: usize,
+    pub since: Instant,
+}
+
+impl Current {
+    /// The request for the node, whose frame starts `buffer`, or the status with which the call ends at once.
+    ///
+    /// A blocked call, for which `events` is given, normally waits for its reply. The client cannot dispatch meanwhile,
+    /// so when its events pile up the call fails; otherwise it would wait for itself or count as a slow reader.
+    pub fn incoming(&self, buffer: &Rc<Vec<u8>>, events: Option<QueueLevel>) -> Result<Incoming, Status> {
+        let overdue = || self.since.elapsed() >= BLOCKED_MAX;
+        if events.is_some_and(|events| events.unread > events.quota / 2 || (events.unread > 0 && overdue())) {
+            return Err(Status::TryAgain);
+        }
+        let (at, size) = ((self.size - self.call.message) as u32, self.size as u32);
+        Ok(Incoming { request: self.call.request.clone()?, buffer: buffer.clone(), at, size })
+    }
 }
 
 #[derive(Debug)]

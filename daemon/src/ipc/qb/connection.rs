@@ -142,13 +142,8 @@ impl Connection for QbConnection {
     fn level(&mut self) -> Result<QueueLevel, Fault> {
         let (ring, in_call) = (&mut self.events.ring, self.requests.in_call()?);
         let unread = ring.unread()?;
-        Ok(QueueLevel {
-            unread,
-            occupied: unread,
-            quota: ring.size(),
-            read: ring.written() - u64::from(unread),
-            in_call,
-        })
+        let read = ring.written() - u64::from(unread);
+        Ok(QueueLevel { unread, occupied: unread, quota: ring::DATA_SIZE, read, in_call })
     }
 
     fn notify_on_space(&mut self) {

@@ -41,21 +41,24 @@ fn chunk_size(len: u32) -> u32 {
     CHUNK_HEADER + len.next_multiple_of(4)
 }
 
+fn wrap(position: u32) -> u32 {
+    position.checked_sub(DATA_SIZE).unwrap_or(position)
+}
+
 /// The two mappings of a ring buffer.
 #[derive(Debug)]
 pub struct RingBuffer {
     header: Mapping,
     data: Rc<Mapping>,
-    size: u32,
 }
 
 impl RingBuffer {
     /// Creates the files `NAME-header` and `NAME-data`.
     pub fn create(directory: &mut Directory, name: &str) -> io::Result<RingBuffer> {
-        let (header_name, data_name, size) = (format!("{name}-header"), format!("{name}-data"), DATA_SIZE);
+        let (header_name, data_name) = (format!("{name}-header"), format!("{name}-data"));
         let header = Mapping::new(&directory.file(&header_name, HEADER_SIZE)?, HEADER_SIZE)?;
-        let data = Rc::new(Mapping::circular(&directory.file(&data_name, size)?, size)?);
-        header.word(WORDS).store(size / 4, Relaxed);
+        let data = Rc::new(Mapping::circular(&directory.file(&data_name, DATA_SIZE)?, DATA_SIZE)?);
+        header.word(WORDS).store(DATA_SIZE / 4, Relaxed);
         header.write(HEADER_PATH, Body::of_slice(directory.path(&header_name).as_bytes()));
         header.write(DATA_PATH, Body::of_slice(directory.path(&data_name).as_bytes()));
         header.word(REFERENCES).store(1, Relaxed);
@@ -63,11 +66,7 @@ impl RingBuffer {
         if header.is_lost() {
             return Err(nix::Error::ENOSPC.into());
         }
-        Ok(RingBuffer { header, data, size })
-    }
-
-    fn wrap(&self, position: u32) -> u32 {
-        position.checked_sub(self.size).unwrap_or(position)
+        Ok(RingBuffer { header, data })
     }
 
     /// Truncation is reported first, because it also makes the contents invalid.
@@ -134,13 +133,13 @@ impl Consumer {
     #[inline]
     fn chunk(&self, position: u32) -> Result<Chunk, Fault> {
         let [len, magic] = [0, 4].map(|at| self.ring.data.word(position + at).load(Relaxed));
-        let plausible = self.known <= self.ring.size / chunk_size(REQUEST_HEADER);
+        let plausible = self.known <= DATA_SIZE / chunk_size(REQUEST_HEADER);
         self.ring.check(plausible && magic == COMMITTED && (REQUEST_HEADER..=MESSAGE_MAX).contains(&len))?;
         Ok(Chunk { at: position + CHUNK_HEADER, len })
     }
 
     fn after(&self, chunk: Chunk) -> u32 {
-        self.ring.wrap(chunk.at + chunk.len.next_multiple_of(4))
+        wrap(chunk.at + chunk.len.next_multiple_of(4))
     }
 
     /// Moves past the peeked chunk.
@@ -196,10 +195,6 @@ impl Producer {
         Producer { ring, position: 0, unread: 0, written: 0, unpublished: 0 }
     }
 
-    pub fn size(&self) -> u32 {
-        self.ring.size
-    }
-
     pub fn written(&self) -> u64 {
         self.written
     }
@@ -207,8 +202,8 @@ impl Producer {
     /// Bytes that the client has not read.
     pub fn unread(&mut self) -> Result<u32, Fault> {
         let read = self.ring.header.word(READ).load(Acquire);
-        self.ring.check(read < self.ring.size / 4)?;
-        let unread = self.ring.wrap(self.position + self.ring.size - read * 4);
+        self.ring.check(read < DATA_SIZE / 4)?;
+        let unread = wrap(self.position + DATA_SIZE - read * 4);
         self.ring.check(unread <= self.unread)?;
         self.unread = unread;
         Ok(unread)
@@ -217,7 +212,7 @@ impl Producer {
     /// Whether a chunk of `len` bytes fits.
     #[inline]
     pub fn fits(&mut self, len: u32) -> Result<bool, Fault> {
-        let limit = self.ring.size.saturating_sub(chunk_size(len));
+        let limit = DATA_SIZE.saturating_sub(chunk_size(len));
         Ok(self.unread < limit || self.unread()? < limit)
     }
 
@@ -235,7 +230,7 @@ impl Producer {
             data.write(at, *part);
             at += part.len();
         }
-        self.position = self.ring.wrap(self.position + chunk_size(len));
+        self.position = wrap(self.position + chunk_size(len));
         self.unread += chunk_size(len);
         self.written += u64::from(chunk_size(len));
         self.unpublished += 1;
@@ -266,7 +261,7 @@ mod tests {
         header.set_len(HEADER_SIZE.into())?;
         data.set_len(size.into())?;
         let data = Rc::new(Mapping::circular(&data, size)?);
-        let ring = || Mapping::new(&header, HEADER_SIZE).map(|header| RingBuffer { header, data: data.clone(), size });
+        let ring = || Mapping::new(&header, HEADER_SIZE).map(|header| RingBuffer { header, data: data.clone() });
         Ok((Producer::new(ring()?), Consumer::new(ring()?)))
     }
 

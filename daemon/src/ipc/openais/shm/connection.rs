@@ -19,7 +19,7 @@ use crate::ipc::fault::Fault;
 use crate::ipc::listener::Peer;
 use crate::ipc::openais::codec::shm::{ZeroCopy, STATUS};
 use crate::ipc::openais::codec::{Call, Headers, Library, REQUEST_MAX};
-use crate::ipc::openais::session::{must_retry, Session};
+use crate::ipc::openais::session::{Current, Session};
 use crate::ipc::shared::{intact, ZeroCopyBuffers};
 use crate::sys::mapping::Mapping;
 
@@ -56,8 +56,8 @@ pub struct SharedMemory {
     buffers: ZeroCopyBuffers,
     /// A request has been taken from the semaphore, and not read yet.
     posted: bool,
-    /// The call that is being served and its arrival; `frame` holds its bytes.
-    current: Option<(Call, Instant)>,
+    /// `frame` holds its bytes.
+    current: Option<Current>,
     frame: Rc<Vec<u8>>,
     /// Found by a method that cannot fail; the next peek returns it.
     fault: Option<Fault>,
@@ -175,23 +175,14 @@ impl Connection for SharedMemory {
             return Ok(None);
         }
         self.fault.take().map_or(Ok(()), Err)?;
-        match self.current.as_ref().map(|(_, since)| *since) {
-            Some(since) if must_retry(self.level()?, since) => self.finish(Status::TryAgain)?,
-            Some(_) => {}
-            None => (self.current, self.posted) = (Some((self.read_request()?, Instant::now())), false),
+        let events = self.current.is_some().then(|| self.level()).transpose()?;
+        if self.current.is_none() {
+            let call = self.read_request()?;
+            (self.current, self.posted) =
+                (Some(Current { call, size: self.frame.len(), since: Instant::now() }), false);
         }
-        let Some((call, _)) = &self.current else { return Ok(None) };
-        let size = self.frame.len() as u32;
-        match call.request.clone() {
-            Ok(request) => {
-                Ok(Some(Incoming { request, buffer: self.frame.clone(), at: size - call.message as u32, size }))
-            }
-            Err(status) => self.finish(status).map(|()| None),
-        }
-    }
-
-    fn begin(&mut self, _loopback: bool) -> Result<(), Fault> {
-        Ok(())
+        let incoming = self.current.as_ref().map(|current| current.incoming(&self.frame, events));
+        incoming.transpose().or_else(|status| self.finish(status).map(|()| None))
     }
 
     /// Acknowledges a multicast. The node has already answered any other request of evs and cpg.
@@ -200,7 +191,7 @@ impl Connection for SharedMemory {
     }
 
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
-        let Some((call, _)) = self.current.take() else { return Ok(()) };
+        let Some(Current { call, .. }) = self.current.take() else { return Ok(()) };
         // Events go first, so that a client can dispatch them when its call returns.
         self.publish()?;
         self.scratch.clear();
@@ -253,7 +244,7 @@ impl Connection for SharedMemory {
     fn level(&mut self) -> Result<QueueLevel, Fault> {
         let ring = &mut self.shared.ring;
         let unread = ring.unread()?;
-        // No call keeps a lagging client from reading; see `must_retry`.
+        // No call keeps a lagging client from reading; see `Current::incoming`.
         Ok(QueueLevel { unread, occupied: unread, quota: ring.capacity(), read: ring.read(), in_call: false })
     }
 
