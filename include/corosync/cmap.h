@@ -687,7 +687,7 @@ cs_error_t cmap_iter_finalize(cmap_handle_t handle, cmap_iter_handle_t iter_hand
  * - `CS_ERR_INVALID_PARAM`: `notify_fn` is NULL, or `track_type` has unknown bits.
  * - `CS_ERR_NOT_SUPPORTED`: A prefix of the statistics map is tracked without both
  *   `CMAP_TRACK_ADD` and `CMAP_TRACK_DELETE`.
- * - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers.
+ * - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers, or the node 131,072.
  */
 cs_error_t cmap_track_add(cmap_handle_t handle,
                           const char *key_name,
