@@ -34,8 +34,6 @@ const VALID_FOR: Span = Span::from_millis(100);
 const FALLBACK_RATE: u64 = 1_250_000;
 /// The smallest window, in frames: two per visit.
 const WINDOW_MIN: u64 = 6;
-/// Full rotations that a retransmission may take after its request before new frames yield to it.
-const REPAIR_ROTATIONS: u32 = 8;
 
 /// A congestion controller. The defaults are those of a window that stays at its [`Bounds`].
 pub trait Controller: Debug + Send {
@@ -58,11 +56,6 @@ pub trait Controller: Debug + Send {
     /// members do, each averages 1 / (n + 1) of it.
     fn guaranteed(&self, window_size: u32, members: u32) -> u32 {
         (window_size / (members + 1)).max(1)
-    }
-
-    /// Unstable frames beyond which new frames yield to retransmissions.
-    fn repairable(&self, miss_count: u32, bounds: &Bounds) -> u32 {
-        bounds.frames(self.window()).saturating_mul(miss_count.saturating_add(REPAIR_ROTATIONS))
     }
 
     /// The token's frame count, if it claims another than the `observed` one.

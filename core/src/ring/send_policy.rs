@@ -272,12 +272,7 @@ impl SendPolicy {
     /// member may lack `unstable` frames.
     pub fn remaining(&self, allowed: u32, earlier: Sent, unstable: u32, env: &Env) -> Sent {
         let (allowed, window) = (allowed.saturating_sub(earlier.frames), self.bounds.frames(self.controller.window()));
-        let repairable = self.controller.repairable(env.config.miss_count_const, &self.bounds);
-        let frames = match unstable {
-            _ if unstable > WINDOW.saturating_sub(allowed).saturating_sub(window) => 0,
-            _ if unstable > repairable && env.rules.on(Mutation::Congestion) => allowed.div_ceil(4),
-            _ => allowed,
-        };
+        let frames = if unstable > WINDOW.saturating_sub(allowed).saturating_sub(window) { 0 } else { allowed };
         Sent { frames, bytes: self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes.saturating_sub(earlier.bytes)) }
     }
 
@@ -445,9 +440,9 @@ mod tests {
     }
 
     #[test]
-    fn new_frames_yield_to_retransmissions() {
+    fn new_frames_stop_before_unstable_ones_fill_the_window() {
         let (policy, _, env) = ring(Some(3000));
         let remaining = |unstable| policy.remaining(17, Sent { frames: 1, bytes: 0 }, unstable, &env).frames;
-        assert_eq!([650, 651, WINDOW].map(remaining), [16, 4, 0]);
+        assert_eq!([0, WINDOW - 66, WINDOW - 65].map(remaining), [16, 16, 0]);
     }
 }

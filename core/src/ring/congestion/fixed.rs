@@ -15,10 +15,6 @@ impl Controller for FixedWindow {
         0
     }
 
-    fn repairable(&self, _miss_count: u32, _bounds: &Bounds) -> u32 {
-        u32::MAX
-    }
-
     /// corosync trusts the count, which backpressure over knet relies on.
     fn reconcile_fcc(&self, claimed: u32, observed: u32, bounds: &Bounds) -> u32 {
         if bounds.corosync.1 && claimed < bounds.window {
