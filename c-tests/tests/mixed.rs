@@ -229,21 +229,6 @@ fn one_way_cuts_heal_beside_two_originals() {
     one_way("udpu", &[Corosync, Evensong, Corosync]);
 }
 
-/// Frames that follow the token are not there yet when an original gets it: it asks for none of them too early,
-/// and loses none.
-#[test]
-fn frames_behind_the_token_suit_the_original() {
-    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
-    lab.configure(Config::default().section("evensong {\n  accelerated_frames: 20\n}"));
-    let ring = lab.form(&[Evensong, Corosync, Evensong]);
-    let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
-    group.talk(&[0, 1, 2], 1000, 0);
-    group.wait_for_messages(&[0, 1, 2], 5000);
-    group.settle(&[0, 1, 2]);
-    group.check();
-    assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring);
-}
-
 /// How long it takes from the start of all daemons until a client on each node sees three members.
 fn forms(lab: &Lab, engines: [Engine; 3]) -> Duration {
     lab.nodes().iter().for_each(|node| node.kill());

@@ -102,8 +102,6 @@ pub struct TotemConfig {
     pub cancel_hold_on_retransmit: bool,
     /// Traffic must be heard at least this often, or the token counts as lost; none: off.
     pub heartbeat: Option<Span>,
-    /// Frames of a visit that may be sent after the token instead of before it.
-    pub accelerated: u32,
 }
 
 /// The `totem` values as they stand in a file: milliseconds and counts, 0 and `None` both for
@@ -131,7 +129,6 @@ pub struct TotemOptions {
     pub heartbeat_failures_allowed: Option<u32>,
     pub max_network_delay: Option<u32>,
     pub downcheck: Option<u32>,
-    pub accelerated: Option<u32>,
 }
 
 impl TotemOptions {
@@ -159,7 +156,6 @@ impl TotemOptions {
             heartbeat_failures_allowed: number("totem.heartbeat_failures_allowed"),
             max_network_delay: number("totem.max_network_delay"),
             downcheck: number("totem.downcheck"),
-            accelerated: number("evensong.accelerated_frames"),
         }
     }
 }
@@ -170,8 +166,6 @@ pub const WINDOW_SIZE: u32 = 50;
 pub const MAX_MESSAGES: u32 = 17;
 /// The default of [`TotemConfig::adaptive_max`]; larger windows gain no throughput.
 pub const ADAPTIVE_MAX: (u32, u32) = (3000, 1000);
-/// Frames that may follow the token, where the file leaves it open.
-pub const ACCELERATED: u32 = 0;
 
 impl TotemConfig {
     /// Derives what counts from what the file says, on a list of `nodes` nodes: the
@@ -208,7 +202,6 @@ impl TotemConfig {
             cancel_hold_on_retransmit: options.cancel_token_hold_on_retransmit.unwrap_or(false),
             // A heartbeat slower than the token itself says nothing.
             heartbeat: heartbeat.filter(|beat| *beat < token).map(ms),
-            accelerated: options.accelerated.unwrap_or(ACCELERATED),
         }
     }
 }

@@ -447,7 +447,7 @@ impl<M> Ring<M> {
         let budget = self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
         let limit = Sent { frames, bytes: if self.outbox.regular().is_empty() { budget } else { budget / 2 } };
         let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
-        let (_, late) = self.send_new(&mut token, frames, resent, outputs);
+        self.send_new(&mut token, frames, resent, outputs);
 
         let (env, sent, queue) = (&self.env, self.policy.sent().frames, self.outbox.regular_mut());
         queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));
@@ -483,29 +483,27 @@ impl<M> Ring<M> {
             contended: self.policy.is_contended(env.now),
         };
         let token = self.hold.keep(token, visit, self.membership.view(), env);
-        self.end_visit(token, late, outputs);
+        self.end_visit(token, outputs);
     }
 
-    /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns their number, and
-    /// those that an accelerated ring sends after the token.
-    fn send_new(&mut self, token: &mut Token, allowed: u32, earlier: Sent, outputs: &mut Outputs) -> (u32, Vec<Run>) {
+    /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns their number.
+    fn send_new(&mut self, token: &mut Token, allowed: u32, earlier: Sent, outputs: &mut Outputs) -> u32 {
         let env = &self.env;
         let mut limit = self.policy.remaining(allowed, earlier, token.seq.distance_from(self.ordering.stable()), env);
         if limit.bytes != u64::MAX && self.is_operational() {
             limit = self.outbox.fit(limit.frames, limit.bytes).map_or(limit, |frames| Sent { frames, bytes: u64::MAX });
         }
-        let (new, late) = self.ordering.originate(token, limit, &mut self.outbox, env, outputs);
+        let new = self.ordering.originate(token, limit, &mut self.outbox, env, outputs);
         self.policy.on_sent(token, earlier, new, self.sends_regular(), env);
-        (new.frames, late)
+        new.frames
     }
 
-    /// Forwards the token unless it is held, and sends the frames that follow it.
-    fn end_visit(&mut self, token: Option<Token>, late: Vec<Run>, outputs: &mut Outputs) {
+    /// Forwards the token unless it is held.
+    fn end_visit(&mut self, token: Option<Token>, outputs: &mut Outputs) {
         match token {
             Some(token) => self.forward_token(&token, outputs),
             None => self.sender.stop(),
         }
-        late.into_iter().for_each(|frames| send(outputs, ALL, frames));
     }
 
     /// Continues the visit of a held token. Afterwards the token is released, unless its rest `may_continue`.
@@ -515,14 +513,14 @@ impl<M> Ring<M> {
         self.policy.expire(self.env.now);
         let backlog = self.ordering.backlog(&self.outbox);
         let allowed = self.policy.allowance(&token, backlog, self.membership.view(), &self.env);
-        let (sent, late) = self.send_new(&mut token, allowed, self.policy.sent(), outputs);
+        let sent = self.send_new(&mut token, allowed, self.policy.sent(), outputs);
         self.hold.on_sent(sent, token.seq);
         if sent > 0 {
             self.ordering.update_aru(&mut token, &self.env);
         }
         let may_rest = may_continue && self.has_spare_share() && !self.ordering.awaits_safe();
         let token = self.hold.keep_resting(token, may_rest, self.env.now);
-        self.end_visit(token, late, outputs);
+        self.end_visit(token, outputs);
     }
 
     fn forward_token(&mut self, token: &Token, outputs: &mut Outputs) {

@@ -250,8 +250,7 @@ impl<M> Ordering<M> {
         u32::try_from(frames).unwrap_or(u32::MAX)
     }
 
-    /// Sends new frames within `limit`, at least one if it allows any. Also returns those that an accelerated ring
-    /// sends after the token.
+    /// Sends new frames within `limit`, at least one if it allows any.
     pub fn originate(
         &mut self,
         token: &mut Token,
@@ -259,8 +258,8 @@ impl<M> Ordering<M> {
         outbox: &mut Outbox,
         env: &Env,
         outputs: &mut Outputs,
-    ) -> (Sent, Vec<Run>) {
-        let (mut sent, mut runs) = (Sent::default(), Vec::new());
+    ) -> Sent {
+        let mut sent = Sent::default();
         while sent.frames < limit.frames && (sent.frames == 0 || sent.bytes < limit.bytes) {
             let header = self.header(token.seq.next(), token.ring, env);
             let (content, run, safe) = if let Some(recovery) = &mut self.recovery {
@@ -275,22 +274,9 @@ impl<M> Ordering<M> {
             token.seq = token.seq.plus(frames);
             self.originated = self.originated.wrapping_add(frames);
             self.live_mut().insert(Entry { first: header.seq, frames, origin: env.me, safe, content });
-            runs.push(run);
+            send(outputs, ALL, run);
         }
-        let mut early =
-            sent.frames.saturating_sub(if self.recovery.is_none() { env.config.accelerated } else { 0 }) as usize;
-        let mut late = Vec::new();
-        for run in runs {
-            let split = early.min(run.len());
-            early -= split;
-            if split > 0 {
-                send(outputs, ALL, run.part(0..split));
-            }
-            if split < run.len() {
-                late.push(run.part(split..run.len()));
-            }
-        }
-        (sent, late)
+        sent
     }
 
     fn header(&self, seq: Seq, ring: RingId, env: &Env) -> Mcast {

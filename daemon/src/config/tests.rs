@@ -222,7 +222,7 @@ fn timers_are_the_cores() {
     let totem = load_here(&text).for_start().expect("it is good").node.totem;
     let ms = |span: evensong_core::time::Span| span.0 / 1_000_000;
     assert_eq!((ms(totem.token), ms(totem.token_retransmit), ms(totem.consensus)), (1000, 238, 1200));
-    assert_eq!((ms(totem.fail_recv_time), totem.accelerated, totem.window_size), (5000, 20, 300));
+    assert_eq!((ms(totem.fail_recv_time), totem.window_size), (5000, 300));
     assert_eq!(totem.adaptive_max.0, 300);
 }
 

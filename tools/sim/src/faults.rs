@@ -51,6 +51,8 @@ pub enum Fault {
 pub enum Moment {
     /// A frame of this type goes out; for multicasts a recovery copy.
     Frame(u8),
+    /// Any multicast goes out.
+    Data,
     /// A ring number is about to be stored.
     BeforeStore,
     /// A ring number was stored.
@@ -95,6 +97,7 @@ impl Trap {
                 let frame = frames.frame(0);
                 frame.get(3) == Some(&kind) && (kind != 1 || frame.get(4) == Some(&1))
             }
+            (Moment::Data, Output::Send { frames, .. }) => frames.frame(0).get(3) == Some(&1),
             (Moment::BeforeStore | Moment::AfterStore, Output::StoreRingSeq { .. }) => true,
             (Moment::Config, Output::EvsConfchg { .. } | Output::CpgConfchg { .. }) => true,
             (Moment::Outputs(_), Output::Log(line)) => !UNCOUNTED.iter().any(|start| line.text.starts_with(start)),

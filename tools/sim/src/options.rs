@@ -374,7 +374,7 @@ fn draw_ids(rng: &mut Rng, nodes: usize) -> Vec<u32> {
 
 fn draw_totem(rng: &mut Rng) -> TotemOptions {
     let sometimes = |rng: &mut Rng, values: &[u32]| rng.one_in(3).then(|| rng.pick(values));
-    TotemOptions {
+    let options = TotemOptions {
         token: Some(rng.pick(&[200, 300, 500, 1000, 1000, 3000])),
         token_coefficient: Some(rng.pick(&[0, 100, 650])),
         join: sometimes(rng, &[30, 50, 100]),
@@ -386,9 +386,11 @@ fn draw_totem(rng: &mut Rng) -> TotemOptions {
         max_messages: sometimes(rng, &[3, 17, 100]),
         fail_recv_const: sometimes(rng, &[50, 2500]),
         cancel_token_hold_on_retransmit: sometimes(rng, &[0, 1]).map(|on| on == 1),
-        accelerated: sometimes(rng, &[0, 5, 20]),
         ..TotemOptions::default()
-    }
+    };
+    // An unused draw, without which recorded seeds would give other scenarios.
+    sometimes(rng, &[0; 3]);
+    options
 }
 
 fn draw_load(rng: &mut Rng, profile: Profile) -> ClientLoad {

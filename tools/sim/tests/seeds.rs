@@ -77,7 +77,7 @@ fn a_node_that_came_back_joins_with_what_it_is_now() {
     assert_eq!(run(options, 0).outcome, Outcome::Ok);
 }
 
-/// A host stood still between the token and the frames behind it, and the faults ended before its pause. The
+/// A host stood still amid the frames of a token visit, and the faults ended before its pause. The
 /// simulator let it go on at once, but those frames, and all it said after them, leave at the planned end of
 /// the pause: nobody heard it, and a ring formed without it.
 #[test]
@@ -86,14 +86,13 @@ fn a_pause_that_ends_early_holds_nothing_back() {
     assert_eq!(run(options, 0).outcome, Outcome::Ok);
 
     let mut options = Scenario::options(3);
-    options.totem.accelerated = Some(20);
     options.load.think = 1_000_000;
     options.outage = 3_600_000_000_000;
     let mut scenario = Scenario::with(options);
     scenario.wait_for_one_ring(1500);
     scenario.run(100);
     let before = scenario.rings(0);
-    scenario.world.set_trap(1, Trap { moment: Moment::Frame(0), passes: 0, strike: Strike::Pause });
+    scenario.world.set_trap(1, Trap { moment: Moment::Data, passes: 0, strike: Strike::Pause });
     scenario.run(500);
     assert!(!scenario.world.hosts[1].outbox.is_empty(), "it stands still amid what it sends");
     scenario.world.calm_down();

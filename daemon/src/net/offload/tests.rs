@@ -134,15 +134,6 @@ fn only_new_data_and_the_token_behind_it_are_batched() {
 }
 
 #[test]
-fn accelerated_frames_behind_the_token_are_batched() {
-    let mut harness = Harness::new();
-    let first = harness.seq.next();
-    harness.seq = harness.seq.plus(9);
-    let token = harness.token(first, &[]);
-    assert_eq!(harness.send([data(first, 4, FULL), token, data(first.plus(4), 5, FULL)]), [(10, true)]);
-}
-
-#[test]
 fn lost_batches_switch_offload_off_whichever_member_repairs_them() {
     for fate in [Fate::LostFrom(0), Fate::RepairedByPeer] {
         let mut harness = Harness::new();
