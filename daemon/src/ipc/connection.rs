@@ -134,9 +134,9 @@ pub trait Connection: Debug {
     /// Decodes the oldest request. A blocked request is peeked again later.
     fn peek(&mut self) -> Result<Option<Incoming>, Fault>;
 
-    /// If the oldest requests form a [`Burst`], appends the lengths of up to `most` messages to `lens`. The result holds
+    /// If the oldest requests form a [`Burst`], appends the lengths of its messages to `lens`. The result holds
     /// the first request, and the offset and size of all records.
-    fn peek_burst(&mut self, _most: usize, _lens: &mut Vec<u32>) -> Option<Incoming> {
+    fn peek_burst(&mut self, _lens: &mut Vec<u32>) -> Option<Incoming> {
         None
     }
 

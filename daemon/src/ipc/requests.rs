@@ -20,8 +20,6 @@ use super::fault::Fault;
 use super::reassembly::Fragment;
 use super::server::Server;
 
-/// Most messages in a burst.
-const BURST_MESSAGES: usize = 256;
 /// A batch ends with the request or burst that reaches this many requests.
 const BATCH_REQUESTS: u32 = 128;
 /// A batch ends with the request that reaches this many bytes.
@@ -110,7 +108,7 @@ impl Requests {
         while served.requests < BATCH_REQUESTS && served.bytes < BATCH_BYTES {
             let Some(client) = server.clients.get(id).filter(|client| !client.closing) else { break };
             self.lens.clear();
-            if let Some(burst) = &mut client.connection.peek_burst(BURST_MESSAGES, &mut self.lens) {
+            if let Some(burst) = &mut client.connection.peek_burst(&mut self.lens) {
                 let done = self.execute_burst(id, burst, server, node, router, now);
                 *served =
                     Served { requests: served.requests + done.requests, bytes: served.bytes + done.bytes, ..done };

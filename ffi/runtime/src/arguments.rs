@@ -1,7 +1,7 @@
 //! Arguments of C calls, checked, and answers put where the program wants them. Errors are values
 //! of `cs_error_t`.
 
-use evensong_proto::{Guarantee, Status};
+use evensong_proto::Status;
 
 use crate::guard;
 
@@ -32,17 +32,6 @@ pub unsafe fn array<'a, T>(start: *const T, len: usize) -> Result<&'a [T], Statu
     }
     // SAFETY: this function's contract.
     Ok(unsafe { std::slice::from_raw_parts(start, len) })
-}
-
-/// A `cpg_guarantee_t` or `evs_guarantee_t`. Unknown values mean agreed, as in corosync.
-#[inline]
-pub fn guarantee(number: u32) -> Guarantee {
-    match number {
-        0 => Guarantee::Unordered,
-        1 => Guarantee::Fifo,
-        3 => Guarantee::Safe,
-        _ => Guarantee::Agreed,
-    }
 }
 
 /// The place for an answer that cannot be done without.

@@ -124,8 +124,8 @@ impl Connection for NativeConnection {
         self.requests.peek(&self.memory)
     }
 
-    fn peek_burst(&mut self, most: usize, lens: &mut Vec<u32>) -> Option<Incoming> {
-        self.requests.peek_burst(&self.memory, most, lens)
+    fn peek_burst(&mut self, lens: &mut Vec<u32>) -> Option<Incoming> {
+        self.requests.peek_burst(&self.memory, lens)
     }
 
     fn consume_burst(&mut self, size: u32) {

@@ -17,6 +17,8 @@ use crate::ipc::fault::Fault;
 
 /// Most unanswered synchronous requests of one client.
 const CALLS_MAX: usize = 64;
+/// Most messages in a burst.
+const BURST_MESSAGES: usize = 256;
 /// Most bytes of a burst, which stays in the L1 cache while it is copied to each recipient.
 const BURST_BYTES: u32 = 16 * 1024;
 const _: () = assert!(BURST_BYTES >= record_size(LOAN_LEAST), "a burst is never empty");
@@ -98,7 +100,7 @@ impl RequestQueue {
 
     /// Decodes adjacent short multicasts with the same flags. Anything invalid is left for [`RequestQueue::peek`].
     #[inline]
-    pub fn peek_burst(&mut self, memory: &Rc<Memory>, most: usize, lens: &mut Vec<u32>) -> Option<Incoming> {
+    pub fn peek_burst(&mut self, memory: &Rc<Memory>, lens: &mut Vec<u32>) -> Option<Incoming> {
         let kind = match self.service {
             Service::Cpg => request::kind::CPG_MCAST,
             Service::Evs => request::kind::EVS_MCAST_JOINED,
@@ -114,7 +116,8 @@ impl RequestQueue {
         }
         let request = request::decode(&first.header, &[], Payload::Caller { key: 0, len: first.header.len }).ok()?;
         let (start, mut ahead, mut next) = (self.consumer.head(), self.consumer.clone(), Some(first));
-        while let Some(record) = next.filter(|record| lens.len() < most && record.end - start <= BURST_BYTES) {
+        while let Some(record) = next.filter(|record| lens.len() < BURST_MESSAGES && record.end - start <= BURST_BYTES)
+        {
             lens.push(record.header.len);
             ahead.advance(&record);
             next = ahead.peek_adjacent(memory).filter(|next| is_short(next) && next.header.flags == first.header.flags);

@@ -10,8 +10,7 @@ use std::sync::Arc;
 
 use evensong_client::cpg::SharedBuffer;
 use evensong_client::lock_with_timeout;
-use evensong_proto::Status;
-use evensong_runtime::arguments;
+use evensong_proto::{Guarantee, Status};
 use evensong_runtime::{guard, guard_quick};
 use parking_lot::Mutex;
 
@@ -75,7 +74,7 @@ fn mcast<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_vo
         return Status::NotExist;
     }
     let part = libc::iovec { iov_base: start.cast_mut(), iov_len: len };
-    match message.send_in_place(arguments::guarantee(guarantee)) {
+    match message.send_in_place(Guarantee::from_c(guarantee)) {
         Ok(true) => Status::Ok,
         // SAFETY: the buffer has `len` bytes, and is mapped as long as the connection.
         Ok(false) => unsafe { crate::send::mcast(&instance.connection, guarantee, &raw const part, 1) },

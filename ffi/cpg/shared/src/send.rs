@@ -4,7 +4,7 @@ use std::io::IoSlice;
 
 use evensong_client::{cpg, Connection};
 use evensong_proto::{Guarantee, Status};
-use evensong_runtime::arguments::{done, guarantee};
+use evensong_runtime::arguments::done;
 use evensong_runtime::{guard, guard_quick, with_iovecs};
 
 use crate::instance::{with, Generation};
@@ -30,8 +30,8 @@ pub unsafe fn mcast_joined<G: Generation>(
 /// As [`mcast_joined`], on a connection.
 pub(crate) unsafe fn mcast(connection: &Connection, number: u32, iov: *const libc::iovec, iov_len: usize) -> Status {
     let send = |message: &[IoSlice<'_>], len: usize| match len > connection.max_atomic() as usize {
-        false => cpg::send(connection, guarantee(number), message),
-        true => send_large(connection, guarantee(number), message),
+        false => cpg::send(connection, Guarantee::from_c(number), message),
+        true => send_large(connection, Guarantee::from_c(number), message),
     };
     // SAFETY: this function's contract.
     unsafe { with_iovecs(iov, iov_len, send) }.err().unwrap_or(Status::Ok)

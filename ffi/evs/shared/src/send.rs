@@ -5,8 +5,7 @@ use std::sync::atomic::Ordering;
 
 use evensong_client::evs;
 use evensong_proto::ids::EvsGroup;
-use evensong_proto::{request, Status};
-use evensong_runtime::arguments::guarantee;
+use evensong_proto::{request, Guarantee, Status};
 use evensong_runtime::{guard_quick, with_iovecs};
 use libc::iovec;
 
@@ -55,7 +54,7 @@ unsafe fn send<G: Generation>(
         if groups.is_none() && !request::evs_fits(instance.groups.load(Ordering::Relaxed), len) {
             return Err(Status::TooBig);
         }
-        evs::send(&instance.connection, guarantee(number), groups, message)
+        evs::send(&instance.connection, Guarantee::from_c(number), groups, message)
     };
     // SAFETY: this function's contract.
     match unsafe { with_iovecs(iov, iov_len, send) } {

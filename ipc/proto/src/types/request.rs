@@ -17,6 +17,19 @@ pub enum Guarantee {
     Safe = 3,
 }
 
+impl Guarantee {
+    /// Converts a `cpg_guarantee_t` or `evs_guarantee_t`. Unknown values mean agreed, as in corosync and openais.
+    #[inline]
+    pub fn from_c(value: u32) -> Guarantee {
+        match value {
+            0 => Guarantee::Unordered,
+            1 => Guarantee::Fifo,
+            3 => Guarantee::Safe,
+            _ => Guarantee::Agreed,
+        }
+    }
+}
+
 /// Where the bytes of a message are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payload {

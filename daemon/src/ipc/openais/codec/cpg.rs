@@ -2,9 +2,11 @@
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX, NODES_MAX};
-use evensong_proto::{CpgConfchg, IterationKind, Reply, ReplyBody, Request, Status, TotemConfchg, MAX_ATOMIC};
+use evensong_proto::{
+    CpgConfchg, Guarantee, IterationKind, Reply, ReplyBody, Request, Status, TotemConfchg, MAX_ATOMIC,
+};
 
-use super::{expect_capacity, expect_size, guarantee, long, payload, word};
+use super::{expect_capacity, expect_size, long, payload, word};
 use super::{Call, Frame, Headers, Library, Malformed, Overflow, Shape, EVENT_MAX};
 
 const CONFCHG: u32 = 4;
@@ -110,7 +112,7 @@ impl Cpg {
         let (request, body) = match kind {
             Kind::Join | Kind::Leave | Kind::Track => (self.group_request(kind, frame)?, 0),
             Kind::Mcast => {
-                let (guarantee, len) = (guarantee(word(frame, base)?), word(frame, base + self.stride())?);
+                let (guarantee, len) = (Guarantee::from_c(word(frame, base)?), word(frame, base + self.stride())?);
                 expect_size(frame, base + 2 * self.stride(), len.into())?;
                 message = len as usize;
                 let payload = payload(len, self.message_max().min(MAX_ATOMIC as usize));

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use evensong_proto::ids::{EvsGroup, NodeId, NODES_MAX};
-use evensong_proto::{Request, Status, TotemConfchg};
+use evensong_proto::{Guarantee, Request, Status, TotemConfchg};
 
-use super::{expect_capacity, expect_size, guarantee, payload, word};
+use super::{expect_capacity, expect_size, payload, word};
 use super::{Call, Headers, Library, Malformed, Overflow, Shape, EVENT_MAX};
 
 const JOIN: u32 = 0;
@@ -91,7 +91,7 @@ impl Evs {
         let fixed = self.headers.pad(base + self.stride * fields);
         expect_size(frame, fixed, u64::from(count) * GROUP_SIZE as u64 + u64::from(len))?;
         let groups = frame[fixed..].as_chunks().0.iter().take(count as usize).copied().map(EvsGroup).collect();
-        let (guarantee, payload) = (guarantee(field(0)?), payload(len, self.message_max()));
+        let (guarantee, payload) = (Guarantee::from_c(field(0)?), payload(len, self.message_max()));
         let request = match id {
             JOIN => Ok(Request::EvsJoin { groups }),
             LEAVE => Ok(Request::EvsLeave { groups }),

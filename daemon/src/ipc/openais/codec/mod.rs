@@ -25,7 +25,7 @@ pub mod shm;
 #[cfg(test)]
 mod tests;
 
-use evensong_proto::{Guarantee, Payload, Request, Status};
+use evensong_proto::{Payload, Request, Status};
 
 /// Largest request, as in openais 0.80.
 pub const REQUEST_MAX: usize = 1 << 20;
@@ -206,16 +206,6 @@ fn expect_size(frame: &[u8], fixed: usize, variable: u64) -> Result<(), Malforme
 
 fn expect_capacity(lengths: &[usize], max: usize) -> Result<(), Overflow> {
     lengths.iter().find(|len| **len > max).map_or(Ok(()), |&len| Err(Overflow::List { len, max }))
-}
-
-/// openais did not validate the guarantee and sent everything in agreed order.
-fn guarantee(value: u32) -> Guarantee {
-    match value {
-        0 => Guarantee::Unordered,
-        1 => Guarantee::Fifo,
-        3 => Guarantee::Safe,
-        _ => Guarantee::Agreed,
-    }
 }
 
 /// Rejects a message that the sender's own library could not receive.

@@ -1,7 +1,7 @@
 //! Offsets are literal here, as a C compiler lays out the structures of each release.
 
 use evensong_proto::ids::{EvsGroup, GroupName, NodeId, RingId};
-use evensong_proto::{CpgConfchg, CpgMember, TotemConfchg};
+use evensong_proto::{CpgConfchg, CpgMember, Guarantee, TotemConfchg};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;

@@ -84,7 +84,7 @@ fn iteration(fields: Fields<'_>) -> Result<Action<'static>, Malformed> {
 #[inline]
 fn mcast(fields: Fields<'_>, size: u32) -> Result<Request, Malformed> {
     let payload = payload(MCAST_PAYLOAD, fields.u32(32)?, size)?;
-    Ok(Request::CpgMcast { guarantee: guarantee(fields.u32(24)?), payload })
+    Ok(Request::CpgMcast { guarantee: Guarantee::from_c(fields.u32(24)?), payload })
 }
 
 fn fragment(fields: Fields<'_>, size: u32) -> Result<Request, Malformed> {
@@ -93,21 +93,12 @@ fn fragment(fields: Fields<'_>, size: u32) -> Result<Request, Malformed> {
     if payload.len() > total {
         return Err(Malformed::Field("total length"));
     }
-    Ok(Request::CpgPartialMcast { guarantee: guarantee(fields.u32(24)?), part, total, payload })
+    Ok(Request::CpgPartialMcast { guarantee: Guarantee::from_c(fields.u32(24)?), part, total, payload })
 }
 
 fn payload(at: u32, len: u32, size: u32) -> Result<Payload, Malformed> {
     let valid = len <= MAX_ATOMIC && at + len <= size;
     valid.then_some(Payload::Caller { key: 0, len }).ok_or(Malformed::Field("message length"))
-}
-
-fn guarantee(number: u32) -> Guarantee {
-    match number {
-        0 => Guarantee::Unordered,
-        1 => Guarantee::Fifo,
-        3 => Guarantee::Safe,
-        _ => Guarantee::Agreed,
-    }
 }
 
 pub(super) fn answer(out: &mut Message, body: &ReplyBody) {
