@@ -37,7 +37,7 @@ use crate::flow::{self, Flow, ReaderState};
 use crate::input::Input;
 use crate::map::Map;
 use crate::output::Output;
-use crate::ring::{Delivery, Event, Vitals};
+use crate::ring::{Delivery, Event};
 use crate::run::Run;
 use crate::service::context::ControlService;
 use crate::service::{capability, cpg, evs, registry, Message};
@@ -307,7 +307,7 @@ impl Node {
         Monitor {
             state: &mut self.health,
             config: &self.shared.config.totem,
-            ring: Vitals::of(&self.shared.ring, self.shared.now),
+            ring: &self.shared.ring,
             sync: &self.sync,
             awaits_device: self.sync.current().is_some_and(|service| !self.control.registry.is_through(service)),
             flow: &self.flow,

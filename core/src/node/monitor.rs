@@ -7,7 +7,7 @@ use crate::config::TotemConfig;
 use crate::flow::Flow;
 use crate::health::{recovery_time, Alarm, Delivery, Diagnosis, Fault, Notice, Report};
 use crate::output::{LogEvent, LogLevel, Output};
-use crate::ring::Vitals;
+use crate::ring::Ring;
 use crate::service::cpg::Cpg;
 use crate::service::Message;
 use crate::time::{Instant, Span};
@@ -26,7 +26,7 @@ pub struct MonitorState {
 pub struct Monitor<'a> {
     pub state: &'a mut MonitorState,
     pub config: &'a TotemConfig,
-    pub ring: Vitals<'a, Message>,
+    pub ring: &'a Ring<Message>,
     pub sync: &'a ServiceSync,
     /// Whether a local service delays synchronization. Only votequorum does, for its device.
     pub awaits_device: bool,
@@ -40,8 +40,8 @@ impl Monitor<'_> {
     /// Logs faults that last, and their end.
     #[inline]
     pub fn check(&mut self) {
-        let (now, grace, progress) = (self.now, recovery_time(self.config), self.ring.progress());
-        let interrupted = progress.is_none_or(|visit| self.ring.is_overdue(visit));
+        let (now, grace, progress) = (self.now, recovery_time(self.config), self.ring.progress(self.now));
+        let interrupted = progress.is_none_or(|visit| self.ring.is_overdue(visit, now));
         if let Some(notice) = self.state.interrupted.update(interrupted, grace, now) {
             let ended = format!("Message delivery resumed after {} ms", self.since_progress().0 / 1_000_000);
             self.log(notice, self.interruption(), &ended);
@@ -67,7 +67,7 @@ impl Monitor<'_> {
             since_progress: self.since_progress(),
             ring: self.interruption(),
             membership: self.instability(),
-            exclusion: self.ring.exclusion().map(|fault| fault.diagnosis()),
+            exclusion: self.ring.exclusion(self.now).map(|fault| fault.diagnosis()),
             group: self.blocked_group(),
         }
     }
@@ -80,7 +80,7 @@ impl Monitor<'_> {
         self.state.interrupted.holds().then(|| {
             let sync =
                 || if self.awaits_device { Fault::QuorumDevice } else { Fault::Synchronizing(self.sync.missing()) };
-            let Diagnosis { what, advice } = self.ring.fault().unwrap_or_else(sync).diagnosis();
+            let Diagnosis { what, advice } = self.ring.fault(self.now).unwrap_or_else(sync).diagnosis();
             let state = if self.state.interrupted.is_raised() { "stalled" } else { "interrupted" };
             let ms = self.since_progress().0 / 1_000_000;
             Diagnosis { what: format!("Message delivery {state} for {ms} ms. {what}"), advice }

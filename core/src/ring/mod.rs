@@ -29,7 +29,6 @@ mod queue;
 mod send_policy;
 mod timer;
 mod token_sender;
-mod vitals;
 
 use std::ops::Range;
 
@@ -49,17 +48,17 @@ use self::ordering::{Ordering, Sent};
 use self::outbox::Outbox;
 use self::send_policy::SendPolicy;
 use self::token_sender::{Activity, TokenSender};
-pub use self::vitals::Vitals;
-use crate::config::{payload_limit, NodeConfig};
+use crate::config::{payload_limit, NodeConfig, TotemConfig};
 use crate::features::RingFeatures;
 use crate::frames::Found;
+use crate::health::{Disruptions, Fault};
 use crate::output::LogLevel;
 use crate::pack::{check_mcast, frames_for};
 use crate::run::Run;
 use crate::seq::Seq;
 pub use crate::stats::RingCounters;
 use crate::stats::WindowStats;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY};
 use crate::wire::token::Token;
@@ -761,6 +760,39 @@ impl<M> Ring<M> {
     /// The window in use.
     pub fn window_stats(&self) -> WindowStats {
         self.policy.stats(self.members().len() < 2, &self.env)
+    }
+
+    /// The last token visit at which all members had every frame, or more frames than before.
+    /// `None` during a membership change.
+    #[inline]
+    pub fn progress(&self, now: Instant) -> Option<Instant> {
+        let visit = if self.membership.is_singleton() { now } else { self.detector.progress_at() };
+        self.sends_regular().then_some(visit)
+    }
+
+    /// Whether more time has passed since a token visit than an idle ring needs for a rotation.
+    #[inline]
+    pub fn is_overdue(&self, visit: Instant, now: Instant) -> bool {
+        let TotemConfig { token, hold, .. } = self.env.config;
+        now.since(visit) > Span((token.0 / 2).max(hold.0.saturating_add(token.0 / 4)))
+    }
+
+    /// What keeps the ring itself from delivering; service synchronization is not its fault.
+    pub fn fault(&self, now: Instant) -> Option<Fault> {
+        let stuck = self.is_overdue(self.detector.progress_at(), now);
+        let lagging = self.detector.lagging().filter(|(_, visit)| stuck && !self.is_overdue(*visit, now));
+        let late = (stuck && self.has_peers()).then_some(Fault::TokenLate);
+        lagging.map(|(member, _)| Fault::NotReceiving(member)).or_else(|| self.membership.fault()).or(late)
+    }
+
+    /// Why running nodes are kept out of the ring.
+    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
+        self.membership.exclusion(now)
+    }
+
+    /// Unplanned membership changes.
+    pub fn disruptions(&self) -> &Disruptions {
+        self.membership.disruptions()
     }
 
     /// The protocol's counters.

@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 
 use super::*;
-use crate::health::Fault;
 use crate::output::Output;
 use crate::wire::join::Join;
 use proptest::prelude::*;
