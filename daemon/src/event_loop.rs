@@ -47,7 +47,7 @@ use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
 use crate::errands::Errands;
-use crate::ipc::{Acceptor, Listener, Liveness, Now, Requests, Server, Submitted};
+use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
 use crate::net::Transport;
 use crate::sys::scheduling::{cpu_time, is_real_time};
 use crate::sys::wait::epoll_wait;
@@ -326,7 +326,7 @@ impl<S: Surroundings> EventLoop<S> {
     /// Continues a pass over the active clients at index `at`; whether any had sent something.
     fn serve_from(&mut self, mut at: usize, now: Now) -> bool {
         let (mut worked, mut paced) = (false, false);
-        self.ipc.set_load(self.active.len(), self.node.builds_frames());
+        self.ipc.load = Load { senders: self.active.len(), multi_node: self.node.builds_frames() };
         while at < self.active.len() {
             let (id, idle) = self.active[at];
             let mut router = self.outputs.router(&mut self.network);

@@ -122,19 +122,19 @@ impl<M> Ring<M> {
         self.membership.look_for_peers(&self.env);
         self.detector.reconfigure(&self.env);
         self.hold.reconfigure(&self.env);
-        self.policy.frame_size_mut().configured = config.frame_size;
+        self.policy.frame_size.configured = config.frame_size;
         self.configure(true);
     }
 
     /// Sets the largest frame that the transport sends in one datagram.
     pub fn set_datagram_payload(&mut self, bytes: u32) {
-        self.policy.frame_size_mut().datagram = Some(bytes);
+        self.policy.frame_size.datagram = Some(bytes);
         self.configure(true);
     }
 
     /// Sets the sizes that the kernel granted, in bytes. Other nodes learn of them with the next ring.
     pub fn set_socket_buffers(&mut self, receive: u32, send: u32) {
-        self.policy.set_socket_buffers(receive, send);
+        self.policy.socket_buffers = (receive, send);
         self.configure(false);
     }
 
@@ -143,9 +143,9 @@ impl<M> Ring<M> {
     /// previous ring had only evensong nodes.
     pub fn set_features(&mut self, features: RingFeatures) {
         let changed = std::mem::replace(&mut self.env.features, features).all_evensong != features.all_evensong;
-        let resize = changed && self.policy.frame_size_mut().datagram.is_some();
+        let resize = changed && self.policy.frame_size.datagram.is_some();
         self.configure(resize);
-        let queue = self.outbox.regular_mut();
+        let queue = &mut self.outbox.regular;
         if features.all_evensong || queue.fills() {
             queue.restart();
         }
@@ -157,20 +157,20 @@ impl<M> Ring<M> {
         if resize_frames {
             self.outbox.set_limit(self.policy.payload_limit());
         }
-        let queue = self.outbox.regular_mut();
+        let queue = &mut self.outbox.regular;
         queue.set_target(self.policy.queued_share(queue.limit(), &self.env));
     }
 
     /// Converts the queued messages for members that cannot read them, including one that [`Ring::set_features`] has
     /// restarted.
     pub fn rewrite_queued(&mut self, rewrite: impl Fn(&mut Vec<u8>)) {
-        self.outbox.regular_mut().repack(rewrite);
+        self.outbox.regular.repack(rewrite);
     }
 
     /// Service synchronization has ended, and client messages are sent again.
     pub fn sync_done(&mut self) {
-        self.outbox.set_syncing(false);
-        self.ordering.reassembler_mut().end_sync();
+        self.outbox.syncing = false;
+        self.ordering.reassembler.end_sync();
     }
 
     /// Disables a rule of the protocol.
@@ -182,7 +182,7 @@ impl<M> Ring<M> {
     /// Makes this the simulator's stand-in for a corosync node, before it starts.
     #[cfg(feature = "simulated")]
     pub fn emulate_corosync(&mut self) {
-        self.policy.select(|_, _| Box::new(congestion::fixed::FixedWindow));
+        self.policy.selector = |_, _| Box::new(congestion::fixed::FixedWindow);
         Mutation::NOT_IN_COROSYNC.into_iter().for_each(|rule| self.env.rules.switch_off(rule));
     }
 
@@ -304,7 +304,7 @@ impl<M> Ring<M> {
                     );
                 }
             } else if self.hold.poll_hold(due) {
-                self.send_with_held_token(!self.outbox.regular().is_empty(), outputs);
+                self.send_with_held_token(!self.outbox.regular.is_empty(), outputs);
             } else if let Some(token) = self.hold.poll_deferred(due) {
                 self.on_token(token, outputs);
             } else {
@@ -325,7 +325,7 @@ impl<M> Ring<M> {
             entry: self.ordering.commit_entry(),
             stalled: self.detector.stalled_member(),
             resumed: self.detector.has_resumed(self.env.now),
-            syncing: self.outbox.is_syncing(),
+            syncing: self.outbox.syncing,
             full_frame: self.outbox.full_frame(),
         };
         if let Some(transition) = input(&mut self.membership, &mut call) {
@@ -352,9 +352,9 @@ impl<M> Ring<M> {
             Transition::Singleton(changes) => {
                 self.prepare_ring(1);
                 // This ring's synchronization ends at once, so messages of an earlier one would pass for client messages.
-                self.outbox.sync_mut().clear();
+                self.outbox.sync.clear();
                 self.ordering.install(*changes, &self.env);
-                self.outbox.set_syncing(true);
+                self.outbox.syncing = true;
             }
         }
     }
@@ -429,7 +429,7 @@ impl<M> Ring<M> {
         }
         self.policy.exchange_feedback(token, self.membership.view(), env);
         if let Some((_, payload)) = self.policy.budget(env) {
-            self.outbox.regular_mut().resize(payload);
+            self.outbox.regular.resize(payload);
         }
     }
 
@@ -444,11 +444,11 @@ impl<M> Ring<M> {
         let frames = self.policy.allowance(&token, backlog, view, env);
         // Retransmissions leave half of a byte budget to new frames.
         let budget = self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
-        let limit = Sent { frames, bytes: if self.outbox.regular().is_empty() { budget } else { budget / 2 } };
+        let limit = Sent { frames, bytes: if self.outbox.regular.is_empty() { budget } else { budget / 2 } };
         let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
         self.send_new(&mut token, frames, resent, outputs);
 
-        let (env, sent, queue) = (&self.env, self.policy.sent().frames, self.outbox.regular_mut());
+        let (env, sent, queue) = (&self.env, self.policy.sent().frames, &mut self.outbox.regular);
         queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));
         self.hold.on_sent(sent, token.seq);
         self.ordering.update_aru(&mut token, env);
@@ -466,7 +466,7 @@ impl<M> Ring<M> {
         token.token_seq = token.token_seq.next();
         if self.ordering.end_visit(&mut token, env) {
             self.ordering.install(self.membership.finish_recovery(env, outputs), env);
-            self.outbox.set_syncing(true);
+            self.outbox.syncing = true;
             self.detector.on_progress(env.now);
             self.hold.on_install();
         }
@@ -540,7 +540,7 @@ impl<M> Ring<M> {
     #[inline]
     fn request_token(&mut self, now: Instant, outputs: &mut Outputs) {
         self.env.now = now;
-        if self.hold.on_message(|| self.outbox.regular().has_room(), now) {
+        if self.hold.on_message(|| self.outbox.regular.has_room(), now) {
             self.send_with_held_token(false, outputs);
         } else if self.hold.needs_cancel(self.policy.backlog() > 0, self.sender.is_late(), &self.env)
             && self.has_peers()
@@ -559,11 +559,11 @@ impl<M> Ring<M> {
     }
 
     fn has_spare_share(&self) -> bool {
-        self.outbox.regular().is_empty() && self.policy.sent().frames < self.policy.share(&self.env)
+        self.outbox.regular.is_empty() && self.policy.sent().frames < self.policy.share(&self.env)
     }
 
     fn sends_regular(&self) -> bool {
-        self.is_operational() && !self.outbox.is_syncing()
+        self.is_operational() && !self.outbox.syncing
     }
 
     fn has_peers(&self) -> bool {
@@ -582,7 +582,7 @@ impl<M> Ring<M> {
 
     /// Whether a reader on any node is blocking its senders.
     pub fn set_backpressure(&mut self, active: bool) {
-        self.policy.set_backpressure(active);
+        self.policy.backpressure = active;
     }
 
     /// A light local sender has queued a message. `shared_queue`: a heavy local sender is active too.
@@ -592,8 +592,8 @@ impl<M> Ring<M> {
 
     /// Sends the concatenation of `parts`.
     pub fn mcast(&mut self, parts: &[&[u8]], safe: bool, now: Instant, outputs: &mut Outputs) {
-        self.outbox.regular_mut().push(parts, safe && self.env.honour_safe);
-        if !self.outbox.is_syncing() {
+        self.outbox.regular.push(parts, safe && self.env.honour_safe);
+        if !self.outbox.syncing {
             self.request_token(now, outputs);
         }
     }
@@ -608,15 +608,15 @@ impl<M> Ring<M> {
         now: Instant,
         outputs: &mut Outputs,
     ) {
-        self.outbox.regular_mut().push_filled(head, len, fill, safe && self.env.honour_safe);
-        if !self.outbox.is_syncing() {
+        self.outbox.regular.push_filled(head, len, fill, safe && self.env.honour_safe);
+        if !self.outbox.syncing {
             self.request_token(now, outputs);
         }
     }
 
     /// Sends a message of service synchronization.
     pub fn mcast_change(&mut self, parts: &[&[u8]], now: Instant, outputs: &mut Outputs) {
-        self.outbox.sync_mut().push(parts, false);
+        self.outbox.sync.push(parts, false);
         self.request_token(now, outputs);
     }
 
@@ -625,14 +625,14 @@ impl<M> Ring<M> {
     pub fn mcast_local(&mut self, message: M, len: u64, safe: bool) {
         debug_assert!(!self.builds_frames());
         self.number_queued();
-        let frames = frames_for(len, self.outbox.regular().limit());
+        let frames = frames_for(len, self.outbox.regular.limit());
         self.ordering.number_local(message, frames, safe && self.env.honour_safe, &self.env);
     }
 
     /// Numbers a local message of `len` bytes that the caller delivers itself; false if anything precedes it.
     #[inline]
     pub fn number_next(&mut self, len: u64) -> bool {
-        self.outbox.is_empty() && self.ordering.pass_through(frames_for(len, self.outbox.regular().limit()))
+        self.outbox.is_empty() && self.ordering.pass_through(frames_for(len, self.outbox.regular.limit()))
     }
 
     /// The token visit of a ring of one.
@@ -649,7 +649,7 @@ impl<M> Ring<M> {
         if self.ordering.has_pending() {
             if let Some(event) = self.ordering.poll_pending() {
                 if matches!(event, Event::Config(_)) {
-                    self.outbox.set_syncing(true);
+                    self.outbox.syncing = true;
                 }
                 return Some(event);
             }
@@ -664,13 +664,13 @@ impl<M> Ring<M> {
     /// The bytes of the message that was delivered last.
     #[inline]
     pub fn found(&self, delivery: &Delivery) -> Option<Found<'_>> {
-        self.ordering.reassembler().found(delivery)
+        self.ordering.reassembler.found(delivery)
     }
 
     /// Offers the complete messages that remain in the open frame to `take`, with their memory, until it declines one.
     #[inline]
     pub fn take_whole_messages(&mut self, take: impl FnMut(&Bytes, Range<usize>) -> bool) {
-        self.ordering.reassembler_mut().take_whole(take);
+        self.ordering.reassembler.take_whole(take);
     }
 
     /// Whether the node is on a ring or forming one.
@@ -687,19 +687,19 @@ impl<M> Ring<M> {
 
     /// Whether services are synchronizing after a membership change.
     pub fn is_changing(&self) -> bool {
-        self.outbox.is_syncing()
+        self.outbox.syncing
     }
 
     /// Whether the ring takes client messages at all: not during synchronization.
     #[inline]
     pub fn takes_messages(&self) -> bool {
-        (!self.outbox.is_syncing() || !self.obeys(Mutation::HoldBack)) && self.is_started()
+        (!self.outbox.syncing || !self.obeys(Mutation::HoldBack)) && self.is_started()
     }
 
     /// Whether it takes one now.
     #[inline]
     pub fn has_room(&self) -> bool {
-        self.takes_messages() && self.outbox.regular().has_room()
+        self.takes_messages() && self.outbox.regular.has_room()
     }
 
     /// Whether a rule is in effect; only the simulator disables any.
@@ -721,7 +721,7 @@ impl<M> Ring<M> {
     /// Whether messages have to be put into frames.
     #[inline]
     pub fn builds_frames(&self) -> bool {
-        self.env.always_frame || self.outbox.is_syncing() || !self.membership.is_singleton()
+        self.env.always_frame || self.outbox.syncing || !self.membership.is_singleton()
     }
 
     /// Members of the last configuration.
@@ -743,12 +743,12 @@ impl<M> Ring<M> {
 
     /// Payloads that wait for the token, and the free space for more.
     pub fn waiting(&self) -> (usize, usize) {
-        (self.outbox.len(), self.outbox.regular().room())
+        (self.outbox.len(), self.outbox.regular.room())
     }
 
     /// Bytes that one visit may send.
     pub fn visit_bytes(&self) -> usize {
-        let payload = self.outbox.regular().limit();
+        let payload = self.outbox.regular.limit();
         self.policy.queued_share(payload, &self.env) as usize * payload
     }
 

@@ -81,7 +81,7 @@ pub struct Ordering<M> {
     /// Frames that this node has originated on any ring.
     originated: u32,
     pending: VecDeque<Pending<M>>,
-    reassembler: Reassembler,
+    pub reassembler: Reassembler,
     counters: RingCounters,
 }
 
@@ -103,12 +103,12 @@ impl<M> Ordering<M> {
     /// The window of the ring on which the token circulates.
     #[inline]
     fn live(&self) -> &Window<M> {
-        self.recovery.as_ref().map_or(&self.window, |recovery| recovery.window())
+        self.recovery.as_ref().map_or(&self.window, |recovery| &recovery.window)
     }
 
     #[inline]
     fn live_mut(&mut self) -> &mut Window<M> {
-        self.recovery.as_mut().map_or(&mut self.window, |recovery| recovery.window_mut())
+        self.recovery.as_mut().map_or(&mut self.window, |recovery| &mut recovery.window)
     }
 
     /// Stores a received frame, a recovery copy if `is_copy`. Returns whether it is new.
@@ -437,16 +437,6 @@ impl<M> Ordering<M> {
         }
     }
 
-    #[inline]
-    pub fn reassembler(&self) -> &Reassembler {
-        &self.reassembler
-    }
-
-    #[inline]
-    pub fn reassembler_mut(&mut self) -> &mut Reassembler {
-        &mut self.reassembler
-    }
-
     /// The highest sequence number of the installed ring.
     pub fn high(&self) -> Seq {
         self.window.high()
@@ -465,7 +455,7 @@ impl<M> Ordering<M> {
     pub fn check(&self, recovering: bool) {
         assert_eq!(self.recovery.is_some(), recovering);
         self.window.check();
-        self.recovery.iter().for_each(|recovery| recovery.window().check());
+        self.recovery.iter().for_each(|recovery| recovery.window.check());
         assert!(self.missing.len() <= MISSING_MAX && self.retransmitted.len() <= RTR_MAX);
     }
 }

@@ -12,39 +12,16 @@ use crate::wire::frame::{Mcast, MCAST_HEADER, SAFE};
 /// The two send queues.
 #[derive(Debug)]
 pub struct Outbox {
-    regular: Queue,
-    sync: Queue,
-    syncing: bool,
+    /// Client messages.
+    pub regular: Queue,
+    pub sync: Queue,
+    pub syncing: bool,
 }
 
 impl Outbox {
     /// For payloads of at most `limit` bytes.
     pub fn new(limit: usize) -> Outbox {
         Outbox { regular: Queue::new(limit), sync: Queue::new(limit), syncing: true }
-    }
-
-    /// The queue of client messages.
-    #[inline]
-    pub fn regular(&self) -> &Queue {
-        &self.regular
-    }
-
-    #[inline]
-    pub fn regular_mut(&mut self) -> &mut Queue {
-        &mut self.regular
-    }
-
-    pub fn sync_mut(&mut self) -> &mut Queue {
-        &mut self.sync
-    }
-
-    #[inline]
-    pub fn is_syncing(&self) -> bool {
-        self.syncing
-    }
-
-    pub fn set_syncing(&mut self, syncing: bool) {
-        self.syncing = syncing;
     }
 
     #[inline]

@@ -53,11 +53,12 @@ impl LightSenders {
 /// The flow control of one node.
 #[derive(Debug)]
 pub struct SendPolicy {
-    selector: Selector,
+    /// The simulator replaces it, with effect from the next ring.
+    pub selector: Selector,
     controller: Box<dyn Controller>,
-    frame_size: FrameSize,
+    pub frame_size: FrameSize,
     /// Bytes of the receive and send buffers.
-    socket_buffers: (u32, u32),
+    pub socket_buffers: (u32, u32),
     bounds: Bounds,
     /// The argument with which the controller was selected.
     large_frames: bool,
@@ -74,7 +75,7 @@ pub struct SendPolicy {
     backlog: u32,
     light: LightSenders,
     /// A reader on some node is blocking its senders.
-    backpressure: bool,
+    pub backpressure: bool,
 }
 
 impl SendPolicy {
@@ -107,12 +108,6 @@ impl SendPolicy {
         }
     }
 
-    /// Replaces the controller, from the next ring on.
-    #[cfg(feature = "simulated")]
-    pub fn select(&mut self, selector: Selector) {
-        self.selector = selector;
-    }
-
     /// A new ring has other paths and members, so nothing that was measured applies.
     pub fn reset(&mut self, members: usize, env: &Env) {
         let policy = SendPolicy::with(self.selector, self.frame_size, self.socket_buffers, members as u64 - 1, env);
@@ -128,18 +123,6 @@ impl SendPolicy {
             (self.controller, self.limit) = ((self.selector)(&bounds, large_frames), u64::MAX);
         }
         self.bounds = bounds;
-    }
-
-    pub fn frame_size_mut(&mut self) -> &mut FrameSize {
-        &mut self.frame_size
-    }
-
-    pub fn set_socket_buffers(&mut self, receive: u32, send: u32) {
-        self.socket_buffers = (receive, send);
-    }
-
-    pub fn set_backpressure(&mut self, active: bool) {
-        self.backpressure = active;
     }
 
     /// The most frames per rotation that this node accepts on a ring of evensong nodes.

@@ -36,7 +36,7 @@ mod tests;
 pub use acceptor::Acceptor;
 pub use access::{may_connect, Access};
 pub use burst::{Burst, Submitted};
-pub use connection::{Event, Liveness};
+pub use connection::{Event, Liveness, Load};
 pub use fault::Fault;
 pub use foreign::ForeignIpc;
 pub use listener::{Accepted, Gate, Listener, Progress};

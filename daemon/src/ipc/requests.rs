@@ -79,7 +79,7 @@ impl Requests {
             server.clients.close(id, fault);
         }
         server.clients.stats.requests += u64::from(served.requests);
-        let load = server.load();
+        let load = server.load;
         let Some(client) = server.clients.get(id) else { return served };
         client.connection.set_load(load);
         if served.requests > 0 {

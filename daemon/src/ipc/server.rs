@@ -45,7 +45,8 @@ pub struct Server {
     budget: CopyBudget,
     /// When incomplete messages are next checked for expiry.
     expiry: Option<Instant>,
-    load: Load,
+    /// The load that active clients are told.
+    pub load: Load,
     monitor: Monitor,
     /// Start of the current loop iteration.
     now: Now,
@@ -90,15 +91,6 @@ impl Server {
             self.clients.iter_mut().for_each(|client| client.connection.set_load(load));
         }
         self.clients.add(client)
-    }
-
-    /// Sets the load that active clients are told.
-    pub fn set_load(&mut self, senders: usize, multi_node: bool) {
-        self.load = Load { senders, multi_node };
-    }
-
-    pub(super) fn load(&self) -> Load {
-        self.load
     }
 
     /// An idle client may start to send together with all others.

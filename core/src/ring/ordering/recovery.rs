@@ -25,7 +25,7 @@ pub struct Recovery<M> {
     /// The highest old-ring frame that a transitional member has delivered.
     high_delivered: Seq,
     /// The frames of the new ring.
-    window: Window<M>,
+    pub window: Window<M>,
     /// Old-ring frames that this node still has to copy, and those that another member has copied.
     copies: VecDeque<(Seq, Bytes)>,
     copied: BTreeSet<u32>,
@@ -60,14 +60,6 @@ impl<M> Recovery<M> {
             install_seq: env.rules.start(),
             complete: 0,
         }
-    }
-
-    pub fn window(&self) -> &Window<M> {
-        &self.window
-    }
-
-    pub fn window_mut(&mut self) -> &mut Window<M> {
-        &mut self.window
     }
 
     pub fn backlog(&self) -> usize {
