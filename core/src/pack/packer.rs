@@ -88,6 +88,11 @@ impl Packer {
         }
     }
 
+    /// Whether frames are filled across messages.
+    pub fn fills(&self) -> bool {
+        self.fills
+    }
+
     /// Whether frames are filled across messages from now on; nothing may be staged.
     pub fn set_fills(&mut self, fills: bool) {
         debug_assert!(self.is_empty());

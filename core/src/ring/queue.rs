@@ -40,8 +40,6 @@ pub struct Queue {
     begun: Vec<Run>,
     /// Whether that message is safe.
     begun_safe: bool,
-    /// Whether frames are filled across messages.
-    fills: bool,
 }
 
 impl Queue {
@@ -55,7 +53,6 @@ impl Queue {
             target: MAX_MESSAGES as usize,
             begun: Vec::new(),
             begun_safe: false,
-            fills: false,
         }
     }
 
@@ -108,17 +105,16 @@ impl Queue {
 
     /// Whether frames are filled across messages.
     pub fn fills(&self) -> bool {
-        self.fills
+        self.packer.fills()
     }
 
     /// Whether frames are filled across messages: for rings without nodes of the original.
     pub fn set_fills(&mut self, fills: bool) {
-        if self.fills == fills {
+        if self.fills() == fills {
             return;
         }
         self.flush();
         self.packer.set_fills(fills);
-        self.fills = fills;
         if !fills {
             self.repack(|_| {});
         }
