@@ -312,6 +312,15 @@ mod tests {
     use crate::pack::Assembler;
     use crate::wire::frame::{Mcast, ORDINARY};
 
+    /// A flushed queue for payloads of 100 bytes, with messages of these lengths.
+    fn queued(fills: bool, lengths: &[usize]) -> Queue {
+        let mut queue = Queue::new(100);
+        queue.set_fills(fills);
+        lengths.iter().for_each(|length| queue.push(&[&vec![7; *length]], false));
+        queue.flush();
+        queue
+    }
+
     fn send(queue: &mut Queue) -> Option<Bytes> {
         let waiting = queue.pop(1)?;
         let (from, seq) = (evensong_proto::ids::NodeId(1), crate::seq::Seq(1));
@@ -334,12 +343,7 @@ mod tests {
     #[test]
     fn what_was_packed_for_our_nodes_is_packed_anew_for_others() {
         for before in 0..9 {
-            let mut queue = Queue::new(100);
-            queue.set_fills(true);
-            for length in [30, 600, 20, 5, 200, 40] {
-                queue.push(&[&vec![7; length]], false);
-            }
-            queue.flush();
+            let mut queue = queued(true, &[30, 600, 20, 5, 200, 40]);
             let mut old = Assembler::default();
             let mut seen: Vec<usize> = Vec::new();
             for _ in 0..before {
@@ -363,12 +367,7 @@ mod tests {
     #[test]
     fn a_message_that_was_cut_in_two_is_begun_anew() {
         for before in 0..8 {
-            let mut queue = Queue::new(100);
-            queue.set_fills(before % 2 == 0);
-            for length in [30, 600, 20, 5] {
-                queue.push(&[&vec![7; length]], false);
-            }
-            queue.flush();
+            let mut queue = queued(before % 2 == 0, &[30, 600, 20, 5]);
             let mut old = Assembler::default();
             let mut seen: Vec<usize> = Vec::new();
             for _ in 0..before {
@@ -390,10 +389,8 @@ mod tests {
 
     #[test]
     fn a_visit_ends_only_within_a_large_message() {
-        let mut queue = Queue::new(100);
         // 3, 3 and 10 payloads.
-        [270, 270, 900].into_iter().for_each(|length| queue.push(&[&vec![7; length]], false));
-        queue.flush();
+        let queue = queued(false, &[270, 270, 900]);
         let (limits, taken) = ([1, 3, 5, 6, 8, 99], [3, 3, 3, 6, 8, 16]);
         assert_eq!(limits.map(|frames| queue.visit(frames, u64::MAX, 300)), taken);
         assert_eq!(limits.map(|frames| queue.visit(99, u64::from(frames) * (100 + MCAST_HEADER as u64), 300)), taken);

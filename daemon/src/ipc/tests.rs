@@ -65,10 +65,6 @@ impl Connection for InMemory {
         Ok(Some(Incoming { request, size: buffer.len() as u32, buffer, at: 0 }))
     }
 
-    fn begin(&mut self, _: bool) -> Result<(), Fault> {
-        Ok(())
-    }
-
     fn consume(&mut self, _: &mut Backlog) -> Result<(), Fault> {
         self.0.borrow_mut().requests.pop_front();
         Ok(())
