@@ -38,7 +38,7 @@ enum Entry {
 }
 
 /// The backlog of one client.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Backlog {
     pool: Pool,
     entries: VecDeque<Entry>,
@@ -58,18 +58,7 @@ pub struct Backlog {
 impl Backlog {
     /// An empty backlog that allocates from `pool`.
     pub fn new(pool: Pool) -> Backlog {
-        Backlog {
-            pool,
-            entries: VecDeque::new(),
-            bodies: VecDeque::new(),
-            next_body: None,
-            events: 0,
-            record_bytes: 0,
-            fragment_bytes: 0,
-            pushed: 0,
-            own: VecDeque::new(),
-            own_bytes: 0,
-        }
+        Backlog { pool, ..Backlog::default() }
     }
 
     /// Number of events.

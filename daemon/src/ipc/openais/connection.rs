@@ -105,10 +105,6 @@ impl Pair {
         }
         Ok(None)
     }
-
-    fn finish(&mut self, status: Status) -> Result<(), Fault> {
-        self.reply(&Reply::from(Err(status)))
-    }
 }
 
 impl Connection for Pair {
@@ -148,12 +144,12 @@ impl Connection for Pair {
             self.current = self.next_request()?;
         }
         let incoming = self.current.as_ref().map(|(current, at)| current.incoming(self.channels[*at].input(), events));
-        incoming.transpose().or_else(|status| self.finish(status).map(|()| None))
+        incoming.transpose().or_else(|status| self.reply(&Reply::from(Err(status))).map(|()| None))
     }
 
     /// Acknowledges a multicast. The node has already answered any other request of evs and cpg.
     fn consume(&mut self, _backlog: &mut Backlog) -> Result<(), Fault> {
-        self.finish(Status::Ok)
+        self.reply(&Reply::from(Err(Status::Ok)))
     }
 
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {

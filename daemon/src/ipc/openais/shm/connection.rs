@@ -111,10 +111,6 @@ impl SharedMemory {
         Ok(self.session.decode(frame)?)
     }
 
-    fn finish(&mut self, status: Status) -> Result<(), Fault> {
-        self.reply(&Reply::from(Err(status)))
-    }
-
     fn publish(&mut self) -> Result<(), Fault> {
         // An event whose memory was lost is incomplete.
         self.shared.ring.append(&[])?;
@@ -182,12 +178,12 @@ impl Connection for SharedMemory {
                 (Some(Current { call, size: self.frame.len(), since: Instant::now() }), false);
         }
         let incoming = self.current.as_ref().map(|current| current.incoming(&self.frame, events));
-        incoming.transpose().or_else(|status| self.finish(status).map(|()| None))
+        incoming.transpose().or_else(|status| self.reply(&Reply::from(Err(status))).map(|()| None))
     }
 
     /// Acknowledges a multicast. The node has already answered any other request of evs and cpg.
     fn consume(&mut self, _backlog: &mut Backlog) -> Result<(), Fault> {
-        self.finish(Status::Ok)
+        self.reply(&Reply::from(Err(Status::Ok)))
     }
 
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
