@@ -7,7 +7,7 @@ use crate::config::TotemConfig;
 use crate::flow::Flow;
 use crate::health::{recovery_time, Alarm, Delivery, Diagnosis, Fault, Notice, Report};
 use crate::output::{LogEvent, LogLevel, Output};
-use crate::ring::Ring;
+use crate::ring::{is_overdue, Ring};
 use crate::service::cpg::Cpg;
 use crate::service::Message;
 use crate::time::{Instant, Span};
@@ -41,13 +41,15 @@ impl Monitor<'_> {
     #[inline]
     pub fn check(&mut self) {
         let (now, grace, progress) = (self.now, recovery_time(self.config), self.ring.progress(self.now));
-        let interrupted = progress.is_none_or(|visit| self.ring.is_overdue(visit, now));
+        let interrupted = progress.is_none_or(|visit| is_overdue(visit, self.config, now));
         if let Some(notice) = self.state.interrupted.update(interrupted, grace, now) {
             let ended = format!("Message delivery resumed after {} ms", self.since_progress().0 / 1_000_000);
             self.log(notice, self.interruption(), &ended);
         }
         self.state.progress = progress.or(self.state.progress).or(Some(now));
-        if let Some(notice) = self.state.unstable.update(self.ring.disruptions().is_unstable(now), Span(0), now) {
+        if let Some(notice) =
+            self.state.unstable.update(self.ring.membership().disruptions().is_unstable(now), Span(0), now)
+        {
             self.log(notice, self.instability(), "Membership is stable again");
         }
         if let Some(notice) = self.state.blocked.update(self.flow.is_blocked(), grace, now) {
@@ -67,7 +69,7 @@ impl Monitor<'_> {
             since_progress: self.since_progress(),
             ring: self.interruption(),
             membership: self.instability(),
-            exclusion: self.ring.exclusion(self.now).map(|fault| fault.diagnosis()),
+            exclusion: self.ring.membership().exclusion(self.now).map(|fault| fault.diagnosis()),
             group: self.blocked_group(),
         }
     }
@@ -88,7 +90,7 @@ impl Monitor<'_> {
     }
 
     fn instability(&self) -> Option<Diagnosis> {
-        self.state.unstable.holds().then(|| self.ring.disruptions().fault(self.now).diagnosis())
+        self.state.unstable.holds().then(|| self.ring.membership().disruptions().fault(self.now).diagnosis())
     }
 
     fn blocked_group(&self) -> Option<Diagnosis> {

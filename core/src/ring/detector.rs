@@ -12,7 +12,10 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::NodeId;
 
 use super::env::Env;
+use super::mutation::Mutation;
 use super::timer::Timer;
+use crate::config::TotemConfig;
+use crate::health::Fault;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
@@ -115,6 +118,10 @@ impl FailureDetector {
 
     /// Takes a member's progress report. A replayed one must not keep a dead ring alive.
     pub fn on_report(&mut self, member: NodeId, report: Seq, env: &Env) {
+        // The reports are part of congestion control, and its mutation disables them too.
+        if !env.rules.on(Mutation::Congestion) {
+            return;
+        }
         if self.reports.get(&member).is_none_or(|latest| latest.is_before(report)) {
             self.reports.insert(member, report);
             // An idle token is held for less than the other half, so the frames that follow a hold postpone nothing.
@@ -162,9 +169,12 @@ impl FailureDetector {
         self.progress_at
     }
 
-    /// The member without progress in the latest visit, and the time of that visit.
-    pub fn lagging(&self) -> Option<(NodeId, Instant)> {
-        self.lagging
+    /// What keeps the ring from delivering. `forming`: why no ring is installed.
+    pub fn fault(&self, forming: Option<Fault>, has_peers: bool, config: &TotemConfig, now: Instant) -> Option<Fault> {
+        let stuck = is_overdue(self.progress_at, config, now);
+        let lagging = self.lagging.filter(|(_, visit)| stuck && !is_overdue(*visit, config, now));
+        let late = (stuck && has_peers).then_some(Fault::TokenLate);
+        lagging.map(|(member, _)| Fault::NotReceiving(member)).or(forming).or(late)
     }
 
     pub fn is_stalled(&self) -> bool {
@@ -192,6 +202,13 @@ impl FailureDetector {
         assert!(self.confirmed.is_none() || self.is_stalled());
         assert!(self.lagging.is_some() || (self.aru_count == 0 && !self.is_stalled()));
     }
+}
+
+/// Whether more time has passed since a token visit than an idle ring needs for a rotation.
+#[inline]
+pub fn is_overdue(visit: Instant, config: &TotemConfig, now: Instant) -> bool {
+    let TotemConfig { token, hold, .. } = *config;
+    now.since(visit) > Span((token.0 / 2).max(hold.0.saturating_add(token.0 / 4)))
 }
 
 #[cfg(test)]

@@ -37,6 +37,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use self::congestion::Rotation;
+pub use self::detector::is_overdue;
 use self::detector::{FailureDetector, Suspicion};
 use self::env::{log, send, successor, Env, Outputs, ALL};
 use self::hold::{TokenHold, Visit};
@@ -48,17 +49,17 @@ use self::ordering::{Ordering, Sent};
 use self::outbox::Outbox;
 use self::send_policy::SendPolicy;
 use self::token_sender::{Activity, TokenSender};
-use crate::config::{payload_limit, NodeConfig, TotemConfig};
+use crate::config::{payload_limit, NodeConfig};
 use crate::features::RingFeatures;
 use crate::frames::Found;
-use crate::health::{Disruptions, Fault};
+use crate::health::Fault;
 use crate::output::LogLevel;
 use crate::pack::{check_mcast, frames_for};
 use crate::run::Run;
 use crate::seq::Seq;
 pub use crate::stats::RingCounters;
 use crate::stats::WindowStats;
-use crate::time::{Instant, Span};
+use crate::time::Instant;
 use crate::wire::commit::CommitToken;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY};
 use crate::wire::token::Token;
@@ -233,8 +234,8 @@ impl<M> Ring<M> {
                 let (ring, view) = (frame::decode_hold_cancel(&bytes, order).ok()?, self.membership.view());
                 match frame::decode_progress(&bytes, order) {
                     _ if ring != view.ring || !view.operational => {}
-                    Some(report) if view.members.contains(&header.node) => self.on_report(header.node, report),
-                    Some(_) => {}
+                    Some(_) if !view.members.contains(&header.node) => {}
+                    Some(report) => self.detector.on_report(header.node, report, &self.env),
                     None => self.on_hold_cancel(ring, outputs),
                 }
             }
@@ -270,14 +271,7 @@ impl<M> Ring<M> {
         let report = self.detector.on_new_frame(&self.env);
         if let Some(report) = report.filter(|_| self.env.is_adaptive() && self.is_operational()) {
             send(outputs, ALL, Bytes::from(frame::progress(self.env.me, self.membership.view().ring, report)));
-            self.on_report(self.env.me, report);
-        }
-    }
-
-    fn on_report(&mut self, member: NodeId, report: Seq) {
-        // The reports are part of congestion control, and its mutation disables them too.
-        if self.obeys(Mutation::Congestion) {
-            self.detector.on_report(member, report, &self.env);
+            self.detector.on_report(self.env.me, report, &self.env);
         }
     }
 
@@ -296,12 +290,8 @@ impl<M> Ring<M> {
                 self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call));
             } else if self.sender.poll(due, self.activity(), &self.env, outputs) {
                 if self.is_operational() {
-                    self.hold.repeat_cancel(
-                        self.outbox.has_sendable(),
-                        self.membership.view().ring,
-                        &self.env,
-                        outputs,
-                    );
+                    let ring = self.membership.view().ring;
+                    self.hold.repeat_cancel(self.outbox.has_sendable(), ring, &self.env, outputs);
                 }
             } else if self.hold.poll_hold(due) {
                 self.send_with_held_token(!self.outbox.regular.is_empty(), outputs);
@@ -770,29 +760,14 @@ impl<M> Ring<M> {
         self.sends_regular().then_some(visit)
     }
 
-    /// Whether more time has passed since a token visit than an idle ring needs for a rotation.
-    #[inline]
-    pub fn is_overdue(&self, visit: Instant, now: Instant) -> bool {
-        let TotemConfig { token, hold, .. } = self.env.config;
-        now.since(visit) > Span((token.0 / 2).max(hold.0.saturating_add(token.0 / 4)))
-    }
-
     /// What keeps the ring itself from delivering; service synchronization is not its fault.
     pub fn fault(&self, now: Instant) -> Option<Fault> {
-        let stuck = self.is_overdue(self.detector.progress_at(), now);
-        let lagging = self.detector.lagging().filter(|(_, visit)| stuck && !self.is_overdue(*visit, now));
-        let late = (stuck && self.has_peers()).then_some(Fault::TokenLate);
-        lagging.map(|(member, _)| Fault::NotReceiving(member)).or_else(|| self.membership.fault()).or(late)
+        self.detector.fault(self.membership.fault(), self.has_peers(), &self.env.config, now)
     }
 
-    /// Why running nodes are kept out of the ring.
-    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
-        self.membership.exclusion(now)
-    }
-
-    /// Unplanned membership changes.
-    pub fn disruptions(&self) -> &Disruptions {
-        self.membership.disruptions()
+    /// The membership protocol, for its exclusions and disruptions.
+    pub fn membership(&self) -> &Membership {
+        &self.membership
     }
 
     /// The protocol's counters.
