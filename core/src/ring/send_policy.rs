@@ -53,11 +53,12 @@ impl LightSenders {
 /// The flow control of one node.
 #[derive(Debug)]
 pub struct SendPolicy {
-    selector: Selector,
+    /// The simulator replaces it, with effect from the next ring.
+    pub selector: Selector,
     controller: Box<dyn Controller>,
-    frame_size: FrameSize,
+    pub frame_size: FrameSize,
     /// Bytes of the receive and send buffers.
-    socket_buffers: (u32, u32),
+    pub socket_buffers: (u32, u32),
     bounds: Bounds,
     /// The argument with which the controller was selected.
     large_frames: bool,
@@ -74,7 +75,7 @@ pub struct SendPolicy {
     backlog: u32,
     light: LightSenders,
     /// A reader on some node is blocking its senders.
-    backpressure: bool,
+    pub backpressure: bool,
 }
 
 impl SendPolicy {
@@ -107,12 +108,6 @@ impl SendPolicy {
         }
     }
 
-    /// Replaces the controller, from the next ring on.
-    #[cfg(feature = "simulated")]
-    pub fn select(&mut self, selector: Selector) {
-        self.selector = selector;
-    }
-
     /// A new ring has other paths and members, so nothing that was measured applies.
     pub fn reset(&mut self, members: usize, env: &Env) {
         let policy = SendPolicy::with(self.selector, self.frame_size, self.socket_buffers, members as u64 - 1, env);
@@ -128,18 +123,6 @@ impl SendPolicy {
             (self.controller, self.limit) = ((self.selector)(&bounds, large_frames), u64::MAX);
         }
         self.bounds = bounds;
-    }
-
-    pub fn frame_size_mut(&mut self) -> &mut FrameSize {
-        &mut self.frame_size
-    }
-
-    pub fn set_socket_buffers(&mut self, receive: u32, send: u32) {
-        self.socket_buffers = (receive, send);
-    }
-
-    pub fn set_backpressure(&mut self, active: bool) {
-        self.backpressure = active;
     }
 
     /// The most frames per rotation that this node accepts on a ring of evensong nodes.
@@ -272,12 +255,7 @@ impl SendPolicy {
     /// member may lack `unstable` frames.
     pub fn remaining(&self, allowed: u32, earlier: Sent, unstable: u32, env: &Env) -> Sent {
         let (allowed, window) = (allowed.saturating_sub(earlier.frames), self.bounds.frames(self.controller.window()));
-        let repairable = self.controller.repairable(env.config.miss_count_const, &self.bounds);
-        let frames = match unstable {
-            _ if unstable > WINDOW.saturating_sub(allowed).saturating_sub(window) => 0,
-            _ if unstable > repairable && env.rules.on(Mutation::Congestion) => allowed.div_ceil(4),
-            _ => allowed,
-        };
+        let frames = if unstable > WINDOW.saturating_sub(allowed).saturating_sub(window) { 0 } else { allowed };
         Sent { frames, bytes: self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes.saturating_sub(earlier.bytes)) }
     }
 
@@ -445,9 +423,9 @@ mod tests {
     }
 
     #[test]
-    fn new_frames_yield_to_retransmissions() {
+    fn new_frames_stop_before_unstable_ones_fill_the_window() {
         let (policy, _, env) = ring(Some(3000));
         let remaining = |unstable| policy.remaining(17, Sent { frames: 1, bytes: 0 }, unstable, &env).frames;
-        assert_eq!([650, 651, WINDOW].map(remaining), [16, 4, 0]);
+        assert_eq!([0, WINDOW - 66, WINDOW - 65].map(remaining), [16, 16, 0]);
     }
 }
