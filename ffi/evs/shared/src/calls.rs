@@ -19,7 +19,7 @@ const GROUPS_MAX: usize = MAX_BODY as usize / size_of::<EvsGroup>();
 /// or the caller refuses.
 ///
 /// # Safety
-/// As [`array`].
+/// As [`array()`].
 pub(crate) unsafe fn groups_of(start: *const evs_group, len: usize) -> Result<Vec<EvsGroup>, Status> {
     // SAFETY: the caller's promise.
     let groups = unsafe { array(start, len) }?;
