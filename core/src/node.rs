@@ -11,6 +11,7 @@ mod control;
 mod meter;
 mod monitor;
 mod multicast;
+mod negotiation;
 mod service_sync;
 mod shared;
 mod statistics;

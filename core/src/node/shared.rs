@@ -5,9 +5,9 @@ use std::collections::VecDeque;
 use evensong_proto::ids::ClientId;
 use evensong_proto::{Reply, ReplyBody, Status};
 
+use super::negotiation::Negotiation;
 use super::traffic::{self, Traffic};
 use crate::config::NodeConfig;
-use crate::features::Negotiation;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::Ring;
 use crate::service::Message;

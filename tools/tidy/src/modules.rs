@@ -8,12 +8,10 @@ use crate::references::References;
 const CORE: &[&str] = &[
     "time+seq+run+flight",
     "wire",
-    "pack+map+config+links",
+    "pack+map+config+links features",
     "input+output+frames+submit health",
     "stats",
-    "sync service knet",
-    "features",
-    "ring",
+    "ring sync service knet",
     "flow",
     "node",
 ];

@@ -1,0 +1,123 @@
+//! Computes a ring's features from its members' [capabilities](crate::service::capability).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evensong_proto::ids::{NodeId, RingId};
+
+use crate::features::RingFeatures;
+use crate::service::capability::{Capability, BACKPRESSURE, COMPACT_CPG, CONGESTION_CONTROL};
+
+/// Collects the members' announcements during service synchronization.
+#[derive(Debug, Default)]
+pub struct Negotiation {
+    ring: RingId,
+    members: Vec<NodeId>,
+    /// Members that run the capability service.
+    evensong: BTreeSet<NodeId>,
+    announced: BTreeMap<NodeId, Capability>,
+    features: RingFeatures,
+}
+
+impl Negotiation {
+    /// Starts over for a new ring. Queued messages are encoded for the previous ring, so its features remain until
+    /// [`Negotiation::finish`]. The exception is `all_evensong`, which services need while they synchronize.
+    pub fn start(&mut self, ring: RingId, members: &[NodeId]) {
+        *self = Negotiation { ring, members: members.to_vec(), features: self.features, ..Negotiation::default() };
+        self.update_all_evensong();
+    }
+
+    /// A node lists the capability service for `ring`. These lists precede the synchronization of every service.
+    pub fn on_service_listed(&mut self, node: NodeId, ring: RingId) {
+        if ring == self.ring && self.members.contains(&node) {
+            self.evensong.insert(node);
+            self.update_all_evensong();
+        }
+    }
+
+    /// Records an announcement, unless it was made for another ring.
+    pub fn on_announcement(&mut self, node: NodeId, capability: Capability) {
+        if capability.ring == self.ring {
+            self.announced.insert(node, capability);
+        }
+    }
+
+    /// Computes the ring's features. A member without a readable announcement counts as a corosync node.
+    pub fn finish(&mut self, me: NodeId) -> RingFeatures {
+        self.evensong = self.members.iter().copied().filter(|node| self.announced.contains_key(node)).collect();
+        self.update_all_evensong();
+        let peers = || self.members.iter().filter(|node| **node != me);
+        let window = |node: &NodeId| self.supports(*node, CONGESTION_CONTROL).then(|| self.announced[node].window);
+        self.features = RingFeatures {
+            all_evensong: self.features.all_evensong,
+            compact_cpg: self.members.iter().all(|node| self.supports(*node, COMPACT_CPG)),
+            // `None` sorts first.
+            adaptive_window: self.members.iter().map(window).min().flatten(),
+            peer_obeys_backpressure: peers().any(|node| self.supports(*node, BACKPRESSURE)),
+            peer_ignores_backpressure: peers().any(|node| !self.supports(*node, BACKPRESSURE)),
+        };
+        self.features
+    }
+
+    fn update_all_evensong(&mut self) {
+        // A single node sends no announcement.
+        self.features.all_evensong = self.members.len() == 1 || self.evensong.len() == self.members.len();
+    }
+
+    /// The ring of the last regular configuration.
+    pub fn ring(&self) -> RingId {
+        self.ring
+    }
+
+    /// The features in use.
+    #[inline]
+    pub fn features(&self) -> RingFeatures {
+        self.features
+    }
+
+    /// Whether a member has announced a capability flag.
+    pub fn supports(&self, node: NodeId, flag: u64) -> bool {
+        self.announced.get(&node).is_some_and(|capability| capability.flags & flag != 0)
+    }
+
+    /// The flags of each member that has made an announcement.
+    pub fn flags(&self) -> Vec<(NodeId, u64)> {
+        self.announced.iter().map(|(node, capability)| (*node, capability.flags)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RING: RingId = RingId { rep: NodeId(1), seq: 8 };
+    const CURRENT: Capability = Capability {
+        version: 1,
+        flags: BACKPRESSURE | COMPACT_CPG | CONGESTION_CONTROL,
+        ring: RING,
+        window: 3000,
+        max_messages: 0,
+    };
+
+    /// The features of node 1 beside a node with this announcement.
+    fn beside(peer: Capability) -> RingFeatures {
+        let mut negotiation = Negotiation::default();
+        negotiation.start(RING, &[NodeId(1), NodeId(2)]);
+        for (node, capability) in [(NodeId(1), CURRENT), (NodeId(2), peer)] {
+            assert!(!negotiation.features().all_evensong);
+            negotiation.on_service_listed(node, RING);
+            negotiation.on_announcement(node, capability);
+        }
+        assert!(negotiation.features().all_evensong);
+        negotiation.finish(NodeId(1))
+    }
+
+    #[test]
+    fn a_ring_uses_what_all_members_support() {
+        let corosync = RingFeatures { peer_ignores_backpressure: true, ..RingFeatures::default() };
+        assert_eq!(beside(Capability { ring: RingId::default(), ..CURRENT }), corosync);
+        assert_eq!(beside(Capability { flags: 0, ..CURRENT }), RingFeatures { all_evensong: true, ..corosync });
+        let all = beside(Capability { window: 70, ..CURRENT });
+        assert!(all.all_evensong && all.compact_cpg && all.peer_obeys_backpressure && !all.peer_ignores_backpressure);
+        assert_eq!(all.adaptive_window, Some(70));
+    }
+}
