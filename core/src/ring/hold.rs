@@ -133,11 +133,11 @@ impl TokenHold {
     }
 
     /// This node has sent `frames` frames at once, which left the token at `seq`.
-    pub fn on_sent(&mut self, frames: u32, seq: Seq) {
+    pub fn on_sent(&mut self, frames: u32, seq: Seq, now: Instant) {
         if std::mem::replace(&mut self.seq, seq) != seq {
             self.seq_unchanged = 0;
         }
-        self.rest.on_sent(frames);
+        self.rest.on_sent(frames, now);
     }
 
     /// Ends a visit. Returns the token unless it stays here.

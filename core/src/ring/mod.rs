@@ -440,7 +440,7 @@ impl<M> Ring<M> {
 
         let (env, sent, queue) = (&self.env, self.policy.sent().frames, &mut self.outbox.regular);
         queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));
-        self.hold.on_sent(sent, token.seq);
+        self.hold.on_sent(sent, token.seq, env.now);
         self.ordering.update_aru(&mut token, env);
         let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
         match self.detector.on_visit(lagging, env) {
@@ -503,7 +503,7 @@ impl<M> Ring<M> {
         let backlog = self.ordering.backlog(&self.outbox);
         let allowed = self.policy.allowance(&token, backlog, self.membership.view(), &self.env);
         let sent = self.send_new(&mut token, allowed, self.policy.sent(), outputs);
-        self.hold.on_sent(sent, token.seq);
+        self.hold.on_sent(sent, token.seq, self.env.now);
         if sent > 0 {
             self.ordering.update_aru(&mut token, &self.env);
         }
