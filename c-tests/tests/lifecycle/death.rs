@@ -203,13 +203,15 @@ fn two_daemons_side_by_side_know_nothing_of_each_other() {
 #[test]
 fn a_stopped_client_stays_a_member_and_goes_on() {
     let daemon = Daemon::start();
-    let watcher = member(&daemon, &["nap"]);
+    let mut watcher = member(&daemon, &["nap"]);
     let mut sleeper = member(&daemon, &["nap", "send=100", "gap_us=1000"]);
     let pid = Pid::from_raw(sleeper.pid() as i32);
     assert!(sleeper.signal(Signal::SIGSTOP));
     std::thread::sleep(Duration::from_millis(1500)); // longer than readers may take
     kill(pid, Signal::SIGCONT).expect("it is there");
     assert!(finish(sleeper) > 0);
+    // The reply to cpg_finalize precedes the delivery of the leave.
+    watcher.expect_line("left");
     let done = watcher.finish();
     assert_eq!(done.stdout.matches("left").count(), 1, "{}", done.stdout);
 }
