@@ -5,7 +5,7 @@
 //! Up to numbers that no cluster reaches by itself a node follows at once. From there on it follows in steps, one
 //! with each join that it hears: so a forged one leads it only a little on, and others come after.
 
-/// Numbers of successive rings are this far apart, as in the original.
+/// Numbers of successive rings are this far apart, as in corosync.
 pub(super) const STEP: u64 = 4;
 /// No cluster gets here by itself: it would take 2^46 rings.
 const USUAL: u64 = 1 << 48;

@@ -1,11 +1,8 @@
 //! Messages that wait for the token, packed into payloads.
 //!
-//! A membership change may interrupt a fragmented message.
-//! Continued, such a message is lost to those who joined by the change: they never saw its
-//! beginning, while the others deliver it. So it is begun anew where every member is known to
-//! take that well. Nodes of the original do not: they throw away frames that do not continue
-//! what they have, so with them on the ring it is continued, as they do it. What was packed
-//! behind it for our nodes alone is packed anew then, or they would throw that away as well.
+//! A membership change may interrupt a fragmented message. Joining nodes never saw its start, so it is restarted if all
+//! members run evensong. corosync discards frames that do not continue its partial message: with corosync in the ring,
+//! the message is continued, and frames that were filled across messages are packed again.
 
 use std::collections::VecDeque;
 
@@ -108,7 +105,7 @@ impl Queue {
         self.packer.fills()
     }
 
-    /// Whether frames are filled across messages: for rings without nodes of the original.
+    /// Whether frames are filled across messages: only on a ring without corosync.
     pub fn set_fills(&mut self, fills: bool) {
         if self.fills() == fills {
             return;

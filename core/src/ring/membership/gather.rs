@@ -1,21 +1,14 @@
-//! What a gathering node knows, and the two lists of its join messages that follow from it: who is
-//! seen (`proc`), and who of them is given up (`failed`).
+//! The gather state, and the `proc` and `failed` lists of join messages that follow from it.
 //!
-//! In the original both lists only grow until a ring is formed. What was true a moment ago, one
-//! node having given up another, so outlives its reason, is answered in kind, and nodes that have
-//! long been able to talk can go on refusing each other. Here the lists are worked out anew each
-//! time something is heard, and nothing in them is older than the patience of the protocol (the
-//! `consensus` timeout):
+//! In corosync both lists only grow until a ring forms, so a failure mark outlives its cause and nodes can exclude each
+//! other after connectivity has returned. Here the lists are recomputed from evidence no older than the consensus timeout:
 //!
-//! 1. A node of which nothing came for that long is given up, until something comes; one of which only
-//!    other things than joins came, until a join comes.
-//! 2. So is one that another node has given up, as long as nothing of it comes here either.
-//! 3. So is one that never says the same as this node, until it says something else.
-//! 4. If one node has given up another, and both are there, no ring can have both. Who must go is
-//!    worked out by everyone from the same pairs: who is in most of them, then the highest id.
+//! 1. A node that is silent for that long is marked failed until a frame arrives; one that sent no join, until a join does.
+//! 2. So is a node that another has marked failed, while nothing arrives from it here either.
+//! 3. So is a node that never agrees with this one, until its join changes.
+//! 4. If one live node has marked another failed, no ring can have both. All nodes resolve these conflicts alike.
 //!
-//! Our nodes say behind their join whom they hear (`wire::hearing`). Of those of the original only
-//! the lists are known.
+//! Evensong nodes append to a join which nodes they receive from (`wire::hearing`). corosync sends only the lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,12 +29,11 @@ struct LastJoin {
     failed: Vec<NodeId>,
     ring_seq: u64,
     hearing: Hearing,
-    /// A node of the original, which does not say whom it hears.
+    /// Sent by corosync, which does not list the nodes that it receives from.
     corosync: bool,
-    /// Whether it fits what this node said at that edition of its lists; `None`: not looked at yet. In a
-    /// large ring most joins are followed by others before it matters.
+    /// Whether it agrees with that version of the proposal. Evaluated lazily, since most joins are soon replaced.
     fits: Option<(u64, bool)>,
-    /// The frame that said it.
+    /// Its encoded form.
     frame: Vec<u8>,
 }
 
@@ -55,12 +47,12 @@ impl LastJoin {
         self.hearing.hears.binary_search(node).is_ok()
     }
 
-    /// Its lists are this node's as well.
-    fn agrees(&self, proc: &[NodeId], failed: &[NodeId]) -> bool {
-        self.proc == proc && self.failed == failed
+    /// Whether its lists equal this node's.
+    fn agrees(&self, proposal: &Proposal) -> bool {
+        self.proc == proposal.proc && self.failed == proposal.failed
     }
 
-    /// It hears all who are to be on the ring, as far as is known.
+    /// Whether it receives from all proposed members, as far as is known.
     fn hears_all(&self, from: NodeId, proposed: &[NodeId]) -> bool {
         let mut heard = self.hearing.hears.iter().peekable();
         self.corosync
@@ -71,52 +63,56 @@ impl LastJoin {
     }
 }
 
-/// What a gathering node knows.
+/// This node's sorted lists, and the ring that follows from them.
+#[derive(Debug, Default)]
+struct Proposal {
+    proc: Vec<NodeId>,
+    failed: Vec<NodeId>,
+    /// When the lists last changed.
+    since: Instant,
+    /// This node has lost a conflict, and proposes a ring of one.
+    excluded: bool,
+    members: Vec<NodeId>,
+    /// Counts the changes.
+    version: u64,
+}
+
+/// The evidence that a gathering node has collected.
 #[derive(Debug, Default)]
 pub(super) struct GatherState {
     me: NodeId,
-    /// When a join came of each node that is known, or when it was first named.
+    /// The time of each known node's last join, or of its first mention.
     known: BTreeMap<NodeId, Instant>,
     joins: BTreeMap<NodeId, LastJoin>,
-    /// Nodes that somebody misses, and how many do.
+    /// How many joins report each node as unreachable.
     missed: BTreeMap<NodeId, usize>,
-    /// How many say that they hear a node, of nodes for which that was asked.
+    /// A cache of how many joins report each node as reachable.
     hearers: BTreeMap<NodeId, usize>,
-    /// When anything came at first hand, of nodes of which it did.
+    /// When a frame last arrived from each node.
     heard: BTreeMap<NodeId, Instant>,
-    /// Given up, and when: nothing came of them.
+    /// Marked failed because nothing arrived, and when.
     silent: BTreeMap<NodeId, Instant>,
-    /// Given up: they never agreed, or never answered.
+    /// Marked failed because they never agreed or sent no join.
     refused: BTreeSet<NodeId>,
-    /// Have said that they leave.
+    /// Nodes that have sent a leave message.
     gone: BTreeSet<NodeId>,
-    /// The lists, sorted, and since when they are as they are.
-    proc: Vec<NodeId>,
-    failed: Vec<NodeId>,
-    since: Instant,
-    /// Counts how often lists, or who is wanted, changed.
-    version: u64,
-    /// Others do not know yet whom this node hears.
-    has_news: bool,
-    /// Nodes that are both there and cannot be on one ring.
-    pairs: Vec<(NodeId, NodeId)>,
-    /// This node is the one that must go.
-    must_go: bool,
-    /// Those who are to form the ring, sorted.
-    proposed: Vec<NodeId>,
-    /// One of them who did not agree when that was asked last.
+    proposal: Proposal,
+    /// The set of nodes that this one receives from has changed since its last join.
+    changed: bool,
+    /// Pairs of live nodes that cannot share a ring.
+    conflicts: Vec<(NodeId, NodeId)>,
+    /// The member that prevented consensus at the last check.
     holdout: Option<NodeId>,
 }
 
 impl GatherState {
-    /// A ring has ended: its members are known, nothing else.
+    /// Starts with the members of the ring that has ended.
     pub fn begin(&mut self, me: NodeId, members: &[NodeId], now: Instant) {
-        *self = GatherState { me, since: now, ..GatherState::default() };
+        *self = GatherState { me, proposal: Proposal { since: now, ..Proposal::default() }, ..GatherState::default() };
         self.known = members.iter().chain([&me]).map(|node| (*node, now)).collect();
     }
 
-    /// No ring came of what was agreed: everyone has to say it again. Who was not heard before has
-    /// had its time.
+    /// Commit or recovery has failed, so all must agree again. Silent nodes get no more time.
     pub fn restart(&mut self, now: Instant) {
         for node in self.heard.keys() {
             self.known.insert(*node, now);
@@ -126,14 +122,13 @@ impl GatherState {
         self.hearers.clear();
         self.heard.clear();
         self.refused.clear();
-        self.since = now;
+        self.proposal.since = now;
         self.holdout = None;
     }
 
-    /// Something else than a join came of a node; false if that says nothing new. It may be on a ring
-    /// and not think of leaving it, so it is waited for no longer than others.
+    /// Takes a frame other than a join; false if nothing changes. Its sender may stay on its ring, so no timeout restarts.
     pub fn on_traffic(&mut self, node: NodeId, now: Instant) -> bool {
-        let is_new = self.meet(node, now);
+        let is_new = self.add_node(node, now);
         if node == self.me || !self.known.contains_key(&node) {
             return false;
         }
@@ -142,12 +137,12 @@ impl GatherState {
             self.known.insert(node, now);
         }
         let is_first = self.heard.insert(node, now).is_none();
-        self.has_news |= is_first;
+        self.changed |= is_first;
         is_first || is_back || is_new
     }
 
-    /// A node is named; false if it was known.
-    fn meet(&mut self, node: NodeId, now: Instant) -> bool {
+    /// Adds a node that a frame mentions; false if it was known.
+    fn add_node(&mut self, node: NodeId, now: Instant) -> bool {
         if self.known.contains_key(&node) || self.known.len() >= NODES_MAX || node == NodeId(0) {
             return false;
         }
@@ -155,8 +150,7 @@ impl GatherState {
         true
     }
 
-    /// Most joins are the last one of their sender once more, and on a ring of hundreds there are thousands a
-    /// second: whether this is such a frame, which need not be read then.
+    /// Whether a frame repeats its sender's last join, and need not be decoded. Large rings have thousands per second.
     pub fn on_repeated_join(&mut self, from: NodeId, frame: &[u8], now: Instant) -> bool {
         let is_same = self.joins.get(&from).is_some_and(|last| last.frame == frame);
         if is_same {
@@ -166,7 +160,7 @@ impl GatherState {
         is_same
     }
 
-    /// The join that was taken last came in this frame.
+    /// Records the encoded form of the last join.
     pub fn set_frame(&mut self, from: NodeId, frame: &[u8]) {
         if let Some(last) = self.joins.get_mut(&from) {
             last.frame.clear();
@@ -174,7 +168,7 @@ impl GatherState {
         }
     }
 
-    /// What a node says now, if anything.
+    /// Replaces a node's last join.
     fn set_join(&mut self, from: NodeId, last: Option<LastJoin>) {
         for node in last.iter().flat_map(|last| &last.hearing.misses) {
             *self.missed.entry(*node).or_default() += 1;
@@ -195,7 +189,7 @@ impl GatherState {
         }
     }
 
-    /// A join came; false if it says nothing new.
+    /// Takes a join; false if nothing changes.
     pub fn on_join(&mut self, join: &Join, hearing: Option<Hearing>, now: Instant) -> bool {
         let from = join.from;
         let is_new = self.on_traffic(from, now);
@@ -217,25 +211,24 @@ impl GatherState {
             return is_new || is_back;
         }
         self.refused.remove(&from);
-        if last.proc != self.proc {
+        if last.proc != self.proposal.proc {
             for node in &last.proc {
-                self.meet(*node, now);
+                self.add_node(*node, now);
             }
         }
         self.set_join(from, Some(last));
         true
     }
 
-    /// Gives up those of whom nothing came for `timeout`, and, if there are none, those who have
-    /// said something else all the time.
+    /// Marks the nodes failed that were silent for `timeout` or, if there are none, that have kept disagreeing.
     pub fn expire(&mut self, now: Instant, timeout: Span) {
         let late = |at: Instant, timeout: Span| now.since(at) >= timeout;
         let (mut found, mut mute) = (false, Vec::new());
         for (node, at) in &self.known {
-            if !self.may_come(node) || !late(*at, timeout) {
+            if !self.is_awaited(node) || !late(*at, timeout) {
                 continue;
             }
-            // One that is there and says nothing to this does not hear it.
+            // A live node that sends no join does not receive ours.
             if self.heard.get(node).is_some_and(|at| !late(*at, timeout)) {
                 found |= self.refused.insert(*node);
             } else {
@@ -246,33 +239,32 @@ impl GatherState {
             mute.push(*node);
         }
         mute.into_iter().for_each(|node| self.set_join(node, None));
-        if !found && late(self.since, long(timeout)) {
-            let other = |node: &NodeId| self.joins.get(node).is_some_and(|last| !last.agrees(&self.proc, &self.failed));
-            let refused: Vec<NodeId> = self.proposed.iter().copied().filter(other).collect();
+        if !found && late(self.proposal.since, disagreement_timeout(timeout)) {
+            let other = |node: &NodeId| self.joins.get(node).is_some_and(|last| !last.agrees(&self.proposal));
+            let refused: Vec<NodeId> = self.proposal.members.iter().copied().filter(other).collect();
             self.refused.extend(refused);
         }
     }
 
-    /// Whether something may come of this node, as far as is known.
-    fn may_come(&self, node: &NodeId) -> bool {
+    /// Whether a join of this node is still expected.
+    fn is_awaited(&self, node: &NodeId) -> bool {
         *node != self.me && !self.silent.contains_key(node) && !self.gone.contains(node)
     }
 
     /// When [`GatherState::expire`] is due.
     pub fn deadline(&self, timeout: Span) -> Instant {
-        let waits = self.known.iter().filter(|(node, _)| self.may_come(node));
+        let waits = self.known.iter().filter(|(node, _)| self.is_awaited(node));
         let last = waits.map(|(node, at)| self.heard.get(node).filter(|_| self.refused.contains(node)).unwrap_or(at));
         let first = last.map(|at| at.after(timeout)).min();
-        let opinion = self.since.after(long(timeout));
-        first.map_or(opinion, |first| first.min(opinion))
+        let disagreement = self.proposal.since.after(disagreement_timeout(timeout));
+        first.map_or(disagreement, |first| first.min(disagreement))
     }
 
-    /// Works out the lists; true if others have to know. Nodes that somebody misses get `grace` to
-    /// be heard here.
+    /// Recomputes the lists; true if a join must be sent. Nodes that others miss get `grace` to reach this one.
     pub fn review(&mut self, now: Instant, grace: Span) -> bool {
-        if self.is_calm() {
+        if self.is_undisputed() {
             self.hearers.clear();
-            return std::mem::take(&mut self.has_news);
+            return std::mem::take(&mut self.changed);
         }
         let unheard = |node: &&NodeId| {
             let named = self.known.get(node).is_some_and(|at| now.since(*at) >= grace);
@@ -280,63 +272,62 @@ impl GatherState {
         };
         let mut failed: BTreeSet<NodeId> = self.missed.keys().filter(unheard).copied().collect();
         failed.extend(self.silent.keys().chain(&self.refused).chain(&self.gone));
-        self.pairs = self.find_pairs();
-        // When a node dies while others gather, they give it up one after the other, and for a moment
-        // one still says that it hears it.
+        self.conflicts = self.find_conflicts();
+        // Nodes mark a crashed one failed at different times, so for a moment some still report it reachable.
         let is_sure = |node: &NodeId| self.silent.get(node).is_none_or(|at| at.after(grace) <= now);
-        let sure: Vec<_> = self.pairs.iter().filter(|(one, other)| is_sure(one) && is_sure(other)).copied().collect();
-        let out = who_must_go(&sure);
-        let must_go = out.contains(&self.me);
+        let sure: Vec<_> =
+            self.conflicts.iter().filter(|(one, other)| is_sure(one) && is_sure(other)).copied().collect();
+        let out = conflict_losers(&sure);
+        let excluded = out.contains(&self.me);
         failed.extend(out);
         failed.remove(&self.me);
         let failed: Vec<NodeId> = failed.into_iter().collect();
-        let has_news = std::mem::take(&mut self.has_news);
-        // Nobody is forgotten while this node gathers.
-        let is_new = self.known.len() != self.proc.len() || failed != self.failed;
+        let changed = std::mem::take(&mut self.changed);
+        // `known` only grows during gather.
+        let is_new = self.known.len() != self.proposal.proc.len() || failed != self.proposal.failed;
         if is_new {
-            self.proc = self.known.keys().copied().collect();
-            (self.failed, self.since) = (failed, now);
+            self.proposal.proc = self.known.keys().copied().collect();
+            (self.proposal.failed, self.proposal.since) = (failed, now);
         }
-        if is_new || self.must_go != must_go {
-            self.must_go = must_go;
-            self.proposed = match must_go {
+        if is_new || self.proposal.excluded != excluded {
+            self.proposal.excluded = excluded;
+            self.proposal.members = match excluded {
                 true => vec![self.me],
-                false => without(&self.proc, &self.failed),
+                false => without(&self.proposal.proc, &self.proposal.failed),
             };
             self.holdout = None;
-            self.version += 1;
+            self.proposal.version += 1;
         }
-        is_new || has_news
+        is_new || changed
     }
 
-    /// Nobody misses anybody, and the lists say so already: what is heard then, for the most part of a
-    /// gathering, changes nothing.
-    fn is_calm(&self) -> bool {
-        let nobody_lacks = self.missed.is_empty() && self.silent.is_empty() && self.refused.is_empty();
-        let was_so = self.failed.is_empty() && self.pairs.is_empty() && !self.must_go;
-        nobody_lacks && self.gone.is_empty() && was_so && self.known.len() == self.proc.len()
+    /// Whether no node is missing and the lists are current, as during most of a gather.
+    fn is_undisputed(&self) -> bool {
+        let none_missing = self.missed.is_empty() && self.silent.is_empty() && self.refused.is_empty();
+        let lists_agree = self.proposal.failed.is_empty() && self.conflicts.is_empty() && !self.proposal.excluded;
+        none_missing && self.gone.is_empty() && lists_agree && self.known.len() == self.proposal.proc.len()
     }
 
-    /// Pairs of nodes that are there, one of which has given up the other.
-    fn find_pairs(&mut self) -> Vec<(NodeId, NodeId)> {
+    /// Pairs of live nodes, one of which has marked the other failed.
+    fn find_conflicts(&mut self) -> Vec<(NodeId, NodeId)> {
         let GatherState { me, joins, hearers, heard, gone, missed, silent, refused, .. } = self;
         let own = silent.keys().chain(&*refused);
-        let mut is_there = |node: &NodeId| {
-            // Asked anew for each join of hundreds, who hears whom would be most of the work.
+        let mut is_alive = |node: &NodeId| {
+            // With hundreds of nodes, counting again for each join would dominate the work.
             let mut others_hear = || {
                 let count = || joins.values().filter(|last| last.hears(node)).count();
                 *hearers.entry(*node).or_insert_with(count) > 0
             };
             node == me || !gone.contains(node) && (heard.contains_key(node) || others_hear())
         };
-        let there: BTreeSet<NodeId> = missed.keys().chain(own.clone()).copied().filter(|node| is_there(node)).collect();
-        if there.is_empty() {
+        let alive: BTreeSet<NodeId> = missed.keys().chain(own.clone()).copied().filter(|node| is_alive(node)).collect();
+        if alive.is_empty() {
             return Vec::new();
         }
         let theirs = joins.iter().flat_map(|(node, last)| last.hearing.misses.iter().map(move |other| (*node, *other)));
         let mut pairs: Vec<(NodeId, NodeId)> = theirs
             .chain(own.map(|other| (*me, *other)))
-            .filter(|(one, other)| one != other && there.contains(other))
+            .filter(|(one, other)| one != other && alive.contains(other))
             .map(|(one, other)| (one.min(other), one.max(other)))
             .collect();
         pairs.sort_unstable();
@@ -344,19 +335,19 @@ impl GatherState {
         pairs
     }
 
-    /// Those who are to form the ring, sorted.
+    /// The proposed members, sorted.
     pub fn proposed(&self) -> &[NodeId] {
-        &self.proposed
+        &self.proposal.members
     }
 
-    /// Whether all of those have said the same as this node, the last time they were heard, and hear
-    /// each other: a commit token would come to an end otherwise, and a token timeout be lost.
+    /// Whether all proposed members agree and receive from each other. Otherwise a commit token would be lost.
     pub fn has_consensus(&mut self) -> bool {
-        let GatherState { me, proc, failed, proposed, joins, holdout, version, .. } = self;
+        let GatherState { me, proposal, joins, holdout, .. } = self;
+        let Proposal { members: proposed, version, .. } = &*proposal;
         let mut fits = |node: NodeId| {
             let fit = |last: &mut LastJoin| {
                 let known = last.fits.filter(|(of, _)| of == version).map(|(_, fits)| fits);
-                let fits = known.unwrap_or_else(|| last.agrees(proc, failed) && last.hears_all(node, proposed));
+                let fits = known.unwrap_or_else(|| last.agrees(proposal) && last.hears_all(node, proposed));
                 last.fits = Some((*version, fits));
                 fits
             };
@@ -365,28 +356,27 @@ impl GatherState {
         if holdout.is_some_and(|node| !fits(node)) {
             return false;
         }
-        // Those before the last one did agree: begun with them each time, it would take the square of all.
+        // Resuming at the last holdout avoids quadratic work.
         let (before, rest) = proposed.split_at(proposed.partition_point(|node| Some(*node) < *holdout));
         *holdout = rest.iter().chain(before).copied().find(|node| !fits(*node));
         holdout.is_none()
     }
 
-    /// What this node has to say. One that must go only says whom it misses.
+    /// This node's join. An excluded node lists only the nodes that it misses itself.
     pub fn join_message(&self, ring_seq: u64) -> (Join, Hearing) {
         let misses: BTreeSet<NodeId> = self.silent.keys().chain(&self.refused).copied().collect();
-        let failed = match self.must_go {
+        let failed = match self.proposal.excluded {
             true => misses.union(&self.gone).copied().collect(),
-            false => self.failed.clone(),
+            false => self.proposal.failed.clone(),
         };
-        let join = Join { from: self.me, leaves: false, proc: self.proc.clone(), failed, ring_seq };
+        let join = Join { from: self.me, leaves: false, proc: self.proposal.proc.clone(), failed, ring_seq };
         let hears = self.heard.keys().copied().collect();
         (join, Hearing { hears, misses: misses.into_iter().collect() })
     }
 
-    /// Nodes that are there and not on the ring of `members`, and for each the members it cannot be
-    /// with.
+    /// The live nodes outside `members`, each with the members that it conflicts with.
     pub fn outside(&self, members: &[NodeId]) -> Vec<(NodeId, Vec<NodeId>)> {
-        let nodes: BTreeSet<NodeId> = self.pairs.iter().flat_map(|(one, other)| [*one, *other]).collect();
+        let nodes: BTreeSet<NodeId> = self.conflicts.iter().flat_map(|(one, other)| [*one, *other]).collect();
         let partner = |node: NodeId| {
             move |(one, other): &(NodeId, NodeId)| match node {
                 _ if *one == node => Some(*other),
@@ -395,25 +385,25 @@ impl GatherState {
             }
         };
         let heard = self.heard.keys().copied();
-        let all: BTreeSet<NodeId> = nodes.into_iter().chain(heard.filter(|_| !self.pairs.is_empty())).collect();
+        let all: BTreeSet<NodeId> = nodes.into_iter().chain(heard.filter(|_| !self.conflicts.is_empty())).collect();
         all.into_iter()
             .filter(|node| !members.contains(node))
             .map(|node| {
-                let partners = self.pairs.iter().filter_map(partner(node));
+                let partners = self.conflicts.iter().filter_map(partner(node));
                 (node, partners.filter(|other| members.contains(other)).collect())
             })
             .collect()
     }
 
-    /// The wanted nodes that have not agreed yet.
+    /// The proposed members that have not agreed yet.
     pub fn awaited(&self) -> Vec<NodeId> {
-        let agrees = |node: &NodeId| self.joins.get(node).is_some_and(|last| last.agrees(&self.proc, &self.failed));
-        self.proposed.iter().copied().filter(|node| *node != self.me && !agrees(node)).collect()
+        let agrees = |node: &NodeId| self.joins.get(node).is_some_and(|last| last.agrees(&self.proposal));
+        self.proposal.members.iter().copied().filter(|node| *node != self.me && !agrees(node)).collect()
     }
 
     /// Whether reviews should be batched. In an overloaded ring, conflicts grow with the square of the nodes.
     pub fn has_many_conflicts(&self) -> bool {
-        self.pairs.len() > MANY_CONFLICTS
+        self.conflicts.len() > MANY_CONFLICTS
     }
 
     /// How many nodes are known.
@@ -421,7 +411,7 @@ impl GatherState {
         self.known.len()
     }
 
-    /// Restates what must always hold.
+    /// Asserts the invariants.
     pub fn check(&self) {
         assert!(self.known.contains_key(&self.me));
         assert!(self.known.len() <= NODES_MAX + 1);
@@ -429,8 +419,8 @@ impl GatherState {
     }
 }
 
-/// A node of the original needs its own timeouts to come to the same opinion.
-fn long(timeout: Span) -> Span {
+/// corosync needs its own timeouts to reach the same lists.
+fn disagreement_timeout(timeout: Span) -> Span {
     Span(timeout.0 + timeout.0 / 4)
 }
 
@@ -446,9 +436,8 @@ fn sorted(nodes: &[NodeId]) -> Vec<NodeId> {
     nodes
 }
 
-/// Of each pair one must go: whoever is in most pairs first, the highest id among equals. Who has
-/// nobody left that it cannot be with may stay after all.
-fn who_must_go(pairs: &[(NodeId, NodeId)]) -> BTreeSet<NodeId> {
+/// Excludes one node of each conflict: most conflicts first, then the highest id. A node whose rivals are all excluded stays.
+fn conflict_losers(pairs: &[(NodeId, NodeId)]) -> BTreeSet<NodeId> {
     let mut others: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
     for (one, other) in pairs {
         others.entry(*one).or_default().insert(*other);

@@ -85,7 +85,7 @@ fn of_two_who_cannot_talk_the_higher_one_goes() {
 fn who_hears_few_goes() {
     let pairs = |pairs: &[(u32, u32)]| {
         let pairs: Vec<_> = pairs.iter().map(|(a, b)| (NodeId(*a), NodeId(*b))).collect();
-        who_must_go(&pairs).iter().map(|node| node.0).collect::<Vec<_>>()
+        conflict_losers(&pairs).iter().map(|node| node.0).collect::<Vec<_>>()
     };
     assert_eq!(pairs(&[(1, 3), (1, 4), (1, 5)]), [1]);
     assert_eq!(pairs(&[(1, 3), (2, 4)]), [3, 4]);
@@ -93,7 +93,7 @@ fn who_hears_few_goes() {
     assert_eq!(pairs(&[]), [0; 0]);
 }
 
-/// A node of the original says only its lists, and they may be of another time.
+/// corosync sends only its lists, which may be stale.
 #[test]
 fn one_that_never_agrees_is_given_up_until_it_says_something_else() {
     let mut gather = GatherState::default();
