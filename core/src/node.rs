@@ -4,7 +4,7 @@
 //! caller drains [`Node::poll_output`]. All that the ring can deliver is delivered before the call returns; on a single
 //! node that includes the submitted message.
 //!
-//! `Node` only routes between its parts: [`Flow`] admits requests, `Multicast` carries cpg and evs messages, `Control`
+//! `Node` only routes between its parts: `Flow` admits requests, `Multicast` carries cpg and evs messages, `Control`
 //! runs the other services, and `ServiceSync` synchronizes them after a membership change.
 
 mod control;
