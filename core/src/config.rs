@@ -1,9 +1,11 @@
 //! The core's own configuration: checked values, no text. The daemon's reader fills it.
 
+mod failure;
 mod faults;
 pub mod quorum;
 mod readers;
 
+pub use failure::{FailureConfig, FAILURE_TIMEOUT_MS};
 pub use faults::{faults, Bound, Fault};
 pub use readers::ReaderLimits;
 
@@ -64,7 +66,7 @@ impl Default for SafConfig {
 
 /// Timers and limits of the ring protocol, as in `corosync.conf(5)` under `totem`.
 ///
-/// All are local to a node: nothing on the wire carries them.
+/// All but `failure` are local to a node: nothing on the wire carries them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TotemConfig {
     /// No token for this long: the ring is lost (the effective timeout, coefficient included).
@@ -102,6 +104,8 @@ pub struct TotemConfig {
     pub cancel_hold_on_retransmit: bool,
     /// Traffic must be heard at least this often, or the token counts as lost; none: off.
     pub heartbeat: Option<Span>,
+    /// The timeouts of fast membership; none: off.
+    pub failure: Option<FailureConfig>,
 }
 
 /// The `totem` values as they stand in a file: milliseconds and counts, 0 and `None` both for
@@ -129,6 +133,8 @@ pub struct TotemOptions {
     pub heartbeat_failures_allowed: Option<u32>,
     pub max_network_delay: Option<u32>,
     pub downcheck: Option<u32>,
+    pub fast_membership: Option<bool>,
+    pub failure_timeout: Option<u32>,
 }
 
 impl TotemOptions {
@@ -156,6 +162,8 @@ impl TotemOptions {
             heartbeat_failures_allowed: number("totem.heartbeat_failures_allowed"),
             max_network_delay: number("totem.max_network_delay"),
             downcheck: number("totem.downcheck"),
+            fast_membership: number("evensong.fast_membership").map(|yes| yes == 1),
+            failure_timeout: number("evensong.failure_timeout_ms"),
         }
     }
 }
@@ -174,14 +182,24 @@ impl TotemConfig {
         let or = |value: Option<u32>, default: u32| value.filter(|value| *value != 0).unwrap_or(default);
         let beyond = u32::try_from(nodes.saturating_sub(2)).unwrap_or(u32::MAX);
         let coefficient = options.token_coefficient.unwrap_or(650);
-        let token = or(options.token, 3000).saturating_add(coefficient.saturating_mul(beyond));
+        let unscaled = or(options.token, 3000);
+        let token = unscaled.saturating_add(coefficient.saturating_mul(beyond));
         let losses = or(options.token_retransmits_before_loss_const, 4);
         let retransmit = or(options.token_retransmit, (f64::from(token) / (f64::from(losses) + 0.2)) as u32);
         let hold = or(options.hold, (f64::from(retransmit) * 0.8 - 10.0) as u32);
         let heartbeat = or(options.heartbeat_failures_allowed, 0)
             .checked_mul(retransmit)
             .filter(|ms| *ms != 0)
-            .map(|ms| ms.saturating_add(or(options.max_network_delay, 50)));
+            .map(|ms| ms.saturating_add(or(options.max_network_delay, 50)))
+            // A heartbeat slower than the token itself says nothing.
+            .filter(|ms| *ms < token);
+        let consensus = |token: u32| or(options.consensus, (1.2 * f64::from(token)) as u32);
+        let failure = FailureConfig::derive(
+            options.failure_timeout,
+            heartbeat.unwrap_or(token).saturating_add(consensus(token)),
+            unscaled.saturating_add(consensus(unscaled)),
+            unscaled,
+        );
         let ms = |ms: u32| Span::from_millis(u64::from(ms));
         TotemConfig {
             token: ms(token),
@@ -189,7 +207,7 @@ impl TotemConfig {
             hold: ms(hold),
             join: ms(or(options.join, 50)),
             send_join: ms(or(options.send_join, 0)),
-            consensus: ms(or(options.consensus, (1.2 * f64::from(token)) as u32)),
+            consensus: ms(consensus(token)),
             merge: ms(or(options.merge, 200)),
             token_warning: options.token_warning.unwrap_or(75),
             fail_recv_const: or(options.fail_recv_const, 2500),
@@ -200,8 +218,8 @@ impl TotemConfig {
             max_messages: or(options.max_messages, MAX_MESSAGES),
             adaptive_max: (or(options.window_size, ADAPTIVE_MAX.0), or(options.max_messages, ADAPTIVE_MAX.1)),
             cancel_hold_on_retransmit: options.cancel_token_hold_on_retransmit.unwrap_or(false),
-            // A heartbeat slower than the token itself says nothing.
-            heartbeat: heartbeat.filter(|beat| *beat < token).map(ms),
+            heartbeat: heartbeat.map(ms),
+            failure: options.fast_membership.unwrap_or(true).then_some(failure),
         }
     }
 }

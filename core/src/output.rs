@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
 
 use crate::run::Run;
+use crate::time::Span;
 
 /// One effect. Small on purpose: the hot ones are moved millions of times a second.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -155,6 +157,21 @@ pub enum Output {
     Recover(Recovery),
     /// Something worth a log line.
     Log(Box<LogEvent>),
+    /// Replace the sentinel's orders.
+    Sentinel(Box<SentinelOrders>),
+}
+
+/// What the sentinel process sends when the daemon cannot.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SentinelOrders {
+    /// The other members. If there are none, the sentinel sends nothing.
+    pub peers: Vec<NodeId>,
+    /// The frame to send a few times after the daemon has exited.
+    pub ended: Bytes,
+    /// The frame to send every `tick` once the event loop has not advanced for three ticks.
+    pub stalled: Bytes,
+    /// While there are peers, the node has an input or a deadline at least every three ticks.
+    pub tick: Span,
 }
 
 /// A node's progress in a key rotation. The values are those of the cfg service's `crypto_reconfig` message.

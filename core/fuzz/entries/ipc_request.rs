@@ -211,6 +211,7 @@ impl Run {
                 | Output::ClearFigures(_)
                 | Output::Measure(_)
                 | Output::Recover(_)
+                | Output::Sentinel(_)
                 | Output::Log(_) => continue,
                 Output::Shutdown { .. }
                 | Output::Reload

@@ -5,6 +5,7 @@ pub mod frame;
 pub mod hearing;
 pub mod join;
 pub mod service;
+pub mod status;
 pub mod sync;
 pub mod token;
 

@@ -763,6 +763,7 @@ impl World {
             | Output::TellState
             | Output::Measure(_)
             | Output::Recover(_)
+            | Output::Sentinel(_)
             | Output::Log(_) => Ok(()),
         };
         if let Err(wrong) = checked {

@@ -1,0 +1,57 @@
+//! The timeouts of fast membership that a node announces.
+
+use std::ops::RangeInclusive;
+
+use crate::time::Span;
+
+/// The range of `evensong.failure_timeout_ms`.
+pub const FAILURE_TIMEOUT_MS: RangeInclusive<u32> = 500..=3_600_000;
+/// `token_coefficient` does not raise the default above this, which keeps a large cluster within a watchdog of 60 s.
+const COEFFICIENT_CAP_MS: u32 = 30_000;
+
+/// A ring uses the highest timeouts of its members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FailureConfig {
+    /// From the last contact with a member to its removal.
+    pub timeout: Span,
+    /// The same for a stalled daemon on a running host, and the longest stall of the ring.
+    pub stall_limit: Span,
+    /// `totem.token` without the coefficient: the unit of the stall budget and of probation.
+    pub token: Span,
+}
+
+impl FailureConfig {
+    /// `classic_ms`: how long the classic protocol takes to remove a silent node. `unscaled_ms`: the same without
+    /// `token_coefficient`.
+    pub(super) fn derive(setting_ms: Option<u32>, classic_ms: u32, unscaled_ms: u32, token_ms: u32) -> FailureConfig {
+        let default = classic_ms.min(unscaled_ms.max(COEFFICIENT_CAP_MS));
+        let ms = |ms: u32| Span::from_millis(ms.max(*FAILURE_TIMEOUT_MS.start()).into());
+        let timeout = ms(setting_ms.filter(|ms| *ms != 0).unwrap_or(default));
+        FailureConfig { timeout, stall_limit: ms(default).max(timeout), token: Span::from_millis(token_ms.into()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::{TotemConfig, TotemOptions};
+
+    fn ms(options: TotemOptions, nodes: usize) -> Option<[u64; 2]> {
+        let failure = TotemConfig::derive(&options, nodes).failure?;
+        Some([failure.timeout, failure.stall_limit].map(|span| span.0 / 1_000_000))
+    }
+
+    #[test]
+    fn the_default_is_token_plus_consensus_and_only_the_coefficient_is_capped() {
+        let default = TotemOptions::default();
+        assert_eq!([3, 16, 128].map(|nodes| ms(default, nodes)), [8030, 26_620, 30_000].map(|ms| Some([ms; 2])));
+        assert_eq!(ms(TotemOptions { token: Some(20_000), ..default }, 128), Some([44_000; 2]));
+        assert_eq!(ms(TotemOptions { token: Some(100), ..default }, 2), Some([500; 2]));
+    }
+
+    #[test]
+    fn the_setting_never_shortens_the_stall_limit() {
+        let set = |ms| TotemOptions { failure_timeout: Some(ms), ..TotemOptions::default() };
+        assert_eq!([1000, 60_000].map(|timeout| ms(set(timeout), 3)), [Some([1000, 8030]), Some([60_000; 2])]);
+        assert_eq!(ms(TotemOptions { fast_membership: Some(false), ..set(1000) }, 3), None);
+    }
+}

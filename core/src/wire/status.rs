@@ -1,0 +1,217 @@
+//! The frames of fast membership. `docs/PROTOCOL.md` has their layout.
+//!
+//! Status and sentinel frames are hold cancel frames for ring 0, which does not exist, so corosync and earlier releases
+//! ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect.
+
+use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
+use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
+
+use super::frame::{read_nodes, read_ring, write_nodes, write_ring, FrameHeader, FrameType, HOLD_CANCEL};
+
+const MAGIC: [u8; 4] = *b"evs1";
+const MARK_MAGIC: [u8; 4] = *b"evm1";
+const TYPE_AT: usize = 3;
+
+/// Bits of [`Status::flags`] and [`Mark::flags`].
+pub mod flag {
+    /// The sender's ring has a majority, and admits nodes only after a check.
+    pub const PROTECTED: u16 = 1;
+    /// The sender's ring is installed, and its services are synchronized.
+    pub const SETTLED: u16 = 1 << 1;
+    /// The sender's ring does not deliver.
+    pub const STALLED: u16 = 1 << 2;
+    /// The sender still receives the frames of a long token visit.
+    pub const RECEIVING: u16 = 1 << 3;
+    /// The sender's synchronization waits for its quorum device.
+    pub const DEVICE: u16 = 1 << 4;
+    /// The addressee has passed the sender's admission check.
+    pub const READY: u16 = 1 << 5;
+    /// The sender has passed the check of every member of the addressee's ring.
+    pub const ACCEPTED: u16 = 1 << 6;
+    /// Only frames of full size prove contact with the sender.
+    pub const FULL_SIZE: u16 = 1 << 7;
+    /// This frame is padded to full size.
+    pub const PADDED: u16 = 1 << 8;
+    /// The sender is a candidate of a protected ring, and merges with no other.
+    pub const CANDIDATE: u16 = 1 << 9;
+    /// This join belongs to a closed gather.
+    pub const CLOSED: u16 = 1 << 10;
+}
+
+/// A random number that identifies one run of a daemon.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Incarnation(pub u32);
+
+/// What a node tells one other node. All lists are sorted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Status {
+    /// See [`flag`].
+    pub flags: u16,
+    /// How many frames of this exchange are to follow.
+    pub replies: u8,
+    /// The sender's clock, plus a random offset.
+    pub stamp: u64,
+    /// The latest stamp received from the addressee; 0 if none.
+    pub echo: u64,
+    /// The sender's promise lasts this many milliseconds from the arrival of that stamp; 0 if it makes none.
+    pub promise_ms: u32,
+    /// `totem.config_version`.
+    pub config_version: u64,
+    /// The members that the sender has given up.
+    pub rejected: Vec<NodeId>,
+    /// Those of them that are known to have ended or to be on another ring.
+    pub released: Vec<NodeId>,
+    /// The sender's ring, if the addressee is not on it.
+    pub members: Vec<NodeId>,
+    /// The nodes outside that ring with which the sender has two-way contact.
+    pub hears: Vec<NodeId>,
+}
+
+/// What a frame says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Body {
+    /// From a daemon.
+    Status(Status),
+    /// From a sentinel: its daemon has exited.
+    Ended,
+    /// From a sentinel: its daemon's event loop does not advance.
+    Stalled,
+}
+
+/// A status or sentinel frame.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StatusFrame {
+    /// The sender.
+    pub from: NodeId,
+    /// The addressee; 0 in a sentinel frame.
+    pub to: NodeId,
+    /// The run of the sender's daemon.
+    pub incarnation: Incarnation,
+    /// The ring that the sender is on or has committed to.
+    pub ring: RingId,
+    /// The rest.
+    pub body: Body,
+}
+
+/// Whether a frame is a status or sentinel frame.
+#[inline]
+pub fn is_status(frame: &[u8]) -> bool {
+    frame.get(TYPE_AT) == Some(&(FrameType::HoldCancel as u8))
+        && frame.get(HOLD_CANCEL..).is_some_and(|rest| rest.starts_with(&MAGIC))
+}
+
+impl StatusFrame {
+    /// The whole frame.
+    pub fn encode(&self, order: Order) -> Vec<u8> {
+        let mut out = Vec::new();
+        let header =
+            FrameHeader { order, kind: FrameType::HoldCancel, encapsulated: 0, node: self.from, target: self.to };
+        header.encode(&mut out);
+        out.resize(HOLD_CANCEL, 0);
+        out.extend_from_slice(&MAGIC);
+        let mut writer = Writer::new(&mut out, order);
+        writer.u8(match self.body {
+            Body::Status(_) => 1,
+            Body::Ended => 2,
+            Body::Stalled => 3,
+        });
+        writer.u32(self.incarnation.0);
+        write_ring(&mut writer, self.ring);
+        if let Body::Status(status) = &self.body {
+            writer.u16(status.flags);
+            writer.u8(status.replies);
+            writer.u64(status.stamp);
+            writer.u64(status.echo);
+            writer.u32(status.promise_ms);
+            writer.u64(status.config_version);
+            for nodes in [&status.rejected, &status.released, &status.members, &status.hears] {
+                writer.count(nodes.len());
+                write_nodes(&mut writer, nodes);
+            }
+        }
+        out
+    }
+
+    /// Reads a frame. Bytes after the last field are ignored.
+    pub fn decode(bytes: &[u8]) -> Result<StatusFrame, DecodeError> {
+        let header = FrameHeader::decode(bytes)?;
+        if !is_status(bytes) {
+            return Err(DecodeError { field: "status magic", offset: HOLD_CANCEL, fault: Fault::Value });
+        }
+        let mut reader = Reader::new(bytes, header.order);
+        reader.skip(HOLD_CANCEL + MAGIC.len(), "header")?;
+        let at_kind = reader.clone();
+        let kind = reader.u8("kind")?;
+        let incarnation = Incarnation(reader.u32("incarnation")?);
+        let ring = read_ring(&mut reader)?;
+        let body = match kind {
+            1 => Body::Status(Status {
+                flags: reader.u16("flags")?,
+                replies: reader.u8("replies")?,
+                stamp: reader.u64("stamp")?,
+                echo: reader.u64("echo")?,
+                promise_ms: reader.u32("promise")?,
+                config_version: reader.u64("config_version")?,
+                rejected: sorted_nodes(&mut reader, "rejected")?,
+                released: sorted_nodes(&mut reader, "released")?,
+                members: sorted_nodes(&mut reader, "members")?,
+                hears: sorted_nodes(&mut reader, "hears")?,
+            }),
+            2 => Body::Ended,
+            3 => Body::Stalled,
+            _ => return Err(at_kind.error("kind", Fault::Value)),
+        };
+        Ok(StatusFrame { from: header.node, to: header.target, incarnation, ring, body })
+    }
+}
+
+fn sorted_nodes(reader: &mut Reader<'_>, field: &'static str) -> Result<Vec<NodeId>, DecodeError> {
+    let start = reader.clone();
+    let count = reader.count(4, NODES_MAX, field)?;
+    let nodes = read_nodes(reader, count, field)?;
+    match nodes.is_sorted_by(|one, next| one < next) {
+        true => Ok(nodes),
+        false => Err(start.error(field, Fault::Value)),
+    }
+}
+
+/// Ends a join or merge-detect of a node that uses fast membership. Its numbers are little-endian.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Mark {
+    /// See [`flag`].
+    pub flags: u16,
+    /// The run of the sender's daemon.
+    pub incarnation: Incarnation,
+    /// The sequence number of the last ring whose regular token reached the sender, or of its ring of one.
+    pub ring_seq: u64,
+}
+
+impl Mark {
+    /// Its bytes.
+    pub const SIZE: usize = 2 + 4 + 8 + MARK_MAGIC.len();
+
+    /// Whether it has a [`flag`].
+    pub fn has(self, flag: u16) -> bool {
+        self.flags & flag != 0
+    }
+
+    /// Appends it to a frame.
+    pub fn encode(self, out: &mut Vec<u8>) {
+        let mut writer = Writer::new(out, Order::Little);
+        writer.u16(self.flags);
+        writer.u32(self.incarnation.0);
+        writer.u64(self.ring_seq);
+        out.extend_from_slice(&MARK_MAGIC);
+    }
+
+    /// Reads it from the bytes that follow the fields of corosync's frame.
+    pub fn decode(trailers: &[u8]) -> Option<Mark> {
+        let fields = trailers.last_chunk::<{ Mark::SIZE }>()?.strip_suffix(&MARK_MAGIC)?;
+        let mut reader = Reader::new(fields, Order::Little);
+        Some(Mark {
+            flags: reader.u16("flags").ok()?,
+            incarnation: Incarnation(reader.u32("incarnation").ok()?),
+            ring_seq: reader.u64("ring_seq").ok()?,
+        })
+    }
+}
