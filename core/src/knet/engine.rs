@@ -15,6 +15,7 @@ use super::FRAME_MAX;
 use crate::run::Run;
 use crate::stats::knet::{DropCounters, KnetStats, LinkCounters};
 use crate::time::{Instant, Span};
+use crate::wire::status::is_status;
 
 /// All peers are told the sequence number at its multiples of this, even if they get no data.
 const ANNOUNCE_EVERY: u16 = 8191;
@@ -105,6 +106,8 @@ impl Engine {
 
     /// Prepares `frames` for one peer, or for all if `to` is 0. Every packet of the batch goes to each of `paths`.
     /// Returns `None` if no destination is reachable, or a frame is empty or too large.
+    ///
+    /// Status frames take all links, whatever their state. They must not be compressed or share a run with others.
     pub fn send(
         &mut self,
         to: NodeId,
@@ -118,19 +121,26 @@ impl Engine {
             return None;
         }
         let (broadcast, before) = (to.0 == 0, self.local.seq);
+        let status = compression == 0 && is_status(frames.frame(0));
         // A retransmitted token is the first sign of a failed link.
-        let urgent = !broadcast && self.repeats(to, frames.bytes());
+        let urgent = !broadcast && !status && self.repeats(to, frames.bytes());
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
         let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
         let (packets, bytes) = batch.size(self.local.settings.overhead);
         let mut ping = urgent;
         for host in self.hosts.iter_mut().filter(|host| broadcast || host.node == to) {
-            let (route, known) = (host.route(self.local.settings.policy, urgent), paths.len());
+            let route = if status { host.addressed() } else { host.route(self.local.settings.policy, urgent) };
+            let known = paths.len();
             for link in host.links.iter_mut().filter(|link| route.has(link)) {
                 link.counters.data.tx_packets += packets as u64;
                 link.counters.data.tx_bytes += bytes as u64;
                 link.sent_large |= batch.frames.stride() > SMALL;
                 paths.push(link.path);
+                if status {
+                    // The token is late, so data may need another link, or one that has just returned.
+                    link.heartbeat.hurry();
+                    self.deadline = self.deadline.min(Some(link.deadline(&self.local.settings).max(now)));
+                }
             }
             // libknet notices the next restart only after a ping with a sequence number other than 0.
             ping |= paths.len() > known && host.on_data_sent();

@@ -12,6 +12,7 @@ use super::reassembly::PartialFrames;
 use super::settings::{PeerSettings, Policy, Settings};
 use super::wire::{Body, Data, Ping, Rejected};
 use crate::time::{Instant, Span};
+use crate::wire::status::is_status;
 
 /// For this many ping timeouts after its last data or pong, a peer without a usable link is still sent to.
 /// Pings share their queues with data, and load alone must not cut a peer off.
@@ -162,10 +163,15 @@ impl Host {
         }
     }
 
+    /// All links that can be sent on, up or down.
+    pub fn addressed(&self) -> LinkSet {
+        LinkSet::of(self.links.iter().filter(|link| link.address.is_some()))
+    }
+
     /// The links for the next batch; all of them if it is `urgent`.
     pub fn route(&mut self, policy: Policy, urgent: bool) -> LinkSet {
         match self.chosen.len() {
-            1.. if urgent => LinkSet::of(self.links.iter().filter(|link| link.address.is_some())),
+            1.. if urgent => self.addressed(),
             count @ 2.. if policy == Policy::RoundRobin => {
                 self.turn = (self.turn + 1) % count;
                 LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link)).skip(self.turn as usize).take(1))
@@ -215,9 +221,12 @@ impl Host {
 
     #[inline]
     pub fn on_data(&mut self, data: Data, payload: &[u8], now: Instant) -> Result<Arrival, Rejected> {
-        // Totem could not answer a peer that has never been reached.
-        let Some(heard) = &mut self.heard else { return Ok(Arrival::Nothing) };
-        *heard = now;
+        // A status frame passes on any link, and says nothing about the link's fitness for data.
+        if !(data.count == 1 && data.compression == 0 && is_status(payload)) {
+            // Totem could not answer a peer that has never been reached.
+            let Some(heard) = &mut self.heard else { return Ok(Arrival::Nothing) };
+            *heard = now;
+        }
         self.dedup.slide(data.seq);
         self.reassembly.expire(now, |seq| self.dedup.covers(seq));
         if data.channel != 0 {

@@ -14,6 +14,7 @@ use evensong_core::output::{CryptoPhase, LogLevel};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
 use evensong_core::time::{Instant as CoreInstant, Span};
+use evensong_core::wire::status::is_status;
 use evensong_proto::ids::NodeId;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
@@ -269,7 +270,8 @@ impl Transport for Knet {
         let clock = self.clock(now);
         self.transmitter.set_batching(outbox.batching());
         for (to, run) in outbox.runs() {
-            if self.compressor.is_none() {
+            // The engine must be able to recognize a status frame.
+            if self.compressor.is_none() || is_status(run.bytes()) {
                 self.send_run(*to, run.clone(), 0, clock);
                 continue;
             }
