@@ -136,7 +136,7 @@ impl StatusFrame {
     pub fn decode(bytes: &[u8]) -> Result<StatusFrame, DecodeError> {
         let header = FrameHeader::decode(bytes)?;
         if !is_status(bytes) {
-            return Err(DecodeError { field: "status magic", offset: HOLD_CANCEL, fault: Fault::Value });
+            return Err(DecodeError { field: "status magic", offset: HOLD_CANCEL as u32, fault: Fault::Value });
         }
         let mut reader = Reader::new(bytes, header.order);
         reader.skip(HOLD_CANCEL + MAGIC.len(), "header")?;
