@@ -1,6 +1,6 @@
 //! Values of `totem` that no ring can run on: the minimums and relations of corosync 3.1.7.
 
-use super::{TotemConfig, TotemOptions};
+use super::{TotemConfig, TotemOptions, FAILURE_TIMEOUT_MS};
 use crate::time::Span;
 
 /// Shortest timeout in milliseconds.
@@ -17,12 +17,14 @@ pub enum Bound {
     Consensus(u64),
     /// A percentage.
     Percent,
+    /// Within [`FAILURE_TIMEOUT_MS`].
+    FailureTimeout,
 }
 
 /// A value that is wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// Its key in `totem`.
+    /// Its key, without the section.
     pub key: &'static str,
     /// Whether it was set; if not, it follows from others.
     pub is_set: bool,
@@ -30,6 +32,13 @@ pub struct Fault {
     pub value: u64,
     /// What it has to be.
     pub bound: Bound,
+}
+
+impl Fault {
+    /// Its key with the section.
+    pub fn path(&self) -> String {
+        format!("{}.{}", if self.bound == Bound::FailureTimeout { "evensong" } else { "totem" }, self.key)
+    }
 }
 
 impl std::fmt::Display for Fault {
@@ -44,6 +53,10 @@ impl std::fmt::Display for Fault {
                 write!(f, "is {value} ms, must not exceed the consensus timeout of {consensus} ms")
             }
             Bound::Percent => write!(f, "must be a percentage between 0 (off) and 100, not {value}"),
+            Bound::FailureTimeout => {
+                let (min, max) = FAILURE_TIMEOUT_MS.into_inner();
+                write!(f, "is {value} ms, must be between {min} and {max} ms")
+            }
         }
     }
 }
@@ -86,6 +99,9 @@ pub fn faults(options: &TotemOptions, nodes: usize) -> Vec<Fault> {
         let value = u64::from(derived.token_warning);
         faults.push(Fault { key: "token_warning", is_set: true, value, bound: Bound::Percent });
     }
+    if let Some(ms) = options.failure_timeout.filter(|ms| !FAILURE_TIMEOUT_MS.contains(ms)) {
+        faults.push(Fault { key: "failure_timeout_ms", is_set: true, value: ms.into(), bound: Bound::FailureTimeout });
+    }
     faults
 }
 
@@ -95,6 +111,15 @@ mod tests {
 
     fn said(options: TotemOptions) -> Vec<String> {
         faults(&options, 2).iter().map(|fault| format!("{}: {fault}", fault.key)).collect()
+    }
+
+    #[test]
+    fn the_failure_timeout_has_a_range() {
+        let set = |ms| said(TotemOptions { failure_timeout: Some(ms), ..TotemOptions::default() });
+        assert!(set(500).is_empty() && set(3_600_000).is_empty());
+        for ms in [0, 499, 3_600_001] {
+            assert_eq!(set(ms), [format!("failure_timeout_ms: is {ms} ms, must be between 500 and 3600000 ms")]);
+        }
     }
 
     #[test]

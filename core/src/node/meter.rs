@@ -2,6 +2,7 @@
 
 use crate::stats::{FrameCounts, RingCounters, Stats};
 use crate::time::{Instant, Span};
+use crate::wire::status::is_status;
 
 /// Types of frames, by their numbers.
 const TYPES: usize = 6;
@@ -29,10 +30,16 @@ fn mean(before: u64, now: u64) -> u64 {
     before - before / VISITS + now / VISITS
 }
 
+/// The type that a frame counts as. Status frames only look like hold cancels.
+#[inline]
+fn counted_type(frame: &[u8]) -> Option<usize> {
+    frame.get(TYPE_AT).map(|kind| usize::from(*kind)).filter(|kind| *kind < TYPES && !is_status(frame))
+}
+
 impl Meter {
     /// A frame came; `waiting` payloads are there for a token.
     pub fn received(&mut self, frame: &[u8], waiting: usize, now: Instant) {
-        let Some(kind) = frame.get(TYPE_AT).map(|kind| usize::from(*kind)).filter(|kind| *kind < TYPES) else { return };
+        let Some(kind) = counted_type(frame) else { return };
         self.received[kind] += 1;
         if kind == TOKEN {
             if let Some((before, _)) = self.came.replace((now, true)) {
@@ -45,7 +52,7 @@ impl Meter {
     /// A frame goes out.
     #[inline]
     pub fn sent(&mut self, frame: &[u8], now: Instant) {
-        let Some(kind) = frame.get(TYPE_AT).map(|kind| usize::from(*kind)).filter(|kind| *kind < TYPES) else { return };
+        let Some(kind) = counted_type(frame) else { return };
         self.sent[kind] += 1;
         if kind == TOKEN {
             if let Some((came, here @ true)) = &mut self.came {
@@ -86,10 +93,26 @@ impl Meter {
 
 #[cfg(test)]
 mod tests {
+    use evensong_proto::cursor::Order;
+    use evensong_proto::ids::{NodeId, RingId};
     use evensong_proto::Value;
 
     use super::*;
     use crate::stats::RingKeys;
+    use crate::wire::frame::hold_cancel;
+    use crate::wire::status::{Body, Incarnation, StatusFrame};
+
+    #[test]
+    fn status_frames_are_no_hold_cancels() {
+        let (mut meter, from, ring) = (Meter::default(), NodeId(1), RingId::default());
+        let status = StatusFrame { from, to: NodeId(0), incarnation: Incarnation(1), ring, body: Body::Stalled };
+        for frame in [status.encode(Order::Little), hold_cancel(from, ring).to_vec()] {
+            meter.received(&frame, 0, Instant(0));
+            meter.sent(&frame, Instant(0));
+        }
+        let stats = meter.stats(RingCounters::default(), 0, Instant(0));
+        assert_eq!((stats.received.hold_cancel, stats.sent.hold_cancel), (1, 1));
+    }
 
     #[test]
     fn tokens_tell_how_long_they_take() {

@@ -3,6 +3,8 @@
 //! Ranges and words are those that corosync 3.1.7 checks. Where the original takes any text and
 //! treats unknown words as the default ([`Kind::Word`]), a warning says so.
 
+use evensong_core::config::FAILURE_TIMEOUT_MS;
+
 /// What a key's value may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -251,6 +253,8 @@ const EVENSONG: &[(&str, Kind)] = &[
     // Has no effect; accepted because released versions had it.
     ("accelerated_frames", Int(0, 16_384)),
     ("fail_recv_timeout_ms", U32),
+    ("fast_membership", YES_NO),
+    ("failure_timeout_ms", Int(*FAILURE_TIMEOUT_MS.start() as i64, *FAILURE_TIMEOUT_MS.end() as i64)),
     ("offload", YES_NO),
     ("rt", YES_NO),
     ("lock_memory", YES_NO),

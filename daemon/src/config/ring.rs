@@ -40,7 +40,12 @@ fn number(entry: &Entry) -> Option<u32> {
 
 /// Checks what follows on a list of `nodes` nodes.
 pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
-    let options = options(root);
+    // The range of this one is checked with its key.
+    let options = TotemOptions { failure_timeout: None, ..options(root) };
+    if let Some(entry) = root.last("evensong", "failure_timeout_ms").filter(|_| options.fast_membership == Some(false))
+    {
+        problems.warning(&entry.at, "evensong.failure_timeout_ms", "ignored: fast_membership is no");
+    }
     zeros(root, &TotemConfig::derive(&options, nodes), problems);
     let faults = faults(&options, nodes);
     if faults.is_empty() {
@@ -50,7 +55,7 @@ pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
         let set = |key: &str| root.last("totem", key).filter(|entry| number(entry) != Some(0));
         let entry = set(fault.key).or_else(|| set("consensus")).or_else(|| set("token"));
         let at = entry.map_or_else(|| place(root), |entry| entry.at.clone());
-        problems.error(&at, &format!("totem.{}", fault.key), fault.to_string());
+        problems.error(&at, &fault.path(), fault.to_string());
     }
 }
 

@@ -52,11 +52,7 @@ pub fn follow(context: &mut Context<'_>) {
     let wrong = faults(&options, nodes);
     if !wrong.is_empty() {
         for fault in wrong {
-            context.log(
-                LogLevel::Error,
-                "TOTEM",
-                format!("totem.{}: {fault}; keeping the current settings", fault.key),
-            );
+            context.log(LogLevel::Error, "TOTEM", format!("{}: {fault}; keeping the current settings", fault.path()));
         }
         return;
     }

@@ -73,6 +73,11 @@ udpu;#totem;interface { | udp;interface {;mcastaddr: 224.0.0.1 | warning: | rese
 #top | logging {;logging_daemon {;name: corosync;debug: yes;};} | error: logging.logging_daemon.debug | trace
 #top | logging {;logger_subsys {;subsys: CPG;to_logfile: yes;};} | warning: | logfile is not set
 #top | evensong {;nodeid: 5;} | warning: evensong.nodeid | ignored
+#top | evensong {;failure_timeout_ms: 0;} | error: evensong.failure_timeout_ms | between 500 and 3600000
+#top | evensong {;failure_timeout_ms: 499;} | error: evensong.failure_timeout_ms | between 500 and 3600000
+#top | evensong {;failure_timeout_ms: 3600001;} | error: evensong.failure_timeout_ms | between 500 and 3600000
+#top | evensong {;fast_membership: no;failure_timeout_ms: 500;} | warning: evensong.failure_timeout_ms | ignored
+#top | evensong {;fast_membership: off;} | error: evensong.fast_membership | yes
 "#;
 
 fn look_up(name: &str) -> std::io::Result<Vec<IpAddr>> {
