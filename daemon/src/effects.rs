@@ -1,6 +1,6 @@
 //! What carrying out a node's outputs leaves for the event loop: nothing of it concerns clients.
 
-use evensong_core::output::{CryptoPhase, Follower, LogEvent, Reading, Recovery};
+use evensong_core::output::{CryptoPhase, Follower, LogEvent, Reading, Recovery, SentinelOrders};
 
 use crate::net::Outbox;
 
@@ -35,6 +35,8 @@ pub struct Effects {
     pub recoveries: Vec<Recovery>,
     /// The log is to say how things are.
     pub tell: bool,
+    /// New orders for the sentinel.
+    pub sentinel: Option<Box<SentinelOrders>>,
     /// Frames for other nodes.
     pub outbox: Outbox,
     /// Lines for the log.

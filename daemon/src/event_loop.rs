@@ -8,9 +8,10 @@
 //!
 //! `network` has the part about other nodes, `arrivals` that about clients on their way in, `leaving` about those on their way out,
 //! `errands` what others do meanwhile, `delays` what is told when the loop runs late, `state` tells the
-//! log how things are.
+//! log how things are, `sentinel` looks after the child process.
 
 mod arrivals;
+mod clock;
 mod delays;
 mod duty_cycle;
 mod errands;
@@ -19,6 +20,7 @@ mod leaving;
 mod neighbour;
 mod network;
 mod outputs;
+mod sentinel;
 mod state;
 mod throttle;
 
@@ -31,12 +33,12 @@ use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
 use evensong_core::submit::Wait;
-use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::ids::ClientId;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 
+use self::clock::Clock;
 use self::delays::Delays;
 use self::duty_cycle::DutyCycle;
 use self::errands::Reading;
@@ -49,6 +51,7 @@ use crate::effects::Effects;
 use crate::errands::Errands;
 use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
 use crate::net::Transport;
+use crate::sentinel::Sentinel;
 use crate::sys::scheduling::{cpu_time, is_real_time};
 use crate::sys::wait::epoll_wait;
 use crate::watchdog::Watchdog;
@@ -84,6 +87,8 @@ const TOKEN_LISTENER: u64 = 0;
 const TOKEN_SIGNALS: u64 = 1;
 const TOKEN_NET: u64 = 2;
 const TOKEN_ERRANDS: u64 = 3;
+const TOKEN_SENTINEL: u64 = 4;
+const TOKEN_CLOCK: u64 = 5;
 const TOKEN_CLIENT: u64 = 1 << 32;
 
 /// What the loop needs from the process around it.
@@ -92,6 +97,8 @@ pub trait Surroundings {
     fn log(&mut self, level: LogLevel, subsystem: &'static str, text: &str);
     /// Clients can connect now.
     fn ready(&mut self) -> io::Result<()>;
+    /// Starts the sentinel process.
+    fn start_sentinel(&mut self) -> io::Result<Sentinel>;
     /// Starts to store a ring sequence number.
     fn store_ring_seq(&mut self, seq: u64);
     /// Whether frames must still wait for that.
@@ -128,7 +135,7 @@ pub struct EventLoop<S: Surroundings> {
     reading: Reading,
     delays: Delays,
     around: S,
-    epoch: Instant,
+    clock: Clock,
     neighbour: Neighbour,
     spin: Duration,
     duty_cycle: DutyCycle,
@@ -140,6 +147,7 @@ pub struct EventLoop<S: Surroundings> {
     stop: Option<u8>,
     /// Fed while the loop runs, if there is one.
     watchdog: Option<Watchdog>,
+    sentinel: Option<Sentinel>,
 }
 
 impl<S: Surroundings> EventLoop<S> {
@@ -161,6 +169,8 @@ impl<S: Surroundings> EventLoop<S> {
         }
         let errands = Errands::new()?;
         epoll.add(&errands, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_ERRANDS))?;
+        let clock = Clock::new()?;
+        epoll.add(&clock, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_CLOCK))?;
         let now = Instant::now();
         Ok(EventLoop {
             neighbour: Neighbour::default(),
@@ -183,17 +193,19 @@ impl<S: Surroundings> EventLoop<S> {
             reading: Reading::default(),
             delays: Delays::default(),
             around,
-            epoch: now,
+            clock,
             refusals: Throttle::new(5, "connections were refused"),
             disconnects: Throttle::new(10, "connections were closed"),
             stop: None,
             watchdog: None,
+            sentinel: None,
         })
     }
 
     /// Runs until a signal or the node asks to stop, then leaves in order; returns what the daemon
     /// ends with.
     pub fn run(&mut self) -> io::Result<u8> {
+        self.start_sentinel();
         self.network_clock();
         self.input(Input::Start);
         // Clients learn of the first ring without any frame.
@@ -228,6 +240,9 @@ impl<S: Surroundings> EventLoop<S> {
     fn step(&mut self, turns: &mut u32) -> io::Result<()> {
         let now = self.now();
         self.outputs.iterations.start(now.system);
+        if let Some(sentinel) = &self.sentinel {
+            sentinel.beat(self.clock.boot_time(now));
+        }
         let worked = self.turn(now);
         self.pause(now.system);
         *turns += 1;
@@ -259,8 +274,7 @@ impl<S: Surroundings> EventLoop<S> {
     }
 
     fn now(&self) -> Now {
-        let system = Instant::now();
-        Now { system, core: CoreInstant(system.duration_since(self.epoch).as_nanos() as u64) }
+        self.clock.now()
     }
 
     /// Feeds an input that has no message with it.
@@ -291,6 +305,9 @@ impl<S: Surroundings> EventLoop<S> {
             self.stop = Some(status);
         }
         self.begin_errands();
+        if self.outputs.effects.sentinel.is_some() {
+            self.tend_sentinel();
+        }
     }
 
     /// Serves every active client once, then takes what other nodes sent; whether anything was
@@ -444,6 +461,7 @@ impl<S: Surroundings> EventLoop<S> {
         let waits = [
             self.network.as_ref().and_then(|network| network.wait(now.system)),
             self.longest_sleep(),
+            self.sentinel.as_ref().and_then(Sentinel::longest_sleep),
             retry.then_some(RETRY),
             (!self.outputs.effects.outbox.is_empty()).then_some(STORE_POLL),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
@@ -484,6 +502,8 @@ impl<S: Surroundings> EventLoop<S> {
                 TOKEN_SIGNALS => self.take_signals(),
                 TOKEN_NET => self.attend(),
                 TOKEN_ERRANDS => self.end_errands(),
+                TOKEN_SENTINEL => self.sentinel.iter_mut().for_each(Sentinel::on_hangup),
+                TOKEN_CLOCK => self.clock.acknowledge(),
                 // Closing a connection frees megabytes. The next poll reports the remaining ones again.
                 _ if self.ipc.clients.stats().closed >= closed + CLOSES_MAX => {}
                 token => self.on_client_ready(ClientId(token as u32)),
@@ -493,6 +513,7 @@ impl<S: Surroundings> EventLoop<S> {
             self.accept_some();
         }
         self.network_clock();
+        self.tend_sentinel();
         Ok(())
     }
 

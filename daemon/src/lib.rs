@@ -2,7 +2,8 @@
 //!
 //! `args` is the command line, `config` the file, `log` where messages go, `process` what
 //! concerns the process, `ipc` the local clients, `net` the other nodes, `event_loop` drives the
-//! core with all of them. `compare` shows a tool what a file would change.
+//! core with all of them. `sentinel` is the child process that reports a crash or stall.
+//! `compare` shows a tool what a file would change.
 
 mod args;
 pub mod compare;
@@ -16,6 +17,7 @@ mod log;
 pub mod net;
 mod process;
 mod readings;
+mod sentinel;
 mod start;
 mod stats;
 mod sys;
@@ -25,6 +27,7 @@ use std::io::Write;
 use std::process::ExitCode;
 
 pub use config::upgrade;
+pub use sentinel::main as sentinel_main;
 
 /// The program: its exit status.
 pub fn main() -> ExitCode {

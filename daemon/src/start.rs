@@ -22,6 +22,7 @@ use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, tell, Level, Subsystem};
 use crate::net;
 use crate::process::{self, Background, Instance, PidFile, State, Writer};
+use crate::sentinel::Sentinel;
 use crate::stats::CONFIG_FILE;
 
 /// The part of the memory that events kept for clients may take.
@@ -116,7 +117,8 @@ fn serve(
     listeners.extend(config.foreign_ipc.listen(dir));
     process::prepare(&config.system, config.limits.clients_max);
     let (work_dir, writer) = (config.system.state_dir.clone(), Writer::new(state, config.node.last_ring_seq));
-    let around = Process { source: config.source.clone(), background, work_dir, writer };
+    let lock_memory = config.system.lock_memory;
+    let around = Process { source: config.source.clone(), background, work_dir, writer, lock_memory };
     let kept_max = crate::sys::memory::usable().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
     let ipc = Server::new(Limits { kept_max, ..config.limits });
     let alone = config::standalone_links(&config);
@@ -166,6 +168,7 @@ struct Process {
     background: Option<Background>,
     work_dir: PathBuf,
     writer: Writer,
+    lock_memory: bool,
 }
 
 impl Surroundings for Process {
@@ -190,6 +193,10 @@ impl Surroundings for Process {
             Some(background) => background.ready(&self.work_dir).map_err(std::io::Error::other),
             None => Ok(()),
         }
+    }
+
+    fn start_sentinel(&mut self) -> std::io::Result<Sentinel> {
+        Sentinel::start(self.lock_memory)
     }
 
     fn store_ring_seq(&mut self, seq: u64) {

@@ -76,6 +76,10 @@ pub struct Data {
 }
 
 impl Data {
+    /// The header of a frame that is sealed in advance and sent repeatedly, by the sentinel. No other frame has sequence
+    /// number 0, which exempts it from the duplicate filter.
+    pub const DETACHED: Data = Data { seq: 0, compression: 0, broadcast: true, count: 1, number: 0, channel: 0 };
+
     /// The encoded header.
     #[inline]
     pub fn header(self, node: NodeId) -> [u8; DATA_HEADER] {

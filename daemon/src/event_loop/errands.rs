@@ -131,8 +131,9 @@ impl<S: Surroundings> EventLoop<S> {
             self.network = None;
             self.input(Input::Links(config::standalone_links(&config)));
         }
+        self.outdate_sentinel();
         if let Some(net) = config.net {
-            let now = Instant::now();
+            let (now, is_new) = (Instant::now(), self.network.is_none());
             let done = match &mut self.network {
                 Some(network) => network.net.reconfigure(net, now),
                 None => net::open(self.node.id(), net, now).and_then(|net| {
@@ -148,6 +149,9 @@ impl<S: Surroundings> EventLoop<S> {
                     &format!("Reload failed: cannot reconfigure the transport: {error}"),
                 );
                 return None;
+            }
+            if is_new {
+                self.start_sentinel();
             }
         }
         let edits = config::edits(self.node.map(), &config.keys);

@@ -155,6 +155,8 @@ impl<S: Surroundings> EventLoop<S> {
             network.net.tick(Instant::now());
         }
         while let Some(event) = self.network.as_mut().and_then(Network::poll_event) {
+            // Every change of a key, an address or a socket comes with an event.
+            self.outdate_sentinel();
             match event {
                 Event::Log { level, subsystem, text } => self.around.log(level, subsystem, &text),
                 Event::Foreign { node, protocol } => {

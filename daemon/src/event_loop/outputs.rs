@@ -94,7 +94,7 @@ impl Outputs {
                 Output::TellState => effects.tell = true,
                 Output::Measure(reading) => effects.readings.push(reading),
                 Output::Recover(recovery) => effects.recoveries.push(recovery),
-                Output::Sentinel(_) => {}
+                Output::Sentinel(orders) => effects.sentinel = Some(orders),
                 Output::Send { to, frames, .. } => effects.outbox.push(to, *frames),
             }
         }

@@ -17,6 +17,7 @@ mod peers;
 mod plan;
 mod port;
 mod reports;
+mod route;
 mod sender;
 mod stats;
 mod transport;
@@ -30,6 +31,7 @@ use evensong_proto::ids::NodeId;
 pub use offload::OffloadGuard;
 pub use outbox::Outbox;
 pub use plan::{derived_group, IpVersion, KnetConfig, LinkConfig, LinkMode, NetConfig, Peer, TransportKind};
+pub use route::Route;
 pub use stats::Stats;
 pub use transport::{Event, SocketBuffers, Transport};
 

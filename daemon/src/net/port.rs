@@ -41,6 +41,16 @@ pub fn capped_buffers(granted: SocketBuffers, requested: usize) -> Option<String
     })
 }
 
+/// Sets the DSCP and the priority of a socket's packets.
+pub fn mark(socket: &Socket, dscp: u8) -> io::Result<()> {
+    match socket.domain()? {
+        Domain::IPV4 => socket.set_tos_v4(u32::from(dscp) << 2)?,
+        _ => socket.set_tclass_v6(u32::from(dscp) << 2)?,
+    }
+    // IP_TOS overwrites the priority.
+    socket.set_priority(PRIORITY)
+}
+
 /// A frame of several runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Place {
@@ -107,12 +117,7 @@ impl Port {
 
     /// Sets the DSCP of outgoing packets.
     pub fn set_dscp(&self, dscp: u8) -> io::Result<()> {
-        match self.socket.domain()? {
-            Domain::IPV4 => self.socket.set_tos_v4(u32::from(dscp) << 2)?,
-            _ => self.socket.set_tclass_v6(u32::from(dscp) << 2)?,
-        }
-        // IP_TOS overwrites the priority.
-        self.socket.set_priority(PRIORITY)
+        mark(&self.socket, dscp)
     }
 
     /// Forgets which segment sizes the kernel refused.

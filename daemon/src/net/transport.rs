@@ -14,6 +14,7 @@ use evensong_proto::ids::NodeId;
 
 use super::outbox::Outbox;
 use super::plan::NetConfig;
+use super::route::Route;
 use super::stats::Stats;
 
 /// Carries Totem frames between nodes, which are addressed by node id.
@@ -57,6 +58,15 @@ pub trait Transport: AsFd + Debug + Send {
 
     /// Resolves all host names and checks the local addresses again. Working links keep their addresses.
     fn refresh(&mut self, now: Instant);
+
+    /// The datagram that carries a small frame when another process sends it, at any time and any number of times.
+    /// It is valid until the next [`Event`].
+    fn seal_detached(&self, frame: &[u8]) -> Vec<u8> {
+        frame.to_vec()
+    }
+
+    /// How such a datagram reaches `peers` on each link. Valid until the next [`Event`] or reload.
+    fn routes(&self, peers: &[NodeId]) -> Vec<Route>;
 
     /// The smallest buffers granted to the sockets that carry frames; `None` while no socket is bound.
     /// They change only together with an [`Event`].

@@ -6,4 +6,4 @@ mod process;
 
 pub use ipc::IpcKeys;
 pub use network::{foreign_protocol, network_fault};
-pub use process::{longest_iteration, pauses, Pause, CONFIG_FILE};
+pub use process::{longest_iteration, pauses, sentinel, Pause, CONFIG_FILE};

@@ -15,6 +15,11 @@ pub fn longest_iteration(prefix: &str, length: Duration) -> Option<MapEdit> {
     KEY.starts_with(prefix).then(|| MapEdit::SetFigure { key: KEY.to_owned(), value })
 }
 
+/// Records whether the sentinel runs. A node that never had a transport lacks the key.
+pub fn sentinel(running: bool) -> MapEdit {
+    MapEdit::SetFigure { key: "stats.sentinel.running".to_owned(), value: Value::U8(running.into()) }
+}
+
 /// A period in which the event loop did not run.
 #[derive(Clone, Copy, Debug)]
 pub struct Pause {

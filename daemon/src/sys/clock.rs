@@ -1,6 +1,15 @@
-//! Local time, broken down, for log lines. The standard library has no time zones.
+//! Clocks that the standard library lacks: boot time, and local time for log lines.
 
 use std::mem::MaybeUninit;
+use std::time::Duration;
+
+use nix::time::ClockId;
+
+/// The time since boot, including suspend.
+#[inline]
+pub fn boot_time() -> Duration {
+    ClockId::CLOCK_BOOTTIME.now().expect("Linux has had this clock since 2.6.39").into()
+}
 
 /// A moment in the local time zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,6 +8,7 @@ pub mod mapping;
 pub mod memory;
 pub mod netlink;
 pub mod pages;
+pub mod process;
 #[cfg(test)]
 pub mod refuse;
 pub mod resident;

@@ -25,14 +25,30 @@ pub fn set_round_robin() -> io::Result<i32> {
     Ok(priority)
 }
 
-/// Gives `thread` the scheduling class and priority of the calling thread.
-pub fn share_class<T>(thread: &JoinHandle<T>) -> io::Result<()> {
+/// The scheduling class and priority of the calling thread.
+fn class() -> io::Result<(libc::c_int, libc::sched_param)> {
     let mut param = libc::sched_param { sched_priority: 0 };
     // SAFETY: `param` outlives the call, and 0 names the calling thread.
     let (policy, status) = unsafe { (libc::sched_getscheduler(0), libc::sched_getparam(0, &mut param)) };
     if policy == -1 || status == -1 {
         return Err(io::Error::last_os_error());
     }
+    Ok((policy, param))
+}
+
+/// Gives the main thread of process `pid` the scheduling class and priority of the calling thread.
+pub fn share_class_with_process(pid: u32) -> io::Result<()> {
+    let (policy, param) = class()?;
+    // SAFETY: `param` outlives the call.
+    if unsafe { libc::sched_setscheduler(pid as libc::pid_t, policy, &param) } == -1 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok(())
+}
+
+/// Gives `thread` the scheduling class and priority of the calling thread.
+pub fn share_class<T>(thread: &JoinHandle<T>) -> io::Result<()> {
+    let (policy, param) = class()?;
     // SAFETY: the borrowed handle keeps the thread id valid, and `param` outlives the call.
     match unsafe { libc::pthread_setschedparam(thread.as_pthread_t(), policy, &param) } {
         // The thread may have ended already.

@@ -9,6 +9,8 @@ use std::process::{Command, Stdio};
 
 /// The daemon's package and binary.
 pub const DAEMON: &str = "evensongd";
+/// The second binary of that package, which the daemon looks for beside its own.
+pub const SENTINEL: &str = "evensong-sentinel";
 
 /// What cargo built: file name to path.
 pub type Built = BTreeMap<String, PathBuf>;

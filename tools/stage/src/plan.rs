@@ -3,7 +3,7 @@
 //! Libraries come from the table `ffi/abi/libraries.tsv`, commands from `cmd/commands.tsv`, headers from `include/`, pkg-config files
 //! from `pkgconfig/`, manual pages from `man/` and units and data files from `dist/`.
 
-use crate::build::{Built, DAEMON};
+use crate::build::{Built, DAEMON, SENTINEL};
 use crate::{dist, libqb, packages, put, Directories};
 use clap::ValueEnum;
 use std::fs;
@@ -158,6 +158,7 @@ pub fn everything(
     for name in ALIASES.into_iter().chain([DAEMON]) {
         items.extend(dist::completions(&daemon, name)?);
     }
+    items.push(Item::new(Place::Sbin, SENTINEL, 0o755, Source::File(origin.file(SENTINEL, Place::Sbin, SENTINEL)?)));
     push_daemon(&mut items, daemon);
     for Program { name, place } in programs {
         let program = origin.file(name, *place, name)?;

@@ -19,7 +19,7 @@ use crate::net::peers::{AddressBook, Listed};
 use crate::net::plan::{LinkConfig, NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Port};
 use crate::net::reports::Reports;
-use crate::net::{links, way};
+use crate::net::{links, way, Route};
 use crate::sys::socket::set_option;
 
 /// The epoll token of all sockets.
@@ -28,6 +28,14 @@ pub const SOCKET: u64 = 0;
 const SOCKET_BUFFER: usize = 8 << 20;
 /// libknet's type of service (`IPTOS_LOWDELAY`) as a DSCP.
 const DEFAULT_DSCP: u8 = 4;
+
+fn dscp(config: &NetConfig) -> u8 {
+    if config.dscp == 0 {
+        DEFAULT_DSCP
+    } else {
+        config.dscp
+    }
+}
 
 #[derive(Debug)]
 struct Endpoint {
@@ -68,7 +76,7 @@ impl Endpoint {
         socket.bind(&address.into())?;
         let (sending, port) = (Port::new(socket.try_clone()?, config.offload)?, Port::new(socket, config.offload)?);
         port.set_buffers(SOCKET_BUFFER)?;
-        port.set_dscp(if config.dscp == 0 { DEFAULT_DSCP } else { config.dscp })?;
+        port.set_dscp(dscp(config))?;
         epoll.add(&port, EpollEvent::new(EpollFlags::EPOLLIN, SOCKET))?;
         let text =
             format!("Configured link number {}: local addr: {}, port={}", self.number.0, address.ip(), self.port);
@@ -200,6 +208,16 @@ impl Sockets {
             }
         }
         peers.into_iter().map(|(node, addresses)| PeerSettings { node, addresses }).collect()
+    }
+
+    /// The addresses of `peers` on each link that has a socket, whether the link is up or not.
+    pub fn routes(&self, peers: &[NodeId], config: &NetConfig) -> Vec<Route> {
+        let route = |link: &Endpoint| {
+            let addresses = peers.iter().filter_map(|node| link.address_of(*node));
+            let to = addresses.map(|address| socket_address(address, link.port, link.index)).collect();
+            Some(Route { from: link.bound.as_ref()?.0, dscp: dscp(config), to })
+        };
+        self.0.iter().filter_map(route).collect()
     }
 
     /// The peer that has `address` on any link.

@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use evensong_core::flow::ends_with_token;
+use evensong_core::knet::wire::Data;
 use evensong_core::knet::{self, Activation, Engine, Keyring, Kind, PacketKey, Path, Policy, CONFIRM_TIMEOUT};
 use evensong_core::links::Link;
 use evensong_core::map::Map;
@@ -29,7 +30,7 @@ use crate::net::buffers::Buffers;
 use crate::net::interface::Interfaces;
 use crate::net::names::Names;
 use crate::net::reports::Reports;
-use crate::net::{Event, LinkConfig, NetConfig, Outbox, SocketBuffers, Stats, Transport};
+use crate::net::{Event, LinkConfig, NetConfig, Outbox, Route, SocketBuffers, Stats, Transport};
 
 const WATCH: u64 = SOCKET + 1;
 const NAMES: u64 = SOCKET + 2;
@@ -385,6 +386,16 @@ impl Transport for Knet {
     fn refresh(&mut self, now: Instant) {
         self.resolve(true, now);
         self.check_sockets(now);
+    }
+
+    fn seal_detached(&self, frame: &[u8]) -> Vec<u8> {
+        let mut datagram = BytesMut::new();
+        self.keys.active().seal([(Data::DETACHED.header(self.node), frame)], &mut datagram);
+        datagram.into()
+    }
+
+    fn routes(&self, peers: &[NodeId]) -> Vec<Route> {
+        self.sockets.routes(peers, &self.config)
     }
 
     fn socket_buffers(&self) -> Option<SocketBuffers> {

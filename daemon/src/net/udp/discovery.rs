@@ -7,7 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use evensong_core::wire::frame::{FrameHeader, FrameType};
+use evensong_core::wire::status::is_status;
 use evensong_proto::ids::{NodeId, NODES_MAX};
+
+/// The node that a frame shows to be at its source address. Retransmissions carry the id of their first sender, and
+/// leave messages carry 0.
+pub fn announced(frame: &[u8]) -> Option<NodeId> {
+    let FrameHeader { kind, node, .. } = FrameHeader::decode(frame).ok()?;
+    (node != NodeId(0) && (matches!(kind, FrameType::Join | FrameType::MergeDetect) || is_status(frame)))
+        .then_some(node)
+}
 
 /// The known nodes. Each collection has at most [`NODES_MAX`] entries.
 #[derive(Debug)]
@@ -46,10 +55,7 @@ impl Discovery {
 
     /// Learns from a frame, and returns whether it may reach the ring.
     pub fn admit(&mut self, from: IpAddr, frame: &[u8]) -> bool {
-        // Retransmissions carry the id of their first sender, and leave messages carry 0.
-        let Ok(FrameHeader { kind: FrameType::Join | FrameType::MergeDetect, node: node @ NodeId(1..), .. }) =
-            FrameHeader::decode(frame)
-        else {
+        let Some(node) = announced(frame) else {
             return !self.refused.contains(&from);
         };
         if self.addresses.get(&node) == Some(&from) || self.learn(node, from) {

@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use evensong_core::wire::frame::{FrameHeader, FrameType};
+use evensong_core::wire::frame::FrameHeader;
 use evensong_proto::ids::NodeId;
 
-use super::discovery::Discovery;
+use super::discovery::{announced, Discovery};
 use crate::net::peers::AddressBook;
 
 /// What the senders have claimed. The collections are bounded by the nodelist, and the guests by the size of a ring.
@@ -42,9 +42,8 @@ impl Identities {
     /// Whether a frame may reach the ring. Unlisted addresses get here only with `block_unlisted_ips: no`.
     pub fn admit(&mut self, from: IpAddr, frame: &[u8], peers: &AddressBook, takes_guests: bool) -> bool {
         // The ring counts and drops invalid frames.
-        let Ok(FrameHeader { kind, node, .. }) = FrameHeader::decode(frame) else { return true };
-        // Retransmissions carry the id of their first sender, and leave messages carry 0.
-        let announces = matches!(kind, FrameType::Join | FrameType::MergeDetect) && node != NodeId(0);
+        let Ok(FrameHeader { node, .. }) = FrameHeader::decode(frame) else { return true };
+        let announces = announced(frame).is_some();
         let claimed = peers.list().iter().find(|peer| peer.node == node);
         let admitted = if claimed.is_some_and(|peer| peer.address == Some(from)) {
             self.displaced.remove(&node);

@@ -15,6 +15,7 @@ use evensong_core::links::Link;
 use evensong_core::map::Map;
 use evensong_core::output::LogLevel;
 use evensong_core::run::Run;
+use evensong_core::wire::status::is_status;
 use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 use nix::errno::Errno;
@@ -32,7 +33,7 @@ use crate::net::plan::{NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Destination, SOCKET_BUFFER};
 use crate::net::reports::Reports;
 use crate::net::stats::Stats;
-use crate::net::{foreign, links, Event, SocketBuffers, Transport};
+use crate::net::{foreign, links, Event, Route, SocketBuffers, Transport};
 
 /// How often names that are not found are looked up again.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
@@ -203,6 +204,27 @@ impl Udp {
                 self.stats.lost(Errno::EHOSTUNREACH, count(list));
             }
         }
+    }
+
+    /// Sends status frames for nodes with unknown addresses to wherever those may be, and leaves the other frames in
+    /// `outbox`. A foreign ring shows only its representative's address; the frame names its addressee, who answers.
+    fn search(&mut self, outbox: &mut Outbox) {
+        let is_unknown =
+            |(to, run): &(NodeId, Run)| to.0 != 0 && is_status(run.bytes()) && self.destination(*to).is_none();
+        if !outbox.runs().iter().any(is_unknown) {
+            return;
+        }
+        let (unknown, known): (Vec<_>, Vec<_>) = outbox.drain().partition(is_unknown);
+        known.into_iter().for_each(|(to, run)| outbox.push(to, run));
+        let places: Vec<Destination> = match &self.ports {
+            Some(Ports::Udp { to: group, .. }) => vec![*group],
+            _ => self.peers.list().iter().filter(|peer| peer.node == NodeId(0)).filter_map(|peer| peer.to).collect(),
+        };
+        let list: Vec<&Run> = unknown.iter().map(|(_, run)| run).collect();
+        if places.is_empty() {
+            self.stats.lost(Errno::EHOSTUNREACH, count(list.iter().copied()));
+        }
+        places.iter().for_each(|to| self.send_list(NodeId(0), to, &list));
     }
 
     /// Where the token for a listed node or a guest goes.
@@ -493,6 +515,7 @@ impl Transport for Udp {
             return;
         }
         self.ports.iter_mut().for_each(|ports| ports.set_batching(outbox.batching()));
+        self.search(outbox);
         if self.ports.is_none() {
             self.stats.lost(Errno::ENETDOWN, outbox.len());
         } else if matches!(self.ports, Some(Ports::Udp { .. })) {
@@ -505,6 +528,14 @@ impl Transport for Udp {
 
     fn poll_event(&mut self) -> Option<Event> {
         self.reports.pop().or_else(|| self.changed_links().map(Event::Links))
+    }
+
+    fn routes(&self, peers: &[NodeId]) -> Vec<Route> {
+        let at = |address| socket_address(address, self.config.port, self.index);
+        let guest = |node: &NodeId| self.identities.guests.addresses().get(node).copied();
+        let address = |node: &NodeId| self.peers.get(*node).and_then(|peer| peer.address).or_else(|| guest(node));
+        let to = peers.iter().filter_map(address).map(at).collect();
+        self.peers.own().map(|own| Route { from: at(own), dscp: self.config.dscp, to }).into_iter().collect()
     }
 
     fn socket_buffers(&self) -> Option<SocketBuffers> {

@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use evensong_core::run::Run;
-use evensong_proto::ids::NodeId;
+use evensong_core::wire::status::{Body, Incarnation, Status, StatusFrame};
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
 use nix::errno::Errno;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sched::{unshare, CloneFlags};
@@ -403,6 +405,47 @@ fn multicast_reaches_the_group() {
         ip("link add d0 type veth peer name d1");
         connect(["fd00::1/64 nodad", "fd00::2/64 nodad"]);
         exchange(start(multicast("fd00::1", "fd00::2")), start(multicast("fd00::2", "fd00::1")), 1452);
+    });
+}
+
+/// Nodes 1 and 2 have never heard each other, and are on no common ring.
+fn exchange_status(configs: [NetConfig; 2]) {
+    let mut ids = [NodeId(1), NodeId(2)].into_iter();
+    let mut nets = configs.map(|config| Udp::new(ids.next().expect("two"), config, Instant::now()).expect("sockets"));
+    for (from, to, size) in [(1, 2, 200), (2, 1, 1472), (1, 2, 1472)] {
+        let (incarnation, ring, body) = (Incarnation(1), RingId::default(), Body::Status(Status::default()));
+        let mut frame =
+            StatusFrame { from: NodeId(from), to: NodeId(to), incarnation, ring, body }.encode(Order::Little);
+        frame.resize(size, 0);
+        send(&mut nets[from as usize - 1], [(NodeId(to), frame.clone().into())]);
+        assert_eq!(take(&mut nets[to as usize - 1], 1), [frame]);
+    }
+    assert_eq!(nets[0].routes(&[NodeId(2)])[0].to[0].ip(), nets[1].routes(&[])[0].from.ip());
+}
+
+#[test]
+fn status_frames_reach_strangers_with_and_without_a_nodelist() {
+    let name = |mut configs: [NetConfig; 2], ids: [u32; 2]| {
+        for (config, id) in configs.iter_mut().zip(ids) {
+            (config.peers[0].node, config.discovery) = (NodeId(id), id == 0);
+        }
+        configs
+    };
+    for ids in [[2, 1], [0, 0]] {
+        let port = free_port();
+        exchange_status(name(
+            [config("127.0.0.1", &["127.0.0.2"], port), config("127.0.0.2", &["127.0.0.1"], port)],
+            ids,
+        ));
+    }
+    in_own_network(move || {
+        ip("link set lo multicast on");
+        ip("address add 10.9.0.1/24 dev lo");
+        ip("address add 10.9.0.2/24 dev lo");
+        let both = || [multicast("10.9.0.1", "10.9.0.2"), multicast("10.9.0.2", "10.9.0.1")];
+        exchange_status(name(both(), [2, 1]));
+        exchange_status(both().map(|config| NetConfig { peers: Vec::new(), discovery: true, ..config }));
+        exchange_status(both().map(|config| NetConfig { peers: Vec::new(), block_unlisted: false, ..config }));
     });
 }
 

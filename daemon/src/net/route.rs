@@ -1,0 +1,33 @@
+//! How another process on this host reaches the peers.
+
+use std::io;
+use std::net::SocketAddr;
+
+use socket2::Socket;
+
+use super::port::{mark, Port, SOCKET_BUFFER};
+
+/// The addresses of some peers on one link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Route {
+    /// The local address and the link's port.
+    pub from: SocketAddr,
+    /// The DSCP of outgoing packets.
+    pub dscp: u8,
+    /// The peers.
+    pub to: Vec<SocketAddr>,
+}
+
+impl Route {
+    /// A non-blocking socket at the local address, on any port. Receivers check only the address.
+    pub fn open(&self) -> io::Result<Socket> {
+        let (socket, mut from) = (Port::unbound(self.from.ip())?, self.from);
+        from.set_port(0);
+        socket.bind(&from.into())?;
+        socket.set_nonblocking(true)?;
+        socket.set_recv_buffer_size(1)?;
+        socket.set_send_buffer_size(SOCKET_BUFFER)?;
+        mark(&socket, self.dscp)?;
+        Ok(socket)
+    }
+}

@@ -1,0 +1,72 @@
+//! The one message from the daemon to its sentinel.
+
+use std::time::Duration;
+
+use evensong_proto::cursor::{Order, Reader, Writer};
+
+use crate::net::Route;
+
+/// Ready datagrams and their destinations. Each briefing replaces the previous one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Briefing {
+    pub tick: Duration,
+    pub ended: Vec<u8>,
+    pub stalled: Vec<u8>,
+    /// Empty if there is nobody to tell.
+    pub routes: Vec<Route>,
+}
+
+impl Briefing {
+    /// The tick, both datagrams with their lengths, and a line of text for each route.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        let mut writer = Writer::new(&mut out, Order::Little);
+        writer.u64(self.tick.as_nanos() as u64);
+        for datagram in [&self.ended, &self.stalled] {
+            writer.count(datagram.len());
+            writer.bytes(datagram);
+        }
+        for Route { dscp, from, to } in &self.routes {
+            let to: Vec<String> = to.iter().map(ToString::to_string).collect();
+            writer.bytes(format!("{dscp} {from} {}\n", to.join(" ")).as_bytes());
+        }
+        out
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<Briefing> {
+        let mut reader = Reader::new(bytes, Order::Little);
+        let tick = Duration::from_nanos(reader.u64("tick").ok()?);
+        let mut datagram = || {
+            let len = reader.u32("length").ok()?;
+            reader.take(len as usize, "datagram").ok().map(<[u8]>::to_vec)
+        };
+        let (ended, stalled) = (datagram()?, datagram()?);
+        let route = |line: &str| {
+            let mut words = line.split_whitespace();
+            let (dscp, from) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+            Some(Route { dscp, from, to: words.map(str::parse).collect::<Result<_, _>>().ok()? })
+        };
+        let text = std::str::from_utf8(&bytes[reader.position()..]).ok()?;
+        Some(Briefing { tick, ended, stalled, routes: text.lines().map(route).collect::<Option<_>>()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_briefing_keeps_its_datagrams_and_scopes() {
+        let address = |text: &str| text.parse().expect("an address");
+        let routes = vec![
+            Route { dscp: 4, from: address("10.0.0.1:5405"), to: vec![address("10.0.0.2:5405"); 2] },
+            Route { dscp: 0, from: address("[fe80::1%3]:5406"), to: vec![address("[fe80::2%3]:5406")] },
+        ];
+        let full = Briefing { tick: Duration::from_millis(40), ended: vec![1, b'\n', 255], stalled: vec![0], routes };
+        for briefing in [full.clone(), Briefing::default()] {
+            assert_eq!(Briefing::decode(&briefing.encode()), Some(briefing));
+        }
+        let bytes = full.encode();
+        assert!((0..20).all(|len| Briefing::decode(&bytes[..len]).is_none()));
+    }
+}

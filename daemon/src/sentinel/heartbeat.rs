@@ -1,0 +1,63 @@
+//! The time of the event loop's last iteration, in shared memory.
+
+use std::fs::File;
+use std::io;
+use std::sync::atomic::Ordering::{Acquire, Release};
+use std::time::Duration;
+
+use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
+
+use crate::sys::clock::boot_time;
+use crate::sys::mapping::Mapping;
+
+const SIZE: u32 = 4;
+
+/// Milliseconds of boot time, wrapping. Unlike a counter, a time lets the sentinel sleep until a stall could begin.
+#[derive(Debug)]
+pub struct Heartbeat(Mapping);
+
+impl Heartbeat {
+    /// A new one, and the file that the sentinel opens it by.
+    pub fn create() -> io::Result<(Heartbeat, File)> {
+        let file = File::from(memfd_create(c"heartbeat", MemFdCreateFlag::MFD_CLOEXEC)?);
+        file.set_len(SIZE.into())?;
+        let heartbeat = Heartbeat::open(&file)?;
+        heartbeat.beat(boot_time());
+        Ok((heartbeat, file))
+    }
+
+    pub fn open(file: &File) -> io::Result<Heartbeat> {
+        Mapping::new(file, SIZE).map(Heartbeat)
+    }
+
+    #[inline]
+    pub fn beat(&self, now: Duration) {
+        self.0.word(0).store(wrapped(now), Release);
+    }
+
+    /// The time since the last beat.
+    pub fn age(&self) -> Duration {
+        // Read before the clock, so that it is never in the future.
+        let last = self.0.word(0).load(Acquire);
+        Duration::from_millis(wrapped(boot_time()).wrapping_sub(last).into())
+    }
+}
+
+#[inline]
+fn wrapped(time: Duration) -> u32 {
+    (time.as_secs() as u32).wrapping_mul(1000).wrapping_add(time.subsec_millis())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_age_is_shared_and_survives_the_wrap() {
+        let (daemon, file) = Heartbeat::create().expect("shared memory");
+        let (sentinel, hour) = (Heartbeat::open(&file).expect("a mapping"), Duration::from_secs(3600));
+        assert!(sentinel.age() < hour);
+        daemon.beat(boot_time() + Duration::from_millis(1 << 32) - hour);
+        assert!((hour..2 * hour).contains(&sentinel.age()));
+    }
+}

@@ -1,0 +1,118 @@
+//! The sentinel: a child process that tells the other members when the daemon has exited or stalls.
+//!
+//! It is a program of its own, so it shares neither memory, keys nor descriptors with the daemon, and tools that find
+//! the daemon by name or executable miss it. Its standard input is a socket that carries each [`Briefing`], and its
+//! standard output is the file of the [`Heartbeat`]. This module is the daemon's side; `watch` is the program.
+
+mod briefing;
+mod heartbeat;
+mod parent;
+mod watch;
+
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use evensong_core::output::SentinelOrders;
+use nix::sys::socket::{send, socketpair, AddressFamily, MsgFlags, SockFlag, SockType};
+
+use self::briefing::Briefing;
+use self::heartbeat::Heartbeat;
+pub use self::watch::main;
+use crate::net::Transport;
+use crate::sys::scheduling::share_class_with_process;
+
+/// The program's file, beside the daemon's.
+const PROGRAM: &str = "evensong-sentinel";
+/// Its only argument.
+const LOCK_MEMORY: &str = "--lock-memory";
+/// How often a sentinel that has closed its socket is checked until it can be reaped.
+const REAP_POLL: Duration = Duration::from_millis(10);
+
+/// The daemon's handle. Its descriptor hangs up when the process ends. Dropping it leaves the process running.
+#[derive(Debug)]
+pub struct Sentinel {
+    child: Child,
+    socket: OwnedFd,
+    heartbeat: Heartbeat,
+    orders: SentinelOrders,
+    /// The process lacks the current orders, key or addresses.
+    outdated: bool,
+    hung_up: bool,
+}
+
+impl Sentinel {
+    /// Starts the process, in the scheduling class of the calling thread.
+    pub fn start(lock_memory: bool) -> io::Result<Sentinel> {
+        let path = std::env::current_exe()?.with_file_name(PROGRAM);
+        let (socket, theirs) = socketpair(AddressFamily::Unix, SockType::SeqPacket, None, SockFlag::SOCK_CLOEXEC)?;
+        let (heartbeat, file) = Heartbeat::create()?;
+        let mut command = Command::new(&path);
+        command.args(lock_memory.then_some(LOCK_MEMORY)).env_clear().current_dir("/");
+        let child = command.stdin(theirs).stdout(file).stderr(Stdio::null()).spawn();
+        let child = child.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
+        // The daemon was granted this class, and the sentinel is still useful without it.
+        let _shared = share_class_with_process(child.id());
+        Ok(Sentinel { child, socket, heartbeat, orders: SentinelOrders::default(), outdated: false, hung_up: false })
+    }
+
+    /// Records that the event loop runs at this boot time. Makes no system call.
+    #[inline]
+    pub fn beat(&self, now: Duration) {
+        self.heartbeat.beat(now);
+    }
+
+    /// How long the event loop may sleep without being taken for stalled.
+    pub fn longest_sleep(&self) -> Option<Duration> {
+        let watched = (!self.orders.peers.is_empty()).then(|| 2 * Duration::from_nanos(self.orders.tick.0));
+        self.hung_up.then_some(REAP_POLL).or(watched)
+    }
+
+    /// Replaces the orders, from the next [`Sentinel::brief`] on.
+    pub fn set_orders(&mut self, orders: SentinelOrders) {
+        self.outdated |= !(self.orders.peers.is_empty() && orders.peers.is_empty());
+        self.orders = orders;
+    }
+
+    /// The transport's key or addresses may have changed.
+    pub fn transport_changed(&mut self) {
+        self.outdated |= !self.orders.peers.is_empty();
+    }
+
+    /// Brings the process up to date. Never blocks: if its socket is full, the next call tries again.
+    pub fn brief(&mut self, net: Option<&dyn Transport>) {
+        if !self.outdated {
+            return;
+        }
+        let SentinelOrders { peers, ended, stalled, tick } = &self.orders;
+        let briefing = net.filter(|_| !peers.is_empty()).map_or_else(Briefing::default, |net| Briefing {
+            tick: Duration::from_nanos(tick.0),
+            ended: net.seal_detached(ended),
+            stalled: net.seal_detached(stalled),
+            routes: net.routes(peers),
+        });
+        let flags = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL;
+        self.outdated = send(self.socket.as_raw_fd(), &briefing.encode(), flags).is_err();
+    }
+
+    /// The descriptor has hung up.
+    pub fn on_hangup(&mut self) {
+        self.hung_up = true;
+    }
+
+    /// Reaps the process if it has ended, and says how it ended.
+    pub fn reap(&mut self) -> Option<String> {
+        match self.hung_up.then(|| self.child.try_wait())? {
+            Ok(status) => status.map(|status| status.to_string()),
+            // The kernel has reaped it, because the daemon was started with SIGCHLD ignored.
+            Err(_) => Some("status unknown".to_owned()),
+        }
+    }
+}
+
+impl AsFd for Sentinel {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+}

@@ -1,0 +1,43 @@
+//! Proof that the daemon has exited.
+//!
+//! Its socket's hangup is no proof: the kernel closes descriptors one by one, and clients may still be connected.
+
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+
+use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
+use nix::unistd::{getppid, Pid};
+
+use crate::sys::process::pidfd;
+
+/// The daemon's process.
+#[derive(Debug)]
+pub struct Parent {
+    pid: Pid,
+    /// Missing before Linux 5.3, and under system call filters of that age.
+    pidfd: Option<OwnedFd>,
+}
+
+impl Parent {
+    pub fn new(pid: Pid) -> Parent {
+        // If it is still the parent afterwards, its id has not been reused.
+        Parent { pid, pidfd: pidfd(pid).ok().filter(|_| getppid() == pid) }
+    }
+
+    /// Readable once [`Parent::has_exited`] holds. Without it, the caller must poll.
+    pub fn fd(&self) -> Option<BorrowedFd<'_>> {
+        self.pidfd.as_ref().map(AsFd::as_fd)
+    }
+
+    /// Whether all its threads have exited, which they do after closing its descriptors.
+    pub fn has_exited(&self) -> bool {
+        match self.fd() {
+            Some(fd) => poll(&mut [PollFd::new(fd, PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1),
+            // The new parent is assigned when the last thread begins to exit. The main thread stays until it is reaped.
+            None => getppid() != self.pid && threads(self.pid) <= 1,
+        }
+    }
+}
+
+fn threads(pid: Pid) -> usize {
+    std::fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count)
+}

@@ -1,0 +1,167 @@
+//! The sentinel's process.
+//!
+//! It sends from sockets of its own, on ports that the kernel chooses. Holding the daemon's sockets would keep the
+//! next daemon from binding them.
+
+use std::fs::File;
+use std::io::{self, stdin, stdout, Stdin};
+use std::net::SocketAddr;
+use std::os::fd::{AsFd, AsRawFd};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use nix::errno::Errno;
+use nix::poll::{ppoll, PollFd, PollFlags};
+use nix::sys::mman::{mlockall, MlockAllFlags};
+use nix::sys::signal::SigSet;
+use nix::sys::socket::{getsockopt, recv, sockopt::PeerCredentials, MsgFlags};
+use nix::unistd::Pid;
+use socket2::Socket;
+
+use super::briefing::Briefing;
+use super::heartbeat::Heartbeat;
+use super::parent::Parent;
+use super::{LOCK_MEMORY, PROGRAM};
+use crate::net::Route;
+use crate::sys::process::close_inherited;
+use crate::sys::resident::lock_program;
+
+/// Ticks without an iteration of the event loop that make a stall.
+const STALL_TICKS: u32 = 3;
+/// The pauses before each copy of "ended". systemd starts the next daemon only after the last.
+const ENDED_PAUSES_MS: [u64; 4] = [0, 2, 6, 12];
+/// Without a pidfd: how often, and how long after the hangup, the daemon's exit is polled for.
+const EXIT_POLL: Duration = Duration::from_millis(2);
+const EXIT_PATIENCE: Duration = Duration::from_secs(10);
+
+/// The sentinel's program: its exit status.
+pub fn main() -> ExitCode {
+    let Ok(daemon) = getsockopt(&stdin(), PeerCredentials) else {
+        eprintln!("{PROGRAM}: only the daemon starts this program; see evensongd(8)");
+        return ExitCode::FAILURE;
+    };
+    Watch::new(Pid::from_raw(daemon.pid())).and_then(Watch::run).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+}
+
+struct Watch {
+    parent: Parent,
+    socket: Stdin,
+    hung_up: Option<Instant>,
+    heartbeat: Heartbeat,
+    briefing: Briefing,
+    /// One for each route, open only while there is something to tell.
+    senders: Vec<Option<Socket>>,
+}
+
+impl Watch {
+    fn new(daemon: Pid) -> io::Result<Watch> {
+        // Signals for the daemon's process group or unit must not end its sentinel first.
+        SigSet::all().thread_block()?;
+        close_inherited();
+        let heartbeat = Heartbeat::open(&File::from(stdout().as_fd().try_clone_to_owned()?))?;
+        if std::env::args_os().any(|arg| arg == LOCK_MEMORY) {
+            // The daemon reports when memory cannot be locked.
+            let how = MlockAllFlags::MCL_CURRENT | MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
+            let _locked = (lock_program(), mlockall(how));
+        }
+        let (parent, briefing) = (Parent::new(daemon), Briefing::default());
+        Ok(Watch { parent, socket: stdin(), hung_up: None, heartbeat, briefing, senders: Vec::new() })
+    }
+
+    fn run(mut self) -> io::Result<()> {
+        let mut check_at = Instant::now();
+        loop {
+            // In this order, the last briefing is read before the exit is announced.
+            let exited = self.parent.has_exited();
+            let now = Instant::now();
+            if self.read_briefings()? {
+                check_at = now;
+            }
+            let watching = !self.briefing.routes.is_empty();
+            if self.hung_up.is_some() && !watching {
+                return Ok(());
+            }
+            if exited {
+                for pause in ENDED_PAUSES_MS {
+                    std::thread::sleep(Duration::from_millis(pause));
+                    send(&self.briefing.ended, &self.briefing.routes, &mut self.senders);
+                }
+                return Ok(());
+            }
+            if watching && check_at <= now {
+                check_at = now + self.check_heartbeat();
+            }
+            match self.hung_up.filter(|_| self.parent.fd().is_none()) {
+                Some(since) if now > since + EXIT_PATIENCE => return Ok(()),
+                Some(_) => self.wait(Some(EXIT_POLL))?,
+                None => self.wait(watching.then(|| check_at - now))?,
+            }
+        }
+    }
+
+    /// Returns whether there was one.
+    fn read_briefings(&mut self) -> io::Result<bool> {
+        let (fd, mut any) = (self.socket.as_raw_fd(), false);
+        while self.hung_up.is_none() {
+            match recv(fd, &mut [], MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_PEEK | MsgFlags::MSG_TRUNC) {
+                Ok(0) => self.hung_up = Some(Instant::now()),
+                Ok(len) => {
+                    let mut bytes = vec![0; len];
+                    recv(fd, &mut bytes, MsgFlags::MSG_DONTWAIT)?;
+                    self.briefing = Briefing::decode(&bytes).ok_or(io::ErrorKind::InvalidData)?;
+                    self.senders.clear();
+                    any = true;
+                }
+                Err(Errno::EAGAIN) => break,
+                Err(errno) => return Err(errno.into()),
+            }
+        }
+        Ok(any)
+    }
+
+    /// Reports a stall, and returns the time until the next check.
+    fn check_heartbeat(&mut self) -> Duration {
+        let left = (STALL_TICKS * self.briefing.tick).saturating_sub(self.heartbeat.age());
+        if left.is_zero() {
+            send(&self.briefing.stalled, &self.briefing.routes, &mut self.senders);
+            return self.briefing.tick;
+        }
+        self.senders.clear();
+        left
+    }
+
+    fn wait(&self, timeout: Option<Duration>) -> io::Result<()> {
+        let fds = self.parent.fd().into_iter().chain(self.hung_up.is_none().then(|| self.socket.as_fd()));
+        let mut fds: Vec<PollFd<'_>> = fds.map(|fd| PollFd::new(fd, PollFlags::POLLIN)).collect();
+        match ppoll(&mut fds, timeout.map(Into::into), None) {
+            Ok(_) | Err(Errno::EINTR) => Ok(()),
+            Err(errno) => Err(errno.into()),
+        }
+    }
+}
+
+/// Failures count as packet loss: the datagram is repeated, and the failure timeout remains.
+fn send(datagram: &[u8], routes: &[Route], senders: &mut Vec<Option<Socket>>) {
+    senders.resize_with(routes.len(), || None);
+    for (route, sender) in routes.iter().zip(senders) {
+        *sender = sender.take().or_else(|| open(route, routes).ok());
+        let Some(socket) = sender else { continue };
+        for to in &route.to {
+            let _lost = socket.send_to(datagram, &(*to).into());
+        }
+    }
+}
+
+/// Opens a socket on a port that no daemon needs. udp also binds the port below the configured one.
+fn open(route: &Route, all: &[Route]) -> io::Result<Socket> {
+    let is_needed = |own: SocketAddr| all.iter().any(|route| route.from.port().wrapping_sub(own.port()) <= 1);
+    // They stay open meanwhile, so that the kernel offers another port.
+    let mut refused = Vec::new();
+    loop {
+        let socket = route.open()?;
+        if !socket.local_addr()?.as_socket().is_some_and(is_needed) {
+            return Ok(socket);
+        }
+        refused.push(socket);
+    }
+}
