@@ -400,7 +400,14 @@ impl World {
     }
 
     /// Submits a message of `len` bytes.
-    fn put(&mut self, client: usize, len: u32, groups: u8, safe: bool, request: impl FnOnce(Payload) -> Request) {
+    pub(crate) fn put(
+        &mut self,
+        client: usize,
+        len: u32,
+        groups: u8,
+        safe: bool,
+        request: impl FnOnce(Payload) -> Request,
+    ) {
         let Client { host, id, .. } = self.clients[client];
         let request = Requests::One(request(Payload::Caller { key: 0, len }));
         self.submit_alone(host, id, &request, Some(Envelope { sender: client, groups, safe }));

@@ -8,6 +8,7 @@ use evensong_core::output::Output;
 use evensong_proto::ids::NodeId;
 
 use crate::queue::Event;
+use crate::rng::mix;
 use crate::world::World;
 
 /// Kinds of faults that a run may draw.
@@ -101,7 +102,7 @@ impl Trap {
             (Moment::BeforeStore | Moment::AfterStore, Output::StoreRingSeq { .. }) => true,
             (Moment::Config, Output::EvsConfchg { .. } | Output::CpgConfchg { .. }) => true,
             (Moment::Outputs(_), Output::Log(line)) => !UNCOUNTED.iter().any(|start| line.text.starts_with(start)),
-            (Moment::Outputs(_), _) => true,
+            (Moment::Outputs(_), output) => !matches!(output, Output::Sentinel(_)),
             _ => false,
         };
         if !met {
@@ -150,17 +151,13 @@ impl World {
                 self.cut_number += 1;
                 self.queue.push(self.now + lasts, Event::Fault(Fault::Heal(self.cut_number)));
             }
-            Kind::Crash => {
-                if self.crash(host) {
-                    self.start_later(host, lasts);
-                }
-            }
+            Kind::Crash => self.crash_somehow(host, lasts),
             Kind::Stop => {
                 if self.stop(host) {
                     self.start_later(host, lasts);
                 }
             }
-            Kind::Pause => self.pause(host, lasts),
+            Kind::Pause => self.pause_somehow(host, lasts),
             Kind::Relist => self.relist(host),
             Kind::Trap => {
                 let rng = &mut self.faults_rng;
@@ -185,6 +182,36 @@ impl World {
                 self.storm(true);
                 self.queue.push(self.now + lasts, Event::Fault(Fault::StormEnds));
             }
+        }
+    }
+
+    /// A trap has sprung.
+    pub(crate) fn strike(&mut self, at: usize, trap: Trap) {
+        let lasts = self.faults_rng.below(self.options.outage.max(1)) + 1_000_000;
+        self.note(&format!("trap on node {}: {trap:?}", self.hosts[at].id.0));
+        match trap.strike {
+            Strike::Crash => self.crash_somehow(at, lasts),
+            Strike::Isolate => self.isolate(at, lasts),
+            Strike::Pause => self.pause_somehow(at, lasts),
+        }
+    }
+
+    /// Whether a fault takes the sentinel too. It draws from no stream, so runs without sentinels do not depend on it.
+    fn hits_whole_host(&self) -> bool {
+        mix(self.options.seed ^ self.now).is_multiple_of(2)
+    }
+
+    fn crash_somehow(&mut self, at: usize, lasts: u64) {
+        let ran = if self.hits_whole_host() { self.power_off(at) } else { self.crash(at) };
+        if ran {
+            self.start_later(at, lasts);
+        }
+    }
+
+    fn pause_somehow(&mut self, at: usize, lasts: u64) {
+        match self.hits_whole_host() {
+            true => self.freeze(at, lasts),
+            false => self.pause(at, lasts),
         }
     }
 

@@ -14,6 +14,7 @@ use crate::network;
 use crate::options::{Options, Profile};
 use crate::quorum_device::Device;
 use crate::recorder::Recorder;
+use crate::sentinel::Sentinel;
 use crate::shaper::{Shaper, Side};
 
 /// Bytes that wait for a daemon that does not look; what comes on top is lost.
@@ -65,6 +66,8 @@ pub struct Daemon {
     pub knet: Option<Endpoint>,
     /// The client of its quorum device.
     pub device: Option<Device>,
+    /// Its sentinel.
+    pub sentinel: Sentinel,
     /// When the next tick comes.
     pub tick_at: u64,
     /// Clients, by their number on this node less one: their numbers in the run.
@@ -100,6 +103,12 @@ pub struct Host {
     pub clock: Clock,
     /// Until when the daemon does nothing.
     pub busy_until: u64,
+    /// When the last pause of the daemon ends, or ended.
+    pub paused_until: Option<u64>,
+    /// Until when the sentinel does nothing either.
+    pub frozen_until: u64,
+    /// When a daemon last ended.
+    pub ended_at: Option<u64>,
     /// What an input costs it, in nanoseconds.
     pub slow: u64,
     /// It stands in for a node of the original: says and hears only what that would.
@@ -166,6 +175,9 @@ impl Host {
             votes: 0,
             clock,
             busy_until: 0,
+            paused_until: None,
+            frozen_until: 0,
+            ended_at: None,
             slow,
             plain: false,
             incapable: false,
@@ -182,7 +194,7 @@ impl Host {
         }
     }
 
-    /// Whether its programs are subject to flow control.
+    /// Whether it has flow control and fast membership.
     pub fn is_capable(&self) -> bool {
         !self.plain && !self.incapable
     }

@@ -4,6 +4,7 @@
 //! - [`options`], [`quorum_options`]: what a run is like, drawn from its seed
 //! - [`world`], [`queue`], [`network`], [`host`], `lives`, `lists`: what there is and what happens
 //! - [`faults`]: what goes wrong
+//! - [`failover`], [`sentinel`]: one bad node of every kind, and the process that reports on a daemon
 //! - [`knet`]: the knet transport, its links and their faults
 //! - [`clients`], [`payload`], [`quorum_device`]: programs and their messages
 //! - [`submission`], [`recorder`]: the calls into a node, and their replay
@@ -19,6 +20,7 @@
 
 pub mod check;
 pub mod clients;
+pub mod failover;
 pub mod faults;
 pub mod host;
 pub mod knet;
@@ -39,6 +41,7 @@ pub mod saf;
 pub mod scenario;
 #[cfg(feature = "mutation")]
 pub mod selftest;
+pub mod sentinel;
 pub mod shaper;
 pub mod submission;
 pub mod trace;

@@ -4,7 +4,7 @@
 //! A daemon sends to the hosts of its list and takes nothing from others, as `udpu` does. Votes stay as
 //! they are: `expected_votes` would be set in the file.
 
-use evensong_core::config::{NodeConfig, TotemConfig};
+use evensong_core::config::{NodeConfig, TotemConfig, TotemOptions};
 use evensong_core::input::Input;
 use evensong_proto::ids::NodeId;
 
@@ -24,6 +24,7 @@ impl World {
         let on_list = self.options.ids.iter().zip(&self.lists[at]).filter(|(_, on)| **on);
         let mut nodes: Vec<NodeId> = on_list.map(|(id, _)| NodeId(*id)).collect();
         nodes.sort_unstable();
+        let fast_membership = if host.is_capable() { self.options.totem.fast_membership } else { Some(false) };
         NodeConfig {
             node: host.id,
             cluster_name: "sim".to_owned(),
@@ -34,7 +35,7 @@ impl World {
             config_version: host.config_version,
             quorum: self.options.quorum.options(&all, host.votes),
             seed: crate::rng::mix(self.options.seed ^ u64::from(host.life) << 32 ^ at as u64),
-            totem: TotemConfig::derive(&self.options.totem, nodes.len()),
+            totem: TotemConfig::derive(&TotemOptions { fast_membership, ..self.options.totem }, nodes.len()),
             readers: self.options.readers,
             saf: Default::default(),
             nodes,

@@ -9,6 +9,7 @@ use crate::knet::Endpoint;
 use crate::queue::Event;
 use crate::quorum_device::Device;
 use crate::recorder::{Recorder, Setup};
+use crate::sentinel::Sentinel;
 use crate::world::World;
 
 impl World {
@@ -28,7 +29,7 @@ impl World {
             host.stored = 0;
         }
         host.life += 1;
-        host.busy_until = self.now;
+        (host.busy_until, host.paused_until, host.frozen_until) = (self.now, None, 0);
         host.trap = None;
         host.returns = true;
         let text = format!("node {} starts, ring number {}", host.id.0, host.stored);
@@ -45,6 +46,7 @@ impl World {
             node,
             knet,
             device: None,
+            sentinel: Sentinel::default(),
             tick_at: NEVER,
             clients: Vec::new(),
             waiting: Vec::new(),
@@ -82,8 +84,14 @@ impl World {
             })
     }
 
-    /// Kills a daemon; false if none runs.
+    /// Kills a daemon, but not its sentinel; false if none runs.
     pub fn crash(&mut self, at: usize) -> bool {
+        Sentinel::on_exit(self, at);
+        self.power_off(at)
+    }
+
+    /// Kills a daemon and its sentinel; false if none runs.
+    pub fn power_off(&mut self, at: usize) -> bool {
         if self.hosts[at].daemon.is_none() {
             return false;
         }
@@ -100,6 +108,7 @@ impl World {
         self.note(&format!("node {} stops", self.hosts[at].id.0));
         self.feed(at, Input::Stop);
         if self.hosts[at].daemon.is_some() {
+            Sentinel::on_exit(self, at);
             self.end(at);
         }
         true
@@ -112,6 +121,7 @@ impl World {
         host.inbox_bytes = 0;
         host.outbox.clear();
         host.run_due = false;
+        host.ended_at = Some(self.now);
         host.life += 1;
         self.checker.end(at);
     }
@@ -129,12 +139,18 @@ impl World {
     /// A daemon stands still for a while.
     pub fn pause(&mut self, at: usize, lasts: u64) {
         let until = self.now + lasts;
-        let host = &mut self.hosts[at];
+        let host = &self.hosts[at];
         if host.daemon.is_some() && host.busy_until < until {
-            host.busy_until = until;
             let text = format!("node {} stands still for {} ms", host.id.0, lasts / 1_000_000);
+            Sentinel::block(self, at, until);
             self.note(&text);
         }
+    }
+
+    /// A daemon and its sentinel stand still for a while.
+    pub fn freeze(&mut self, at: usize, lasts: u64) {
+        self.pause(at, lasts);
+        self.hosts[at].frozen_until = self.hosts[at].frozen_until.max(self.now + lasts);
     }
 
     /// Sets a trap.
@@ -156,9 +172,10 @@ impl World {
         self.network.for_all(|link| {
             *link = crate::network::Link { delay: link.delay, jitter: link.jitter, ..Default::default() };
         });
-        for at in 0..self.hosts.len() {
-            self.hosts[at].trap = None;
-            self.hosts[at].busy_until = self.hosts[at].busy_until.min(self.now);
+        for host in &mut self.hosts {
+            host.trap = None;
+            (host.busy_until, host.frozen_until) = (host.busy_until.min(self.now), 0);
+            host.paused_until = host.paused_until.map(|until| until.min(self.now));
         }
         self.list_all();
         for at in 0..self.hosts.len() {

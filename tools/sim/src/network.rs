@@ -26,6 +26,8 @@ pub struct Link {
     pub jitter: u64,
     /// Frames that are lost.
     pub loss: u32,
+    /// Of every so many frames (the second number), so many in a row are lost.
+    pub periodic_loss: Option<(u32, u32)>,
     /// Frames that may be overtaken, held up by as much as `held_up`.
     pub reorder: u32,
     /// Most that an overtaken frame is late, in nanoseconds.
@@ -45,6 +47,8 @@ struct Pair {
     link: Link,
     /// Nothing passes.
     cut: bool,
+    /// Frames given to it.
+    sent: u32,
     /// When the last frame that keeps its place arrives, for each knet link.
     last: [u64; LINKS_MAX],
 }
@@ -151,7 +155,9 @@ impl Network {
             return;
         }
         let (link, rng) = (pair.link, &mut self.rng);
-        if loses || rng.chance(link.loss) {
+        pair.sent = pair.sent.wrapping_add(1);
+        if loses || link.periodic_loss.is_some_and(|(lost, period)| pair.sent % period < lost) || rng.chance(link.loss)
+        {
             self.counters.lost += 1;
             return;
         }

@@ -6,6 +6,7 @@ use evensong_core::config::{ReaderLimits, TotemOptions};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::seq::Seq;
 
+use crate::failover::Plan;
 use crate::faults::Kind;
 use crate::knet::KnetOptions;
 use crate::network::Link;
@@ -51,6 +52,8 @@ pub enum Profile {
     Links,
     /// Checkpoints, events, locks and messages under all kinds of faults.
     Saf,
+    /// One bad node of any kind in a ring with fast membership, and sometimes a second failure.
+    Failover,
 }
 
 /// Load of the clients.
@@ -161,6 +164,8 @@ pub struct Options {
     pub calm_time: u64,
     /// Events after which faults end early; 0: no limit.
     pub events_max: u64,
+    /// The faults of the profile `failover`.
+    pub plan: Option<Plan>,
     /// Quorum.
     pub quorum: Rule,
     /// A rule of the protocol that is switched off, for the self-test.
@@ -189,6 +194,26 @@ impl Corosync {
 impl Options {
     /// Draws the options of a run.
     pub fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options {
+        if profile == Profile::Failover {
+            return crate::failover::draw(seed, nodes);
+        }
+        let mut options = Options::draw_profile(seed, profile, nodes);
+        match Rng::new(seed, 30).below(8) {
+            0 | 1 => options.totem.fast_membership = Some(false),
+            2 => options.totem.failure_timeout = Some(1000),
+            3 => options.totem.failure_timeout = Some(Rng::new(seed, 33).pick(&[500, 2000, 5000])),
+            _ => {}
+        }
+        options
+    }
+
+    /// The same run without fast membership.
+    pub fn classic(mut self) -> Options {
+        self.totem.fast_membership = Some(false);
+        self
+    }
+
+    fn draw_profile(seed: u64, profile: Profile, nodes: Option<usize>) -> Options {
         if matches!(profile, Profile::Congestion | Profile::Readers | Profile::ReaderFaults) {
             return crate::workload::draw(seed, profile, nodes);
         }
@@ -321,6 +346,7 @@ impl Options {
             fault_time: 150 * MILLI,
             calm_time: 0,
             events_max: 0,
+            plan: None,
             quorum: Rule::None,
             rule_off: None,
         }
@@ -434,7 +460,12 @@ fn draw_wire(rng: &mut Rng, options: &mut Options) {
 fn draw_faults(rng: &mut Rng, profile: Profile) -> Vec<Kind> {
     use Kind::{Crash, Isolate, OneWay, Pair, Partition, Pause, Stop, Storm, Trap};
     let of: &[Kind] = match profile {
-        Profile::Clean | Profile::Lossy | Profile::Congestion | Profile::Readers | Profile::ReaderFaults => &[],
+        Profile::Clean
+        | Profile::Lossy
+        | Profile::Congestion
+        | Profile::Readers
+        | Profile::ReaderFaults
+        | Profile::Failover => &[],
         Profile::Partition | Profile::Plain => &[Partition, OneWay, Pair, Isolate],
         Profile::Crash => &[Crash, Stop, Trap],
         Profile::Pause => &[Pause],

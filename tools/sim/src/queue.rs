@@ -63,6 +63,22 @@ pub enum Event {
         /// In which of its lives.
         life: u32,
     },
+    /// A host's sentinel looks at its daemon.
+    Sentinel {
+        /// Which host.
+        host: usize,
+        /// In which of its lives.
+        life: u32,
+    },
+    /// A sentinel sends a packet.
+    Emit {
+        /// Its host.
+        from: usize,
+        /// The receiver.
+        to: usize,
+        /// A frame or a knet datagram.
+        packet: Bytes,
+    },
     /// A frame leaves a link's queue.
     Departure {
         /// Whose link.

@@ -15,6 +15,8 @@ pub enum Rule {
     /// No quorum provider.
     #[default]
     None,
+    /// Votequorum, with one vote per node and no options.
+    Majority,
     /// Votequorum, with the options that this seed yields.
     Drawn(u64),
 }
@@ -37,7 +39,14 @@ impl Rule {
 
     /// The options for these nodes, in ascending order of id.
     pub fn options(self, nodes: &[NodeId], tracked_votes: u32) -> QuorumOptions {
-        let Rule::Drawn(seed) = self else { return QuorumOptions::default() };
+        let seed = match self {
+            Rule::None => return QuorumOptions::default(),
+            Rule::Majority => {
+                let nodes = nodes.iter().map(|node| NodeVotes { node: *node, votes: 1 }).collect();
+                return QuorumOptions { votequorum: true, nodes, ..QuorumOptions::default() };
+            }
+            Rule::Drawn(seed) => seed,
+        };
         let rng = &mut Rng::new(seed, 7);
         loop {
             let options = draw_options(rng, nodes);

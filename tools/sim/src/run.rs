@@ -5,7 +5,9 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 
 use evensong_core::time::Span;
 
+use crate::check::membership::Timeouts;
 use crate::check::{flow, links, Property, Wrong};
+use crate::failover::Trial;
 use crate::options::{Options, Profile};
 use crate::world::World;
 
@@ -104,6 +106,9 @@ pub fn report(world: &World, outcome: Outcome) -> Report {
 
 /// Plays a new world through its faults until it has settled, and makes the final checks.
 pub fn play(world: &mut World) -> Outcome {
+    if let Some(Err(outcome)) = world.options.plan.map(|plan| Trial::play(world, plan)) {
+        return outcome;
+    }
     let (fault_time, max) = (world.options.fault_time, world.options.events_max);
     if max > 0 {
         world.events_end = max;
@@ -149,9 +154,14 @@ fn last_arrival(world: &World) -> u64 {
 }
 
 /// How long the ring of all may take to form: twice the time that it takes when a member is lost,
-/// with three seconds for what the hosts themselves need.
+/// with three seconds for what the hosts themselves need. With fast membership, a node that was removed
+/// also has to pass its probation.
 pub fn bound(world: &World) -> Span {
-    Span(2 * (world.totem.token.0 + world.totem.consensus.0 + 3_000 * MILLI))
+    let classic = world.totem.token.0 + world.totem.consensus.0;
+    let (removal, probation) = Timeouts::of(&world.totem).map_or((classic, 0), |timeouts| {
+        (classic.max(timeouts.stall_limit), timeouts.probation(world.checker.most_removals()))
+    });
+    Span(2 * (removal + 3_000 * MILLI) + probation)
 }
 
 /// Lets clients rest and waits until all is settled: the ring within a bound, and then what waits

@@ -2,6 +2,7 @@
 
 use evensong_core::input::Input;
 use evensong_core::output::Output;
+use evensong_core::wire::status::{is_status, Body, Status, StatusFrame};
 use evensong_proto::ids::ClientId;
 use evensong_proto::Payload;
 
@@ -51,9 +52,24 @@ pub fn frame(bytes: &[u8]) -> String {
         Some(4) => {
             format!("commit token of {}, hop {}, entry {} of {}", ring(17), number(13), number(33), number(37))
         }
+        Some(5) if is_status(bytes) => StatusFrame::decode(bytes).map_or("truncated status".to_owned(), status),
         Some(5) => format!("hold cancel for {}", ring(13)),
         _ => format!("{length} bytes of noise"),
     }
+}
+
+fn status(StatusFrame { from, incarnation, ring, body, .. }: StatusFrame) -> String {
+    let start = format!("from {} ({:x}) of {}:{}", from.0, incarnation.0, ring.rep.0, ring.seq);
+    let Body::Status(status) = body else { return format!("{body:?} {start}") };
+    let mut text =
+        format!("status {start}, flags {:#b}, {} replies, promise {}", status.flags, status.replies, status.promise_ms);
+    let Status { rejected, released, members, hears, .. } = status;
+    for (name, nodes) in [("rejected", rejected), ("released", released), ("members", members), ("hears", hears)] {
+        if !nodes.is_empty() {
+            text += &format!(", {name} {:?}", nodes.iter().map(|node| node.0).collect::<Vec<_>>());
+        }
+    }
+    text
 }
 
 /// An input in words.
@@ -90,6 +106,7 @@ pub fn output<'a>(output: &Output, bytes: impl Fn(Payload) -> &'a [u8]) -> Optio
         Output::EvsDeliver { to, node, payload } => {
             format!("client {}: evs message {} of {}", to.0, message(*payload), node.0)
         }
+        Output::Sentinel(orders) => format!("sentinel for {} peers", orders.peers.len()),
         Output::Log(event) => format!("log {}: {}", event.subsystem, event.text),
         Output::CpgConfchg { to, change } => {
             let list = |members: &[evensong_proto::CpgMember]| {

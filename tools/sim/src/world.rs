@@ -12,10 +12,12 @@ use evensong_proto::Status;
 use evensong_proto::{Payload, Request};
 
 use crate::check::flow::{self, Auditor, AUDIT_EVERY};
+use crate::check::membership::Membership;
 use crate::check::quorum::OBSERVER;
 use crate::check::{Checker, Property, Wrong};
 use crate::clients::Client;
-use crate::faults::{Fault, Moment, Strike, Trap};
+use crate::failover::Replays;
+use crate::faults::{Fault, Moment};
 use crate::host::{Clock, Host, NEVER};
 use crate::knet::{Datagram, Endpoint, Injector, Knet, LinkEvent, Rollout};
 use crate::network::Network;
@@ -25,6 +27,7 @@ use crate::quorum_device::Device;
 use crate::recorder::Recording;
 use crate::rng::Rng;
 use crate::saf::Programs;
+use crate::sentinel::Sentinel;
 use crate::shaper::{Queued, Side};
 use crate::submission::{Envelope, Payloads, Requests, Submitted};
 use crate::trace::{hash, Trace};
@@ -52,6 +55,10 @@ pub struct World {
     pub knet: Option<Box<Knet>>,
     /// Who watches.
     pub checker: Checker,
+    /// The checkers of fast membership.
+    pub membership: Membership,
+    /// Frames to replay.
+    pub replays: Replays,
     /// All clients that there ever were.
     pub clients: Vec<Client>,
     /// Programs with set rates.
@@ -127,8 +134,11 @@ impl World {
             let (a, b) = (rng.index(hosts.len()), rng.index(hosts.len()));
             network.link_mut(a, b).loss = options.bad_loss;
         }
+        let totem = TotemConfig::derive(&options.totem, hosts.len());
         let mut world = World {
-            totem: TotemConfig::derive(&options.totem, hosts.len()),
+            totem,
+            membership: Membership::new(&options, &totem),
+            replays: Replays::new(&options),
             now: 0,
             queue: Queue::default(),
             network,
@@ -250,22 +260,25 @@ impl World {
                     Server::run(self, host);
                 }
             }
-            Event::Device { host, life } => {
-                if self.hosts[host].life == life {
-                    Device::run(self, host);
-                }
-            }
+            Event::Device { host, life } if self.hosts[host].life == life => Device::run(self, host),
+            Event::Sentinel { host, life } if self.hosts[host].life == life => Sentinel::watch(self, host),
+            Event::Emit { from, to, packet } => self.emit(from, to, packet),
             Event::Saf { program } => Programs::run(self, program),
             Event::Reread { host } => self.reread(host),
             Event::Client { client } => self.on_client(client),
             Event::Fault(fault) => self.on_fault(fault),
             Event::Link(event) => Injector::run(self, event),
             Event::Key { host, event } => Rollout::run(self, host, event),
-            Event::Start { host, life } => {
-                if self.hosts[host].life == life {
-                    self.start(host);
-                }
-            }
+            Event::Start { host, life } if self.hosts[host].life == life => self.start(host),
+            Event::Device { .. } | Event::Sentinel { .. } | Event::Start { .. } => {}
+        }
+    }
+
+    /// A host sends a frame or a knet datagram to one other.
+    fn emit(&mut self, at: usize, to: usize, frame: Bytes) {
+        match self.hosts[at].uplink.is_transparent() {
+            true => self.propagate(at, to, &frame),
+            false => self.enqueue(at, Side::Uplink, Queued { frame, to: vec![to] }),
         }
     }
 
@@ -320,10 +333,7 @@ impl World {
             let Some((node, Datagram(frame))) = endpoint.poll(&knet.fabric, now) else { break };
             let to = self.host_of(node).expect("peers are hosts");
             self.trace.step(frame.len() as u64, to as u64);
-            match self.hosts[at].uplink.is_transparent() {
-                true => self.propagate(at, to, &frame),
-                false => self.enqueue(at, Side::Uplink, Queued { frame, to: vec![to] }),
-            }
+            self.emit(at, to, frame);
         }
         self.plan_tick(at);
     }
@@ -404,6 +414,7 @@ impl World {
     /// Gives a frame to the network, once for each host that it is for.
     fn transmit(&mut self, at: usize, to: NodeId, frame: &Bytes) {
         let now = self.local(at);
+        self.replays.record(self.host_of(to), frame);
         if let Some(endpoint) = self.hosts[at].endpoint() {
             endpoint.send(to, frame, now);
             return self.flush_knet(at);
@@ -600,7 +611,8 @@ impl World {
         if self.hosts[at].daemon.is_none() || (!burst.is_empty() && self.wrong.is_some()) {
             return;
         }
-        if let Err(wrong) = self.checker.drained(at) {
+        let checked = self.checker.drained(at);
+        if let Err(wrong) = checked.and_then(|()| self.membership.check(&self.checker, &self.hosts, at, self.now)) {
             self.wrong = Some(wrong);
         }
         self.plan_tick(at);
@@ -657,20 +669,6 @@ impl World {
         }
     }
 
-    fn strike(&mut self, at: usize, trap: Trap) {
-        let lasts = self.faults_rng.below(self.options.outage.max(1)) + 1_000_000;
-        self.note(&format!("trap on node {}: {trap:?}", self.hosts[at].id.0));
-        match trap.strike {
-            Strike::Crash => {
-                if self.crash(at) {
-                    self.start_later(at, lasts);
-                }
-            }
-            Strike::Isolate => self.isolate(at, lasts),
-            Strike::Pause => self.pause(at, lasts),
-        }
-    }
-
     fn do_output(&mut self, at: usize, output: Output) {
         let World { hosts, checker, trace, .. } = self;
         let host = &mut hosts[at];
@@ -706,7 +704,8 @@ impl World {
             Output::StoreRingSeq { seq } => {
                 host.stored = seq;
                 if self.options.store > 0 && !self.calm {
-                    host.busy_until = self.now + self.faults_rng.below(self.options.store);
+                    let until = self.now + self.faults_rng.below(self.options.store);
+                    Sentinel::block(self, at, until);
                 }
                 Ok(())
             }
@@ -729,7 +728,12 @@ impl World {
             | Output::CpgPartialDeliver { to, node, pid, payload, .. } => {
                 checker.on_cpg(at, number(to), (node, pid), bytes(payload))
             }
-            Output::EvsDeliver { to, node, payload } => checker.on_evs(at, number(to), node, bytes(payload)),
+            Output::EvsDeliver { to, node, payload } => {
+                if let Some(service) = &mut self.membership.service {
+                    service.on_evs(checker, at, number(to), bytes(payload), self.now);
+                }
+                checker.on_evs(at, number(to), node, bytes(payload))
+            }
             Output::CpgConfchg { to, change } => checker.on_change(at, number(to), &change),
             Output::CpgTotemConfchg { to, change } => checker.on_ring(at, number(to), &change),
             Output::EvsConfchg { to, change } => {
@@ -743,6 +747,10 @@ impl World {
             Output::Disconnect { client, reason } => {
                 let program = self.clients[number(client) as usize].program.map(|index| self.workload.evict(index));
                 flow::check_disconnect(program, &self.options.readers, self.now, &reason)
+            }
+            Output::Sentinel(orders) => {
+                host.daemon.as_mut().expect("it runs").sentinel.orders = *orders;
+                Ok(())
             }
             Output::Reload => return Rollout::on_reload(self, at),
             Output::Crypto(phase) => {
@@ -763,7 +771,6 @@ impl World {
             | Output::TellState
             | Output::Measure(_)
             | Output::Recover(_)
-            | Output::Sentinel(_)
             | Output::Log(_) => Ok(()),
         };
         if let Err(wrong) = checked {

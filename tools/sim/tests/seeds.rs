@@ -5,13 +5,20 @@ use evensong_sim::options::{Options, Profile};
 use evensong_sim::run::{run, Outcome};
 use evensong_sim::scenario::Scenario;
 
+/// The run as it once failed, and the same with the fast membership that its seed draws.
+fn assert_passes(options: Options) {
+    for options in [options.clone().classic(), options] {
+        assert_eq!(run(options.clone(), 0).outcome, Outcome::Ok, "seed {}, {:?}", options.seed, options.totem);
+    }
+}
+
 fn passes(seeds: &[u64]) {
     for seed in seeds {
         let mut options = Options { events_max: 200_000, ..Options::draw(*seed, Profile::Mixed, None) };
         // what the draw did not have then
         options.plain_hosts = 0;
         options.faults.retain(|kind| *kind != Kind::Relist);
-        assert_eq!(run(options, 0).outcome, Outcome::Ok, "seed {seed}");
+        assert_passes(options);
     }
 }
 
@@ -66,7 +73,7 @@ fn first_reports() {
 fn what_is_left_of_the_faults_counts_as_one() {
     for seed in [3004239, 3006586, 5003667, 5004337] {
         let options = Options { events_max: 3000, ..Options::draw(seed, Profile::Mixed, None) };
-        assert_eq!(run(options, 0).outcome, Outcome::Ok, "seed {seed}");
+        assert_passes(options);
     }
 }
 
@@ -74,7 +81,7 @@ fn what_is_left_of_the_faults_counts_as_one() {
 #[test]
 fn a_node_that_came_back_joins_with_what_it_is_now() {
     let options = Options::draw(9001032, Profile::Mixed, None);
-    assert_eq!(run(options, 0).outcome, Outcome::Ok);
+    assert_passes(options);
 }
 
 /// A host stood still amid the frames of a token visit, and the faults ended before its pause. The
@@ -83,7 +90,7 @@ fn a_node_that_came_back_joins_with_what_it_is_now() {
 #[test]
 fn a_pause_that_ends_early_holds_nothing_back() {
     let options = Options::draw(9002119, Profile::Mixed, None);
-    assert_eq!(run(options, 0).outcome, Outcome::Ok);
+    assert_passes(options);
 
     let mut options = Scenario::options(3);
     options.load.think = 1_000_000;
@@ -106,7 +113,7 @@ fn a_pause_that_ends_early_holds_nothing_back() {
 #[test]
 fn a_number_is_lost_only_when_nobody_counts_on_it() {
     let options = Options::draw(9100192, Profile::Mixed, None);
-    assert_eq!(run(options, 0).outcome, Outcome::Ok);
+    assert_passes(options);
 }
 
 /// A join that the network had held up reached a ring that had settled, and while its nodes looked for the one
@@ -114,5 +121,5 @@ fn a_number_is_lost_only_when_nobody_counts_on_it() {
 #[test]
 fn who_looks_for_others_has_not_settled() {
     let options = Options { events_max: 1500, ..Options::draw(12009820, Profile::Mixed, None) };
-    assert_eq!(run(options, 0).outcome, Outcome::Ok);
+    assert_passes(options);
 }

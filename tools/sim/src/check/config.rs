@@ -131,6 +131,18 @@ impl Checker {
         Ok(())
     }
 
+    /// The highest number of membership changes that removed one and the same node.
+    pub fn most_removals(&self) -> usize {
+        let removals = |node: NodeId| {
+            let removes = |config: &&Config| {
+                config.from.is_some_and(|from| self.configs[from].members.contains(&node))
+                    && !config.members.contains(&node)
+            };
+            self.configs.iter().filter(removes).count()
+        };
+        self.views.iter().map(|view| removals(view.node)).max().unwrap_or(0)
+    }
+
     fn bad_config(&self, host: usize, change: &TotemConfchg, text: &str) -> Checked {
         let view = &self.views[host];
         let before = view.config.map_or("nothing".to_owned(), |config| self.configs[config].name());

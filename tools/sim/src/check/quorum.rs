@@ -27,6 +27,8 @@ struct Last {
     ring: RingId,
     members: Vec<NodeId>,
     quorate: bool,
+    /// The host's life and configuration then.
+    given_in: (u32, Option<usize>),
 }
 
 /// What was said so far.
@@ -56,6 +58,12 @@ impl Checker {
         self.verdicts.last.get(&host).is_some_and(|last| last.quorate)
     }
 
+    /// The configuration in which the present daemon of a host gave its latest verdict, if that is "quorate".
+    pub fn quorate_in(&self, host: usize) -> Option<usize> {
+        let (life, config) = self.verdicts.last.get(&host).filter(|last| last.quorate)?.given_in;
+        config.filter(|_| life == self.views[host].life)
+    }
+
     /// The program on a host that hears verdicts is told something.
     pub fn on_quorum(&mut self, host: usize, event: &ControlEvent) -> Checked {
         let ControlEvent::Quorum(Event::Quorum { quorate, ring, members }) = event else { return Ok(()) };
@@ -72,7 +80,9 @@ impl Checker {
         });
         let verdicts = &mut self.verdicts;
         verdicts.splits.on_verdict((NodeId(node), life), *ring, incarnations.collect(), *quorate);
-        let before = verdicts.last.insert(host, Last { ring: *ring, members: members.clone(), quorate: *quorate });
+        let given_in = (life, self.views[host].config);
+        let last = Last { ring: *ring, members: members.clone(), quorate: *quorate, given_in };
+        let before = verdicts.last.insert(host, last);
         // Later verdicts in a ring alternate, so it is enough to compare the first and, in `check_quorum`, the last.
         let is_first = members.len() > 1 && before.is_none_or(|before| before.ring != *ring);
         if is_first && verdicts.rings.entry((*ring, members.clone())).or_insert(*quorate) != quorate {

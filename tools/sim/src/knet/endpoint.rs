@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use evensong_core::input::Input;
+use evensong_core::knet::wire::Data;
 use evensong_core::knet::{Activation, Engine, Keyring, Kind, Opener, PacketKey, Path, Rejected, Settings};
 use evensong_core::output::CryptoPhase;
 use evensong_core::ring::mutation::Mutation;
@@ -114,6 +115,12 @@ impl Endpoint {
                 self.data.push_back((path.node, datagram));
             }
         }
+    }
+
+    /// The datagrams in which the sentinel sends a frame, one for each link.
+    pub(crate) fn seal_detached(&self, frame: &[u8]) -> Vec<Bytes> {
+        let (header, links) = (Data::DETACHED.header(self.node), &self.engine.settings().links);
+        links.iter().map(|link| Datagram::new(self.host, link.number.0, &header, frame, self.keys.active()).0).collect()
     }
 
     /// The frame that a datagram of `sender` completes.

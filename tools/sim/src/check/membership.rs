@@ -1,0 +1,100 @@
+//! The invariants of fast membership: minority first, no early removal and containment.
+
+mod containment;
+mod minority;
+mod service;
+
+use evensong_core::config::TotemConfig;
+
+pub use self::containment::Containment;
+use self::minority::MinorityFirst;
+pub use self::service::Service;
+use super::{wrong, Checked, Checker, Property};
+use crate::host::Host;
+use crate::options::Options;
+
+const MILLI: u64 = 1_000_000;
+
+/// The documented timeouts in nanoseconds, derived independently of the protocol's code.
+#[derive(Clone, Copy, Debug)]
+pub struct Timeouts {
+    /// *F*.
+    pub failure: u64,
+    /// *S*.
+    pub stall_limit: u64,
+    /// `totem.token` without the coefficient.
+    pub token: u64,
+    /// The interval of status frames.
+    pub tick: u64,
+    /// *G*.
+    pub guard: u64,
+}
+
+impl Timeouts {
+    /// `None` if fast membership is off.
+    pub fn of(totem: &TotemConfig) -> Option<Timeouts> {
+        let config = totem.failure?;
+        let failure = config.timeout.0;
+        let tick = (failure / 25).min(200 * MILLI);
+        let guard = tick.max(100 * MILLI) + failure / 100;
+        Some(Timeouts { failure, stall_limit: config.stall_limit.0, token: config.token.0, tick, guard })
+    }
+
+    /// *D*, on a clock that gains 0.5 %.
+    pub fn survived_silence(&self) -> u64 {
+        (self.failure - self.guard - 4 * self.tick) / 201 * 200
+    }
+
+    /// *S*, on that clock.
+    pub fn survived_stall(&self) -> u64 {
+        self.stall_limit / 201 * 200
+    }
+
+    /// The longest probation of a node that was removed so many times.
+    pub fn probation(&self, removals: usize) -> u64 {
+        match removals {
+            0 => 0,
+            _ => (4 * self.token) << (removals - 1).min(3),
+        }
+    }
+}
+
+/// The checkers. Only the first applies to every run.
+#[derive(Debug)]
+pub struct Membership {
+    minority: Option<MinorityFirst>,
+    /// The first configuration that must have all nodes.
+    complete_from: Option<usize>,
+    /// Protects the healthy nodes.
+    pub containment: Option<Containment>,
+    /// Measures their stalls.
+    pub service: Option<Service>,
+}
+
+impl Membership {
+    /// The checkers of a run.
+    pub fn new(options: &Options, totem: &TotemConfig) -> Membership {
+        let minority = Timeouts::of(totem).and_then(|timeouts| MinorityFirst::new(options, timeouts));
+        Membership { minority, complete_from: None, containment: None, service: None }
+    }
+
+    /// From now on nothing happens that may remove a node.
+    pub fn forbid_removals(&mut self, checker: &Checker) {
+        self.complete_from = Some(checker.configs.len());
+    }
+
+    /// Checks the state after a host's outputs.
+    pub fn check(&mut self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
+        if let Some(minority) = &mut self.minority {
+            minority.check(checker, hosts, at, now)?;
+        }
+        let new = self.complete_from.map_or(&[][..], |first| &checker.configs[first..]);
+        if let Some(config) = new.iter().find(|config| config.members.len() < hosts.len()) {
+            return wrong(Property::EarlyRemoval, format!("{} follows a fault that is too short", config.name()));
+        }
+        match &mut self.containment {
+            Some(containment) => containment.check(checker, self.service.as_ref(), at, now),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Minority first: when a ring with a majority of the votes is installed, no node outside it is still quorate in an
+//! earlier ring. Without a quorum provider, a node is quorate in a ring with a majority of the nodelist.
+//!
+//! The exceptions, for a node that is quorate in the ring *R*:
+//!
+//! 1. `two_node` or `master_wins` is set, or *R* has no node of the majority (docs/QUORUM.md).
+//! 2. *R* or a later ring of the node has a member without fast membership.
+//! 3. A daemon of the majority ended within the failure timeout, and its promises with it.
+//! 4. The node's daemon is paused, or resumed less than a tick and a guard time ago.
+//! 5. The node has installed a later ring, and waits for its quorum device.
+
+use evensong_core::service::votequorum::settings::Settings;
+use evensong_proto::ids::NodeId;
+
+use super::Timeouts;
+use crate::check::config::Config;
+use crate::check::{wrong, Checked, Checker, Property};
+use crate::host::Host;
+use crate::options::Options;
+
+#[derive(Debug)]
+pub struct MinorityFirst {
+    timeouts: Timeouts,
+    votes: Vec<(NodeId, u32)>,
+    expected: u32,
+    has_provider: bool,
+    has_device: bool,
+    /// Configurations examined so far.
+    seen: usize,
+    /// By host: the latest majority, if it omits that host.
+    omitted_by: Vec<Option<usize>>,
+}
+
+impl MinorityFirst {
+    /// `None` if the options let a minority be quorate at any time.
+    pub fn new(options: &Options, timeouts: Timeouts) -> Option<MinorityFirst> {
+        let mut ids: Vec<NodeId> = options.ids.iter().copied().map(NodeId).collect();
+        ids.sort_unstable();
+        let quorum = options.quorum.options(&ids, 0);
+        let mut checker = MinorityFirst {
+            timeouts,
+            votes: ids.iter().map(|id| (*id, 1)).collect(),
+            expected: ids.len() as u32,
+            has_provider: quorum.votequorum,
+            has_device: quorum.device.is_some(),
+            seen: 0,
+            omitted_by: vec![None; ids.len()],
+        };
+        if !quorum.votequorum {
+            return Some(checker);
+        }
+        let (settings, _) = Settings::at_start(ids[0], &quorum).expect("only valid options are drawn");
+        checker.votes = quorum.nodes.iter().map(|node| (node.node, node.votes)).collect();
+        let listed: u32 = quorum.nodes.iter().map(|node| node.votes).sum();
+        checker.expected = settings.expected.max(listed + settings.device.votes.unwrap_or(0));
+        let master_wins = checker.has_device && options.quorum.master_wins();
+        (!settings.two_node && !master_wins).then_some(checker)
+    }
+
+    fn is_majority(&self, config: &Config) -> bool {
+        let present = self.votes.iter().filter(|(node, _)| config.members.contains(node));
+        2 * present.map(|(_, votes)| votes).sum::<u32>() > self.expected
+    }
+
+    pub fn check(&mut self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
+        for index in std::mem::replace(&mut self.seen, checker.configs.len())..checker.configs.len() {
+            let config = &checker.configs[index];
+            if config.transitional || !self.is_majority(config) {
+                continue;
+            }
+            let is_member = |host: &Host| config.members.contains(&host.id);
+            let memory = self.timeouts.failure + self.timeouts.guard;
+            let forgot = |host: &Host| is_member(host) && host.ended_at.is_some_and(|ended| now < ended + memory);
+            let has_promises = !hosts.iter().any(forgot);
+            for (at, host) in hosts.iter().enumerate() {
+                self.omitted_by[at] = (has_promises && !is_member(host)).then_some(index);
+                self.check_host(checker, hosts, at, now)?;
+            }
+        }
+        self.check_host(checker, hosts, at, now)
+    }
+
+    /// The regular configuration in which a running host is quorate.
+    fn quorate_in(&self, checker: &Checker, at: usize) -> Option<usize> {
+        let current = checker.views[at].config?;
+        if self.has_provider {
+            return checker.quorate_in(at).filter(|ring| !self.has_device || *ring == current);
+        }
+        let regular = if checker.configs[current].transitional { checker.configs[current].from? } else { current };
+        self.is_majority(&checker.configs[regular]).then_some(regular)
+    }
+
+    fn check_host(&self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
+        let Some(later) = self.omitted_by[at] else { return Ok(()) };
+        let Some(earlier) = self.quorate_in(checker, at).filter(|earlier| *earlier < later) else { return Ok(()) };
+        let (ring, majority, host) = (&checker.configs[earlier], &checker.configs[later], &hosts[at]);
+        let is_classic = |config: &Config| {
+            config.members.contains(&host.id)
+                && hosts.iter().any(|other| !other.is_capable() && config.members.contains(&other.id))
+        };
+        if ring.ring.seq >= majority.ring.seq
+            || !ring.members.iter().any(|node| majority.members.contains(node))
+            || checker.configs[earlier..].iter().any(is_classic)
+            || host.paused_until.is_some_and(|until| now < until + self.timeouts.tick + self.timeouts.guard)
+        {
+            return Ok(());
+        }
+        let text = format!("node {} is still quorate in {}, beside {}", host.id.0, ring.name(), majority.name());
+        wrong(Property::MinorityFirst, text)
+    }
+}

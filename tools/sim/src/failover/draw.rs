@@ -1,0 +1,125 @@
+//! The seeded options of the profile.
+
+use evensong_core::config::{TotemConfig, TotemOptions};
+
+use super::{Direction, NodeFault, Plan};
+use crate::check::membership::Timeouts;
+use crate::faults::{Moment, Strike, Trap};
+use crate::knet::{over_knet, KnetOptions};
+use crate::options::{Options, Profile};
+use crate::quorum_options::Rule;
+use crate::rng::Rng;
+
+const MICRO: u64 = 1_000;
+const MILLI: u64 = 1_000_000;
+/// Each clock is off by up to this many parts per million, so two are up to 1 % apart.
+const DRIFT: u64 = 4975;
+
+/// Idle nodes with corosync's default timeouts, a majority quorum and 100 µs per hop.
+pub fn options(nodes: usize, failure_timeout: Option<u32>) -> Options {
+    let mut options = Options::quiet(1, Profile::Failover, nodes);
+    options.totem = TotemOptions { failure_timeout, ..TotemOptions::default() };
+    (options.link.delay, options.load.cpg, options.load.safe) = (100 * MICRO, 0, 0);
+    Options { quorum: Rule::Majority, fault_time: 0, ..options }
+}
+
+/// The options of a run of [`Profile::Failover`]. Most rings are small and have a short token timeout, which scales the
+/// stall budget and probation, so that a seed takes few events.
+pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
+    let rng = &mut Rng::new(seed, 31);
+    let drawn = if rng.one_in(50) { rng.between(7, 16) as usize } else { rng.pick(&[3, 3, 3, 3, 3, 4, 4, 5, 5, 6]) };
+    let nodes = nodes.unwrap_or(drawn);
+    let mut options = Options { seed, ..options(nodes, rng.one_in(2).then_some(1000)) };
+    options.totem.token = rng.pick(&[Some(1000), Some(1000), Some(1000), None]);
+    options.totem.token_coefficient = rng.pick(&[None, Some(0)]);
+    options.totem.seqno_unchanged_const = (!rng.one_in(16)).then_some(3);
+    options.quorum = rng.pick(&[Rule::Majority, Rule::Majority, Rule::Majority, Rule::None, Rule::draw(seed)]);
+    options.link.delay = rng.pick(&[100, 200, 1000]) * MICRO;
+    options.link.jitter = rng.pick(&[0, 100, 1000]) * MICRO;
+    if rng.one_in(8) {
+        (options.link.duplicate, options.link.reorder, options.link.held_up) = (100_000, 20_000, 3 * MILLI);
+    }
+    if rng.one_in(8) {
+        (options.load.cpg, options.load.think, options.load.burst) = (1, 1000 * MILLI, 3);
+        (options.load.longest, options.load.long, options.load.safe) = (5000, 200_000, 200_000);
+    }
+    options.drift = rng.pick(&[0, DRIFT]);
+    let timeouts = Timeouts::of(&TotemConfig::derive(&options.totem, nodes)).expect("fast membership is on");
+    options.outage = rng.pick(&[1, 3]) * timeouts.failure;
+    options.plan = Some(draw_plan(rng, nodes, &timeouts));
+    match rng.one_in(8) {
+        true => over_knet(options, KnetOptions::new(rng.pick(&[1, 1, 2]))),
+        false => options,
+    }
+}
+
+fn draw_plan(rng: &mut Rng, nodes: usize, timeouts: &Timeouts) -> Plan {
+    let bad = rng.index(nodes);
+    let fault = draw_fault(rng, bad, nodes, timeouts);
+    let Timeouts { failure, token, tick, .. } = *timeouts;
+    let lasts = match fault {
+        NodeFault::None => 2 * failure,
+        NodeFault::Stall => near(rng, timeouts.survived_stall(), 2 * timeouts.stall_limit),
+        NodeFault::Crash | NodeFault::PowerOff => near(rng, tick, 2 * failure),
+        NodeFault::Cut(_) | NodeFault::Partial { .. } | NodeFault::Freeze | NodeFault::Blackout => {
+            near(rng, timeouts.survived_silence(), 3 * failure)
+        }
+        _ => 2 * failure + rng.pick(&[3, 3, 8, 8, 25]) * token,
+    };
+    let second = (nodes > 1 && rng.one_in(4)).then(|| ((bad + 1 + rng.index(nodes - 1)) % nodes, draw_trap(rng)));
+    let replay_every = if fault == NodeFault::None || rng.one_in(5) { rng.pick(&[1, 5]) * tick } else { 0 };
+    let restarted = (replay_every > 0 && rng.one_in(2) || rng.one_in(16)).then(|| rng.index(nodes));
+    let message_every = rng.pick(&[250, 500, 1000]) * MILLI;
+    Plan { bad, fault, after: rng.below(5 * tick), lasts, second, restarted, replay_every, message_every }
+}
+
+/// A time just below `limit`, just above it, or anywhere up to `most`.
+fn near(rng: &mut Rng, limit: u64, most: u64) -> u64 {
+    match rng.below(4) {
+        0 => limit - rng.below(limit / 50),
+        1 => limit + rng.below(limit / 3),
+        _ => rng.below(most),
+    }
+}
+
+fn draw_fault(rng: &mut Rng, bad: usize, nodes: usize, timeouts: &Timeouts) -> NodeFault {
+    let direction = rng.pick(&[Direction::In, Direction::Out, Direction::Both]);
+    let Timeouts { failure, token, tick, .. } = *timeouts;
+    let mut time = || {
+        let most = rng.pick(&[tick, 5 * tick, failure, failure, 2 * failure, 6 * token]);
+        rng.between(most / 5, most)
+    };
+    let (off, on) = (time(), time());
+    match rng.below(24) {
+        0..=4 => NodeFault::Loss(rng.between(10, 99) as u32, direction),
+        5 | 6 => {
+            let period = rng.pick(&[2, 3, 5, 10, 50]);
+            NodeFault::PeriodicLoss { lost: rng.between(1, period - 1) as u32, period: period as u32, direction }
+        }
+        7..=10 => NodeFault::Flap { off, on, direction },
+        11..=13 => NodeFault::Cut(direction),
+        14 => NodeFault::Partial { peers: rng.below(1 << nodes.min(16)) as u32 & !(1 << bad), direction },
+        15 => NodeFault::Latency(off.min(2 * failure), direction),
+        16 | 17 => NodeFault::Overload { stalls: off, runs: on / rng.pick(&[1, 20]) },
+        18 => NodeFault::Crash,
+        19 => NodeFault::PowerOff,
+        20 => NodeFault::Stall,
+        21 => NodeFault::Freeze,
+        22 => NodeFault::Blackout,
+        _ => NodeFault::None,
+    }
+}
+
+/// Every state of the protocol sends a frame of its own type: token, recovery copy, merge-detect, join, commit token
+/// and status.
+fn draw_trap(rng: &mut Rng) -> Trap {
+    let moment = match rng.below(10) {
+        6 => Moment::BeforeStore,
+        7 => Moment::AfterStore,
+        8 => Moment::Config,
+        9 => Moment::Outputs(0),
+        kind => Moment::Frame(kind as u8),
+    };
+    let most = if matches!(moment, Moment::Outputs(_) | Moment::Frame(0 | 5)) { 150 } else { 3 };
+    Trap { moment, passes: rng.below(most) as u32, strike: rng.pick(&[Strike::Crash, Strike::Isolate, Strike::Pause]) }
+}

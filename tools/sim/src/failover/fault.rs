@@ -1,0 +1,115 @@
+//! The ways in which one node goes bad.
+
+use crate::network::Link;
+use crate::world::World;
+
+/// Which packets of the bad node are affected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    /// Those that it receives.
+    In,
+    /// Those that it sends.
+    Out,
+    /// All.
+    Both,
+}
+
+/// What is wrong with a node. Times are in nanoseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeFault {
+    /// Nothing: only replayed frames disturb the ring.
+    None,
+    /// This percentage of its packets is lost at random.
+    Loss(u32, Direction),
+    /// On each path, the first `lost` of every `period` packets are lost.
+    #[allow(missing_docs)]
+    PeriodicLoss { lost: u32, period: u32, direction: Direction },
+    /// Its links are down and up in turn.
+    #[allow(missing_docs)]
+    Flap { off: u64, on: u64, direction: Direction },
+    /// It is deaf, mute or cut off.
+    Cut(Direction),
+    /// The same towards the hosts in a bit set.
+    #[allow(missing_docs)]
+    Partial { peers: u32, direction: Direction },
+    /// Its packets wait in a queue for up to this long.
+    Latency(u64, Direction),
+    /// Its daemon stalls and runs in turn.
+    #[allow(missing_docs)]
+    Overload { stalls: u64, runs: u64 },
+    /// Its daemon is killed, and the sentinel says so.
+    Crash,
+    /// The host stops without a word.
+    PowerOff,
+    /// Its daemon stalls, and the sentinel says so.
+    Stall,
+    /// The whole host is paused.
+    Freeze,
+    /// The whole network is down.
+    Blackout,
+}
+
+impl NodeFault {
+    /// For how long an intermittent fault is present and absent.
+    pub fn period(self) -> Option<(u64, u64)> {
+        match self {
+            NodeFault::Flap { off, on, .. } | NodeFault::Overload { stalls: off, runs: on } => Some((off, on)),
+            _ => None,
+        }
+    }
+
+    /// Lets the fault begin on a host. A pause ends by itself after `lasts`.
+    pub fn begin(self, world: &mut World, bad: usize, lasts: u64) {
+        match self {
+            NodeFault::Crash => drop(world.crash(bad)),
+            NodeFault::PowerOff => drop(world.power_off(bad)),
+            NodeFault::Stall | NodeFault::Overload { .. } => world.pause(bad, lasts),
+            NodeFault::Freeze => world.freeze(bad, lasts),
+            _ => {
+                world.note(&format!("node {}: {self:?} begins", world.hosts[bad].id.0));
+                self.set_links(world, bad, |link| self.impair(link));
+            }
+        }
+    }
+
+    /// Lets it end.
+    pub fn end(self, world: &mut World, bad: usize) {
+        world.note(&format!("node {}: {self:?} ends", world.hosts[bad].id.0));
+        match self {
+            NodeFault::Crash | NodeFault::PowerOff => world.start(bad),
+            _ => self.set_links(world, bad, |link| link),
+        }
+    }
+
+    fn impair(self, link: Link) -> Link {
+        match self {
+            NodeFault::Loss(percent, _) => Link { loss: percent * 10_000, ..link },
+            NodeFault::PeriodicLoss { lost, period, .. } => Link { periodic_loss: Some((lost, period)), ..link },
+            NodeFault::Latency(most, _) => Link { delay: most / 2, jitter: most / 2, ..link },
+            _ => Link { loss: 1_000_000, ..link },
+        }
+    }
+
+    /// Whether the fault affects the packets from one host to another.
+    fn affects(self, bad: usize, from: usize, to: usize) -> bool {
+        let direction = match self {
+            NodeFault::Partial { peers, .. } if peers & (1 << from | 1 << to) == 0 => return false,
+            NodeFault::Loss(_, direction)
+            | NodeFault::PeriodicLoss { direction, .. }
+            | NodeFault::Flap { direction, .. }
+            | NodeFault::Cut(direction)
+            | NodeFault::Partial { direction, .. }
+            | NodeFault::Latency(_, direction) => direction,
+            _ => return self == NodeFault::Blackout,
+        };
+        to == bad && direction != Direction::Out || from == bad && direction != Direction::In
+    }
+
+    fn set_links(self, world: &mut World, bad: usize, change: impl Fn(Link) -> Link) {
+        for from in 0..world.hosts.len() {
+            for to in (0..world.hosts.len()).filter(|to| self.affects(bad, from, *to)) {
+                *world.network.link_mut(from, to) = change(world.options.link);
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! The profile `failover`: a settled ring in which one node goes bad, and perhaps a second one fails meanwhile.
+
+mod draw;
+mod fault;
+mod replays;
+mod trial;
+
+pub(crate) use draw::draw;
+pub use draw::options;
+pub use fault::{Direction, NodeFault};
+pub use replays::Replays;
+pub use trial::Trial;
+
+use crate::faults::Trap;
+
+/// What happens in a run. Times are in nanoseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Plan {
+    /// The bad host.
+    pub bad: usize,
+    /// What is wrong with it.
+    pub fault: NodeFault,
+    /// How long the ring runs before that.
+    pub after: u64,
+    /// How long it lasts.
+    pub lasts: u64,
+    /// A host that fails when it springs a trap, which is set when the fault begins.
+    pub second: Option<(usize, Trap)>,
+    /// A host whose daemon is killed and restarted beforehand, so that frames of an earlier incarnation exist.
+    pub restarted: Option<usize>,
+    /// Mean time between replayed status and sentinel frames; 0: none.
+    pub replay_every: u64,
+    /// Time between the messages of a healthy node.
+    pub message_every: u64,
+}
+
+impl Plan {
+    /// One fault, while a healthy node sends four messages per second.
+    pub fn new(bad: usize, fault: NodeFault, lasts: u64) -> Plan {
+        Plan { bad, fault, after: 0, lasts, second: None, restarted: None, replay_every: 0, message_every: 250_000_000 }
+    }
+
+    /// Whether a host is none that the others may blame. Nobody can tell which end of a single broken path is bad.
+    pub fn is_healthy(&self, host: usize) -> bool {
+        let is_other_end = matches!(self.fault, NodeFault::Partial { peers, .. } if peers == 1 << host);
+        host != self.bad && !is_other_end && self.second.is_none_or(|(second, _)| second != host)
+    }
+}

@@ -1,0 +1,63 @@
+//! Status and sentinel frames that arrive again, late, truncated or at the wrong node.
+
+use bytes::Bytes;
+use evensong_core::input::Input;
+use evensong_core::wire::status::{is_status, Body, StatusFrame};
+
+use crate::options::Options;
+use crate::rng::Rng;
+use crate::world::World;
+
+/// Frames of daemons that are kept.
+const KEPT: usize = 64;
+
+/// A sample of the frames that were sent, also of those that were lost, each with its addressee.
+#[derive(Debug)]
+pub struct Replays {
+    is_recording: bool,
+    rng: Rng,
+    statuses: Vec<(Option<usize>, Bytes)>,
+    /// All different frames of sentinels.
+    reports: Vec<(Option<usize>, Bytes)>,
+}
+
+impl Replays {
+    /// Records only if the run's plan has replays.
+    pub fn new(options: &Options) -> Replays {
+        let is_recording = options.plan.is_some_and(|plan| plan.replay_every > 0);
+        Replays { is_recording, rng: Rng::new(options.seed, 32), statuses: Vec::new(), reports: Vec::new() }
+    }
+
+    /// Sees a frame on its way to one host or all.
+    pub(crate) fn record(&mut self, to: Option<usize>, frame: &Bytes) {
+        if !self.is_recording || !is_status(frame) {
+            return;
+        }
+        let entry = (to, frame.clone());
+        if StatusFrame::decode(frame).is_ok_and(|frame| !matches!(frame.body, Body::Status(_))) {
+            if !self.reports.contains(&entry) {
+                self.reports.push(entry);
+            }
+        } else if self.statuses.len() < KEPT {
+            self.statuses.push(entry);
+        } else {
+            // The first quarter is never replaced, so some frames are very old.
+            self.statuses[KEPT / 4 + self.rng.index(KEPT - KEPT / 4)] = entry;
+        }
+    }
+
+    /// Gives a node one of the frames, whatever its links do and past knet's duplicate filter. Returns the time until
+    /// the next, which is `mean` on average.
+    pub(super) fn replay(world: &mut World, mean: u64) -> u64 {
+        let Replays { rng, statuses, reports, .. } = &mut world.replays;
+        let (frames, wait) = (if rng.one_in(3) { reports } else { statuses }, 1 + rng.around(mean));
+        let Some((to, frame)) = frames.get(rng.index(frames.len().max(1))) else { return wait };
+        let to = to.filter(|_| !rng.one_in(8)).unwrap_or_else(|| rng.index(world.hosts.len()));
+        let bytes = if rng.one_in(4) { frame.slice(..rng.index(frame.len())) } else { frame.clone() };
+        if world.hosts[to].busy_until <= world.now && world.hosts[to].inbox.is_empty() {
+            world.note("a frame is replayed");
+            world.feed(to, Input::Packet { bytes });
+        }
+        wait
+    }
+}

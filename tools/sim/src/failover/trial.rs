@@ -1,0 +1,190 @@
+//! Carries out a [`Plan`], and tells the checkers what it entitles the nodes to.
+
+use evensong_proto::{Guarantee, Request};
+
+use super::{NodeFault, Plan, Replays};
+use crate::check::membership::{Containment, Service, Timeouts};
+use crate::host::NEVER;
+use crate::payload::NUMBERED;
+use crate::quorum_options::Rule;
+use crate::run::{self, Outcome};
+use crate::world::World;
+
+const MILLI: u64 = 1_000_000;
+/// How often the sender tries again, and how often the trial looks whether the ring is whole.
+const POLL: u64 = 25 * MILLI;
+/// Time for a membership change, once the failure is known.
+const CHANGE: u64 = 500 * MILLI;
+
+/// A plan under way. It moves the world's time.
+#[derive(Debug)]
+pub struct Trial<'a> {
+    /// The world.
+    pub world: &'a mut World,
+    plan: Plan,
+    sender: usize,
+    next_message: u64,
+    /// Messages that the sender's node has not accepted yet.
+    unsent: u64,
+    next_replay: u64,
+}
+
+impl<'a> Trial<'a> {
+    /// Plays the plan of a new world, until the ring is whole again.
+    pub fn play(world: &'a mut World, plan: Plan) -> Result<(), Outcome> {
+        let mut trial = Trial::prepare(world, plan)?;
+        trial.inject();
+        trial.recover()
+    }
+
+    /// Lets the ring of a new world form, and arms the checkers.
+    pub fn prepare(world: &'a mut World, plan: Plan) -> Result<Trial<'a>, Outcome> {
+        let timeouts = Timeouts::of(&world.totem).expect("the profile has fast membership");
+        let next_replay = if plan.replay_every > 0 { 0 } else { NEVER };
+        let healthy: Vec<usize> = (0..world.hosts.len()).filter(|host| plan.is_healthy(*host)).collect();
+        let sender = healthy.first().copied().unwrap_or(plan.bad);
+        let mut trial = Trial { world, plan, sender, next_message: NEVER, unsent: 0, next_replay };
+        trial.run_for(MILLI);
+        trial.wait_for_ring()?;
+        if let Some(host) = plan.restarted {
+            trial.world.crash(host);
+            trial.run_for(plan.after);
+            trial.world.start(host);
+            trial.wait_for_ring()?;
+        }
+        let world = &mut *trial.world;
+        // With other quorum options, the healthy nodes may depend on the bad one's votes.
+        let is_majority = 2 * (world.hosts.len() - 1 - usize::from(plan.second.is_some())) > world.hosts.len();
+        let is_contained = is_majority && !matches!(world.options.quorum, Rule::Drawn(_));
+        let is_contained = is_contained && plan.fault != NodeFault::Blackout;
+        // The removal of a second node can leave the bad one with a single broken path.
+        let is_ambiguous = matches!(plan.fault, NodeFault::Partial { .. }) && plan.second.is_some();
+        if is_contained && !is_ambiguous {
+            let stalls = plan.second.is_none().then(|| stall_bounds(&plan, &timeouts));
+            world.membership.containment = Some(Containment::new(&world.checker, healthy.clone(), stalls));
+            world.membership.service = Some(Service::new(&healthy, 20 * timeouts.token));
+        }
+        if is_survived(&plan, &timeouts) {
+            world.membership.forbid_removals(&world.checker);
+        }
+        trial.next_message = trial.world.now;
+        trial.run_for(plan.after);
+        Ok(trial)
+    }
+
+    /// Lets the fault begin, last and end.
+    pub fn inject(&mut self) {
+        let Plan { bad, fault, lasts, second, .. } = self.plan;
+        if let Some((host, trap)) = second {
+            self.world.set_trap(host, trap);
+        }
+        let (end, (off, on)) = (self.world.now + lasts, fault.period().unwrap_or((lasts, 0)));
+        while self.world.now < end && self.world.wrong.is_none() {
+            let off = off.min(end - self.world.now);
+            fault.begin(self.world, bad, off);
+            self.run_for(off);
+            fault.end(self.world, bad);
+            self.run_for(on.min(end - self.world.now));
+        }
+    }
+
+    /// Ends all faults and waits for the ring of all nodes, long enough for a timeout that the fault has started.
+    pub fn recover(mut self) -> Result<(), Outcome> {
+        if self.plan.second.is_some() {
+            self.run_for(self.world.options.outage);
+        }
+        self.world.calm_down();
+        let latency = if let NodeFault::Latency(most, _) = self.plan.fault { most } else { 0 };
+        self.run_for(latency + CHANGE);
+        self.wait_for_ring()?;
+        self.world.membership.service = None;
+        Ok(())
+    }
+
+    fn wait_for_ring(&mut self) -> Result<(), Outcome> {
+        let start = self.world.now;
+        loop {
+            let world = &*self.world;
+            if let Some(wrong) = &world.wrong {
+                return Err(Outcome::Wrong(wrong.clone()));
+            }
+            let waits = world.membership.service.as_ref().is_some_and(|service| service.stall(world.now) > POLL);
+            let Some(text) = world.missing_ring().or(waits.then(|| "a message is not delivered".to_owned())) else {
+                return Ok(());
+            };
+            if world.now > start + run::bound(world).0 {
+                return Err(Outcome::Stuck(text));
+            }
+            self.run_for(POLL);
+        }
+    }
+
+    /// Lets time pass, with messages and replays.
+    pub fn run_for(&mut self, time: u64) {
+        let end = self.world.now + time;
+        while self.world.now < end && self.world.wrong.is_none() {
+            let retry = if self.unsent > 0 { self.world.now + POLL } else { NEVER };
+            self.world.run_until(end.min(retry).min(self.next_message).min(self.next_replay));
+            let now = self.world.now;
+            if now >= self.next_replay {
+                self.next_replay = now + Replays::replay(self.world, self.plan.replay_every);
+            }
+            if now >= self.next_message {
+                self.world.membership.service.iter_mut().for_each(|service| service.offer(now));
+                self.next_message += self.plan.message_every;
+                self.unsent += 1;
+            }
+            while self.unsent > 0 && self.send() {
+                self.unsent -= 1;
+            }
+        }
+    }
+
+    /// Sends a message from the sender's observer; false if its node does not accept one now.
+    fn send(&mut self) -> bool {
+        let world = &mut *self.world;
+        let host = &world.hosts[self.sender];
+        if host.busy_until > world.now || !host.daemon.as_ref().is_some_and(|daemon| daemon.node.has_room()) {
+            return false;
+        }
+        let (client, before) = (world.checker.views[self.sender].observer, world.checker.messages.len());
+        if let Some(service) = &mut world.membership.service {
+            service.sender = client;
+        }
+        let request = |payload| Request::EvsMcastJoined { guarantee: Guarantee::Agreed, payload };
+        world.put(client as usize, NUMBERED as u32, world.clients[client as usize].groups, false, request);
+        world.checker.messages.len() > before
+    }
+}
+
+/// Whether the plan is a single silence or stall that is too short to remove anybody.
+fn is_survived(plan: &Plan, timeouts: &Timeouts) -> bool {
+    let limit = match plan.fault {
+        NodeFault::None => NEVER,
+        NodeFault::Cut(_) | NodeFault::Partial { .. } | NodeFault::Freeze | NodeFault::Blackout => {
+            timeouts.survived_silence()
+        }
+        NodeFault::Stall => timeouts.survived_stall(),
+        _ => 0,
+    };
+    plan.second.is_none() && plan.lasts < limit
+}
+
+/// The longest single stall that the fault may cause, and the most within the window of the stall budget.
+fn stall_bounds(plan: &Plan, timeouts: &Timeouts) -> (u64, u64) {
+    let Timeouts { failure, stall_limit, token, tick, .. } = *timeouts;
+    let slow = |time: u64| time + time / 100;
+    // A frame that arrives late, or a replayed "stalled", is contact.
+    let is_replayed = plan.replay_every > 0;
+    let silence = match plan.fault {
+        NodeFault::Stall | NodeFault::Overload { .. } => stall_limit + 4 * tick,
+        _ => failure,
+    };
+    let longest = match plan.fault {
+        NodeFault::Crash => 0,
+        NodeFault::PowerOff | NodeFault::Freeze | NodeFault::Stall | NodeFault::Cut(_) if !is_replayed => silence,
+        // The budget ends a stall after S + 1 s, and the removal waits for the last promise.
+        _ => stall_limit + 1000 * MILLI + failure,
+    };
+    (slow(longest) + CHANGE, slow(longest.max(silence) + 2 * silence + 3 * token) + CHANGE)
+}
