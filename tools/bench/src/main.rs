@@ -11,6 +11,7 @@ mod cluster;
 mod compile;
 mod copy;
 mod evs;
+mod failover;
 mod interrupt;
 mod knet;
 mod latency;
@@ -65,7 +66,7 @@ struct Cli {
     /// Run only these sections
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Section>,
-    /// In setups, evs, zc, copy, chat and scale, run only the cases whose name contains this; can be repeated
+    /// In setups, evs, zc, copy, chat, scale and failover, run only the cases whose name contains this; can be repeated
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["publish", "update"])]
     case: Vec<String>,
     /// Also measure this build in setups, evs and zc: the target/stage of another checkout
@@ -74,10 +75,10 @@ struct Cli {
     /// A smoke test with few cases and very short runs: about 90 seconds
     #[arg(long, overrides_with = "full")]
     quick: bool,
-    /// Up to five long runs of each test, with all cases: about 90 minutes
+    /// Up to five long runs of each test, with all cases: about 110 minutes
     #[arg(long)]
     full: bool,
-    /// Measure all cases in about 50 minutes, and update docs/performance and the pages generated from it
+    /// Measure all cases in about an hour, and update docs/performance and the pages generated from it
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
     /// Keep the other sections of the report in the output directory
@@ -243,7 +244,7 @@ fn level(cli: &Cli) -> Level {
 
 fn sections(cli: &Cli) -> Vec<Section> {
     let selected = |section: &Section| match cli.only.as_slice() {
-        [] => *section != Section::Scale || level(cli) >= Level::Publish,
+        [] => !matches!(section, Section::Scale | Section::Failover) || level(cli) >= Level::Publish,
         only => only.contains(section),
     };
     Section::all().filter(selected).collect()
@@ -393,7 +394,7 @@ mod tests {
         let parse = |line: &str| {
             let cli = Cli::parse_from(line.split(' '));
             let Extent { runs, seconds, quick, .. } = extent(&cli, Section::Cpg);
-            assert_eq!(sections(&cli).contains(&Section::Scale), !quick);
+            assert_eq!([Section::Scale, Section::Failover].map(|long| sections(&cli).contains(&long)), [!quick; 2]);
             (runs, seconds, quick)
         };
         assert_eq!(["x", "x --publish"].map(parse), [(1, 0.3, true), (3, 0.3, false)]);

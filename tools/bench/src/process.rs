@@ -1,5 +1,6 @@
 //! What `/proc` says about a process, and a child that never outlives its owner.
 
+use evensong_lab::lab::{Lab, Node};
 use nix::sys::signal::{killpg, Signal};
 use nix::unistd::Pid;
 use std::fs;
@@ -89,6 +90,47 @@ pub fn sleeps(pid: u32) -> Option<f64> {
     Some(sum)
 }
 
+/// Measures the CPU time of a lab's daemons and their sentinels.
+pub struct CpuMeter {
+    pids: Vec<u32>,
+    daemons: usize,
+    start: Instant,
+    before: f64,
+}
+
+impl CpuMeter {
+    pub fn start(lab: &Lab) -> CpuMeter {
+        let pids = with_children(&Vec::from_iter(lab.nodes().iter().map(Node::pid)));
+        let before = pids.iter().copied().map(cpu_seconds).sum();
+        CpuMeter { pids, daemons: lab.nodes().len(), start: Instant::now(), before }
+    }
+
+    /// Milliseconds per second and daemon since the start.
+    pub fn per_daemon(&self) -> f64 {
+        let used = self.pids.iter().copied().map(cpu_seconds).sum::<f64>() - self.before;
+        used * 1e3 / self.start.elapsed().as_secs_f64() / self.daemons as f64
+    }
+}
+
+/// CPU seconds that the threads of a process have used.
+fn cpu_seconds(pid: u32) -> f64 {
+    let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let nanoseconds = |task: fs::DirEntry| {
+        fs::read_to_string(task.path().join("schedstat")).ok()?.split(' ').next()?.parse::<f64>().ok()
+    };
+    tasks.filter_map(nanoseconds).sum::<f64>() / 1e9
+}
+
+/// These processes and their children. A daemon's sentinel is part of its cost.
+pub fn with_children(parents: &[u32]) -> Vec<u32> {
+    let is_child = |pid: &u32| {
+        status_field(&format!("/proc/{pid}/status"), "PPid:").is_some_and(|parent| parents.contains(&(parent as u32)))
+    };
+    let all = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let children = all.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).filter(is_child);
+    parents.iter().copied().chain(children).collect()
+}
+
 fn status_field(path: &str, name: &str) -> Option<f64> {
     let text = fs::read_to_string(path).ok()?;
     let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
@@ -120,6 +162,7 @@ mod tests {
         assert!(scheduling(pid).is_some_and(|class| class.starts_with("SCHED_")));
         assert!(resident_kib(pid).is_some_and(|kib| kib > 100.0));
         assert!(sleeps(pid).is_some());
+        assert!(with_children(&[std::os::unix::process::parent_id()]).contains(&pid));
         let exe = std::env::current_exe().expect("an executable");
         assert!(running(&exe.to_string_lossy()).contains(&pid));
     }

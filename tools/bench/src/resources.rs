@@ -115,9 +115,11 @@ fn one_side(session: &Session, side: &Side, extent: Extent) -> Result<Figures, S
     }
     session.interrupt.sleep(extent.seconds.min(1.0))?;
     let window = extent.seconds;
-    let before = process::sleeps(pid).ok_or_else(gone)?;
+    let pids = process::with_children(&[pid]);
+    let sleeps = || pids.iter().map(|pid| process::sleeps(*pid)).sum::<Option<f64>>().ok_or_else(gone);
+    let before = sleeps()?;
     session.interrupt.sleep(window)?;
-    figures.wakeups = (process::sleeps(pid).ok_or_else(gone)? - before) / window;
+    figures.wakeups = (sleeps()? - before) / window;
     drop(clients);
 
     let call = extent.seconds;

@@ -9,6 +9,7 @@ use evensong_lab::lab::{Config, Lab, Node};
 use crate::knet::ENCRYPTED;
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
+use crate::process::CpuMeter;
 use crate::report::{Report, Row};
 use crate::section::{Need, Pace, Spec};
 use crate::session::{catch_panic, Session};
@@ -26,7 +27,7 @@ pub const SPEC: Spec = Spec {
 };
 
 const TOKEN_MS: u32 = 1000;
-/// `token_coefficient` until the ring has recovered. With the default, 64 nodes would wait 90 s for timers.
+/// `token_coefficient` until the ring has recovered. With the default, corosync would wait 90 s at 64 nodes.
 const SHORT_COEFFICIENT_MS: u32 = 65;
 /// The default, for throughput: the token timeout bounds a visit, so a short one would shrink visits as the ring grows.
 const COEFFICIENT_MS: u32 = 650;
@@ -152,12 +153,11 @@ impl Run<'_> {
 
     fn idle(&mut self, lab: &Lab) -> Result<(), String> {
         let mean = |of: fn(&Node) -> f64| lab.nodes().iter().map(of).sum::<f64>() / lab.nodes().len() as f64;
-        let cpu_ms = || mean(|node| node.processor_time().as_secs_f64() * 1e3);
         self.wait_for_mtu(lab)?;
         self.session.interrupt.sleep(0.5)?;
-        let (start, before) = (Instant::now(), cpu_ms());
+        let cpu = CpuMeter::start(lab);
         self.session.interrupt.sleep(self.seconds)?;
-        self.figures.push((cpu_ms() - before) / start.elapsed().as_secs_f64());
+        self.figures.push(cpu.per_daemon());
         self.figures.push(mean(|node| node.resident_kib() as f64));
         Ok(())
     }

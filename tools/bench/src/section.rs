@@ -47,6 +47,8 @@ pub enum Section {
     Saf,
     /// 4 to 64 daemons on encrypted knet (part of --full and --publish only)
     Scale,
+    /// 3 and 16 nodes, of which one fails, flaps or loses packets (part of --full and --publish only)
+    Failover,
 }
 
 impl Section {
@@ -70,6 +72,7 @@ impl Section {
             Section::Workers => &crate::workers::SPEC,
             Section::Saf => &crate::saf::SPEC,
             Section::Scale => &crate::scale::SPEC,
+            Section::Failover => &crate::failover::SPEC,
         }
     }
 

@@ -2,6 +2,7 @@
 
 use crate::interrupt::Interrupt;
 use crate::process::{self, Owned};
+use evensong_lab::lab::{Engine, Node};
 use evensong_lab::Program;
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -114,6 +115,14 @@ impl Side {
     /// The installation prefix of an evensong build.
     pub fn usr(&self) -> Option<&Path> {
         self.libraries.as_deref()?.parent()
+    }
+
+    /// Starts this side's daemon on a node of a lab, and does not wait for it.
+    pub fn launch_on(&self, node: &Node) {
+        match self.usr() {
+            Some(usr) => node.launch_installation(usr),
+            None => node.launch(Engine::Corosync),
+        }
     }
 
     fn surround(&self, command: &mut Command) {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use evensong_lab::lab::{Config, Engine, Lab, Node};
+use evensong_lab::lab::{Config, Lab, Node};
 use evensong_lab::{Program, Running};
 use serde_json::Value;
 
@@ -98,10 +98,7 @@ impl<'a> Target<'a> {
     }
 
     pub fn launch_node(&self, node: &Node) {
-        match self.side.usr() {
-            Some(usr) => node.launch_installation(usr),
-            None => node.launch(Engine::Corosync),
-        }
+        self.side.launch_on(node);
     }
 
     pub fn lab(&self) -> Option<&Lab> {

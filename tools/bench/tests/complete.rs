@@ -60,3 +60,17 @@ fn a_failed_section_loses_no_other_and_can_be_added_later() {
     assert!(before.iter().zip(after).all(|(old, new)| old["name"] == new["name"]));
     assert!(after[before.len()]["baseline"]["median"].is_number(), "{second}");
 }
+
+#[test]
+fn the_failover_section_reports_a_fault_and_its_checks() {
+    if evensong_lab::lab::Lab::new(1).is_none() {
+        return;
+    }
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-failover");
+    let done = bench(&folder, &["--only", "failover", "--case", "daemon killed", "--sched", "other"]);
+    let table = String::from_utf8_lossy(&done.stdout);
+    assert!(done.status.success(), "{table}{}", String::from_utf8_lossy(&done.stderr));
+    for row in ["daemon killed, new membership |", "healthy nodes that lost quorum or each other | 0.00 |"] {
+        assert!(table.contains(&format!("| 3 nodes, defaults: {row}")), "{table}");
+    }
+}

@@ -4,13 +4,15 @@
 //! in a panic. If the caller is killed, the kernel ends its processes (`setpriv --pdeathsig`).
 //!
 //! `stage` finds the built files, `compile` builds C clients, `process` runs one program, `daemon` evensong's daemon,
-//! `original` corosync, and `lab` clusters in network namespaces. `dice` is a seeded random number generator.
+//! `original` corosync, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice` is
+//! a seeded random number generator.
 
 pub mod compile;
 pub mod daemon;
 pub mod dice;
 pub mod json;
 pub mod lab;
+pub mod observer;
 pub mod original;
 pub mod process;
 pub mod stage;

@@ -7,6 +7,7 @@ use nix::sys::signal::Signal;
 
 use super::{Bench, Cluster, Samples, NODES, SPEC};
 use crate::plan::{Extent, Goal};
+use crate::process::CpuMeter;
 use crate::report::Row;
 use crate::section::Level;
 
@@ -16,8 +17,8 @@ const REST: f64 = 10.0;
 const CHANGES: usize = 300;
 /// Longest wait for a ring.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Token timeout of three nodes with `token: 1000`, consensus, and 200 ms.
-const NOTICED_MS: f64 = 1650.0 + 1980.0 + 200.0;
+/// The sentinel reports a crash, so no timeout is involved.
+const NOTICED_MS: f64 = 500.0;
 
 impl Bench<'_> {
     pub(super) fn changes(&mut self) -> Result<(), String> {
@@ -46,12 +47,10 @@ impl Bench<'_> {
         let seconds = if self.extent.is_full() { REST } else { (self.extent.seconds * 10.0).min(REST) };
         self.session.screen.now("idle ring");
         self.session.interrupt.sleep(seconds.min(1.0))?;
-        let before: Vec<f64> = self.sides.iter().map(Cluster::processor_time).collect();
+        let cpu: Vec<_> = self.sides.iter().map(|side| CpuMeter::start(&side.lab)).collect();
         self.session.interrupt.sleep(seconds)?;
         let mut shares: Samples = Default::default();
-        for (n, side) in self.sides.iter().enumerate() {
-            shares[n].push((side.processor_time() - before[n]) * 1000.0 / seconds / NODES as f64);
-        }
+        shares.iter_mut().zip(cpu).for_each(|(share, cpu)| share.push(cpu.per_daemon()));
         let goal = Goal::RatioAtMost { must: 1.0, aim: 0.5 };
         self.row("processor time of a daemon at rest in a ring", "ms/s", goal, shares);
         Ok(())

@@ -1,0 +1,175 @@
+//! The faults, the rings that they are applied to, and the floor of each result.
+
+use evensong_lab::lab::Config;
+
+use crate::plan::Goal;
+use crate::target::Build;
+
+/// The node that fails. Node 1 is healthy and sends the probes.
+pub const VICTIM: usize = 2;
+/// The second node of [`Case::TwoSilent`].
+pub const SECOND_VICTIM: usize = 3;
+const TOKEN_MS: u32 = 3000;
+const SHORT_TIMEOUT_MS: u32 = 1000;
+
+/// One row of the table, for each ring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Case {
+    Killed,
+    Silent,
+    Rejecting,
+    TwoSilent,
+    ShortCut,
+    Stopped,
+    Flapping,
+    Lossy,
+    Deaf,
+    Idle,
+}
+
+/// A daemon and its settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Variant {
+    Corosync,
+    Default,
+    /// With `failure_timeout_ms: 1000`.
+    Short,
+}
+
+/// A kind of ring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Ring {
+    pub nodes: usize,
+    pub variant: Variant,
+}
+
+impl Ring {
+    pub fn build(self) -> Build {
+        if self.variant == Variant::Corosync {
+            Build::Corosync
+        } else {
+            Build::Evensong
+        }
+    }
+
+    /// The start of its rows' names.
+    pub fn name(self) -> String {
+        let setting = match self.variant {
+            Variant::Corosync => "corosync",
+            Variant::Default => "defaults",
+            Variant::Short => "1 s timeout",
+        };
+        format!("{} nodes, {setting}", self.nodes)
+    }
+
+    /// Encrypted knet with all timers at their defaults.
+    pub fn config(self) -> Config {
+        let config = Config::default().transport("knet").crypto("aes256", "sha256").token(TOKEN_MS);
+        let config = config.section("quorum {\n  provider: corosync_votequorum\n}");
+        match self.variant {
+            Variant::Short => config.section(&format!("evensong {{\n  failure_timeout_ms: {SHORT_TIMEOUT_MS}\n}}")),
+            _ => config,
+        }
+    }
+
+    /// The token timeout with the default coefficient, plus the consensus timeout, in seconds.
+    pub fn token_and_consensus(self) -> f64 {
+        (f64::from(TOKEN_MS) + 650.0 * (self.nodes - 2) as f64) * 2.2 / 1e3
+    }
+
+    /// Seconds until a silent node is removed.
+    fn failure_timeout(self) -> f64 {
+        match self.variant {
+            Variant::Short => f64::from(SHORT_TIMEOUT_MS) / 1e3,
+            _ => self.token_and_consensus(),
+        }
+    }
+
+    /// Seconds of [`Case::ShortCut`].
+    pub fn short_cut(self) -> f64 {
+        self.failure_timeout() * if self.variant == Variant::Short { 0.4 } else { 0.75 }
+    }
+
+    /// Seconds of [`Case::Stopped`].
+    pub fn stop(self) -> f64 {
+        if self.nodes > 3 {
+            12.0
+        } else {
+            6.0
+        }
+    }
+}
+
+impl Case {
+    /// `--case` selects by this name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Case::Killed => "daemon killed",
+            Case::Silent => "silent host",
+            Case::Rejecting => "rejecting firewall",
+            Case::TwoSilent => "two hosts silent 1 s apart",
+            Case::ShortCut => "short cut",
+            Case::Stopped => "daemon stopped",
+            Case::Flapping => "flapping node",
+            Case::Lossy => "node with 30 % loss",
+            Case::Deaf => "node that receives nothing",
+            Case::Idle => "idle",
+        }
+    }
+
+    /// The row's name and unit.
+    pub fn row(self, ring: Ring) -> (String, &'static str) {
+        let (figure, unit) = match self {
+            Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => (", new membership".to_owned(), "s"),
+            Case::ShortCut => (format!(" of {:.1} s, removals", ring.short_cut()), ""),
+            Case::Stopped => (format!(" for {} s, removals", ring.stop()), ""),
+            Case::Flapping | Case::Lossy | Case::Deaf => (", service".to_owned(), "%"),
+            Case::Idle => (", CPU time per daemon".to_owned(), "ms/s"),
+        };
+        (format!("{}: {}{figure}", ring.name(), self.name()), unit)
+    }
+
+    /// The floor, where service is measured for `window` seconds.
+    pub fn goal(self, ring: Ring, window: f64) -> Goal {
+        let (timeout, short) = (ring.failure_timeout(), ring.variant == Variant::Short);
+        let within = |seconds: f64| Goal::ValueAtMost((seconds * 100.0).round() / 100.0);
+        match self {
+            Case::Killed => within(0.5),
+            Case::Silent | Case::Rejecting => within(timeout + 0.5),
+            Case::TwoSilent => within(timeout + 1.5),
+            Case::ShortCut | Case::Stopped => Goal::Never,
+            Case::Flapping => Goal::ValueAtLeast(if short { 90.0 } else { 70.0 }),
+            Case::Lossy => Goal::ValueAtLeast(95.0),
+            Case::Deaf => Goal::ValueAtLeast(((1.0 - (timeout + 2.0) / window).max(0.0) * 1000.0).round() / 10.0),
+            Case::Idle => Goal::RatioAtMost { must: 1.0, aim: 0.5 },
+        }
+    }
+
+    /// The nodes that the fault is applied to.
+    pub fn victims(self) -> &'static [usize] {
+        match self {
+            Case::Idle => &[],
+            Case::TwoSilent => &[VICTIM, SECOND_VICTIM],
+            _ => &[VICTIM],
+        }
+    }
+
+    /// All other nodes.
+    pub fn healthy(self, nodes: usize) -> Vec<usize> {
+        (1..=nodes).filter(|node| !self.victims().contains(node)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn floors_follow_the_failure_timeout() {
+        let rings = [(3, Variant::Default), (16, Variant::Default), (16, Variant::Short)];
+        let goals = |case: Case| rings.map(|(nodes, variant)| case.goal(Ring { nodes, variant }, 60.0));
+        assert_eq!(goals(Case::Silent), [8.53, 27.12, 1.5].map(Goal::ValueAtMost));
+        assert_eq!(goals(Case::TwoSilent), [9.53, 28.12, 2.5].map(Goal::ValueAtMost));
+        assert_eq!(goals(Case::Deaf), [83.3, 52.3, 95.0].map(Goal::ValueAtLeast));
+    }
+}

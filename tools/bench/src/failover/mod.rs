@@ -1,0 +1,211 @@
+//! The `failover` section: what one failed or faulty node costs the others, with default timers.
+//!
+//! Every trial has a new ring, so that no fault is remembered in the next. The trials mostly wait, and run side by side
+//! in batches. Starting daemons takes much CPU time, so all rings of a batch form before its first fault.
+
+mod case;
+mod trial;
+mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evensong_lab::lab::Lab;
+
+use crate::plan::{Extent, Goal};
+use crate::report::{Report, Row};
+use crate::section::{Need, Pace, Spec};
+use crate::session::{catch_panic, Session};
+use case::{Case, Ring, Variant};
+use trial::{Outcome, Trial};
+use verdict::Histories;
+
+pub const SPEC: Spec = Spec {
+    key: "failover",
+    title: "Failover: one node fails, flaps or loses packets",
+    programs: &[],
+    needs: &[Need::Namespaces],
+    paces: [Pace(1, 16.0, 110.0), Pace(1, 60.0, 400.0), Pace(1, 60.0, 400.0), Pace(3, 60.0, 1200.0)],
+    all_cases_by_default: true,
+    axis: None,
+    measure,
+};
+
+/// The cases that run at the same time. Rings that keep re-forming need more CPU time, so those cases run alone.
+const BATCHES: [&[Case]; 7] = [
+    &[Case::Killed, Case::Silent],
+    &[Case::Rejecting, Case::TwoSilent],
+    &[Case::ShortCut, Case::Stopped],
+    &[Case::Flapping],
+    &[Case::Lossy],
+    &[Case::Deaf],
+    &[Case::Idle],
+];
+/// Seconds between the formation of the last ring and the first fault.
+const SETTLE: f64 = 1.0;
+/// Seconds between the faults of a batch, so that their rings do not all re-form at once.
+const STAGGER: f64 = 0.3;
+
+/// The nodes that break a rule in one trial.
+type Check = fn(&Histories) -> Vec<usize>;
+const CHECKS: [(&str, Check); 2] = [
+    ("healthy nodes that lost quorum or each other", Histories::harmed),
+    ("nodes removed while still quorate", Histories::removed_while_quorate),
+];
+
+/// The samples of all runs.
+#[derive(Default)]
+struct Results {
+    /// Seconds for which service is measured.
+    window: f64,
+    figures: BTreeMap<(Ring, Case), Vec<f64>>,
+    /// By ring and index into [`CHECKS`]: the sum over all cases, for each run.
+    violations: BTreeMap<(Ring, usize), BTreeMap<usize, f64>>,
+}
+
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+    report.method = Some(match extent.runs {
+        1 => format!("One run, with service measured for {} s", extent.seconds),
+        runs => format!("Median of {runs} runs, with service measured for {} s", extent.seconds),
+    });
+    let mut results = Results { window: extent.seconds, ..Results::default() };
+    for run in 0..extent.runs {
+        for cases in BATCHES {
+            let plans = plans(session, extent, cases, report);
+            for (plan, outcome) in plans.iter().zip(run_batch(session, &plans, extent.seconds)?) {
+                results.record(session, *plan, run, outcome, report);
+            }
+        }
+    }
+    for (row, goal) in results.rows() {
+        session.add(row, goal, report);
+    }
+    Ok(())
+}
+
+/// The selected trials of a batch. Corosync comes first, because its start would disturb rings with a short timeout.
+fn plans(session: &Session, extent: Extent, cases: &[Case], report: &mut Report) -> Vec<(Ring, Case)> {
+    let mut plans = Vec::new();
+    for &case in cases {
+        for nodes in [3, 16].into_iter().take(if extent.quick { 1 } else { 2 }) {
+            if session.begin_case(&format!("{nodes} nodes, {}", case.name()), nodes, report) {
+                let variants = [Variant::Corosync, Variant::Default, Variant::Short];
+                plans.extend(variants.map(|variant| (Ring { nodes, variant }, case)));
+            }
+        }
+    }
+    plans.retain(|(ring, _)| session.side(ring.build()).is_ok());
+    plans.sort_by_key(|(ring, _)| ring.variant);
+    plans
+}
+
+fn launch(session: &Session, ring: Ring, case: Case) -> Result<Lab, String> {
+    session.interrupt.check()?;
+    session.screen.now(&format!("starting {}: {}", ring.name(), case.name()));
+    let lab = Lab::build(ring.nodes, 1500)?;
+    lab.pin_neighbours();
+    if case == Case::Lossy {
+        lab.single();
+    }
+    lab.configure(if session.realtime { ring.config().realtime() } else { ring.config() });
+    let side = session.side(ring.build())?;
+    lab.nodes().iter().for_each(|node| side.launch_on(node));
+    lab.nodes().iter().for_each(|node| node.ready());
+    session.record_daemon(side, lab.node(1).pid())?;
+    Ok(lab)
+}
+
+/// An outcome, and logs of its daemons.
+type Finished = (Result<Outcome, String>, String);
+
+fn run_batch(session: &Session, plans: &[(Ring, Case)], window: f64) -> Result<Vec<Finished>, String> {
+    let interrupt = &session.interrupt;
+    let labs = Vec::from_iter(plans.iter().map(|&(ring, case)| catch_panic(|| launch(session, ring, case)).flatten()));
+    let mut trials = Vec::from_iter(plans.iter().zip(labs).map(|(&(ring, case), lab)| {
+        interrupt.check()?;
+        lab.and_then(|lab| catch_panic(|| Trial::prepare(case, ring, lab, interrupt)))
+    }));
+    session.screen.now(&format!("{} trials", plans.len()));
+    // The clients and rings outlive all threads: stopping them takes CPU time too.
+    let outcomes = std::thread::scope(|scope| {
+        let threads = Vec::from_iter((0..).zip(&mut trials).map(|(index, trial)| {
+            let delay = SETTLE + STAGGER * f64::from(index);
+            scope.spawn(move || catch_panic(|| trial.as_mut().map_err(|why| why.clone())?.run(delay, window)).flatten())
+        }));
+        Vec::from_iter(threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| Err("panic".to_owned()))))
+    });
+    interrupt.check()?;
+    let logs = trials.iter().map(|trial| trial.as_ref().map(Trial::logs).unwrap_or_default());
+    Ok(outcomes.into_iter().zip(logs).collect())
+}
+
+impl Results {
+    /// Adds a trial. If evensong failed in it or missed a floor, shows the logs.
+    fn record(&mut self, session: &Session, plan: (Ring, Case), run: usize, finished: Finished, report: &mut Report) {
+        let ((ring, case), (outcome, logs)) = (plan, finished);
+        let label = format!("{}: {}", ring.name(), case.name());
+        let ours = ring.variant != Variant::Corosync;
+        let mut notes = Vec::new();
+        let figure = outcome.and_then(|Outcome { figure, histories }| {
+            for (index, (rule, check)) in CHECKS.iter().enumerate() {
+                let nodes = check(&histories);
+                *self.violations.entry((ring, index)).or_default().entry(run).or_default() += nodes.len() as f64;
+                if ours && !nodes.is_empty() {
+                    notes.push(format!("{label}: {rule}: {nodes:?}"));
+                }
+            }
+            figure
+        });
+        let missed = figure.as_ref().is_ok_and(|value| {
+            let mut row = Row::new(SPEC.key, &label, "", "");
+            row.ours.push(*value);
+            row.judge(case.goal(ring, self.window));
+            row.met == Some(false)
+        });
+        let samples = self.figures.entry(plan).or_default();
+        match figure {
+            Ok(value) => {
+                session.screen.line(&format!("{label}: {value:.2} {}", case.row(ring).1));
+                samples.push(value);
+            }
+            Err(why) => {
+                notes.push(format!("{label}: {why}"));
+                report.failed |= ours;
+            }
+        }
+        if ours && (missed || !notes.is_empty()) {
+            session.screen.line(&logs);
+        }
+        notes.iter().for_each(|note| session.screen.line(note));
+        report.notes.extend(notes);
+    }
+
+    /// For each ring of evensong: its cases, then the checks over all of them.
+    fn rows(&self) -> Vec<(Row, Goal)> {
+        let row = |name: &str, unit, [ours, reference]: [Vec<f64>; 2]| {
+            let mut row = Row { reference_optional: true, ..Row::new(SPEC.key, name, unit, "corosync") };
+            ours.into_iter().for_each(|value| row.ours.push(value));
+            reference.into_iter().for_each(|value| row.reference.push(value));
+            row
+        };
+        let rings = BTreeSet::from_iter(self.figures.keys().map(|(ring, _)| *ring));
+        let mut rows = Vec::new();
+        for ring in rings.into_iter().filter(|ring| ring.variant != Variant::Corosync) {
+            let both = [ring, Ring { variant: Variant::Corosync, ..ring }];
+            for &(_, case) in self.figures.keys().filter(|(of, _)| *of == ring) {
+                let mut samples = both.map(|ring| self.figures.get(&(ring, case)).cloned().unwrap_or_default());
+                if case == Case::ShortCut && ring.variant == Variant::Short {
+                    // Corosync's cut was a longer one.
+                    samples[1].clear();
+                }
+                let (name, unit) = case.row(ring);
+                rows.push((row(&name, unit, samples), case.goal(ring, self.window)));
+            }
+            for (index, (rule, _)) in CHECKS.iter().enumerate() {
+                let sums = |ring| self.violations.get(&(ring, index)).into_iter().flat_map(BTreeMap::values);
+                let samples = both.map(|ring| sums(ring).copied().collect());
+                rows.push((row(&format!("{}: {rule}", ring.name()), "", samples), Goal::Never));
+            }
+        }
+        rows
+    }
+}

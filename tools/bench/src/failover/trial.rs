@@ -1,0 +1,167 @@
+//! One fault on one formed ring.
+
+use std::iter;
+
+use evensong_lab::lab::Lab;
+use evensong_lab::observer::{now, Observer, PROBES_PER_SECOND};
+use nix::sys::signal::Signal;
+
+use super::case::{Case, Ring, SECOND_VICTIM, VICTIM};
+use super::verdict::{Histories, TIMELY};
+use crate::interrupt::Interrupt;
+use crate::process::CpuMeter;
+
+/// Answers incoming datagrams with ICMP errors, and lets none out.
+const FIREWALL: &str = "table inet firewall {\n\
+    chain in { type filter hook input priority 0; iifname eth0 meta l4proto udp reject; }\n\
+    chain out { type filter hook output priority 0; oifname eth0 meta l4proto udp drop; }\n}\n";
+/// Seconds that a flapping node is cut off, and then connected.
+const FLAP: f64 = 4.0;
+/// Seconds for which a ring is watched after the last change that is expected.
+const AFTERMATH: f64 = 2.0;
+
+/// What a trial found.
+pub struct Outcome {
+    /// In the unit of the case's row.
+    pub figure: Result<f64, String>,
+    pub histories: Histories,
+}
+
+/// A ring with an observer on each node.
+pub struct Trial<'a> {
+    case: Case,
+    ring: Ring,
+    observers: Vec<Observer>,
+    lab: Lab,
+    interrupt: &'a Interrupt,
+}
+
+impl<'a> Trial<'a> {
+    /// Starts the observers, and waits until all report a quorate ring of all nodes.
+    pub fn prepare(case: Case, ring: Ring, lab: Lab, interrupt: &'a Interrupt) -> Trial<'a> {
+        let mut observers = Vec::from_iter(lab.nodes().iter().map(Observer::start));
+        let whole = |observer: &mut Observer| {
+            observer.history().views.last().is_some_and(|view| view.quorate && view.members.len() == ring.nodes)
+        };
+        lab.wait_until("all nodes are in one ring", || observers.iter_mut().all(whole));
+        crate::knet::ENCRYPTED.wait_for_mtu(&lab);
+        Trial { case, ring, lab, observers, interrupt }
+    }
+
+    /// Applies the fault after `delay` seconds. Service is measured for `window` seconds.
+    pub fn run(&mut self, delay: f64, window: f64) -> Result<Outcome, String> {
+        self.interrupt.sleep(delay)?;
+        self.observers.iter_mut().for_each(Observer::forget);
+        if self.histories().nodes.iter().any(|history| !history.has_members(&Vec::from_iter(1..=self.ring.nodes))) {
+            return Err("the ring broke before the fault".to_owned());
+        }
+        let figure = match self.case {
+            Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => self.recovery(),
+            Case::ShortCut | Case::Stopped => self.outage(),
+            Case::Flapping | Case::Lossy | Case::Deaf => self.service(window),
+            Case::Idle => self.idle(window / 6.0),
+        };
+        let killed = (self.case == Case::Killed).then_some(VICTIM);
+        match (1..)
+            .zip(&mut self.observers)
+            .find_map(|(node, observer)| (Some(node) != killed && !observer.is_running()).then_some(node))
+        {
+            Some(node) => Err(format!("the client on node {node} lost its daemon")),
+            None => Ok(Outcome { figure, histories: self.histories() }),
+        }
+    }
+
+    /// The logs of a healthy node and of the victim.
+    pub fn logs(&self) -> String {
+        [1, VICTIM].map(|node| format!("log of node {node}:\n{}", self.lab.node(node).log())).concat()
+    }
+
+    fn histories(&mut self) -> Histories {
+        let nodes = self.observers.iter_mut().map(|observer| observer.history().clone()).collect();
+        Histories { case: self.case, nodes }
+    }
+
+    fn sleep_until(&self, time: f64) -> Result<(), String> {
+        self.interrupt.sleep((time - now()).max(0.0))
+    }
+
+    /// Cuts these nodes off, each by itself.
+    fn isolate(&self, victims: &[usize]) {
+        let rest = Vec::from_iter((1..=self.ring.nodes).filter(|node| !victims.contains(node)));
+        self.lab.split(&Vec::from_iter(victims.chunks(1).chain(iter::once(&rest[..]))));
+    }
+
+    /// Seconds from the fault to the new membership on all healthy nodes.
+    fn recovery(&mut self) -> Result<f64, String> {
+        let start = now();
+        match self.case {
+            Case::Killed => self.lab.node(VICTIM).signal(Signal::SIGKILL),
+            Case::Rejecting => self.lab.rules(VICTIM, FIREWALL),
+            _ => self.isolate(&[VICTIM]),
+        }
+        if self.case == Case::TwoSilent {
+            self.sleep_until(start + 1.0)?;
+            self.isolate(&[VICTIM, SECOND_VICTIM]);
+        }
+        let limit = 2.0 * self.ring.token_and_consensus() + 10.0;
+        while now() < start + limit {
+            if let Some(time) = self.histories().recovered() {
+                self.sleep_until(time + AFTERMATH)?;
+                return Ok(time - start);
+            }
+            self.interrupt.sleep(0.2)?;
+        }
+        Err(format!("no membership of the healthy nodes within {limit:.0} s"))
+    }
+
+    /// The removals that a brief fault causes.
+    fn outage(&mut self) -> Result<f64, String> {
+        let start = now();
+        if self.case == Case::Stopped {
+            self.lab.node(VICTIM).pause();
+            self.sleep_until(start + self.ring.stop())?;
+            self.lab.node(VICTIM).resume();
+        } else {
+            self.isolate(&[VICTIM]);
+            self.sleep_until(start + self.ring.short_cut())?;
+            self.lab.heal();
+        }
+        // A ring that hangs removes nobody either, so it must also deliver again.
+        self.observers[0].send(1);
+        self.sleep_until(start + self.ring.token_and_consensus() + AFTERMATH)?;
+        let histories = self.histories();
+        if histories.removals() == 0 && histories.nodes.iter().any(|history| history.delays.is_empty()) {
+            return Err("delivery did not resume".to_owned());
+        }
+        Ok(histories.removals() as f64)
+    }
+
+    /// The percentage of timely probes while the fault lasts.
+    fn service(&mut self, window: f64) -> Result<f64, String> {
+        match self.case {
+            Case::Lossy => self.lab.loss(VICTIM, 30),
+            Case::Deaf => self.lab.rules(VICTIM, "add rule netdev lab loss drop"),
+            _ => self.isolate(&[VICTIM]),
+        }
+        let (start, probes) = (now(), (window * PROBES_PER_SECOND).ceil() as usize);
+        self.observers[0].send(probes);
+        let flaps = if self.case == Case::Flapping { (window / FLAP).ceil() as u32 } else { 0 };
+        for flap in 1..flaps {
+            self.sleep_until(start + f64::from(flap) * FLAP)?;
+            if flap % 2 == 1 {
+                self.lab.heal();
+            } else {
+                self.isolate(&[VICTIM]);
+            }
+        }
+        self.sleep_until(start + window + TIMELY)?;
+        Ok(self.histories().service(probes))
+    }
+
+    /// Milliseconds of CPU time per second and daemon, including its sentinel.
+    fn idle(&self, seconds: f64) -> Result<f64, String> {
+        let cpu = CpuMeter::start(&self.lab);
+        self.interrupt.sleep(seconds)?;
+        Ok(cpu.per_daemon())
+    }
+}

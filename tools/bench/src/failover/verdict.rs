@@ -1,0 +1,100 @@
+//! The figures of one trial, from what the clients on its nodes were told.
+
+use evensong_lab::observer::History;
+
+use super::case::Case;
+
+/// A probe that takes more seconds than this does not count as service.
+pub const TIMELY: f64 = 0.5;
+
+/// The history of each node, from just before the fault.
+pub struct Histories {
+    pub case: Case,
+    pub nodes: Vec<History>,
+}
+
+impl Histories {
+    fn healthy(&self) -> impl Iterator<Item = (usize, &History)> {
+        self.case.healthy(self.nodes.len()).into_iter().map(|node| (node, &self.nodes[node - 1]))
+    }
+
+    /// When the last healthy node reported a membership of exactly the healthy nodes.
+    pub fn recovered(&self) -> Option<f64> {
+        let healthy = self.case.healthy(self.nodes.len());
+        let time = |history: &History| Some(history.views.iter().find(|view| view.members == healthy)?.time);
+        self.healthy().try_fold(0.0, |latest: f64, (_, history)| Some(latest.max(time(history)?)))
+    }
+
+    /// The most removals that any node reported.
+    pub fn removals(&self) -> usize {
+        self.nodes.iter().map(|history| history.removals().count()).max().unwrap_or(0)
+    }
+
+    /// The percentage of the probes that reached all healthy nodes in time.
+    pub fn service(&self, probes: usize) -> f64 {
+        let timely = |index: &usize| {
+            self.healthy().all(|(_, history)| history.delays.get(index).is_some_and(|delay| *delay <= TIMELY))
+        };
+        100.0 * (0..probes).filter(timely).count() as f64 / probes as f64
+    }
+
+    /// The healthy nodes that lost another healthy node, or lost quorum although the healthy nodes are a majority.
+    pub fn harmed(&self) -> Vec<usize> {
+        let healthy = self.case.healthy(self.nodes.len());
+        let majority = 2 * healthy.len() > self.nodes.len();
+        let harmed = |history: &History| {
+            history.removals().any(|(node, _)| healthy.contains(&node))
+                || majority && history.views.iter().any(|view| !view.quorate)
+        };
+        self.healthy().filter(|(_, history)| harmed(history)).map(|(node, _)| node).collect()
+    }
+
+    /// The running victims that were still quorate when a quorate healthy node reported their removal.
+    pub fn removed_while_quorate(&self) -> Vec<usize> {
+        if matches!(self.case, Case::Killed | Case::Stopped) {
+            return Vec::new();
+        }
+        let late = |victim: &usize| {
+            let quorate_at = |time| self.nodes[victim - 1].at(time).is_some_and(|view| view.quorate);
+            let mut removals = self.healthy().flat_map(|(_, history)| history.removals());
+            removals.any(|(node, view)| node == *victim && view.quorate && quorate_at(view.time))
+        };
+        self.case.victims().iter().copied().filter(late).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_lab::observer::View;
+
+    use super::*;
+
+    /// Three nodes, each of which reports one change: its time and the new members.
+    fn after(case: Case, changes: [(f64, &[usize]); 3]) -> Histories {
+        let view = |time, members: &[usize]| View { time, quorate: members.len() > 1, members: members.to_vec() };
+        let history =
+            |(time, members)| History { views: vec![view(0.0, &[1, 2, 3]), view(time, members)], ..History::default() };
+        Histories { case, nodes: changes.map(history).into() }
+    }
+
+    #[test]
+    fn the_slowest_healthy_node_counts_and_the_victim_must_precede_the_fastest() {
+        let silent = |victim| after(Case::Silent, [(8.0, &[1, 3]), (victim, &[2]), (8.2, &[1, 3])]);
+        assert_eq!((silent(9.0).recovered(), silent(9.0).removals(), silent(9.0).harmed()), (Some(8.2), 2, vec![]));
+        assert_eq!([7.9, 8.1].map(|time| silent(time).removed_while_quorate()), [vec![], vec![2]]);
+    }
+
+    #[test]
+    fn healthy_nodes_must_keep_each_other_but_a_minority_need_not_keep_quorum() {
+        let apart = |case| after(case, [(8.0, &[1]), (9.0, &[2]), (8.0, &[3])]);
+        assert_eq!((apart(Case::Deaf).harmed(), apart(Case::Deaf).recovered()), (vec![1, 3], None));
+        assert_eq!((apart(Case::TwoSilent).harmed(), apart(Case::TwoSilent).recovered()), (vec![], Some(8.0)));
+    }
+
+    #[test]
+    fn a_probe_counts_if_every_healthy_node_gets_it_in_time() {
+        let history = |delays: &[f64]| History { delays: (0..).zip(delays.to_vec()).collect(), ..History::default() };
+        let nodes = vec![history(&[0.1; 4]), history(&[]), history(&[0.1, 0.6, 0.5])];
+        assert_eq!(Histories { case: Case::Lossy, nodes }.service(4), 50.0);
+    }
+}
