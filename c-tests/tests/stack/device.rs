@@ -1,18 +1,25 @@
 //! corosync-qdevice, which votes for an arbiter elsewhere, corosync-qnetd.
 
-use c_tests::lab::{Engine, Lab};
+use c_tests::lab::{Config, Engine, Lab};
+use c_tests::observer::{Observer, View};
 use c_tests::Running;
 
-use crate::{cluster, installed, on_our_libraries, quorum, see, serve};
+use crate::{cluster, default_timers, installed, on_our_libraries, quorum, see, serve};
 
-/// The members with their devices, and an arbiter on the node after them.
-fn arbitrated(engine: Engine, members: usize, algorithm: &str, votes: usize) -> Option<(Lab, Running, Vec<Running>)> {
+/// A quorum section whose arbiter is the node after the members.
+fn with_device(members: usize, algorithm: &str, votes: usize) -> Config {
     let arbiter = members + 1;
     let device = format!(
         "  device {{\n    model: net\n    votes: {votes}\n    timeout: 4000\n    sync_timeout: 6000\n\
          \x20   net {{\n      host: node{arbiter}\n      tls: off\n      algorithm: {algorithm}\n    }}\n  }}"
     );
-    let lab = cluster(engine, arbiter, members, quorum(&device))?;
+    quorum(&device)
+}
+
+/// The members with their devices, and an arbiter on the node after them.
+fn arbitrated(engine: Engine, members: usize, config: Config) -> Option<(Lab, Running, Vec<Running>)> {
+    let arbiter = members + 1;
+    let lab = cluster(engine, arbiter, members, config)?;
     let server = arbiter_on(&lab, arbiter);
     let devices = (1..=members).map(|number| device_on(&lab, number)).collect();
     Some((lab, server, devices))
@@ -30,15 +37,62 @@ fn device_on(lab: &Lab, number: usize) -> Running {
 
 const STATUS: &str = "corosync-quorumtool -s";
 
+/// Separates nodes 1 and 2, and returns the one that keeps quorum. At no time may both be quorate alone.
+fn only_survivor(lab: &Lab, cut: impl FnOnce()) -> usize {
+    let mut observers = [1, 2].map(|number| Observer::start(lab.node(number)));
+    lab.wait_until("the clients run", || observers.iter_mut().all(|one| one.history().has_members(&[1, 2])));
+    cut();
+    let alone = |view: Option<&View>| view.filter(|view| view.members.len() == 1).map(|view| view.quorate);
+    let mut verdicts = [None; 2];
+    lab.wait_until("each node is alone and one has quorum", || {
+        verdicts = observers.each_mut().map(|observer| alone(observer.history().views.last()));
+        !verdicts.contains(&None) && verdicts.contains(&Some(true))
+    });
+    let histories = observers.each_mut().map(Observer::history);
+    let views = histories.map(|history| &history.views);
+    for view in views.into_iter().flatten() {
+        let both = histories.iter().all(|history| alone(history.at(view.time)) == Some(true));
+        assert!(!both, "both nodes have quorum: {views:?}\n{}", lab.log_tails());
+    }
+    1 + usize::from(verdicts[1] == Some(true))
+}
+
+/// The nodes lose each other while both reach the arbiter; then each in turn loses the arbiter too.
+fn every_cut(failure_timeout_ms: Option<u32>) {
+    if !installed(&["corosync-qdevice", "corosync-qnetd"]) {
+        return;
+    }
+    let config = default_timers(with_device(2, "ffsplit", 1), failure_timeout_ms);
+    let Some((lab, _arbiter, _devices)) = arbitrated(Engine::Evensong, 2, config) else { return };
+    let cuts: [(&[&[usize]], usize); 3] = [(&[&[1], &[2]], 1), (&[&[1], &[2, 3]], 2), (&[&[1, 3], &[2]], 1)];
+    for (parts, survivor) in cuts {
+        (1..=2).for_each(|number| drop(see(&lab, number, STATUS, &["Nodes: 2", "Total votes: 3"])));
+        assert_eq!(only_survivor(&lab, || lab.split(parts)), survivor, "{parts:?}");
+        lab.heal();
+    }
+}
+
+#[test]
+#[ignore = "takes a minute: make test-slow"]
+fn two_nodes_never_both_keep_quorum() {
+    every_cut(None);
+}
+
+#[test]
+#[ignore = "takes a minute: make test-slow"]
+fn two_nodes_never_both_keep_quorum_with_a_short_failure_timeout() {
+    every_cut(Some(1000));
+}
+
 fn half_of_the_nodes(engine: Engine) {
-    let Some((lab, mut arbiter, mut devices)) = arbitrated(engine, 2, "ffsplit", 1) else { return };
+    let Some((lab, mut arbiter, mut devices)) = arbitrated(engine, 2, with_device(2, "ffsplit", 1)) else { return };
     let whole = ["Nodes: 2", "Expected votes: 3", "Total votes: 3", "Flags: Quorate Qdevice"];
     see(&lab, 1, STATUS, &whole);
     see(&lab, 2, "corosync-quorumtool -l -i", &["1 1 A,V,NMW", "2 1 A,V,NMW", "0 1 Qdevice"]);
     if engine == Engine::Evensong {
         on_our_libraries(&lab, 1);
     }
-    lab.split(&[&[1, 3], &[2]]);
+    assert_eq!(only_survivor(&lab, || lab.split(&[&[1, 3], &[2]])), 1);
     see(&lab, 1, STATUS, &["Nodes: 1", "Quorate: Yes", "Total votes: 2"]);
     see(&lab, 2, STATUS, &["Nodes: 1", "Quorate: No", "Total votes: 1"]);
     lab.heal();
@@ -70,7 +124,7 @@ fn the_last_of_three_nodes_stays_quorate_by_the_arbiters_votes() {
     if !installed(&["corosync-qdevice", "corosync-qnetd"]) {
         return;
     }
-    let Some((lab, _arbiter, _devices)) = arbitrated(Engine::Evensong, 3, "lms", 2) else { return };
+    let Some((lab, _arbiter, _devices)) = arbitrated(Engine::Evensong, 3, with_device(3, "lms", 2)) else { return };
     see(&lab, 1, STATUS, &["Nodes: 3", "Expected votes: 5", "Total votes: 5", "Quorum: 3", "Flags: Quorate Qdevice"]);
     lab.node(1).kill();
     see(&lab, 3, STATUS, &["Nodes: 2", "Quorate: Yes", "Total votes: 4"]);

@@ -3,6 +3,7 @@
 
 mod booth;
 mod device;
+mod fencing;
 mod others;
 mod pacemaker;
 mod rust;
@@ -37,6 +38,15 @@ fn missing(why: &str) {
 
 fn quorum(more: &str) -> Config {
     Config::default().section(&format!("quorum {{\n  provider: corosync_votequorum\n{more}\n}}"))
+}
+
+/// Encrypted knet with corosync's default timers, and perhaps a failure timeout.
+fn default_timers(config: Config, failure_timeout_ms: Option<u32>) -> Config {
+    let config = config.transport("knet").crypto("aes256", "sha256").token(3000);
+    match failure_timeout_ms {
+        Some(ms) => config.section(&format!("evensong {{\n  failure_timeout_ms: {ms}\n}}")),
+        None => config,
+    }
 }
 
 /// A lab whose members, the first ones, are a ring.

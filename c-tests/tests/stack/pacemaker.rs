@@ -21,17 +21,19 @@ const ALL: &str = "Online: [ node1 node2 node3 ]";
 /// Starts pacemaker on these nodes, with these constraints.
 pub fn pacemaker(lab: &Lab, numbers: &[usize], constraints: &str) -> Vec<Running> {
     let cib = CIB.replace("<constraints/>", &format!("<constraints>{constraints}</constraints>"));
-    let start = |number: &usize| {
-        let (number, file) = (*number, "/var/lib/pacemaker/cib/cib.xml");
-        lab.node(number).write(file, &cib);
-        lab.node(number).shell(&format!("chown hacluster:haclient {file}; chmod 600 {file}"));
-        serve(lab, number, "pacemakerd")
-    };
-    numbers.iter().map(start).collect()
+    numbers.iter().map(|number| start_with(lab, *number, &cib, "pacemakerd")).collect()
+}
+
+/// Installs a CIB on a node, and runs the command that starts pacemaker.
+pub fn start_with(lab: &Lab, number: usize, cib: &str, command: &str) -> Running {
+    let file = "/var/lib/pacemaker/cib/cib.xml";
+    lab.node(number).write(file, cib);
+    lab.node(number).shell(&format!("chown hacluster:haclient {file}; chmod 600 {file}"));
+    serve(lab, number, command)
 }
 
 /// The node that the resource runs on, as another one sees it.
-fn home(lab: &Lab, number: usize) -> Option<usize> {
+pub fn home(lab: &Lab, number: usize) -> Option<usize> {
     let text = shown(lab, number, "crm_resource -r d1 -W");
     text.split("running on: node").nth(1)?.split(' ').next()?.parse().ok()
 }

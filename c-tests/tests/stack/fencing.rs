@@ -1,0 +1,179 @@
+//! Diskless sbd: the majority presumes a cut-off node dead after a fixed time, so it must not notice the cut first.
+
+use std::fs;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::Path;
+use std::time::Duration;
+
+use c_tests::lab::{Engine, Lab, Node};
+use c_tests::observer::{now, Observer};
+
+use crate::pacemaker::{home, start_with};
+use crate::{cluster, default_timers, installed, quorum, see, serve, PATIENCE};
+
+const RUNS: usize = 5;
+/// sbd counts in whole seconds, so equal timers give reset times that differ by this much.
+const RESOLUTION: f64 = 1.0;
+const WATCHDOG: &str = "/run/watchdog";
+
+/// The resource avoids the coordinator. Its node must then elect itself before it can react, and the majority need not.
+const CIB: &str = r##"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
+<configuration><crm_config><cluster_property_set id="options">
+<nvpair id="o1" name="stonith-watchdog-timeout" value="10s"/>
+<nvpair id="o2" name="no-quorum-policy" value="stop"/>
+<nvpair id="o3" name="dc-deadtime" value="10s"/>
+<nvpair id="o4" name="startup-fencing" value="false"/>
+</cluster_property_set></crm_config><nodes/><resources>
+<primitive id="d1" class="ocf" provider="lab" type="Slow">
+<meta_attributes id="m"><nvpair id="m1" name="resource-stickiness" value="100"/></meta_attributes>
+<operations><op id="d1-stop" name="stop" interval="0" timeout="120s"/></operations></primitive>
+</resources><constraints>
+<rsc_location id="l" rsc="d1"><rule id="r" score="-INFINITY">
+<expression id="e" attribute="#is_dc" operation="eq" value="true"/></rule></rsc_location>
+</constraints></configuration><status/></cib>
+"##;
+
+/// Records when it starts and when it is told to stop. After the cut it never finishes stopping.
+const AGENT: &str = r#"#!/bin/sh
+case $1 in
+meta-data) echo '<resource-agent name="Slow"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
+monitor) [ -e /run/slow ] || exit 7 ;;
+start) touch /run/slow; date +%s.%N >"RECORDS/start-$(uname -n)" ;;
+stop)
+    if [ -e RECORDS/cut ]; then date +%s.%N >"RECORDS/stop-$(uname -n)"; sleep 100; fi
+    rm -f /run/slow ;;
+esac
+"#;
+
+/// Seconds after the cut.
+#[derive(Clone, Copy, Debug)]
+struct Times {
+    /// The cut-off node's clients learn that quorum is lost.
+    inquorate: f64,
+    /// The first client in the majority learns of the removal.
+    removed: f64,
+    /// Pacemaker begins to stop the resource, or the node resets before that.
+    stop: f64,
+    reset: f64,
+    /// The resource starts elsewhere.
+    start: f64,
+}
+
+/// Makes sure that sbd and pacemaker can reset this node only. In a PID namespace, reboot(2) ends just that namespace.
+fn confine(node: &Node) {
+    for kind in ["pid", "mnt"] {
+        let host = fs::read_link(format!("/proc/self/ns/{kind}")).expect("a namespace");
+        assert_ne!(Path::new(node.shell(&format!("readlink /proc/self/ns/{kind}")).trim()), host);
+    }
+    if let Ok(trigger) = fs::metadata(node.path("/proc/sysrq-trigger")) {
+        assert_eq!(trigger.rdev(), fs::metadata("/dev/null").expect("/dev/null").rdev(), "sysrq-trigger is not masked");
+    }
+    // Both programs try to enable SysRq in the kernel.
+    node.shell(
+        "mount --bind /proc/sys /proc/sys && mount -o remount,bind,ro /proc/sys && [ ! -w /proc/sys/kernel/hostname ]",
+    );
+    node.shell(&format!(": >{WATCHDOG} && [ -f {WATCHDOG} ]"));
+}
+
+fn install_agent(node: &Node, records: &Path) {
+    node.shell("mount -t tmpfs -o mode=755 agents /usr/lib/ocf/resource.d && mkdir /usr/lib/ocf/resource.d/lab");
+    let agent = "/usr/lib/ocf/resource.d/lab/Slow";
+    node.write(agent, AGENT.replace("RECORDS", &records.to_string_lossy()));
+    fs::set_permissions(node.path(agent), fs::Permissions::from_mode(0o755)).expect("the agent was written");
+}
+
+/// A command with sbd's settings, which pacemaker reads too.
+fn with_settings(command: &str) -> String {
+    format!(
+        "env SBD_WATCHDOG_DEV={WATCHDOG} SBD_WATCHDOG_TIMEOUT=5 SBD_TIMEOUT_ACTION=noflush,reboot SBD_PACEMAKER=yes \
+         SBD_MOVE_TO_ROOT_CGROUP=no SBD_SYNC_RESOURCE_STARTUP=yes {command}"
+    )
+}
+
+fn run(engine: Engine, failure_timeout_ms: Option<u32>) -> Option<Times> {
+    let records = tempfile::tempdir().expect("a temporary directory");
+    let lab = cluster(engine, 3, 3, default_timers(quorum(""), failure_timeout_ms))?;
+    let mut running = Vec::new();
+    for node in lab.nodes() {
+        confine(node);
+        install_agent(node, records.path());
+        // -T: the file has no timeout to set, so sbd resets the node itself. -R: no real-time priority.
+        running.push(serve(
+            &lab,
+            node.number(),
+            &with_settings(&format!("sbd -w {WATCHDOG} -T -R -p /run/sbd.pid watch")),
+        ));
+    }
+    // Pacemaker looks for sbd once, when it starts.
+    lab.wait_until("sbd has written its pid file", || {
+        lab.nodes().iter().all(|node| node.path("/run/sbd.pid").exists())
+    });
+    running.extend((1..=3).map(|number| start_with(&lab, number, CIB, &with_settings("pacemakerd"))));
+    see(&lab, 1, "crm_mon -1", &["Online: [ node1 node2 node3 ]", "Started node"]);
+    see(&lab, 1, "cibadmin -Q -o crm_config", &["name=\"have-watchdog\" value=\"true\""]);
+    // sbd must have seen the healthy cluster before it reacts to a broken one.
+    std::thread::sleep(Duration::from_secs(5));
+    Some(cut_off(&lab, home(&lab, 1).expect("the resource runs"), records.path()))
+}
+
+fn cut_off(lab: &Lab, victim: usize, records: &Path) -> Times {
+    let others = [victim % 3 + 1, (victim + 1) % 3 + 1];
+    let mut observers = [victim, others[0], others[1]].map(|number| Observer::start(lab.node(number)));
+    lab.wait_until("the clients run", || observers.iter_mut().all(|one| one.history().has_members(&[1, 2, 3])));
+    fs::write(records.join("cut"), "").expect("a file");
+    let cut = now();
+    lab.split(&[&[victim], &others]);
+    let ended = lab.node(victim).ended_within(PATIENCE);
+    let reset = now();
+    assert!(ended.is_some() && !lab.node(victim).path("/run").exists(), "no reset\n{}", lab.log_tails());
+
+    let recorded = |action: &str, number: usize| {
+        let time: f64 = fs::read_to_string(records.join(format!("{action}-node{number}"))).ok()?.trim().parse().ok()?;
+        (time > cut).then_some(time)
+    };
+    let started = || others.iter().find_map(|number| recorded("start", *number));
+    lab.wait_until("the resource starts elsewhere", || started().is_some());
+    let [own, majority @ ..] = observers.each_mut().map(Observer::history);
+    let removal = majority.map(|history| history.removals().next().expect("the node was removed").1.time);
+    Times {
+        inquorate: own.views.iter().find(|view| !view.quorate).expect("the node lost quorum").time - cut,
+        removed: removal[0].min(removal[1]) - cut,
+        stop: recorded("stop", victim).unwrap_or(reset) - cut,
+        reset: reset - cut,
+        start: started().expect("it has started") - cut,
+    }
+}
+
+fn median(runs: &[Times], of: fn(&Times) -> f64) -> f64 {
+    let mut values = Vec::from_iter(runs.iter().map(of));
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
+}
+
+#[test]
+#[ignore = "takes four minutes: make test-slow"]
+fn a_cut_off_node_gives_up_its_resource_no_later_than_on_corosync() {
+    if !installed(&["pacemakerd", "crm_mon", "sbd"]) || !Engine::Corosync.is_here() {
+        return;
+    }
+    let kinds = [(Engine::Corosync, None), (Engine::Evensong, None), (Engine::Evensong, Some(1000))];
+    let mut results = kinds.map(|_| Vec::new());
+    for _ in 0..RUNS {
+        let round = std::thread::scope(|scope| {
+            kinds.map(|(engine, timeout)| scope.spawn(move || run(engine, timeout))).map(|thread| thread.join())
+        });
+        for ((kind, runs), times) in kinds.iter().zip(&mut results).zip(round) {
+            let Some(times) = times.unwrap_or_else(|_| panic!("{kind:?} failed")) else { return };
+            println!("{kind:?}: {times:.2?}");
+            runs.push(times);
+        }
+    }
+    let lateness =
+        |runs: &Vec<Times>| [median(runs, |run| run.stop - run.start), median(runs, |run| run.reset - run.start)];
+    let medians = results.each_ref().map(lateness);
+    println!("median seconds from the start elsewhere to the stop and to the reset, for {kinds:?}: {medians:.2?}");
+    for ((kind, runs), ours) in kinds.iter().zip(&results).zip(medians).skip(1) {
+        assert!(runs.iter().all(|run| run.inquorate <= run.removed), "{kind:?}: removed while quorate");
+        assert!(ours.iter().zip(medians[0]).all(|(ours, theirs)| *ours <= theirs + RESOLUTION), "{kind:?} is later");
+    }
+}
