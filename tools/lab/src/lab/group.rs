@@ -1,11 +1,12 @@
 //! A process group with members on the nodes of a lab. They talk, write down what they get, and
 //! all of it is compared: see [`super::stream`] for what must hold.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::compare;
+use super::node::Daemon;
 use super::stream::{Address, Event, Stream};
 use super::{Engine, Lab, Node, RingId};
 use crate::compile::{compile, source, Against};
@@ -19,6 +20,8 @@ pub struct Group {
     name: String,
     program: &'static str,
     members: Vec<Member>,
+    /// The daemons of the members, by node.
+    daemons: BTreeMap<usize, Daemon>,
     marks: u32,
 }
 
@@ -41,7 +44,8 @@ impl Group {
     }
 
     fn of(program: &'static str, lab: &Lab, name: &str, nodes: &[usize]) -> Group {
-        let mut group = Group { name: name.to_owned(), program, members: Vec::new(), marks: 0 };
+        let mut group =
+            Group { name: name.to_owned(), program, members: Vec::new(), daemons: BTreeMap::new(), marks: 0 };
         let all: Vec<usize> = nodes.iter().map(|number| group.add(lab.node(*number))).collect();
         group.wait_for_members(&all);
         group
@@ -62,6 +66,7 @@ impl Group {
         let stream = Stream { original: node.engine() == Some(Engine::Corosync), ..Stream::default() };
         let running = program.arg(&self.name).timeout(Duration::from_secs(3600)).spawn();
         self.members.push(Member { node: node.number(), running, stream });
+        self.daemons.insert(node.number(), node.daemon());
         self.members.len() - 1
     }
 
@@ -119,7 +124,7 @@ impl Group {
             seen = members.iter().map(|n| group.members[*n].stream.members()).collect::<Vec<_>>();
             all.len() == members.len() && !all.contains(&(0, 0)) && seen.iter().all(|view| *view == all)
         });
-        assert!(met, "members {all:?} do not see each other: {seen:?}");
+        assert!(met, "members {all:?} do not see each other: {seen:?}\n{}", self.log_tails());
     }
 
     /// Waits until every one of these members got that many messages since it joined, as long as any come.
@@ -134,7 +139,7 @@ impl Group {
                 return;
             }
             let sum = counts.iter().sum::<u64>();
-            assert!(sum > before, "{counts:?} messages instead of {count}, and no more come");
+            assert!(sum > before, "{counts:?} messages instead of {count}, and no more come\n{}", self.log_tails());
             before = sum;
         }
     }
@@ -171,7 +176,7 @@ impl Group {
                 format!("{:?} saw at last:\n{}", self.members[*n].stream.own, self.members[*n].stream.tail())
             };
             let saw: String = members.iter().map(saw).collect();
-            panic!("members that did not hear another's last word: {missing:?}\n{saw}");
+            panic!("members that did not hear another's last word: {missing:?}\n{saw}{}", self.log_tails());
         }
     }
 
@@ -222,6 +227,11 @@ impl Group {
         ring.filter(|_| common)
     }
 
+    /// The engine, condition and last log lines of the members' daemons.
+    fn log_tails(&self) -> String {
+        self.daemons.iter().map(|(node, daemon)| format!("node {node}: {}", daemon.report())).collect()
+    }
+
     /// Reads what comes until `done`; false when time is up. Panics when one of `members` ends.
     fn wait(&mut self, members: &[usize], mut done: impl FnMut(&mut Group) -> bool) -> bool {
         let deadline = Instant::now() + PATIENCE;
@@ -234,7 +244,9 @@ impl Group {
                 let Member { node, running, stream } = &mut self.members[*member];
                 if let Some(status) = running.ended() {
                     let (gone, bad) = (stream.gone.as_deref().unwrap_or("no call"), &stream.bad);
-                    panic!("the member on node {node} ended ({status}) by {gone}: {bad:?}\n{}", running.complaints());
+                    let what = format!("the member on node {node} ended ({status}) by {gone}: {bad:?}");
+                    let complaints = running.complaints();
+                    panic!("{what}\n{complaints}{}", self.log_tails());
                 }
             }
             if Instant::now() > deadline {

@@ -158,9 +158,9 @@ impl Lab {
         self.nodes.iter().find(|node| node.is_running()).expect("a running daemon").tool("corosync-cfgtool -R");
     }
 
-    /// The logs of all nodes, each cut to its last lines.
+    /// The engine, condition and last log lines of every daemon.
     pub fn log_tails(&self) -> String {
-        self.nodes.iter().map(|node| format!("node {}:\n{}", node.number(), tail(&node.log()))).collect()
+        self.nodes.iter().map(|node| format!("node {}: {}", node.number(), node.daemon().report())).collect()
     }
 
     /// Polls a condition. Panics with the logs if it does not come true.
@@ -220,8 +220,7 @@ impl Lab {
     /// Waits until these nodes, and no others, are one ring, and all of them say so.
     pub fn wait_for_ring(&self, numbers: &[usize]) -> RingId {
         self.ring_within(numbers, PATIENCE).unwrap_or_else(|seen| {
-            let logs = numbers.iter().map(|number| format!("node {number}:\n{}", tail(&self.node(*number).log())));
-            panic!("no ring of {numbers:?} within {PATIENCE:?}; last seen: {seen}\n{}", logs.collect::<String>())
+            panic!("no ring of {numbers:?} within {PATIENCE:?}; last seen: {seen}\n{}", self.log_tails())
         })
     }
 
@@ -260,10 +259,4 @@ fn parse_ring(line: &str) -> Option<Seen> {
     let mut members: Vec<u32> = words.filter_map(|word| word.parse().ok()).collect();
     members.sort_unstable();
     Some((RingId { seq, rep }, members))
-}
-
-/// The last lines of a log.
-fn tail(log: &str) -> String {
-    let lines: Vec<&str> = log.lines().collect();
-    lines[lines.len().saturating_sub(30)..].iter().map(|line| format!("    {line}\n")).collect()
 }

@@ -14,6 +14,8 @@ use crate::{original, stage};
 
 /// Longest start and longest orderly stop.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// How long a failure message waits for the exit status of a daemon.
+const EXIT_PATIENCE: Duration = Duration::from_millis(200);
 /// As long as a lab may last.
 const ALWAYS: Duration = Duration::from_secs(24 * 3600);
 /// Process 1: has the node's own `/proc`, without the file that restarts the real machine, and
@@ -71,8 +73,12 @@ pub struct Node {
     number: usize,
     first: Option<Running>,
     place: Arc<Place>,
-    daemon: Mutex<State>,
+    daemon: Daemon,
 }
+
+/// The daemon of a node. Clones refer to the same one, also across its restarts.
+#[derive(Clone, Default)]
+pub(super) struct Daemon(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
@@ -82,6 +88,34 @@ struct State {
     libraries: Option<PathBuf>,
     /// The log of the last daemon that is gone.
     past: String,
+}
+
+impl State {
+    fn log(&self) -> String {
+        self.running.as_ref().map_or_else(|| self.past.clone(), Running::complaints)
+    }
+}
+
+impl Daemon {
+    /// For a failure message: the engine, whether it runs or how it ended, and the end of its log.
+    pub(super) fn report(&self) -> String {
+        let mut state = self.state();
+        let Some(engine) = state.engine else { return "no daemon was started\n".to_owned() };
+        // The clients of a crashing daemon notice before its parent does.
+        let condition = match state.running.as_mut().map(|running| running.wait_within(EXIT_PATIENCE)) {
+            None => "was stopped by the test".to_owned(),
+            Some(None) => "is running".to_owned(),
+            Some(Some(status)) => format!("has ended ({status})"),
+        };
+        let log = state.log();
+        let lines: Vec<&str> = log.lines().collect();
+        let tail: String = lines[lines.len().saturating_sub(30)..].iter().map(|line| format!("    {line}\n")).collect();
+        format!("{engine:?} {condition}\n{tail}")
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(|broken| broken.into_inner())
+    }
 }
 
 impl Node {
@@ -94,7 +128,7 @@ impl Node {
         let place = Arc::new(Place::new(&name, move || place::enter_machine(&own, &hosts))?);
         let mut first = Program::new("sh").args(["-c", FIRST]).at(&place).timeout(ALWAYS).spawn();
         match first.line_within(PATIENCE) {
-            Some(_ready) => Ok(Node { number, first: Some(first), place, daemon: Mutex::default() }),
+            Some(_ready) => Ok(Node { number, first: Some(first), place, daemon: Daemon::default() }),
             None => Err(format!("{name}: {}", first.complaints())),
         }
     }
@@ -269,8 +303,12 @@ impl Node {
 
     /// What the present daemon has logged, or the last one.
     pub fn log(&self) -> String {
-        let state = self.state();
-        state.running.as_ref().map_or_else(|| state.past.clone(), Running::complaints)
+        self.state().log()
+    }
+
+    /// A handle on its daemon, for failure messages.
+    pub(super) fn daemon(&self) -> Daemon {
+        self.daemon.clone()
     }
 
     /// Waits for a line with these words in the log of the present daemon.
@@ -324,7 +362,7 @@ impl Node {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.daemon.lock().unwrap_or_else(|broken| broken.into_inner())
+        self.daemon.state()
     }
 }
 
