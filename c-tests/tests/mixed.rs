@@ -233,9 +233,7 @@ fn one_way_cuts_heal_beside_two_originals() {
 fn forms(lab: &Lab, engines: [Engine; 3]) -> Duration {
     lab.nodes().iter().for_each(|node| node.kill());
     let began = Instant::now();
-    for (node, engine) in lab.nodes().iter().zip(engines) {
-        node.launch(engine);
-    }
+    lab.launch(&engines);
     drop(Group::join(lab, "talk", &[1, 2, 3]));
     began.elapsed()
 }

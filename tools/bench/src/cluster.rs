@@ -39,7 +39,7 @@ impl Cluster {
         for ((name, engine), config) in plans {
             let lab = Lab::build(NODES, 1500)?;
             lab.configure(config.realtime());
-            lab.nodes().iter().for_each(|node| node.launch(engine));
+            lab.launch(&[engine; NODES]);
             clusters.push(Cluster { name, engine, lab, floods: Cell::new(0) });
         }
         for Cluster { lab, .. } in &clusters {

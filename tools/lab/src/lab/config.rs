@@ -58,6 +58,11 @@ impl Config {
         self
     }
 
+    /// Whether the transport is `udp`.
+    pub(super) fn is_udp(&self) -> bool {
+        self.transport == "udp"
+    }
+
     /// knet with a ping every 200 ms, so that links come up quickly whatever the token timeout.
     pub fn knet(mut self) -> Config {
         self.fast_pings = true;

@@ -207,11 +207,26 @@ impl Lab {
         numbers.iter().for_each(|number| self.node(*number).ready());
     }
 
-    /// Starts a daemon on each node, of the kinds named in turn, and waits for their common ring.
-    pub fn form(&self, engines: &[Engine]) -> RingId {
-        for (node, engine) in self.nodes.iter().zip(engines) {
+    /// Starts a daemon on each node, of the kinds named in turn, and does not wait for their common ring.
+    ///
+    /// They start at once, except with several corosync nodes over `udp`: then each node after the second waits for the
+    /// ring of those before it. A corosync node that has just installed a ring answers a newcomer with a join, and
+    /// corosync 3.1.7 aborts if it reads that join together with its last recovery token.
+    pub fn launch(&self, engines: &[Engine]) {
+        let is_udp = self.config.lock().expect("nobody panics with it").is_udp();
+        let in_turn = is_udp && engines.iter().filter(|engine| **engine == Engine::Corosync).count() > 1;
+        self.nodes.iter().take(engines.len()).for_each(Node::kill);
+        for (started, (node, engine)) in self.nodes.iter().zip(engines).enumerate() {
+            if in_turn && started > 1 {
+                self.wait_for_ring(&Vec::from_iter(1..=started));
+            }
             node.launch(*engine);
         }
+    }
+
+    /// As `launch`, and waits for their common ring.
+    pub fn form(&self, engines: &[Engine]) -> RingId {
+        self.launch(engines);
         let numbers: Vec<usize> = (1..=engines.len()).collect();
         numbers.iter().for_each(|number| self.node(*number).ready());
         self.wait_for_ring(&numbers)
