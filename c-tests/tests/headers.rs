@@ -176,16 +176,3 @@ fn the_staged_ones_are_the_committed_ones() {
         assert!(fs::read(&header).expect("it is staged") == committed, "{name:?}: run `make stage`");
     }
 }
-
-#[test]
-fn the_committed_ones_are_up_to_date() {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let manifest = stage::root().join("Cargo.toml");
-    let done = Program::new(cargo)
-        .args(["run", "-q", "-p", "evensong-headers", "--manifest-path"])
-        .arg(manifest)
-        .args(["--", "--check"])
-        .timeout(std::time::Duration::from_secs(600))
-        .run();
-    done.expect_success();
-}

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::OnceLock;
 use std::time::SystemTime;
 
 use crate::stage;
@@ -53,11 +54,15 @@ impl Against {
 
 /// The C compiler, with the options that the cc crate gives it for this target.
 pub fn compiler(cpp: bool) -> Command {
-    let target = env!("EVENSONG_TARGET");
-    let mut build = cc::Build::new();
-    build.target(target).host(target).opt_level(1).debug(true).warnings(true).cargo_metadata(false).cpp(cpp);
-    let out = stage::scratch();
-    build.out_dir(&out).try_get_compiler().unwrap_or_else(|e| panic!("no compiler: {e}")).to_command()
+    // Detecting it takes six processes, which is more work than most compilations here.
+    static TOOLS: [OnceLock<cc::Tool>; 2] = [OnceLock::new(), OnceLock::new()];
+    let detect = || {
+        let target = env!("EVENSONG_TARGET");
+        let mut build = cc::Build::new();
+        build.target(target).host(target).opt_level(1).debug(true).warnings(true).cargo_metadata(false).cpp(cpp);
+        build.out_dir(stage::scratch()).try_get_compiler().unwrap_or_else(|e| panic!("no compiler: {e}"))
+    };
+    TOOLS[usize::from(cpp)].get_or_init(detect).to_command()
 }
 
 /// Compiles one C or C++ file into a program of the same name, unless that was done already. Headers
