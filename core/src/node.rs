@@ -35,16 +35,18 @@ use self::statistics::Statistics;
 use crate::config::NodeConfig;
 use crate::flow::wire::FlowMessage;
 use crate::flow::{self, Flow, ReaderState};
+use crate::health::Standing;
 use crate::input::Input;
 use crate::map::Map;
 use crate::output::Output;
-use crate::ring::{Delivery, Event};
+use crate::ring::{Delivery, Event, SyncWait};
 use crate::run::Run;
 use crate::service::context::ControlService;
+use crate::service::votequorum::{self, Votequorum};
 use crate::service::{capability, cpg, evs, registry, Message};
 use crate::stats::{self, RingCounters, Stats};
 use crate::submit::{Admission, Burst, Decision, Source, Submission, Wait};
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 use crate::wire::sync::SyncMessage;
 
 /// One node of a cluster.
@@ -111,6 +113,7 @@ impl Node {
     /// Takes one input. The caller drains the outputs afterwards.
     pub fn handle(&mut self, input: Input, now: Instant) {
         self.begin_call(now);
+        let is_reload = matches!(input, Input::Reconfigure(_) | Input::Reloaded(_));
         let Node { shared, flow, multicast, control, .. } = self;
         match input {
             // These two deliver nothing, and must not start the bulk traffic that waits for a tick.
@@ -162,6 +165,9 @@ impl Node {
             }
             Input::Leave => control.call_each(shared, |service, context| service.leave(context)),
             Input::Stop => shared.ring.stop(&mut shared.outputs),
+        }
+        if is_reload && !self.shared.ring.is_changing() {
+            self.update_quorum_rule();
         }
         self.drain_ring();
     }
@@ -282,6 +288,10 @@ impl Node {
     fn tick(&mut self) {
         self.monitor().check();
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
+        if self.shared.ring.is_changing() {
+            let wait = SyncWait { device: self.monitor().awaits_device, missing: self.sync.missing() };
+            self.shared.ring.supervisor().set_sync_wait(wait);
+        }
         self.shared.ring.tick(self.shared.now, &mut self.shared.outputs);
         self.sync.tick(&mut self.shared);
         self.control.tick(&mut self.shared);
@@ -327,6 +337,16 @@ impl Node {
         run.frames().for_each(|frame| self.statistics.meter.received(frame, waiting, *now));
         ring.set_backpressure(self.flow.is_blocked());
         ring.packets(run, *now, outputs);
+        if let Some(version) = ring.supervisor().newer_config() {
+            self.control
+                .call(&mut self.shared, |registry, context| registry.cmap_mut().refuse_version(version, context));
+        }
+    }
+
+    /// Tells the leases which sets of nodes can be quorate.
+    fn update_quorum_rule(&mut self) {
+        let rule = self.control.registry.instance::<Votequorum>().quorum_rule(&self.shared.config);
+        self.shared.ring.supervisor().set_rule(rule);
     }
 
     /// Passes all that the ring delivers to the services, whose reactions may let it deliver more.
@@ -388,6 +408,9 @@ impl Node {
             }
             _ => self.control.deliver(origin, &incoming, shared)?,
         }
+        if incoming.service == votequorum::wire::SERVICE && !self.shared.ring.is_changing() {
+            self.update_quorum_rule();
+        }
         Ok(())
     }
 
@@ -414,6 +437,7 @@ impl Node {
     fn advance_sync(&mut self) -> bool {
         let progress = self.sync.advance(&mut self.multicast.cpg, &mut self.control, &mut self.flow, &mut self.shared);
         if progress == Progress::Completed {
+            self.update_quorum_rule();
             self.monitor().check();
         }
         progress != Progress::None
@@ -538,6 +562,17 @@ impl Node {
     /// The ring's counters.
     pub fn ring_counters(&self) -> RingCounters {
         self.shared.ring.counters()
+    }
+
+    /// The failure timeout of the ring; `None` unless it is leased.
+    pub fn failure_timeout(&self) -> Option<Span> {
+        self.shared.ring.membership().supervisor.terms().map(|terms| terms.timeout)
+    }
+
+    /// The members that recent stalls are charged to, and the nodes on probation, as of the latest call.
+    pub fn standings(&self) -> Vec<Standing> {
+        let token = self.shared.config.totem.failure.map_or(Span(0), |failure| failure.token);
+        self.shared.ring.membership().supervisor.standings(token, self.shared.now)
     }
 
     /// What was dropped.

@@ -12,6 +12,15 @@ const NAMED: usize = 8;
 pub enum Fault {
     /// The token is overdue.
     TokenLate,
+    /// The token is overdue, and these members do not answer status requests.
+    Unresponsive(Vec<NodeId>),
+    /// These nodes were removed, and must stay in contact before they return.
+    Probation {
+        /// The nodes.
+        nodes: Vec<NodeId>,
+        /// The longest time still needed.
+        remaining: Span,
+    },
     /// The token circulates, but this member keeps missing a frame.
     NotReceiving(NodeId),
     /// Gather waits for these nodes.
@@ -64,6 +73,14 @@ impl Fault {
             Fault::TokenLate => (
                 "The token is overdue".to_owned(),
                 "A member has failed, is paused or is unreachable, or the network is congested",
+            ),
+            Fault::Unresponsive(silent) => (
+                format!("The token is overdue, waiting for {}", nodes(silent)),
+                "Check the daemon, the host and the links there; the ring continues without it after the failure timeout",
+            ),
+            Fault::Probation { nodes: waiting, remaining } => (
+                format!("Probation of {} needs {} s more of unbroken contact", nodes(waiting), remaining.0.div_ceil(1_000_000_000)),
+                "Check for packet loss, a flapping link or overload there; restarting its daemon ends the probation",
             ),
             Fault::NotReceiving(node) => (format!("Node {} receives the token but not the data", node.0), DATA_PATH),
             Fault::NoConsensus(awaited) => (

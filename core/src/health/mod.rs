@@ -6,6 +6,8 @@
 mod disruptions;
 mod fault;
 
+use evensong_proto::ids::NodeId;
+
 pub use self::disruptions::Disruptions;
 pub use self::fault::{Diagnosis, Fault};
 use crate::config::TotemConfig;
@@ -40,6 +42,19 @@ pub struct Report {
     pub exclusion: Option<Diagnosis>,
     /// A group under backpressure.
     pub group: Option<Diagnosis>,
+}
+
+/// What a ring holds against one node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Standing {
+    /// The node.
+    pub node: NodeId,
+    /// The recent stalls that are charged to a member.
+    pub stalls: u32,
+    /// Their total time.
+    pub stalled: Span,
+    /// How much longer a removed node must stay in contact before it is admitted.
+    pub probation: Span,
 }
 
 /// The time in which the protocol replaces a ring with a failed member.

@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 
 use evensong_proto::ids::{NodeId, RingId};
 
+use super::lease::Terms;
 use super::mutation::Rules;
 use crate::config::{NodeConfig, TotemConfig};
 use crate::features::RingFeatures;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::run::Run;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 
 pub type Outputs = VecDeque<Output>;
 
@@ -20,7 +21,13 @@ pub const ALL: NodeId = NodeId(0);
 #[derive(Debug)]
 pub struct Env {
     pub me: NodeId,
+    /// The timers in effect: the configured ones, adapted to the terms of a leased ring.
     pub config: TotemConfig,
+    configured: TotemConfig,
+    terms: Option<Terms>,
+    pub config_version: u64,
+    /// The size of the nodelist.
+    nodes: usize,
     /// Whether other nodes are configured.
     pub has_peers: bool,
     pub honour_safe: bool,
@@ -35,6 +42,10 @@ impl Env {
         Env {
             me: config.node,
             config: config.totem,
+            configured: config.totem,
+            terms: None,
+            config_version: config.config_version,
+            nodes: config.nodes.len(),
             has_peers: config.has_peers(),
             honour_safe: config.honour_safe,
             always_frame: config.always_frame,
@@ -42,6 +53,42 @@ impl Env {
             rules: Rules::default(),
             now: Instant(0),
         }
+    }
+
+    /// Applies a new configuration. Returns whether the nodelist has another size.
+    pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) -> bool {
+        let Env { features, rules, terms, nodes, .. } = *self;
+        *self = Env { now, features, rules, ..Env::new(config) };
+        self.set_terms(terms);
+        nodes != self.nodes
+    }
+
+    /// Adapts the timers to a ring's leases, which its token must renew in time. Returns whether they changed.
+    pub fn set_terms(&mut self, terms: Option<Terms>) -> bool {
+        let config = self.configured;
+        self.config = terms.map_or(config, |terms| TotemConfig {
+            hold: config.hold.min(terms.ticks(1)),
+            token_retransmit: config.token_retransmit.min(terms.ticks(2)),
+            heartbeat: None,
+            ..config
+        });
+        std::mem::replace(&mut self.terms, terms) != terms
+    }
+
+    /// The time that one rotation must not reach.
+    pub fn rotation_limit(&self) -> Span {
+        let timeout = self.configured.heartbeat.unwrap_or(self.config.token);
+        self.terms.map_or(timeout, |terms| timeout.min(terms.lease()))
+    }
+
+    /// `totem.token` without the coefficient.
+    pub fn base_token(&self) -> Span {
+        self.config.failure.map_or(self.config.token, |failure| failure.token)
+    }
+
+    /// Whether members report their progress during a long visit. On a leased ring, status frames do that.
+    pub fn reports_progress(&self) -> bool {
+        self.is_adaptive() && self.terms.is_none()
     }
 
     /// Whether every member has congestion control.

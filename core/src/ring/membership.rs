@@ -1,12 +1,14 @@
 //! The Totem membership protocol.
 //!
-//! In gather, nodes exchange join messages until they reach consensus (`gather`). The representative then sends the
+//! In gather, nodes exchange join messages until they reach consensus (`round`). The representative then sends the
 //! commit token, whose first rotation collects each member's state on its old ring and whose second distributes it.
 //! After recovery the ring is installed. `exclusions` and `backoff` keep foreign nodes out that would break it again.
+//! On a leased ring, the [`Supervisor`] decides which nodes leave and join.
 
 mod backoff;
 mod exclusions;
 mod gather;
+mod round;
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -16,8 +18,10 @@ use evensong_proto::TotemConfchg;
 use self::backoff::{Announce, Backoff};
 use self::exclusions::{Exclusions, PROBE};
 use self::gather::GatherState;
+use self::round::{broadcast_join, Round};
 use super::detector::Suspicion;
 use super::env::{log, send, Env, Outputs, View, ALL};
+use super::lease::{Demand, Route, Supervisor};
 use super::mutation::Mutation;
 use super::notices::{self, Leaves};
 use super::number;
@@ -27,21 +31,12 @@ use crate::health::{Disruptions, Fault};
 use crate::output::{LogLevel, Output};
 use crate::seq::Seq;
 use crate::stats::RingCounters;
-use crate::time::{Instant, Span};
+use crate::time::Instant;
 use crate::wire::commit::{CommitEntry, CommitToken};
 use crate::wire::frame::{self, FrameHeader};
 use crate::wire::hearing::{Hearing, Surroundings};
 use crate::wire::join::Join;
-
-/// Join intervals for which a node must be silent here before its failure is accepted from others.
-const JOINS_MISSED: u64 = 3;
-/// The time to send one copy of a join.
-const JOIN_COST: Span = Span(50_000);
-/// A join is repeated after one configured interval for each this many known nodes. Every join goes to every node,
-/// so this keeps the packet rate of each node constant.
-const NODES_PER_INTERVAL: u64 = 8;
-/// Fewest joins per consensus timeout.
-const JOINS_MIN: u64 = 4;
+use crate::wire::status::{Mark, StatusFrame};
 
 #[derive(Debug, PartialEq, Eq)]
 enum State {
@@ -71,6 +66,10 @@ pub enum Transition {
     CreateToken,
     /// A ring of one was installed, with these transitional and regular configurations.
     Singleton(Box<[TotemConfchg; 2]>),
+    /// The ring continues, and its token gets another timeout.
+    AwaitToken,
+    /// The ring continues, and the last token is to be retransmitted soon.
+    RetransmitToken,
 }
 
 /// The rest of the ring during one call.
@@ -80,6 +79,8 @@ pub struct Call<'a> {
     pub outputs: &'a mut Outputs,
     /// This node's state on the installed ring.
     pub entry: CommitEntry,
+    /// The highest sequence number of the current ring.
+    pub high: Seq,
     /// The member that does not receive, if the ring has stalled.
     pub stalled: Option<NodeId>,
     /// This node has just resumed from a pause, so the frames that it reads may be old.
@@ -94,8 +95,6 @@ struct Timers {
     merge_detect: Timer,
     /// Looks for excluded nodes.
     probe: Timer,
-    join: Timer,
-    consensus: Timer,
 }
 
 /// Decides which ring to form.
@@ -109,14 +108,13 @@ pub struct Membership {
     /// The last regular configuration; its members are sorted.
     installed: RingId,
     members: Vec<NodeId>,
-    gather: GatherState,
+    round: Round,
+    pub supervisor: Supervisor,
     exclusions: Exclusions,
     backoff: Backoff,
-    join_sent: Instant,
     /// Until then, foreign nodes are ignored during service synchronization.
     settles_by: Instant,
     timers: Timers,
-    random: u64,
     leaves: Leaves,
     disruptions: Disruptions,
     counters: RingCounters,
@@ -133,13 +131,12 @@ impl Membership {
             ring_seq_max: seq,
             installed: ring,
             members: Vec::new(),
-            gather: GatherState::default(),
+            round: Round::new(config.seed ^ u64::from(config.node.0)),
+            supervisor: Supervisor::new(config),
             exclusions: Exclusions::default(),
             backoff: Backoff::default(),
-            join_sent: Instant(0),
             settles_by: Instant(0),
             timers: Timers::default(),
-            random: config.seed ^ u64::from(config.node.0) ^ 0x9e37_79b9_7f4a_7c15,
             leaves: Leaves::default(),
             disruptions: Disruptions::default(),
             counters: RingCounters::default(),
@@ -196,19 +193,19 @@ impl Membership {
     }
 
     pub fn start(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        (self.state == State::Idle).then(|| self.enter_gather(call, |_| {}))
+        (self.state == State::Idle).then(|| self.enter_gather(call))
     }
 
     /// Replaces a working ring.
     pub fn re_form(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        self.is_operational().then(|| self.enter_gather(call, |_| {}))
+        self.is_operational().then(|| self.enter_gather(call))
     }
 
     /// Stops for good. The leave message is a join that lists its sender as failed.
     pub fn leave(&mut self, env: &Env, outputs: &mut Outputs) {
         if env.has_peers && self.is_started() {
-            let (mut join, _) = self.gather.join_message(self.ring.seq);
-            if self.is_operational() {
+            let (mut join, _) = self.round.open.join_message(self.ring.seq);
+            if self.is_operational() || self.round.is_closed() {
                 join.proc.clone_from(&self.members);
             }
             join.proc.retain(|node| *node != env.me);
@@ -216,10 +213,12 @@ impl Membership {
             broadcast_join(&Join { from: env.me, leaves: true, ..join }, None, outputs);
         }
         (self.state, self.timers) = (State::Left, Timers::default());
+        self.round.stop();
     }
 
     pub fn on_suspicion(&mut self, suspicion: Suspicion, call: &mut Call<'_>) -> Option<Transition> {
         let reason = match suspicion {
+            Suspicion::TokenTimeout if self.supervisor.excuses_token(call.env) => return Some(Transition::AwaitToken),
             Suspicion::TokenTimeout => "token timeout",
             Suspicion::HeartbeatTimeout => "heartbeat timeout",
             Suspicion::FailedToReceive { rotations } => return Some(self.on_failure_to_receive(rotations, call)),
@@ -236,7 +235,35 @@ impl Membership {
             State::Recovery { .. } => self.counters.recovery_lost += 1,
             _ => return None,
         }
-        Some(self.enter_gather(call, |_| {}))
+        Some(self.enter_gather(call))
+    }
+
+    /// Takes a status or sentinel frame.
+    pub fn on_status(&mut self, frame: &[u8], call: &mut Call<'_>) -> Option<Transition> {
+        let Ok(frame) = StatusFrame::decode(frame) else {
+            self.counters.bad_frames += 1;
+            return None;
+        };
+        let demand = self.supervisor.on_status(frame, call)?;
+        self.on_demand(demand, call)
+    }
+
+    fn on_demand(&mut self, demand: Demand, call: &mut Call<'_>) -> Option<Transition> {
+        let gathering = self.state == State::Gather;
+        let ends_ring = self.is_operational() && matches!(demand, Demand::Gather | Demand::Singleton);
+        self.counters.token_lost += u64::from(ends_ring && self.supervisor.has_failures());
+        match demand {
+            Demand::Gather | Demand::Review if gathering => self.review(call),
+            Demand::Review => None,
+            Demand::Gather => Some(self.enter_gather(call)),
+            Demand::Open => Some(self.enter_open_gather(call, |_| {})),
+            Demand::Merge(node) => self.on_foreign_node(node, call),
+            Demand::Singleton => {
+                self.shift_to_gather(false, call);
+                Some(self.install_singleton(call))
+            }
+            Demand::RetransmitToken => (!gathering).then_some(Transition::RetransmitToken),
+        }
     }
 
     /// Declares this node failed and continues alone.
@@ -248,85 +275,60 @@ impl Membership {
             frame.0, rep.0
         );
         log(call.outputs, LogLevel::Error, text);
+        if self.supervisor.resign(call) {
+            return self.enter_gather(call);
+        }
         let join = Join { from: me, leaves: false, proc: self.members.clone(), failed: vec![me], ring_seq: seq };
         broadcast_join(&join, None, call.outputs);
-        self.shift_to_gather(call);
+        self.shift_to_gather(true, call);
         self.install_singleton(call)
     }
 
-    /// Enters gather and sends the first join. `record` adds what caused this to the new state.
-    fn enter_gather(&mut self, call: &mut Call<'_>, record: impl FnOnce(&mut GatherState)) -> Transition {
-        let env = call.env;
-        self.shift_to_gather(call);
-        record(&mut self.gather);
-        self.gather.review(env.now, self.grace(env));
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        match self.random % env.config.send_join.0.max(1) {
-            0 => self.send_join(call),
-            delay => self.timers.join.set(env.now.after(Span(delay))),
-        }
+    /// Enters gather, a closed one if possible, and sends the first join.
+    fn enter_gather(&mut self, call: &mut Call<'_>) -> Transition {
+        self.shift_to_gather(false, call);
+        self.announce(call)
+    }
+
+    /// The same for an open gather. `record` adds what caused this to the new state.
+    fn enter_open_gather(&mut self, call: &mut Call<'_>, record: impl FnOnce(&mut GatherState)) -> Transition {
+        self.shift_to_gather(true, call);
+        record(&mut self.round.open);
+        self.announce(call)
+    }
+
+    fn announce(&mut self, call: &mut Call<'_>) -> Transition {
+        self.round.announce(&mut self.supervisor, call);
         self.check_consensus(call).unwrap_or(Transition::Gather)
     }
 
-    fn shift_to_gather(&mut self, call: &Call<'_>) {
+    fn shift_to_gather(&mut self, open: bool, call: &Call<'_>) {
         let Env { me, now, .. } = *call.env;
         self.counters.gathered += 1;
         self.counters.gathered_in_vain += 1;
         if let Some(member) = call.stalled {
-            let peers = if member == me { self.view().members.to_vec() } else { vec![member] };
-            self.backoff.stalled(peers.into_iter().filter(|node| *node != me), now);
+            let mut peers = if member == me { self.view().members.to_vec() } else { vec![member] };
+            peers.retain(|node| *node != me);
+            self.supervisor.suspect_paths(&peers);
+            self.backoff.stalled(peers.into_iter(), now);
         }
-        match std::mem::replace(&mut self.state, State::Gather) {
-            State::Commit(_) | State::Recovery { .. } => self.gather.restart(now),
-            _ => self.gather.begin(me, &self.members, now),
-        }
+        let before = std::mem::replace(&mut self.state, State::Gather);
+        let failed = matches!(before, State::Commit(_) | State::Recovery { .. });
+        self.supervisor.on_gather(open, call.env);
+        self.round.begin(&self.members, self.ring.seq, failed, self.supervisor.is_closed(), call.env);
         self.timers = Timers::default();
-        self.timers.consensus.set(now.after(call.env.config.consensus));
     }
 
-    fn join_interval(&self, env: &Env) -> Span {
-        let interval = env.config.join.0 * (self.gather.known_nodes() as u64 / NODES_PER_INTERVAL);
-        Span(interval.min(env.config.consensus.0 / JOINS_MIN).max(env.config.join.0))
-    }
-
-    fn grace(&self, env: &Env) -> Span {
-        Span(JOINS_MISSED * self.join_interval(env).0)
-    }
-
-    /// Recomputes the join lists, announces a change, and checks for consensus.
+    /// Recomputes the proposal, announces a change, and checks for consensus.
     fn review(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        let (env, nodes) = (call.env, self.gather.known_nodes() as u64);
-        // Without a gap, each peer's first join would trigger one to all. A round of joins takes quadratic time.
-        let gap = Span((JOIN_COST.0 * nodes * (nodes / 2).max(1)).min(self.join_interval(env).0 / 4));
-        let earliest = self.join_sent.after(gap);
-        if self.gather.has_many_conflicts() {
-            // The join timer reviews everything that has arrived by then at once.
-            self.timers.join.set(earliest.max(env.now));
-            return None;
-        }
-        match self.gather.review(env.now, self.grace(env)) {
-            true if earliest <= env.now => self.send_join(call),
-            true => self.timers.join.set(earliest),
-            false => {}
-        }
-        self.check_consensus(call)
-    }
-
-    fn send_join(&mut self, call: &mut Call<'_>) {
-        self.timers.join.set(call.env.now.after(self.join_interval(call.env)));
-        self.join_sent = call.env.now;
-        if call.env.has_peers {
-            let (join, hearing) = self.gather.join_message(self.ring.seq);
-            broadcast_join(&join, Some(&hearing), call.outputs);
-        }
+        self.round.review(&mut self.supervisor, call).then(|| self.check_consensus(call)).flatten()
     }
 
     /// On consensus, the representative creates the commit token.
     fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        let (me, agreed) = (call.env.me, self.gather.has_consensus() || !call.env.rules.on(Mutation::Consensus));
-        let members = self.gather.proposed();
+        let (me, agreed) = (call.env.me, self.round.has_consensus(call.env));
+        let members = self.round.proposed();
+        let agreed = agreed && self.supervisor.permits(members, call);
         if !agreed || members.first() != Some(&me) {
             return None;
         }
@@ -335,7 +337,8 @@ impl Membership {
         }
         let (ring, addrs, entries) =
             (self.next_ring(me), members.to_vec(), vec![CommitEntry::default(); members.len()]);
-        self.shift_to_commit(CommitToken { token_seq: Seq(0), ring, retrans: 0, memb_index: 0, addrs, entries }, call)
+        let token = CommitToken { token_seq: Seq(0), ring, retrans: 0, memb_index: 0, addrs, entries, lease: None };
+        self.shift_to_commit(token, call)
     }
 
     fn next_ring(&self, me: NodeId) -> RingId {
@@ -345,6 +348,7 @@ impl Membership {
     /// Adopts a ring id. It is stored before it is sent, so that no two rings share one.
     fn adopt(&mut self, ring: RingId, call: &mut Call<'_>) {
         (self.ring, self.ring_seq_max, self.timers) = (ring, self.ring_seq_max.max(ring.seq), Timers::default());
+        self.round.stop();
         self.counters.gathered_in_vain = 0;
         if call.env.rules.on(Mutation::RingSeqStore) {
             call.outputs.push_back(Output::StoreRingSeq { seq: ring.seq });
@@ -354,8 +358,8 @@ impl Membership {
     /// Takes a join or leave message.
     pub fn on_join(&mut self, frame: &[u8], header: FrameHeader, call: &mut Call<'_>) -> Option<Transition> {
         let Env { me, now, .. } = *call.env;
-        let gathering = self.state == State::Gather;
-        if gathering && !call.resumed && self.gather.on_repeated_join(header.node, frame, now) {
+        let gathering = self.state == State::Gather && !self.round.is_closed();
+        if gathering && !call.resumed && self.round.open.on_repeated_join(header.node, frame, now) {
             return None;
         }
         let Ok(join) = Join::decode(frame, header.order) else {
@@ -368,20 +372,50 @@ impl Membership {
         if join.leaves && join.ring_seq >= self.installed.seq && self.members.contains(&join.from) {
             self.leaves.record(join.from);
         }
-        if call.resumed {
+        let mark = frame.get(join.size()..).and_then(Mark::decode);
+        let demand = join.leaves.then(|| self.supervisor.on_leave(&join, call)).flatten();
+        if join.leaves && self.supervisor.is_closed() {
+            return self.on_demand(demand?, call);
+        }
+        if call.resumed && demand != Some(Demand::Gather) {
             return None;
         }
         self.ring_seq_max = number::follow(self.ring_seq_max, join.ring_seq);
+        match self.supervisor.route_join(&join, mark, call) {
+            Route::Ignore => return None,
+            Route::Closed => return self.on_closed_join(join, call),
+            Route::Open => {}
+        }
         let hearing = Hearing::decode(frame, &join);
         let transition = if gathering {
-            self.gather.on_join(&join, hearing, now).then(|| self.review(call)).flatten()
-        } else if self.ends_ring(&join, hearing.is_none(), call) {
-            Some(self.enter_gather(call, |gather| _ = gather.on_join(&join, hearing, now)))
+            self.round.open.on_join(&join, hearing, now).then(|| self.review(call)).flatten()
+        } else if self.state == State::Gather || self.ends_ring(&join, hearing.is_none(), call) {
+            Some(self.enter_open_gather(call, |gather| _ = gather.on_join(&join, hearing, now)))
         } else {
             return None;
         };
-        self.gather.set_frame(join.from, frame);
+        self.round.open.set_frame(join.from, frame);
         transition
+    }
+
+    fn on_closed_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
+        let ends = match &self.state {
+            State::Gather if self.round.is_closed() => {
+                self.round.on_closed_join(join);
+                return self.review(call);
+            }
+            // Its sender will not accept the commit token.
+            State::Commit(members) if *members != join.proc => members.contains(&join.from),
+            State::Commit(members) | State::Recovery { members, .. } => {
+                join.ring_seq >= self.ring.seq && members.contains(&join.from)
+            }
+            _ => true,
+        };
+        ends.then(|| {
+            self.shift_to_gather(false, call);
+            self.round.on_closed_join(join);
+            self.announce(call)
+        })
     }
 
     /// Whether a join ends the ring that this node is on or has committed to.
@@ -413,7 +447,10 @@ impl Membership {
         }
         self.counters.foreign += 1;
         let now = call.env.now;
-        if self.is_stale(from, ring) || self.excludes(from, now) || self.backoff.ignores(from, false, now) {
+        if self.is_stale(from, ring) || !self.supervisor.passes(from, None, call) {
+            return None;
+        }
+        if self.excludes(from, now) || self.backoff.ignores(from, false, now) {
             return None;
         }
         self.on_foreign_node(from, call)
@@ -426,7 +463,11 @@ impl Membership {
             return None;
         };
         let is_probe = frame.len() >= call.full_frame;
-        if ring == self.ring || from == me || self.is_stale(from, ring) || self.backoff.ignores(from, is_probe, now) {
+        if ring == self.ring || from == me || self.is_stale(from, ring) {
+            return None;
+        }
+        let mark = frame.get(frame::MERGE_DETECT..).and_then(Mark::decode);
+        if !self.supervisor.passes(from, Some(mark), call) || self.backoff.ignores(from, is_probe, now) {
             return None;
         }
         if self.excludes(from, now) {
@@ -456,9 +497,9 @@ impl Membership {
         let now = call.env.now;
         match self.state {
             State::Operational if !self.is_settling(call) => {
-                Some(self.enter_gather(call, |gather| _ = gather.on_traffic(node, now)))
+                Some(self.enter_open_gather(call, |gather| _ = gather.on_traffic(node, now)))
             }
-            State::Gather if self.gather.on_traffic(node, now) => self.review(call),
+            State::Gather if self.round.open.on_traffic(node, now) => self.review(call),
             _ => None,
         }
     }
@@ -466,11 +507,13 @@ impl Membership {
     fn send_merge_detect(&mut self, call: &mut Call<'_>) {
         let mut frame = frame::merge_detect(call.env.me, self.ring);
         self.exclusions.append_report(&self.members, call.env.now, &mut frame);
+        let mark = self.supervisor.mark(call.env.now);
         match self.backoff.announce(call.env.now) {
             Announce::Normal => {}
-            Announce::Probe => frame.resize(frame.len().max(call.full_frame), 0),
+            Announce::Probe => frame.resize(frame.len().max(call.full_frame - mark.map_or(0, |_| Mark::SIZE)), 0),
             Announce::Silent => return,
         }
+        mark.inspect(|mark| mark.encode(&mut frame));
         send(call.outputs, ALL, Bytes::from(frame));
     }
 
@@ -506,8 +549,8 @@ impl Membership {
         // An entry with another ring was written before this node restarted.
         let complete = token.memb_index as usize == nodes && token.entries[own].ring == self.installed;
         match &mut self.state {
-            State::Gather if self.gather.proposed() == token.addrs && token.ring.seq > self.ring.seq => {
-                self.shift_to_commit(token, call)
+            State::Gather if self.round.proposed() == token.addrs && token.ring.seq > self.ring.seq => {
+                self.supervisor.permits(&token.addrs, call).then(|| self.shift_to_commit(token, call)).flatten()
             }
             State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
                 Some(self.shift_to_recovery(token))
@@ -533,6 +576,7 @@ impl Membership {
         let highest = old.iter().map(|entry| entry.aru).reduce(Seq::later)?;
         old.iter_mut().filter(|entry| entry.aru.is_before(highest)).for_each(|entry| entry.received = 0);
         self.adopt(token.ring, call);
+        self.supervisor.on_commit(&mut token, at, call.env);
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
         Some(Transition::Commit(token))
@@ -544,6 +588,7 @@ impl Membership {
         let (transitional, entries) =
             entries.filter(|(node, entry)| entry.ring == self.installed && self.members.contains(node)).unzip();
         self.counters.recovered += 1;
+        self.supervisor.on_recovery(&token);
         self.state = State::Recovery { members: token.addrs.clone(), transitional, started: false };
         Transition::Recovery(token, entries)
     }
@@ -576,7 +621,8 @@ impl Membership {
         outputs: &mut Outputs,
     ) -> [TotemConfchg; 2] {
         self.backoff.installed(&members, env.now);
-        let outside = std::mem::take(&mut self.gather).outside(&members);
+        self.supervisor.on_install(self.ring, &members, env, outputs);
+        let outside = self.round.finish(&members);
         self.exclusions = Exclusions::new(outside, members.len() == 1, env, outputs);
         if self.exclusions.has_unreachable() {
             self.timers.probe.set(env.now.after(PROBE));
@@ -600,36 +646,36 @@ impl Membership {
     }
 
     pub fn next_timer(&self) -> Timer {
-        let Timers { merge_detect, probe, join, consensus } = self.timers;
-        merge_detect.min(probe).min(join).min(consensus)
+        let supervisor = if self.is_started() { self.supervisor.next_timer() } else { Timer::default() };
+        self.timers.merge_detect.min(self.timers.probe).min(self.round.next_timer()).min(supervisor)
     }
 
     /// Handles one timer that expires at `due`.
     pub fn on_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Transition> {
-        let env @ Env { now, config, .. } = call.env;
+        let env @ Env { now, .. } = call.env;
         if self.timers.merge_detect.expire(due) && env.has_peers {
             self.send_merge_detect(call);
             self.look_for_peers(env);
         } else if self.timers.probe.expire(due) && self.exclusions.has_unreachable() {
             self.send_merge_detect(call);
             self.timers.probe.set(now.after(PROBE));
-        } else if self.timers.join.expire(due) {
-            self.gather.review(*now, self.grace(env));
-            self.send_join(call);
+        } else if self.round.poll_join(due, &mut self.supervisor, call) {
             return self.check_consensus(call);
-        } else if self.timers.consensus.expire(due) {
-            self.counters.disagreed += 1;
-            self.gather.expire(*now, config.consensus);
-            self.timers.consensus.set(self.gather.deadline(config.consensus).max(now.after(config.join)));
+        } else if self.round.poll_consensus(due, env) {
+            self.counters.disagreed += u64::from(!self.round.is_closed());
             return self.review(call);
+        } else if let Some(demand) = self.supervisor.on_timer(due, call) {
+            return self.on_demand(demand, call);
         }
         None
     }
 
-    /// Why no ring is installed, while one is being formed.
-    pub fn fault(&self) -> Option<Fault> {
+    /// The members that keep the ring from running, or why no ring is installed.
+    pub fn fault(&self, me: NodeId, now: Instant) -> Option<Fault> {
+        let unresponsive = self.supervisor.unresponsive(now);
         match &self.state {
-            State::Gather => Some(Fault::NoConsensus(self.gather.awaited())),
+            _ if self.supervisor.is_closed() && !unresponsive.is_empty() => Some(Fault::Unresponsive(unresponsive)),
+            State::Gather => Some(Fault::NoConsensus(self.round.awaited(me))),
             State::Commit(members) | State::Recovery { members, .. } => Some(Fault::NotInstalled(members.clone())),
             State::Operational | State::Idle | State::Left => None,
         }
@@ -639,7 +685,8 @@ impl Membership {
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let any = |nodes: Vec<_>| Some(nodes).filter(|nodes| !nodes.is_empty());
         let backoff = any(self.backoff.excluded(now)).map(Fault::MergeBackoff);
-        backoff.or_else(|| any(self.exclusions.nodes(now)).map(Fault::PartialConnectivity))
+        let classic = backoff.or_else(|| any(self.exclusions.nodes(now)).map(Fault::PartialConnectivity));
+        classic.or_else(|| self.supervisor.exclusion(now))
     }
 
     #[inline]
@@ -654,27 +701,16 @@ impl Membership {
     /// Asserts the invariants.
     pub fn check(&self, me: NodeId) {
         assert!(self.members.is_sorted() && self.installed.seq <= self.ring.seq && self.ring.seq <= self.ring_seq_max);
-        let Timers { merge_detect, probe, join, consensus } = self.timers;
-        assert!([join, consensus].iter().all(|timer| timer.is_running() == (self.state == State::Gather)));
-        assert!(self.is_operational() || !merge_detect.min(probe).is_running());
+        self.round.check(self.state == State::Gather);
+        assert!(self.is_operational() || !self.timers.merge_detect.min(self.timers.probe).is_running());
         match &self.state {
             State::Operational => assert!(self.members.contains(&me) && self.ring == self.installed),
-            State::Gather => self.gather.check(),
             State::Commit(members) => assert!(members.contains(&me) && members.is_sorted()),
             State::Recovery { members, transitional, .. } => {
                 assert!(members.contains(&me) && members.is_sorted());
                 assert!(transitional.iter().all(|node| members.contains(node)));
             }
-            State::Idle | State::Left => {}
+            State::Idle | State::Gather | State::Left => {}
         }
     }
-}
-
-fn broadcast_join(join: &Join, hearing: Option<&Hearing>, outputs: &mut Outputs) {
-    let mut frame = Vec::new();
-    join.encode(Order::NATIVE, &mut frame);
-    if let Some(hearing) = hearing {
-        hearing.encode(&join.proc, &mut frame);
-    }
-    send(outputs, ALL, Bytes::from(frame));
 }

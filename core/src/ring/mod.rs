@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `Membership` | which ring to form |
 //! | `FailureDetector` | when the ring is suspected to have failed |
+//! | `Supervisor` | within it, which nodes leave and join a leased ring |
 //! | `Ordering` | sequence numbers, retransmission, recovery and delivery |
 //! | `SendPolicy` | how much of the `Outbox` a token visit sends |
 //! | `TokenHold` | when the token stays at this node |
@@ -19,6 +20,7 @@ mod detector;
 mod env;
 mod frame_size;
 mod hold;
+mod lease;
 mod membership;
 pub mod mutation;
 mod notices;
@@ -41,6 +43,7 @@ pub use self::detector::is_overdue;
 use self::detector::{FailureDetector, Suspicion};
 use self::env::{log, send, successor, Env, Outputs, ALL};
 use self::hold::{TokenHold, Visit};
+pub use self::lease::{QuorumRule, Supervisor, SyncWait};
 use self::membership::{Call, Membership, Transition};
 use self::mutation::Mutation;
 use self::notices::RetransmitLog;
@@ -62,6 +65,7 @@ use crate::stats::WindowStats;
 use crate::time::Instant;
 use crate::wire::commit::CommitToken;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY};
+use crate::wire::status::is_status;
 use crate::wire::token::Token;
 
 /// A node's part of the ring.
@@ -119,7 +123,8 @@ impl<M> Ring<M> {
 
     /// Applies a new configuration with the same node id.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) {
-        self.env = Env { now, features: self.env.features, rules: self.env.rules, ..Env::new(config) };
+        let resized = self.env.reconfigure(config, now);
+        self.membership.supervisor.reconfigure(resized, &self.env);
         self.membership.look_for_peers(&self.env);
         self.detector.reconfigure(&self.env);
         self.hold.reconfigure(&self.env);
@@ -172,6 +177,7 @@ impl<M> Ring<M> {
     pub fn sync_done(&mut self) {
         self.outbox.syncing = false;
         self.ordering.reassembler.end_sync();
+        self.membership.supervisor.on_synchronized(&self.env);
     }
 
     /// Disables a rule of the protocol.
@@ -230,6 +236,9 @@ impl<M> Ring<M> {
                 let token = CommitToken::decode(&bytes, order).ok()?;
                 self.with_membership(outputs, |it, call| it.on_commit_token(token, call));
             }
+            FrameType::HoldCancel if is_status(&bytes) => {
+                self.with_membership(outputs, |it, call| it.on_status(&bytes, call))
+            }
             FrameType::HoldCancel => {
                 let (ring, view) = (frame::decode_hold_cancel(&bytes, order).ok()?, self.membership.view());
                 match frame::decode_progress(&bytes, order) {
@@ -269,7 +278,7 @@ impl<M> Ring<M> {
     #[inline]
     fn report_progress(&mut self, outputs: &mut Outputs) {
         let report = self.detector.on_new_frame(&self.env);
-        if let Some(report) = report.filter(|_| self.env.is_adaptive() && self.is_operational()) {
+        if let Some(report) = report.filter(|_| self.env.reports_progress() && self.is_operational()) {
             send(outputs, ALL, Bytes::from(frame::progress(self.env.me, self.membership.view().ring, report)));
             self.detector.on_report(self.env.me, report, &self.env);
         }
@@ -313,6 +322,7 @@ impl<M> Ring<M> {
             env: &self.env,
             outputs,
             entry: self.ordering.commit_entry(),
+            high: self.ordering.high(),
             stalled: self.detector.stalled_member(),
             resumed: self.detector.has_resumed(self.env.now),
             syncing: self.outbox.syncing,
@@ -324,8 +334,13 @@ impl<M> Ring<M> {
     }
 
     fn follow(&mut self, transition: Transition, outputs: &mut Outputs) {
+        if self.env.set_terms(self.membership.supervisor.terms()) {
+            self.configure(false);
+        }
         match transition {
             Transition::Gather => self.stop_token(),
+            Transition::AwaitToken => self.detector.await_token(&self.env),
+            Transition::RetransmitToken => self.sender.hasten(Activity::Light, &self.env),
             Transition::Commit(token) => {
                 self.prepare_ring(token.addrs.len());
                 self.forward_commit_token(token, outputs);
@@ -453,6 +468,7 @@ impl<M> Ring<M> {
             Some(suspicion) => return self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call)),
             None => {}
         }
+        self.membership.supervisor.on_visit(self.detector.progress_at() == env.now, env, outputs);
         token.token_seq = token.token_seq.next();
         if self.ordering.end_visit(&mut token, env) {
             self.ordering.install(self.membership.finish_recovery(env, outputs), env);
@@ -762,12 +778,17 @@ impl<M> Ring<M> {
 
     /// What keeps the ring itself from delivering; service synchronization is not its fault.
     pub fn fault(&self, now: Instant) -> Option<Fault> {
-        self.detector.fault(self.membership.fault(), self.has_peers(), &self.env.config, now)
+        self.detector.fault(self.membership.fault(self.env.me, now), self.has_peers(), &self.env.config, now)
     }
 
     /// The membership protocol, for its exclusions and disruptions.
     pub fn membership(&self) -> &Membership {
         &self.membership
+    }
+
+    /// The lease protocol, for what it must know of quorum and synchronization.
+    pub fn supervisor(&mut self) -> &mut Supervisor {
+        &mut self.membership.supervisor
     }
 
     /// The protocol's counters.

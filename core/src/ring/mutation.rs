@@ -65,6 +65,12 @@ pub enum Mutation {
     Exclusions,
     /// Duplicate tokens do not count towards an idle ring.
     IdleCount,
+    /// A node whose lease has expired steps down.
+    StepDown,
+    /// A silent member is removed only when the promise to it has expired.
+    PromiseWait,
+    /// A member that stalls the ring again and again is removed.
+    StallBudget,
 }
 
 impl Mutation {

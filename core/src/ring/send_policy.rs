@@ -374,7 +374,7 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, env: &En
         visit: visit.min(frames_in(send, smallest)),
         // The kernel charges a datagram about twice its size, and the receive buffer takes more than one visit.
         buffered: (receive / 4).min(send / 2).into(),
-        timeout: config.heartbeat.unwrap_or(config.token),
+        timeout: env.rotation_limit(),
         receivers,
         corosync: (config.max_messages, size.is_large(false)),
     };

@@ -10,16 +10,21 @@
 //! | 37 | 4 | number n of members, 1 to 384 |
 //! | 41 | 4n | the members, ascending |
 //! | 41+4n | 24n | their entries: previous ring id 12, aru 4, high delivered 4, received flag 4 |
+//! | 41+28n | 12+4n | optional [`LeaseOffer`]: `evl1`, two timeouts in milliseconds, the incarnations |
 //!
 //! The original does not convert an entry whose previous ring has the representative 0 when the
 //! frame comes from a machine of the other byte order (nobody has filled it in yet); the same
-//! here. Bytes behind the entries are passed over.
+//! here. Other bytes after the entries are ignored.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
 
 use super::frame::{read_nodes, read_ring, write_nodes, write_ring, FrameHeader, FrameType, HEADER, RING_ID};
+use super::status::Incarnation;
+use crate::config::FAILURE_TIMEOUT_MS;
 use crate::seq::Seq;
+
+const LEASE_MAGIC: [u8; 4] = *b"evl1";
 
 /// Size of a commit token without members.
 pub const COMMIT: usize = 41;
@@ -42,6 +47,30 @@ pub struct CommitToken {
     pub addrs: Vec<NodeId>,
     /// One for each member.
     pub entries: Vec<CommitEntry>,
+    /// Present while every member that has forwarded the token uses fast membership.
+    pub lease: Option<LeaseOffer>,
+}
+
+/// The terms of a leased ring: the highest timeouts of the members so far.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeaseOffer {
+    /// The failure timeout.
+    pub timeout_ms: u32,
+    /// The stall limit.
+    pub stall_limit_ms: u32,
+    /// One for each member.
+    pub incarnations: Vec<Incarnation>,
+}
+
+impl LeaseOffer {
+    fn decode(mut reader: Reader<'_>, members: usize) -> Option<LeaseOffer> {
+        reader.array("lease magic").ok().filter(|magic| *magic == LEASE_MAGIC)?;
+        let timeout_ms = reader.u32("timeout").ok().filter(|ms| ms >= FAILURE_TIMEOUT_MS.start())?;
+        let stall_limit_ms = reader.u32("stall limit").ok().filter(|ms| *ms >= timeout_ms)?;
+        let incarnations =
+            (0..members).map(|_| reader.u32("incarnation").ok().map(Incarnation)).collect::<Option<_>>()?;
+        Some(LeaseOffer { timeout_ms, stall_limit_ms, incarnations })
+    }
 }
 
 /// What a member brings along from its previous ring.
@@ -76,6 +105,12 @@ impl CommitToken {
             writer.u32(entry.high_delivered.0);
             writer.u32(entry.received);
         }
+        if let Some(offer) = &self.lease {
+            writer.bytes(&LEASE_MAGIC);
+            writer.u32(offer.timeout_ms);
+            writer.u32(offer.stall_limit_ms);
+            offer.incarnations.iter().for_each(|incarnation| writer.u32(incarnation.0));
+        }
     }
 
     /// Reads a frame whose common header was read already.
@@ -100,7 +135,15 @@ impl CommitToken {
         for _ in 0..count {
             entries.push(CommitEntry::decode(reader.take(COMMIT_ENTRY, "memb_list")?, order)?);
         }
-        Ok(CommitToken { token_seq, ring, retrans, memb_index, addrs, entries })
+        Ok(CommitToken {
+            token_seq,
+            ring,
+            retrans,
+            memb_index,
+            addrs,
+            entries,
+            lease: LeaseOffer::decode(reader, count),
+        })
     }
 }
 

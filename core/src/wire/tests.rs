@@ -107,7 +107,7 @@ fn commit() -> impl Strategy<Value = CommitToken> {
         |(token_seq, ring, retrans, members, index)| {
             let memb_index = index.index(members.len() + 1) as u32;
             let (addrs, entries) = members.into_iter().unzip();
-            CommitToken { token_seq, ring, retrans, memb_index, addrs, entries }
+            CommitToken { token_seq, ring, retrans, memb_index, addrs, entries, lease: None }
         },
     )
 }
@@ -241,7 +241,7 @@ fn members_of_a_commit_token_at_their_limits() {
         let entries = vec![CommitEntry::default(); NODES_MAX];
         let addrs = vec![NodeId(1); NODES_MAX];
         let (token_seq, ring) = (Seq(1), RingId::default());
-        let full = CommitToken { token_seq, ring, retrans: 0, memb_index: 384, addrs, entries };
+        let full = CommitToken { token_seq, ring, retrans: 0, memb_index: 384, addrs, entries, lease: None };
         let mut bytes = Vec::new();
         full.encode(NodeId(1), NodeId(2), order, &mut bytes);
         assert_eq!(CommitToken::decode(&bytes, order), Ok(full));
@@ -263,7 +263,15 @@ fn members_of_a_commit_token_at_their_limits() {
 fn entries_without_a_ring_stay_as_they_are() {
     let order = if Order::NATIVE == Order::Little { Order::Big } else { Order::Little };
     let (addrs, entries) = (vec![NodeId(1)], vec![CommitEntry::default()]);
-    let commit = CommitToken { token_seq: Seq(1), ring: RingId::default(), retrans: 0, memb_index: 1, addrs, entries };
+    let commit = CommitToken {
+        token_seq: Seq(1),
+        ring: RingId::default(),
+        retrans: 0,
+        memb_index: 1,
+        addrs,
+        entries,
+        lease: None,
+    };
     let mut bytes = Vec::new();
     commit.encode(NodeId(1), NodeId(2), order, &mut bytes);
     put(&mut bytes, Order::NATIVE, COMMIT + 4 + 12, 77);

@@ -64,6 +64,8 @@ pub struct Cmap {
     highest_version: u64,
     /// Whether versions were compared once.
     compared: bool,
+    /// The daemon is stopping because of that version.
+    refused: bool,
     /// Whether there is a ring to tell a new version to.
     on_ring: bool,
     /// What settings follow from has changed: the ring's, the log's, the network's, those of quorum.
@@ -89,6 +91,17 @@ fn event_of(change: &Change) -> u32 {
 }
 
 impl Cmap {
+    /// Stops the daemon because the cluster has another `config_version`.
+    pub fn refuse_version(&mut self, version: u64, context: &mut Context<'_>) {
+        if std::mem::replace(&mut self.refused, true) {
+            return;
+        }
+        let own = context.config.config_version;
+        let text = format!("Received config version ({version}) is different than my config version ({own})! Exiting");
+        context.log(LogLevel::Error, "CMAP", text);
+        context.outputs.push_back(Output::Shutdown { reason: "config_version differs from the cluster's", status: 0 });
+    }
+
     /// Whether a change of this configuration key can cause notifications.
     fn is_tracked(&self, key: &str) -> bool {
         self.trackers.matching(CONFIG, key, ADD | MODIFY | DELETE).next().is_some()
@@ -309,14 +322,7 @@ impl ControlService for Cmap {
             return;
         }
         if own != 0 && self.highest_version != own {
-            let text = format!(
-                "Received config version ({}) is different than my config version ({own})! Exiting",
-                self.highest_version
-            );
-            context.log(LogLevel::Error, "CMAP", text);
-            context
-                .outputs
-                .push_back(Output::Shutdown { reason: "config_version differs from the cluster's", status: 0 });
+            self.refuse_version(self.highest_version, context);
         }
     }
 

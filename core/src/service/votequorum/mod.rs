@@ -41,6 +41,7 @@ use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::config::NodeConfig;
 use crate::map::{Change, RELOADING, RELOAD_STATUS};
 use crate::output::{LogLevel, Output};
+use crate::ring::QuorumRule;
 use crate::time::Instant;
 use crate::wire::service::Incoming;
 
@@ -88,6 +89,25 @@ impl Votequorum {
             reported: false,
             window_end: None,
         }
+    }
+
+    /// Which sets of nodes could be quorate, by the votes and options of the current ring.
+    pub fn quorum_rule(&self, config: &NodeConfig) -> QuorumRule {
+        if !self.enabled {
+            return if config.discovery { QuorumRule::default() } else { QuorumRule::majority_of(&config.nodes) };
+        }
+        let LocalState { nodes, settings, threshold, options, .. } = &self.state;
+        let listed = options.nodes.iter().map(|entry| (entry.node, entry.votes));
+        let votes = listed.chain(nodes.members().map(|voter| (voter.node, voter.votes))).collect();
+        let present = nodes.votes(true);
+        let basis = present.expected.max(present.total).max(threshold.held_basis);
+        let unaided = basis / 2 + 1;
+        let with_help = match settings.tie_breaker {
+            _ if nodes.any_member(flag::DEVICE_WINS) => 0,
+            Some(_) => threshold.needed.min(basis / 2),
+            None => threshold.needed.min(unaided).saturating_sub(nodes.device_votes),
+        };
+        QuorumRule { votes, total: basis.saturating_sub(nodes.device_votes), with_help, unaided }
     }
 
     /// The policy in charge. During synchronization it is not yet known whether all members report, so the counter is.

@@ -1,0 +1,831 @@
+//! Fast membership: failure detection by leases, apart from the token (`docs/PROTOCOL.md`).
+//!
+//! The [`Supervisor`] tells the membership protocol which ring to propose and when it may be formed:
+//!
+//! | part | decides |
+//! |---|---|
+//! | `Negotiation` | whether a ring is leased, and its timeouts |
+//! | `Exchange` | which status frames are signs of life |
+//! | `Monitor` | which members to give up, from `Leases`, the `StallBudget` and conflicts |
+//! | `Admission` | which foreign nodes may join, after their `Probation` |
+
+mod admission;
+mod budget;
+mod cause;
+mod conflict;
+mod exchange;
+mod monitor;
+mod pacer;
+mod probation;
+mod table;
+mod terms;
+mod votes;
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
+
+use self::admission::Admission;
+use self::cause::Cause;
+use self::exchange::{Exchange, Receipt};
+pub use self::monitor::SyncWait;
+use self::monitor::{Monitor, Scene, LATE_TICKS};
+use self::table::Member;
+use self::terms::Negotiation;
+pub use self::terms::Terms;
+pub use self::votes::QuorumRule;
+use super::env::{send, Env, Outputs};
+use super::membership::Call;
+use super::mutation::Mutation;
+use super::timer::Timer;
+use crate::config::NodeConfig;
+use crate::health::{Fault, Standing};
+use crate::output::{Output, SentinelOrders};
+use crate::time::{Instant, Span};
+use crate::wire::commit::CommitToken;
+use crate::wire::join::Join;
+use crate::wire::status::{flag, Body, Incarnation, Mark, Status, StatusFrame};
+
+/// An echo is accepted for the failure timeout, and at least this long.
+const ECHO_AGE_MIN: Span = Span::from_millis(2000);
+/// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
+const HANDSHAKE: u8 = 3;
+/// The time to agree on a merged ring, beyond four join intervals.
+const MERGE_PATIENCE: Span = Span::from_millis(1000);
+
+/// The state of the membership protocol, as far as it matters here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    Gather,
+    /// Commit and recovery.
+    Forming,
+    Synchronizing,
+    Settled,
+}
+
+/// What the membership protocol must do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Demand {
+    /// Leave the current ring or attempt, if any, and propose [`Supervisor::proposal`].
+    Gather,
+    /// The same with the classic protocol.
+    Open,
+    /// Merge with this node's ring by the classic protocol.
+    Merge(NodeId),
+    /// Install a ring of one now.
+    Singleton,
+    /// A proposal that had to wait may be permitted now.
+    Review,
+    /// A late member has answered.
+    RetransmitToken,
+}
+
+/// What becomes of a join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Route {
+    Ignore,
+    /// It belongs to a closed gather, in which leases and admission decide the members.
+    Closed,
+    /// It belongs to an open gather, in which the classic protocol does.
+    Open,
+}
+
+/// The lease protocol of one node.
+#[derive(Debug)]
+pub struct Supervisor {
+    exchange: Exchange,
+    negotiation: Negotiation,
+    monitor: Monitor,
+    admission: Admission,
+    rule: QuorumRule,
+    /// The members of the installed ring, and whether they are a majority with leases.
+    members: Vec<NodeId>,
+    protected: bool,
+    /// The later of the installed and the watched ring.
+    ring: RingId,
+    /// The sequence number of the last ring that this node has committed to.
+    committed: u64,
+    phase: Phase,
+    /// The next ring is being formed by the classic protocol.
+    open: bool,
+    /// When the proposal will be permitted.
+    permit: Timer,
+    /// This node has been on a ring with others.
+    has_merged: bool,
+    newer_config: Option<u64>,
+}
+
+/// Transitions of the membership protocol.
+impl Supervisor {
+    pub fn new(config: &NodeConfig) -> Supervisor {
+        let mut negotiation = Negotiation::default();
+        negotiation.reset(config.totem.failure);
+        Supervisor {
+            exchange: Exchange::new(config.seed),
+            negotiation,
+            monitor: Monitor::default(),
+            admission: Admission::default(),
+            rule: QuorumRule::default(),
+            members: Vec::new(),
+            protected: false,
+            ring: RingId::default(),
+            committed: 0,
+            phase: Phase::Gather,
+            open: true,
+            permit: Timer::default(),
+            has_merged: false,
+            newer_config: None,
+        }
+    }
+
+    /// Applies changed settings through a new ring. Timeouts that only follow the size of the nodelist wait for the next.
+    pub fn reconfigure(&mut self, resized: bool, env: &Env) {
+        if self.members.len() == 1 && self.phase == Phase::Settled {
+            self.negotiation.reset(env.config.failure);
+        } else if !resized || env.config.failure.is_some() != self.negotiation.terms.is_some() {
+            self.negotiation.reconfigure(env.config.failure, env.now);
+        }
+    }
+
+    pub fn set_rule(&mut self, rule: QuorumRule) {
+        self.rule = rule;
+        self.update_protection();
+    }
+
+    fn update_protection(&mut self) {
+        let is_majority = self.members.len() > 1 && self.rule.is_majority(self.members.iter().copied());
+        self.protected = self.negotiation.trusted && is_majority;
+    }
+
+    pub fn set_sync_wait(&mut self, wait: SyncWait) {
+        self.monitor.sync = wait;
+    }
+
+    /// Gather begins or continues. It is open if `classic`, and stays so until a ring is installed.
+    pub fn on_gather(&mut self, classic: bool, env: &Env) {
+        self.open |= classic || !self.negotiation.trusted;
+        if std::mem::replace(&mut self.phase, Phase::Gather) == Phase::Forming || self.open {
+            self.admission.abort_merge(&[], env.base_token(), env.now);
+        }
+        self.negotiation.agreement = None;
+    }
+
+    /// Large frames do not pass between this node and `peers`.
+    pub fn suspect_paths(&mut self, peers: &[NodeId]) {
+        self.admission.full_size.extend(peers);
+    }
+
+    /// This node, the member at index `at`, forwards a commit token in its first rotation.
+    pub fn on_commit(&mut self, token: &mut CommitToken, at: usize, env: &Env) {
+        self.negotiation.sign(token, at, env.config.failure, self.exchange.incarnation);
+        self.monitor.leases.take_rejected(|node| token.addrs.contains(&node));
+        (self.phase, self.committed) = (Phase::Forming, token.ring.seq);
+    }
+
+    pub fn on_recovery(&mut self, token: &CommitToken) {
+        self.negotiation.conclude(token);
+        self.update_protection();
+    }
+
+    /// A visit of the regular token. `progress`: its aru has advanced or is complete.
+    #[inline]
+    pub fn on_visit(&mut self, progress: bool, env: &Env, outputs: &mut Outputs) {
+        let Some(terms) = self.negotiation.terms else { return };
+        if self.negotiation.agreement.is_some() {
+            self.watch(env, outputs);
+        }
+        self.monitor.on_visit(terms, progress && self.phase == Phase::Settled, env.now);
+    }
+
+    #[cold]
+    fn watch(&mut self, env: &Env, outputs: &mut Outputs) {
+        let Some(agreement) = self.negotiation.agreement.take() else { return };
+        if self.monitor.leases.terms.is_none() {
+            self.monitor.budget.on_progress(env.now);
+        }
+        let (ring, tick) = (agreement.ring, agreement.terms.ticks(1));
+        self.monitor.leases.watch(agreement, env.me, env.now);
+        (self.ring, self.admission.merge) = (ring, None);
+        let incarnation = self.exchange.incarnation;
+        let frame =
+            |body| StatusFrame { from: env.me, to: NodeId(0), incarnation, ring, body }.encode(Order::NATIVE).into();
+        let peers = self.monitor.leases.nodes(|member| member.rejected.is_none());
+        let orders = SentinelOrders { peers, ended: frame(Body::Ended), stalled: frame(Body::Stalled), tick };
+        outputs.push_back(Output::Sentinel(Box::new(orders)));
+    }
+
+    pub fn on_install(&mut self, ring: RingId, members: &[NodeId], env: &Env, outputs: &mut Outputs) {
+        if members.len() == 1 {
+            self.negotiation.reset(env.config.failure);
+        } else {
+            (self.negotiation.trusted, self.has_merged) = (self.negotiation.terms.is_some(), true);
+        }
+        (self.ring, self.committed, self.phase, self.open) = (ring, ring.seq, Phase::Synchronizing, false);
+        (self.members, self.admission.merge, self.permit) = (members.to_vec(), None, Timer::default());
+        self.update_protection();
+        if let (None, Some(watched)) = (self.negotiation.terms, self.monitor.leases.terms) {
+            let former = self.monitor.leases.clear();
+            self.monitor = Monitor::keeping(std::mem::take(&mut self.monitor.leases));
+            self.dismiss(former, watched, env);
+            outputs.push_back(Output::Sentinel(Box::default()));
+        }
+        for node in members {
+            self.admission.forget(*node);
+            self.admission.probation.on_admission(*node, env.now);
+        }
+    }
+
+    /// Services are synchronized, so the quorum verdict no longer depends on former members.
+    pub fn on_synchronized(&mut self, env: &Env) {
+        if self.phase != Phase::Synchronizing {
+            return;
+        }
+        self.phase = Phase::Settled;
+        if let Some(terms) = self.monitor.leases.terms {
+            let former = self.monitor.leases.take_rejected(|_| true);
+            self.dismiss(former, terms, env);
+        }
+        // Former members may be waiting for the confirmation.
+        self.admission.timer.hasten(env.now);
+    }
+
+    /// Former members become foreign nodes.
+    fn dismiss(&mut self, former: BTreeMap<NodeId, Member>, terms: Terms, env: &Env) {
+        for (node, member) in former {
+            self.monitor.budget.forget(node);
+            if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
+                continue;
+            }
+            self.admission.poll(node, Some(terms.timeout), env.now);
+            if self.protected {
+                let exhausted = matches!(member.rejected, Some(Cause::Stalls { .. } | Cause::Conflict(_)));
+                self.admission.probation.on_removal(node, member.incarnation, exhausted, env.base_token(), env.now);
+            }
+        }
+    }
+
+    /// Gives up all members; false if the next ring is not this type's to propose.
+    pub fn resign(&mut self, call: &mut Call<'_>) -> bool {
+        let is_closed = self.is_closed();
+        if is_closed {
+            self.monitor.reject_all(|_| true, Cause::Resigned, call.env.now, call.outputs);
+            self.report_news(call);
+        }
+        is_closed
+    }
+
+    /// The members to propose in a closed gather, sorted.
+    pub fn proposal(&self, me: NodeId) -> Vec<NodeId> {
+        if let Some(merge) = &self.admission.merge {
+            return merge.members.clone();
+        }
+        let mut members = self.monitor.leases.nodes(|member| member.rejected.is_none());
+        members.insert(members.partition_point(|node| *node < me), me);
+        members
+    }
+
+    fn permitted_from(&self, members: &[NodeId], env: &Env) -> Instant {
+        let waits = env.rules.on(Mutation::PromiseWait);
+        if waits {
+            self.monitor.leases.permits_from(members, env.me, &self.rule)
+        } else {
+            Instant(0)
+        }
+    }
+
+    /// The safety rule: whether this node may join a ring of these sorted members now. If not, it stops renewing the
+    /// promises that stand in the way, and [`Demand::Review`] follows when they have expired.
+    pub fn permits(&mut self, members: &[NodeId], call: &mut Call<'_>) -> bool {
+        self.monitor.leases.update();
+        let from = self.permitted_from(members, call.env);
+        if from > call.env.now {
+            self.permit.set(from);
+            self.monitor.reject_all(|node| !members.contains(&node), Cause::Omitted, call.env.now, call.outputs);
+            self.report_news(call);
+        }
+        from <= call.env.now
+    }
+}
+
+/// Frames of the membership protocol.
+impl Supervisor {
+    /// The end of this node's joins and merge-detects.
+    pub fn mark(&self, now: Instant) -> Option<Mark> {
+        let closed = if self.is_closed() && self.phase == Phase::Gather { flag::CLOSED } else { 0 };
+        let mark =
+            Mark { flags: self.role(now) | closed, incarnation: self.exchange.incarnation, ring_seq: self.ring.seq };
+        self.negotiation.trusted.then_some(mark)
+    }
+
+    fn role(&self, now: Instant) -> u16 {
+        match self.protected {
+            true => flag::PROTECTED,
+            false if self.negotiation.trusted && self.admission.has_host(now) => flag::CANDIDATE,
+            false => 0,
+        }
+    }
+
+    fn is_forming(&self) -> bool {
+        matches!(self.phase, Phase::Gather | Phase::Forming)
+    }
+
+    /// Whether the next ring is formed in a closed gather.
+    pub fn is_closed(&self) -> bool {
+        self.negotiation.trusted && !self.open
+    }
+
+    /// Takes a leave message. The leave of an earlier run has a lower ring number.
+    pub fn on_leave(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Demand> {
+        if join.ring_seq >= self.monitor.leases.ring.seq {
+            self.monitor.reject(join.from, Cause::Left, call.env.now, call.outputs);
+        }
+        self.report_news(call).or(Some(Demand::Review))
+    }
+
+    /// Decides what becomes of any other join.
+    pub fn route_join(&mut self, join: &Join, mark: Option<Mark>, call: &mut Call<'_>) -> Route {
+        let (from, now, is_current) = (join.from, call.env.now, join.ring_seq >= self.ring.seq);
+        let is_guest = self.admission.merge.as_ref().is_some_and(|merge| merge.members.contains(&from));
+        let is_run = |member: &Member| {
+            mark.is_none_or(|it| it.incarnation == member.incarnation && it.ring_seq <= self.committed)
+        };
+        let member =
+            self.monitor.leases.get(from).filter(|member| is_run(member)).map(|member| member.rejected.is_none());
+        let closed = mark.filter(|mark| mark.has(flag::CLOSED));
+        match mark {
+            _ if !self.negotiation.trusted => return Route::Open,
+            Some(mark) => self.admission.on_mark(from, mark.flags, mark.incarnation, now),
+            None => self.admission.forget(from),
+        }
+        match (member, closed) {
+            (None, Some(mark)) if !is_guest && self.accept_invitation(join, mark, call.env) => Route::Closed,
+            (Some(_), _) | (None, None) if self.open => Route::Open,
+            (Some(true), None) if is_current => Route::Open,
+            (Some(true), Some(mark)) if is_current => self.on_proposal(join, mark, call),
+            (None, Some(mark)) if is_guest => self.on_proposal(join, mark, call),
+            (Some(_), _) => Route::Ignore,
+            // A protected ring opens a gather only for a classic daemon or another protected ring.
+            (None, None) if !self.is_forming() && mark.is_none() => Route::Open,
+            (None, None)
+                if !self.is_forming() && mark.is_some_and(|it| it.has(flag::PROTECTED)) && !self.watches(from) =>
+            {
+                Route::Open
+            }
+            (None, _) if closed.is_none() && self.merges_with(from, mark, now) => Route::Open,
+            (None, _) => {
+                if mark.is_some_and(|mark| self.watches(from) || mark.flags & !flag::CLOSED != 0 || self.role(now) != 0)
+                {
+                    self.probe(from, call);
+                }
+                Route::Ignore
+            }
+        }
+    }
+
+    fn watches(&self, node: NodeId) -> bool {
+        self.monitor.leases.get(node).is_some()
+    }
+
+    /// Whether a foreign node with this mark is merged with by the classic protocol.
+    fn merges_with(&self, node: NodeId, mark: Option<Mark>, now: Instant) -> bool {
+        let ignores =
+            mark.map_or_else(|| self.admission.ignores_joins(node, now), |mark| mark.flags & !flag::CLOSED != 0);
+        !ignores && (self.open || !self.is_forming() && self.role(now) == 0 && !self.watches(node))
+    }
+
+    /// Whether a merge-detect or, without one, a multicast of another ring is for the classic protocol.
+    pub fn passes(&mut self, from: NodeId, merge_detect: Option<Option<Mark>>, call: &mut Call<'_>) -> bool {
+        match merge_detect {
+            _ if !self.negotiation.trusted => return true,
+            Some(None) if !self.watches(from) => {
+                self.admission.forget(from);
+                return self.open || !self.is_forming();
+            }
+            Some(Some(mark)) => self.admission.on_mark(from, mark.flags, mark.incarnation, call.env.now),
+            _ => {}
+        }
+        let passes = self.merges_with(from, merge_detect.flatten(), call.env.now);
+        if !passes {
+            self.probe(from, call);
+        }
+        passes
+    }
+
+    /// Asks a node that is not known to be a member for its status.
+    fn probe(&mut self, node: NodeId, call: &mut Call<'_>) {
+        let now = call.env.now;
+        if !self.watches(node) {
+            self.admission.poll(node, None, now);
+        }
+        if self.exchange.contact(node).sent.is_none_or(|sent| now.since(sent) > admission::PERIOD) {
+            self.send_status(node, HANDSHAKE, None, call);
+        }
+    }
+
+    /// Whether a foreign node's join proposes a ring that this node has asked for.
+    fn accept_invitation(&mut self, join: &Join, mark: Mark, env: &Env) -> bool {
+        let is_invited = mark.has(flag::PROTECTED) && self.members.iter().all(|node| join.proc.contains(node));
+        let accepts = is_invited && self.is_available() && self.admission.is_accepted_by(join.from, env.now);
+        if accepts {
+            self.open = false;
+            // The hosts give up first.
+            self.admission.begin_merge(join.proc.clone(), Span(2 * merge_patience(env).0), env.now);
+        }
+        accepts
+    }
+
+    /// Whether this node and its ring can join a protected one.
+    fn is_available(&self) -> bool {
+        let is_busy = self.phase == Phase::Forming || self.phase == Phase::Gather && !self.open;
+        !is_busy && !self.protected && self.newer_config.is_none() && !self.monitor.leases.has_rejected()
+    }
+
+    /// Takes the closed join of a member or guest.
+    fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) -> Route {
+        let (env, members) = (call.env, &self.members);
+        let is_guest = |node: &&NodeId| !members.contains(node);
+        if self.admission.merge.as_ref().is_some_and(|merge| merge.members != join.proc) {
+            self.admission.abort_merge(&[], env.base_token(), env.now);
+        } else if !self.is_forming()
+            && join.proc.len() > members.len()
+            && members.iter().all(|node| join.proc.contains(node))
+            && join.proc.iter().filter(is_guest).all(|node| self.admission.is_in_contact(*node, env.now))
+        {
+            self.admission.begin_merge(join.proc.clone(), merge_patience(env), env.now);
+        }
+        // Its sender has abandoned the watched ring without a token, so nobody has installed that.
+        if self.is_forming() && mark.ring_seq < self.ring.seq {
+            self.monitor.reject_all(|node| !members.contains(&node), Cause::Omitted, env.now, call.outputs);
+            self.report_news(call);
+        }
+        Route::Closed
+    }
+}
+
+/// Status frames and timers.
+impl Supervisor {
+    /// Takes a status or sentinel frame.
+    pub fn on_status(&mut self, frame: StatusFrame, call: &mut Call<'_>) -> Option<Demand> {
+        let (&Env { me, now, .. }, StatusFrame { from, incarnation, ring, .. }) = (call.env, &frame);
+        let (from, incarnation, ring) = (*from, *incarnation, *ring);
+        if from == me || from == NodeId(0) || call.env.config.failure.is_none() && self.monitor.leases.terms.is_none() {
+            return None;
+        }
+        self.monitor.notice_pause(&self.exchange, now);
+        self.monitor.leases.update();
+        let demand = match frame.body {
+            Body::Ended => self.release(from, incarnation, u64::MAX, Cause::Ended, call),
+            Body::Stalled if ring == self.monitor.leases.ring => {
+                self.monitor.leases.on_stalled(from, incarnation, now);
+                None
+            }
+            Body::Status(status) if frame.to == me => self.on_report(from, incarnation, ring, status, call),
+            _ => None,
+        };
+        self.report_news(call).or(demand)
+    }
+
+    /// An incarnation has ended, or has left the rings before `ring_seq`.
+    fn release(
+        &mut self,
+        node: NodeId,
+        run: Incarnation,
+        ring_seq: u64,
+        cause: Cause,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        if self.monitor.leases.release(node, run, ring_seq) {
+            self.monitor.reject(node, cause, call.env.now, call.outputs);
+        }
+        self.permit.is_running().then_some(Demand::Review)
+    }
+
+    fn on_report(
+        &mut self,
+        from: NodeId,
+        run: Incarnation,
+        ring: RingId,
+        status: Status,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        let (&Env { me, now, .. }, has) = (call.env, |flag: u16| status.flags & flag != 0);
+        let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
+        // A confirmation is a fact, however old the frame is.
+        let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
+        let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
+        if has(flag::FULL_SIZE) && !self.watches(from) && self.admission.is_polled(from, now) {
+            self.admission.full_size.insert(from);
+        }
+        let needs_padding = !self.watches(from) && self.admission.full_size.contains(&from);
+        let answered = self.exchange.contact(from).answered;
+        let receipt = match needs_padding && !has(flag::PADDED) {
+            true => Receipt::Unproven,
+            false => self.exchange.receive(from, run, &status, self.echo_age(), now),
+        };
+        match receipt {
+            Receipt::Duplicate => return demand,
+            Receipt::Unproven => {}
+            Receipt::Fresh(sent) if self.watches(from) => {
+                demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
+            }
+            Receipt::Fresh(sent) => {
+                demand = self.on_foreign_status(from, run, status, sent > answered, call).or(demand)
+            }
+        }
+        if replies > 0 {
+            // A node that still waits for this one must get a small frame, which must not pass for a large one.
+            let echo = if needs_padding && !is_foreign { 0 } else { stamp };
+            self.send_status(from, replies - 1, Some(echo), call);
+        }
+        demand
+    }
+
+    fn on_member_status(
+        &mut self,
+        from: NodeId,
+        run: Incarnation,
+        ring: RingId,
+        status: Status,
+        sent: Instant,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
+        // Every member had committed to the watched ring before its token came here.
+        let (terms, applies) = (leases.terms?, ring == leases.ring || sent >= leases.since);
+        let member = leases.get_mut(from)?;
+        if member.incarnation != run {
+            let (old, is_successor) = (member.incarnation, sent >= member.since);
+            return is_successor.then(|| self.release(from, old, u64::MAX, Cause::Ended, call)).flatten();
+        }
+        let (was_late, is_active) = (now.since(member.answered) > terms.ticks(LATE_TICKS), member.rejected.is_none());
+        let is_news = applies && status.rejected != member.rejects;
+        if is_news {
+            member.rejects_since = if member.rejects.is_empty() { now } else { member.rejects_since };
+            member.rejects.clone_from(&status.rejected);
+        }
+        member.flags = status.flags;
+        leases.on_answer(from, sent, Span::from_millis(status.promise_ms.into()));
+        if is_news && status.rejected.contains(&me) {
+            self.monitor.reject(from, Cause::RejectsThisNode, now, call.outputs);
+        } else if applies && is_active {
+            for node in status.released.into_iter().filter(|node| *node != from) {
+                self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
+            }
+        }
+        if let Some(lasts) = self.monitor.leases.promise(from, now) {
+            self.exchange.promise(from, lasts);
+        }
+        let demand = is_news.then(|| self.check(call)).flatten();
+        demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
+    }
+
+    fn on_foreign_status(
+        &mut self,
+        from: NodeId,
+        run: Incarnation,
+        status: Status,
+        answers: bool,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        let (env, now) = (call.env, call.env.now);
+        if !self.negotiation.trusted {
+            return None;
+        }
+        let is_apart = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
+        let is_host = status.flags & flag::PROTECTED != 0;
+        if is_host && !self.has_merged && (1..status.config_version).contains(&env.config_version) {
+            self.newer_config = Some(status.config_version);
+        }
+        let raised = self.admission.on_status(from, run, status, answers, now);
+        if is_host || self.role(now) != 0 {
+            self.admission.poll(from, None, now);
+        }
+        if is_host && self.protected {
+            // Both sides of a split can have a majority only if they count differently.
+            let is_current = self.phase == Phase::Settled && !self.monitor.budget.is_stalled(now);
+            return (is_apart && is_current).then_some(Demand::Merge(from));
+        }
+        if is_host && raised != 0 {
+            let hosts = self.admission.ring_of(from).to_vec();
+            hosts.iter().filter(|host| **host != from && **host != env.me).for_each(|host| self.probe(*host, call));
+            if let Some(first) = hosts.first().filter(|first| self.is_accepted_by(**first, env)) {
+                self.send_status(*first, 0, None, call);
+            }
+        }
+        (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
+    }
+
+    /// Whether this node can tell the representative of a protected ring that all its members are ready.
+    fn is_accepted_by(&self, host: NodeId, env: &Env) -> bool {
+        let hosts = self.admission.ring_of(host);
+        if hosts.first() != Some(&host) || !self.is_available() || !self.admission.is_accepted_by(host, env.now) {
+            return false;
+        }
+        let mut members = [hosts, &self.members].concat();
+        members.sort_unstable();
+        self.permitted_from(&members, env) <= env.now
+    }
+
+    /// The representative of a protected ring proposes a merge with the accepted candidates.
+    fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
+        // During synchronization other members may still be in recovery, unless it only waits for a quorum device.
+        let is_stable = self.phase == Phase::Settled || self.phase == Phase::Synchronizing && self.monitor.sync.device;
+        let all_answer = self.monitor.leases.late(budget::STALL, env.now).is_empty();
+        if !self.protected || self.members.first() != Some(&env.me) || !is_stable || !all_answer {
+            return None;
+        }
+        let guests = Some(self.admission.select(waited, env.now)).filter(|guests| !guests.is_empty())?;
+        self.admission.begin_merge([guests, self.members.clone()].concat(), merge_patience(env), env.now);
+        Some(Demand::Gather)
+    }
+
+    fn echo_age(&self) -> Span {
+        self.monitor.leases.terms.map_or(ECHO_AGE_MIN, |terms| terms.timeout.max(ECHO_AGE_MIN))
+    }
+
+    /// Asks a node for its status.
+    fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
+        let is_current = self.exchange.contact(to).is_current(self.echo_age(), call.env.now);
+        self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
+    }
+
+    /// Sends a status. A reply has the stamp to `echo`.
+    fn send_status(&mut self, to: NodeId, replies: u8, echo: Option<u64>, call: &mut Call<'_>) {
+        let (env, now, contact, leases) = (call.env, call.env.now, self.exchange.contact(to), &self.monitor.leases);
+        let (echo, is_member) = (echo.unwrap_or(contact.echo), self.watches(to));
+        let full_size = !is_member && self.admission.full_size.contains(&to);
+        let is_ready = self.protected && !self.is_forming() && self.admission.remaining(to, now) == Some(Span(0));
+        let flags = [
+            (flag::SETTLED, self.phase == Phase::Settled),
+            (flag::READY, is_ready || self.admission.merge.as_ref().is_some_and(|merge| merge.members.contains(&to))),
+            (flag::ACCEPTED, !is_member && self.is_accepted_by(to, env)),
+            (flag::FULL_SIZE, full_size),
+            (flag::PADDED, full_size && (echo != 0 || replies == HANDSHAKE)),
+        ];
+        let flags = flags.iter().filter(|(_, set)| *set).fold(self.role(now), |all, (flag, _)| all | flag);
+        let promise = if echo == contact.echo && leases.is_active(to) { contact.promise } else { Span(0) };
+        let listed = |selected: fn(&Member) -> bool| if is_member { leases.nodes(selected) } else { Vec::new() };
+        let status = Status {
+            flags: flags | self.monitor.flags(self.phase, now),
+            replies,
+            echo,
+            promise_ms: u32::try_from(promise.0 / 1_000_000).unwrap_or(u32::MAX),
+            config_version: env.config_version,
+            rejected: listed(|member| member.rejected.is_some()),
+            released: listed(|member| member.released),
+            members: if self.members.contains(&to) { Vec::new() } else { self.members.clone() },
+            hears: if is_member || self.protected { Vec::new() } else { self.admission.in_contact(now) },
+            stamp: self.exchange.stamp(to, now),
+        };
+        let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
+        let mut frame = StatusFrame { from: env.me, to, incarnation, ring: self.ring, body }.encode(Order::NATIVE);
+        if flags & flag::PADDED != 0 {
+            frame.resize(frame.len().max(call.full_frame), 0);
+        }
+        send(call.outputs, to, Bytes::from(frame));
+    }
+
+    fn poll_members(&mut self, call: &mut Call<'_>) {
+        let runs = |member: &Member| !matches!(member.rejected, Some(Cause::Ended | Cause::Left));
+        self.monitor.leases.nodes(runs).into_iter().for_each(|node| self.request_status(node, call));
+    }
+
+    /// Follows up on members that were given up.
+    fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
+        let (is_urgent, env) = (self.monitor.take_news()?, call.env);
+        self.admission.abort_merge(&[], env.base_token(), env.now);
+        if is_urgent {
+            self.poll_members(call);
+        }
+        // The next ring usually forms before then.
+        self.monitor.pacer.postpone_poll(env.now.after(self.monitor.leases.terms?.ticks(1)));
+        self.monitor.pacer.set_deadline(Some(env.now));
+        Some(Demand::Gather)
+    }
+
+    fn check(&mut self, call: &mut Call<'_>) -> Option<Demand> {
+        let (env, kept_out) = (call.env, self.admission.on_probation(call.env.now).len());
+        let Supervisor { rule, exchange, phase, .. } = self;
+        let mut scene = Scene { env, outputs: call.outputs, rule, exchange, phase: *phase, high: call.high, kept_out };
+        let (poll, demand) = self.monitor.check(&mut scene);
+        let news = self.report_news(call);
+        if poll && news.is_none() {
+            self.poll_members(call);
+        }
+        demand.or(news)
+    }
+
+    /// Asks the foreign nodes for their status, and advances admission.
+    fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
+        let (env, now) = (call.env, call.env.now);
+        self.admission.due(now).into_iter().for_each(|node| self.request_status(node, call));
+        if let Some(merge) = &self.admission.merge {
+            let is_overdue = self.phase == Phase::Gather && now >= merge.deadline;
+            let fails = |node: &NodeId| is_overdue || !self.admission.is_in_contact(*node, now);
+            let guests = merge.members.iter().filter(|node| !self.members.contains(node));
+            let failed: Vec<NodeId> = guests.copied().filter(fails).collect();
+            if failed.is_empty() {
+                return None;
+            }
+            self.admission.abort_merge(if self.protected { &failed } else { &[] }, env.base_token(), now);
+            return Some(Demand::Gather);
+        }
+        if self.admission.is_kept_waiting(now) && self.members.len() > 1 && self.is_available() && self.resign(call) {
+            return Some(Demand::Gather);
+        }
+        self.admit(true, env)
+    }
+
+    #[inline]
+    pub fn next_timer(&self) -> Timer {
+        self.monitor.pacer.next_timer().min(self.admission.timer).min(self.permit).min(self.negotiation.renew)
+    }
+
+    /// Handles one timer that expires at `due`.
+    pub fn on_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Demand> {
+        self.monitor.notice_pause(&self.exchange, call.env.now);
+        if self.monitor.pacer.expire(due) {
+            self.check(call)
+        } else if self.permit.expire(due) {
+            Some(Demand::Review)
+        } else if self.admission.timer.expire(due) {
+            self.check_foreign(call)
+        } else if !self.negotiation.renew.expire(due) {
+            None
+        } else if self.is_forming() {
+            self.negotiation.renew.set(call.env.now.after(admission::PERIOD));
+            None
+        } else {
+            Some(Demand::Gather)
+        }
+    }
+}
+
+/// Queries.
+impl Supervisor {
+    /// The terms of the ring in recovery or operation, if it is leased.
+    pub fn terms(&self) -> Option<Terms> {
+        self.negotiation.terms
+    }
+
+    /// Whether a token timeout is left to the leases.
+    pub fn excuses_token(&self, env: &Env) -> bool {
+        self.is_closed() && self.monitor.excuses_token(env)
+    }
+
+    /// The members whose daemons are known to have exited.
+    pub fn ended(&self) -> Vec<NodeId> {
+        self.monitor.leases.nodes(|member| member.rejected == Some(Cause::Ended))
+    }
+
+    /// Whether a member was given up that has not left in order.
+    pub fn has_failures(&self) -> bool {
+        let is_planned = |cause: Cause| matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
+        self.monitor.leases.all().any(|(node, member)| {
+            self.members.contains(&node) && member.rejected.is_some_and(|cause| !is_planned(cause))
+        })
+    }
+
+    /// The members that do not answer, or whose promise this node waits out.
+    pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
+        let mut nodes = self.monitor.leases.late(budget::STALL, now);
+        nodes.extend(self.monitor.leases.nodes(|member| member.rejected.is_some() && !member.released));
+        nodes.sort_unstable();
+        nodes
+    }
+
+    /// The higher `config_version` of the first ring that this node has tried to join.
+    #[inline]
+    pub fn newer_config(&self) -> Option<u64> {
+        self.newer_config
+    }
+
+    /// Why running nodes are not admitted.
+    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
+        if self.protected {
+            let waiting = self.admission.on_probation(now);
+            let (longest, nodes) = (waiting.iter().map(|(_, time)| *time).max(), waiting.iter().map(|(node, _)| *node));
+            if let Some(remaining) = longest {
+                return Some(Fault::Probation { nodes: nodes.collect(), remaining });
+            }
+        }
+        let apart = self.admission.kept_apart(now);
+        (!apart.is_empty() && self.role(now) != 0).then_some(Fault::PartialConnectivity(apart))
+    }
+
+    /// The nodes with recent stalls or on probation.
+    pub fn standings(&self, token: Span, now: Instant) -> Vec<Standing> {
+        let charged = self.monitor.leases.active().filter_map(|(node, _)| {
+            let (stalls, stalled) = self.monitor.budget.charges(node, token, now);
+            (stalls > 0).then_some(Standing { node, stalls, stalled, probation: Span(0) })
+        });
+        let waiting = self.admission.on_probation(now).into_iter().filter(|_| self.protected);
+        charged.chain(waiting.map(|(node, probation)| Standing { node, probation, ..Standing::default() })).collect()
+    }
+}
+
+fn merge_patience(env: &Env) -> Span {
+    Span(MERGE_PATIENCE.0 + 4 * env.config.join.0 + env.config.send_join.0)
+}

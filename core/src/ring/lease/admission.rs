@@ -1,0 +1,244 @@
+//! The check that foreign nodes pass before they join a ring with a majority.
+//!
+//! Such a ring is protected: it ignores their joins and keeps running. Each member exchanges status frames with the
+//! candidate and tells it when the contact has lasted for its probation. When all have, the candidate tells the
+//! representative, which proposes the merged ring. A merge that does not form promptly is abandoned as a whole.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evensong_proto::ids::{NodeId, NODES_MAX};
+
+use super::probation::Probation;
+use crate::ring::timer::Timer;
+use crate::time::{Instant, Span};
+use crate::wire::status::{flag, Incarnation, Status};
+
+/// The interval of status requests to foreign nodes.
+pub const PERIOD: Span = Span::from_millis(200);
+/// A longer gap breaks the contact.
+const GAP: Span = Span(3 * PERIOD.0);
+/// A foreign node is asked for this long after its last frame.
+const INTEREST: Span = Span::from_millis(3000);
+/// How long its flags are remembered.
+const MEMORY: Span = Span::from_millis(10_000);
+/// An accepted candidate waits this long for the other members of its ring, and then leaves them.
+const PATIENCE: Span = Span::from_millis(2000);
+
+/// A node outside the ring.
+#[derive(Debug, Default)]
+struct Foreign {
+    incarnation: Incarnation,
+    /// The start of unbroken two-way contact, and its last proof.
+    contact: Option<(Instant, Instant)>,
+    poll_until: Instant,
+    flags: u16,
+    flags_at: Instant,
+    members: Vec<NodeId>,
+    hears: Vec<NodeId>,
+}
+
+impl Foreign {
+    fn contact_since(&self, now: Instant) -> Option<Instant> {
+        self.contact.filter(|(_, last)| now.since(*last) <= GAP).map(|(since, _)| since)
+    }
+
+    fn says(&self, flag: u16, now: Instant) -> bool {
+        self.flags & flag != 0 && self.contact_since(now).is_some()
+    }
+}
+
+/// A merged ring that is being formed.
+#[derive(Debug)]
+pub struct Merge {
+    pub members: Vec<NodeId>,
+    /// All must have agreed by then.
+    pub deadline: Instant,
+}
+
+/// The foreign nodes, on both sides of the check.
+#[derive(Debug, Default)]
+pub struct Admission {
+    foreign: BTreeMap<NodeId, Foreign>,
+    pub probation: Probation,
+    /// The nodes whose path has dropped full-size frames.
+    pub full_size: BTreeSet<NodeId>,
+    pub merge: Option<Merge>,
+    pub timer: Timer,
+    /// Since when this node has been accepted by a ring.
+    accepted_since: Option<Instant>,
+}
+
+impl Admission {
+    fn entry(&mut self, node: NodeId, now: Instant) -> Option<&mut Foreign> {
+        if self.foreign.len() >= NODES_MAX && !self.foreign.contains_key(&node) {
+            self.foreign.retain(|_, foreign| foreign.contact_since(now).is_some());
+        }
+        (self.foreign.len() < NODES_MAX || self.foreign.contains_key(&node))
+            .then(|| self.foreign.entry(node).or_default())
+    }
+
+    /// Asks a node for its status for `time`, or for the usual time.
+    pub fn poll(&mut self, node: NodeId, time: Option<Span>, now: Instant) {
+        if let Some(foreign) = self.entry(node, now) {
+            foreign.poll_until = foreign.poll_until.max(now.after(time.unwrap_or(INTEREST)));
+            if !self.timer.is_running() {
+                self.timer.set(now.after(PERIOD));
+            }
+        }
+    }
+
+    /// The nodes to ask now. The timer runs while there are any.
+    pub fn due(&mut self, now: Instant) -> Vec<NodeId> {
+        self.foreign.retain(|_, foreign| now < foreign.poll_until.max(foreign.flags_at.after(MEMORY)));
+        let nodes: Vec<NodeId> = self.nodes(|foreign| now < foreign.poll_until);
+        if !nodes.is_empty() || self.merge.is_some() {
+            self.timer.set(now.after(PERIOD));
+        }
+        nodes
+    }
+
+    fn nodes(&self, selected: impl Fn(&Foreign) -> bool) -> Vec<NodeId> {
+        self.foreign.iter().filter(|(_, foreign)| selected(foreign)).map(|(node, _)| *node).collect()
+    }
+
+    /// The node is a member now, or runs another daemon.
+    pub fn forget(&mut self, node: NodeId) {
+        self.foreign.remove(&node);
+        self.full_size.remove(&node);
+    }
+
+    /// Takes the mark of a join or merge-detect.
+    pub fn on_mark(&mut self, node: NodeId, flags: u16, incarnation: Incarnation, now: Instant) {
+        if self.probation.has_restarted(node, incarnation) {
+            // It may have a lower `netmtu` now.
+            self.full_size.remove(&node);
+        }
+        if let Some(foreign) = self.foreign.get_mut(&node) {
+            let of_mark = flag::PROTECTED | flag::CANDIDATE;
+            (foreign.flags, foreign.flags_at) = (foreign.flags & !of_mark | flags & of_mark, now);
+        }
+    }
+
+    /// Takes a fresh status. `answers`: it echoes a later stamp than any before. Returns the flags that it has raised.
+    pub fn on_status(&mut self, node: NodeId, run: Incarnation, status: Status, answers: bool, now: Instant) -> u16 {
+        let Some(foreign) = self.entry(node, now) else { return 0 };
+        let since = foreign.contact_since(now).filter(|_| foreign.incarnation == run);
+        let raised = status.flags & !since.map_or(0, |_| foreign.flags);
+        // Without a list, the sender still counts this node as a member.
+        if status.members.is_empty() {
+            foreign.contact = None;
+        } else if answers {
+            foreign.contact = Some((since.unwrap_or(now), now));
+        }
+        (foreign.incarnation, foreign.flags, foreign.flags_at) = (run, status.flags, now);
+        (foreign.members, foreign.hears) = (status.members, status.hears);
+        raised
+    }
+
+    pub fn is_polled(&self, node: NodeId, now: Instant) -> bool {
+        self.foreign.get(&node).is_some_and(|foreign| now < foreign.poll_until)
+    }
+
+    pub fn is_in_contact(&self, node: NodeId, now: Instant) -> bool {
+        self.foreign.get(&node).is_some_and(|foreign| foreign.contact_since(now).is_some())
+    }
+
+    pub fn in_contact(&self, now: Instant) -> Vec<NodeId> {
+        self.nodes(|foreign| foreign.contact_since(now).is_some())
+    }
+
+    /// The members of a foreign node's ring, as it has last reported them.
+    pub fn ring_of(&self, node: NodeId) -> &[NodeId] {
+        self.foreign.get(&node).map_or(&[], |foreign| &foreign.members)
+    }
+
+    /// Whether this node is in contact with a protected ring.
+    pub fn has_host(&self, now: Instant) -> bool {
+        self.foreign.values().any(|foreign| foreign.says(flag::PROTECTED, now))
+    }
+
+    /// Whether the node would ignore a join, as far as is known.
+    pub fn ignores_joins(&self, node: NodeId, now: Instant) -> bool {
+        let ignores = |foreign: &Foreign| foreign.flags & (flag::PROTECTED | flag::CANDIDATE) != 0;
+        self.foreign.get(&node).is_some_and(|foreign| ignores(foreign) && now.since(foreign.flags_at) < MEMORY)
+    }
+
+    /// The rest of a candidate's probation; `None` without contact.
+    pub fn remaining(&self, node: NodeId, now: Instant) -> Option<Span> {
+        let foreign = self.foreign.get(&node)?;
+        Some(foreign.contact_since(now)?.after(self.probation.of(node, foreign.incarnation)).since(now))
+    }
+
+    /// The nodes on probation that are known to run, with the contact that they still need.
+    pub fn on_probation(&self, now: Instant) -> Vec<(NodeId, Span)> {
+        let running = self.foreign.iter().filter(|(_, foreign)| now < foreign.flags_at.after(MEMORY));
+        let needed = |(node, foreign): (&NodeId, &Foreign)| {
+            (*node, self.remaining(*node, now).unwrap_or_else(|| self.probation.of(*node, foreign.incarnation)))
+        };
+        running.map(needed).filter(|(_, time)| time.0 > 0).collect()
+    }
+
+    /// The nodes that have been in contact for longer than any admission takes.
+    pub fn kept_apart(&self, now: Instant) -> Vec<NodeId> {
+        self.nodes(|foreign| foreign.contact_since(now).is_some_and(|since| now.since(since) > PATIENCE))
+    }
+
+    /// Whether this node has passed the check of every member of `host`'s ring.
+    pub fn is_accepted_by(&self, host: NodeId, now: Instant) -> bool {
+        let is_ready = |node: &NodeId| self.foreign.get(node).is_some_and(|foreign| foreign.says(flag::READY, now));
+        is_ready(&host) && self.ring_of(host).iter().all(is_ready)
+    }
+
+    /// Whether a ring has accepted this node long ago, and still has not admitted it.
+    pub fn is_kept_waiting(&mut self, now: Instant) -> bool {
+        let represents = |node: &&NodeId| self.ring_of(**node).first() == Some(*node);
+        let accepted = self.foreign.keys().filter(represents).any(|node| self.is_accepted_by(*node, now));
+        self.accepted_since = accepted.then(|| self.accepted_since.unwrap_or(now));
+        self.accepted_since.is_some_and(|since| now.since(since) >= PATIENCE)
+    }
+
+    /// The nodes to admit: whole rings of accepted candidates that all hear each other. Unless they have `waited`, none
+    /// while another candidate is about to be accepted.
+    pub fn select(&self, waited: bool, now: Instant) -> Vec<NodeId> {
+        let accepted = |node: &NodeId| {
+            let ready = self.remaining(*node, now) == Some(Span(0));
+            self.foreign.get(node).filter(|foreign| ready && foreign.says(flag::ACCEPTED, now))
+        };
+        let mut guests: Vec<NodeId> = Vec::new();
+        for (first, Foreign { members, .. }) in &self.foreign {
+            let fits = |node: &NodeId| {
+                let hears = |one: &NodeId, other: &NodeId| self.foreign[one].hears.binary_search(other).is_ok();
+                accepted(node).is_some_and(|foreign| foreign.members == *members)
+                    && guests.iter().all(|guest| hears(node, guest) && hears(guest, node))
+            };
+            if members.first() == Some(first) && members.iter().all(fits) {
+                guests.extend(members);
+            }
+        }
+        let is_new = |foreign: &Foreign| foreign.contact_since(now).is_some_and(|since| now.since(since) < PERIOD);
+        if !waited && self.nodes(is_new).iter().any(|node| !guests.contains(node)) {
+            guests.clear();
+        }
+        guests
+    }
+
+    /// Starts to form a merged ring.
+    pub fn begin_merge(&mut self, mut members: Vec<NodeId>, patience: Span, now: Instant) {
+        members.sort_unstable();
+        members.dedup();
+        self.merge = Some(Merge { members, deadline: now.after(patience) });
+        self.timer.set(now.after(PERIOD));
+    }
+
+    /// Abandons the merge. Its guests must pass the check again; those that are `at_fault` get probation.
+    pub fn abort_merge(&mut self, at_fault: &[NodeId], token: Span, now: Instant) {
+        for node in self.merge.take().map_or_else(Vec::new, |merge| merge.members) {
+            let Some(foreign) = self.foreign.get_mut(&node) else { continue };
+            foreign.flags &= !(flag::ACCEPTED | flag::READY);
+            if at_fault.contains(&node) {
+                foreign.contact = None;
+                self.probation.on_removal(node, foreign.incarnation, false, token, now);
+            }
+        }
+    }
+}

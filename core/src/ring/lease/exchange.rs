@@ -1,0 +1,115 @@
+//! Stamps and their echoes, which prove two-way contact without a common clock.
+//!
+//! A stamp is the sender's clock plus a random offset. A status is fresh if it echoes a recent stamp of its addressee and
+//! is newer than every fresh one before. Only fresh frames are signs of life, so a replayed or forged one is none.
+
+use std::collections::BTreeMap;
+
+use evensong_proto::ids::{NodeId, NODES_MAX};
+
+use crate::time::{Instant, Span};
+use crate::wire::status::{Incarnation, Status};
+
+/// What a status proves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Receipt {
+    /// Its sender had received what this node sent at this time.
+    Fresh(Instant),
+    /// Nothing, but the sender needs an answer to make contact.
+    Unproven,
+    Duplicate,
+}
+
+/// The exchange with one node.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Contact {
+    /// The incarnation and stamp of the last fresh status, and its arrival.
+    incarnation: Incarnation,
+    newest: u64,
+    heard: Option<Instant>,
+    /// The stamp to echo, and the promise that this node made at its arrival.
+    pub echo: u64,
+    pub promise: Span,
+    /// When this node sent the latest stamp that came back, and how long that took.
+    pub answered: Instant,
+    pub round_trip: Span,
+    pub sent: Option<Instant>,
+}
+
+impl Contact {
+    /// Whether each side still has a stamp of the other that it can echo.
+    pub fn is_current(&self, max_age: Span, now: Instant) -> bool {
+        self.heard.is_some() && now.since(self.answered).0 <= max_age.0 / 2
+    }
+}
+
+/// The exchanges with all nodes.
+#[derive(Debug)]
+pub struct Exchange {
+    pub incarnation: Incarnation,
+    offset: u64,
+    last_stamp: u64,
+    contacts: BTreeMap<NodeId, Contact>,
+}
+
+impl Exchange {
+    /// `seed` must differ between runs of the daemon.
+    pub fn new(seed: u64) -> Exchange {
+        let offset = (seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 2) + 1;
+        Exchange {
+            incarnation: Incarnation((seed ^ seed >> 32) as u32),
+            offset,
+            last_stamp: 0,
+            contacts: BTreeMap::new(),
+        }
+    }
+
+    pub fn contact(&self, node: NodeId) -> Contact {
+        self.contacts.get(&node).copied().unwrap_or_default()
+    }
+
+    /// Makes room by dropping the contact that has been silent longest.
+    fn entry(&mut self, node: NodeId) -> &mut Contact {
+        if self.contacts.len() >= 2 * NODES_MAX && !self.contacts.contains_key(&node) {
+            let oldest = self.contacts.iter().min_by_key(|(_, contact)| contact.heard).map(|(node, _)| *node);
+            self.contacts.remove(&oldest.unwrap_or(node));
+        }
+        self.contacts.entry(node).or_default()
+    }
+
+    /// The stamp of a status for `to`.
+    pub fn stamp(&mut self, to: NodeId, now: Instant) -> u64 {
+        self.entry(to).sent = Some(now);
+        self.last_stamp = self.offset.saturating_add(now.0).max(self.last_stamp + 1);
+        self.last_stamp
+    }
+
+    /// Takes a status, whose echo may be `max_age` old.
+    pub fn receive(&mut self, from: NodeId, run: Incarnation, status: &Status, max_age: Span, now: Instant) -> Receipt {
+        let sent = (self.offset..=self.last_stamp).contains(&status.echo).then(|| Instant(status.echo - self.offset));
+        let contact = self.entry(from);
+        let same_run = contact.heard.is_some() && contact.incarnation == run;
+        if status.stamp == contact.echo || same_run && status.stamp <= contact.newest {
+            return Receipt::Duplicate;
+        }
+        // An earlier run cannot have seen a later stamp than its successor.
+        let Some(sent) = sent.filter(|sent| now.since(*sent) <= max_age && (same_run || *sent > contact.answered))
+        else {
+            if !contact.is_current(max_age, now) {
+                (contact.echo, contact.promise) = (status.stamp, Span(0));
+            }
+            return Receipt::Unproven;
+        };
+        if sent > contact.answered {
+            (contact.answered, contact.round_trip) = (sent, now.since(sent));
+        }
+        (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
+        (contact.echo, contact.promise) = (status.stamp, Span(0));
+        Receipt::Fresh(sent.min(now))
+    }
+
+    /// This node has answered the last fresh status with a promise.
+    pub fn promise(&mut self, to: NodeId, lasts: Span) {
+        self.entry(to).promise = lasts;
+    }
+}

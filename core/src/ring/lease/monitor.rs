@@ -1,0 +1,350 @@
+//! Watches the members of a leased ring, and decides which to give up.
+
+use evensong_proto::ids::NodeId;
+
+use super::budget::StallBudget;
+use super::cause::Cause;
+use super::conflict;
+use super::exchange::Exchange;
+use super::pacer::Pacer;
+use super::table::{Leases, Member};
+use super::terms::Terms;
+use super::votes::QuorumRule;
+use super::{Demand, Phase};
+use crate::output::LogLevel;
+use crate::ring::env::{log, Env, Outputs};
+use crate::ring::mutation::Mutation;
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+use crate::wire::status::flag;
+
+/// A lease of this age in ticks is renewed by status.
+pub const LATE_TICKS: u64 = 3;
+/// An answer may take this much longer than the last one.
+const JITTER: Span = Span::from_millis(50);
+/// The stall limit is counted from the last progress, which precedes a member's last frame.
+const LIMIT_MARGIN: Span = Span::from_millis(1000);
+/// Larger rings ask less often, since every member asks every other.
+const MEMBERS_PER_TICK: u64 = 64;
+
+/// What the service synchronization of this node waits for.
+#[derive(Clone, Debug, Default)]
+pub struct SyncWait {
+    /// Its quorum device.
+    pub device: bool,
+    /// The barriers of these members.
+    pub missing: Vec<NodeId>,
+}
+
+/// The rest of the node during one call.
+#[derive(Debug)]
+pub struct Scene<'a> {
+    pub env: &'a Env,
+    pub outputs: &'a mut Outputs,
+    pub rule: &'a QuorumRule,
+    pub exchange: &'a Exchange,
+    pub phase: Phase,
+    /// The highest sequence number of the ring.
+    pub high: Seq,
+    /// Running nodes on probation.
+    pub kept_out: usize,
+}
+
+/// The supervision of the members.
+#[derive(Debug, Default)]
+pub struct Monitor {
+    pub leases: Leases,
+    pub budget: StallBudget,
+    pub pacer: Pacer,
+    pub sync: SyncWait,
+    /// The ring's highest sequence number at the last check, and when it was seen to grow.
+    high: (Seq, Instant),
+    /// Frames of a long visit are still arriving here.
+    receiving: bool,
+    /// Since when all members answer although the token is late.
+    all_answer: Option<Instant>,
+    /// Members were given up since [`Monitor::take_news`], and whether the others may not know why.
+    news: Option<bool>,
+}
+
+impl Monitor {
+    /// Starts over with the promises of earlier rings.
+    pub fn keeping(leases: Leases) -> Monitor {
+        Monitor { leases, ..Monitor::default() }
+    }
+
+    /// A token visit. `progress`: the ring delivers.
+    #[inline]
+    pub fn on_visit(&mut self, terms: Terms, progress: bool, now: Instant) {
+        self.leases.on_visit(now);
+        if progress {
+            self.budget.on_progress(now);
+        }
+        (self.all_answer, self.receiving) = (None, false);
+        self.pacer.check_at(self.quiet_until(terms));
+    }
+
+    /// Until when no status requests are needed.
+    #[inline]
+    fn quiet_until(&self, terms: Terms) -> Instant {
+        self.leases.renewed().after(terms.ticks(LATE_TICKS)).min(self.budget.due())
+    }
+
+    /// The flags that describe this node's side of a stall.
+    pub fn flags(&self, phase: Phase, now: Instant) -> u16 {
+        let flags = [
+            (flag::STALLED, self.leases.terms.is_some() && self.budget.is_stalled(now)),
+            (flag::RECEIVING, self.receiving),
+            (flag::DEVICE, self.sync.device && phase == Phase::Synchronizing),
+        ];
+        flags.iter().filter(|(_, set)| *set).fold(0, |all, (flag, _)| all | flag)
+    }
+
+    /// Gives a member up, and logs why.
+    pub fn reject(&mut self, node: NodeId, cause: Cause, now: Instant, outputs: &mut Outputs) {
+        let is_first = !self.leases.has_rejected();
+        if !self.leases.reject(node, cause) {
+            return;
+        }
+        self.budget.restart_wait(now);
+        self.news = Some(self.news.unwrap_or(false) || !matches!(cause, Cause::Ended | Cause::Left));
+        match cause {
+            Cause::Left | Cause::Resigned | Cause::Omitted => {
+                log(outputs, LogLevel::Info, format!("Removing node {}: {cause}", node.0));
+            }
+            _ if is_first => {
+                let text = format!("A processor failed, forming new configuration (node {}: {cause})", node.0);
+                log(outputs, LogLevel::Warning, text);
+            }
+            _ => log(outputs, LogLevel::Warning, format!("Also removing node {}: {cause}", node.0)),
+        }
+    }
+
+    /// Gives up the active members that `selected` names.
+    pub fn reject_all(&mut self, selected: impl Fn(NodeId) -> bool, cause: Cause, now: Instant, outputs: &mut Outputs) {
+        for node in self.leases.nodes(|_| true).into_iter().filter(|node| selected(*node)) {
+            self.reject(node, cause, now, outputs);
+        }
+    }
+
+    /// Whether members were given up since the last call; if so, whether the others must be told at once.
+    pub fn take_news(&mut self) -> Option<bool> {
+        self.news.take()
+    }
+
+    /// Whether a token timeout is to be ignored, because a late member or a long visit explains it.
+    pub fn excuses_token(&self, env: &Env) -> bool {
+        self.leases.terms.is_some()
+            && self.all_answer.is_none_or(|since| env.now.since(since).0 < env.config.token.0 / 2)
+    }
+
+    /// Gives the members time to answer if this node has not run for a while.
+    pub fn notice_pause(&mut self, exchange: &Exchange, now: Instant) {
+        let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };
+        let round_trip = self.leases.all().map(|(node, _)| exchange.contact(node).round_trip).min().unwrap_or_default();
+        self.pacer.resume(Span(terms.margin().0 + 2 * round_trip.min(terms.margin()).0), now);
+        self.budget.skip_sample(now);
+    }
+
+    /// Applies the rules. Returns whether a round of status requests is due, and what else must happen.
+    pub fn check(&mut self, scene: &mut Scene<'_>) -> (bool, Option<Demand>) {
+        let now = scene.env.now;
+        let Some(terms) = self.leases.terms else {
+            self.pacer = Pacer::default();
+            return (false, None);
+        };
+        self.leases.update();
+        if now < self.quiet_until(terms) && !self.leases.has_rejected() && self.reports().next().is_none() {
+            self.pacer.check_at(self.quiet_until(terms));
+            self.pacer.set_deadline(None);
+            return (false, None);
+        }
+        let interval = terms.ticks(1 + self.leases.all().count() as u64 / MEMBERS_PER_TICK);
+        let poll = self.pacer.take_poll(interval, now);
+        self.pacer.check_at(now);
+        if poll {
+            self.observe(terms, scene);
+        }
+        if let Some(until) = self.pacer.grace(now) {
+            self.pacer.set_deadline(Some(until));
+            return (poll, None);
+        }
+        let demand = self.step_down(terms, scene).or_else(|| {
+            self.reject_silent(terms, scene);
+            self.resolve_conflicts(terms, scene);
+            poll.then(|| self.enforce_budget(terms, scene)).flatten()
+        });
+        self.pacer.set_deadline(self.next_expiry(terms, scene));
+        (poll, demand)
+    }
+
+    /// Whether this node, or a member that has answered lately, has a flag.
+    fn anyone_says(&self, flag: u16, terms: Terms, scene: &Scene<'_>) -> bool {
+        let is_recent =
+            |member: &Member| scene.env.now.since(member.answered) <= terms.ticks(LATE_TICKS).max(terms.margin());
+        self.flags(scene.phase, scene.env.now) & flag != 0
+            || self.leases.active().any(|(_, member)| member.flags & flag != 0 && is_recent(member))
+    }
+
+    /// Records the state of the ring and of the answers, once per round of requests.
+    fn observe(&mut self, terms: Terms, scene: &mut Scene<'_>) {
+        let now = scene.env.now;
+        let grew = std::mem::replace(&mut self.high.0, scene.high) != scene.high;
+        if grew {
+            self.high.1 = now;
+        }
+        // Frames that came with the last token do not count.
+        let is_late =
+            |at: Instant| at.since(self.leases.visit()) > terms.ticks(LATE_TICKS + 1).max(super::budget::STALL);
+        self.receiving = is_late(self.high.1) && now.since(self.high.1) <= super::budget::STALL;
+        let (receiving, device) =
+            (self.anyone_says(flag::RECEIVING, terms, scene), self.anyone_says(flag::DEVICE, terms, scene));
+        if device {
+            self.budget.restart_wait(now);
+        }
+        let is_explained = receiving || !self.leases.late(terms.ticks(LATE_TICKS), now).is_empty();
+        self.all_answer = (!is_explained).then(|| self.all_answer.unwrap_or(now));
+        if let Some(previous) = self.budget.sample_due(now) {
+            self.sample(previous, receiving || device, terms, scene);
+        }
+    }
+
+    fn sample(&mut self, previous: Instant, excused: bool, terms: Terms, scene: &mut Scene<'_>) {
+        let (now, token, peers) =
+            (scene.env.now, scene.env.base_token(), self.leases.nodes(|it| it.rejected.is_none()));
+        let has_missed = |node: &NodeId| {
+            // On a long path the answer to the previous request may still be on its way.
+            let contact = scene.exchange.contact(*node);
+            let patience = Span(contact.round_trip.min(LIMIT_MARGIN).0 + terms.ticks(1).0 + JITTER.0);
+            contact.answered < previous && now.since(contact.answered) > patience
+        };
+        let missed = (!excused).then(|| peers.iter().copied().filter(has_missed).collect());
+        let Some(stall) = self.budget.sample(&peers, missed, token, now).filter(|it| !it.misses.is_empty()) else {
+            return;
+        };
+        let (ms, samples, worst) = (stall.duration().0 / 1_000_000, stall.samples, stall.charged.first().copied());
+        let text = match worst.map(|node| (node, stall.misses[&node])) {
+            Some((node, misses)) => {
+                let (count, total) = self.budget.charges(node, token, now);
+                format!(
+                    "The ring stalled for {ms} ms: node {} missed {misses} of {samples} status requests \
+                     (recent stalls charged to it: {count}, {} ms)",
+                    node.0,
+                    total.0 / 1_000_000
+                )
+            }
+            None => format!("The ring stalled for {ms} ms; no single node missed most status requests"),
+        };
+        log(scene.outputs, LogLevel::Warning, text);
+    }
+
+    /// When this node must have a smaller ring, if it could be quorate now.
+    fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
+        let nodes = self.leases.all().map(|(node, _)| node).chain([scene.env.me]);
+        scene.rule.could_be_quorate(nodes).then(|| expiry.after(Span(terms.margin().0 / 2)))
+    }
+
+    /// With an expired lease, keeps only the members that it still hears, or none if their ring does not form in time.
+    fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
+        let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
+        let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
+        let lapsing =
+            |(_, member): &(NodeId, &Member)| Leases::lapses_at(member, terms) <= now.after(terms.ticks(LATE_TICKS));
+        let silent: Vec<_> =
+            self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.answered))).collect();
+        for (node, time) in silent {
+            self.reject(node, Cause::Outvoted(time), now, scene.outputs);
+        }
+        self.hard_deadline(expiry, terms, scene).filter(|deadline| *deadline <= now)?;
+        self.reject_all(|_| true, Cause::Resigned, now, scene.outputs);
+        Some(Demand::Singleton)
+    }
+
+    fn reject_silent(&mut self, terms: Terms, scene: &mut Scene<'_>) {
+        let now = scene.env.now;
+        let is_silent = |(node, member): &(NodeId, &Member)| match scene.env.rules.on(Mutation::PromiseWait) {
+            true => self.leases.silent_at(*node, member, terms) <= now,
+            false => now.since(member.answered).0 >= terms.timeout.0 / 2,
+        };
+        let silent: Vec<_> =
+            self.leases.active().filter(is_silent).map(|(node, it)| (node, Leases::silence(it, now))).collect();
+        silent.into_iter().for_each(|(node, cause)| self.reject(node, cause, now, scene.outputs));
+    }
+
+    /// The active members that have given up others, each with one of those.
+    fn reports(&self) -> impl Iterator<Item = (NodeId, &Member, NodeId)> {
+        self.leases.active().flat_map(move |(node, member)| {
+            let accused = member.rejects.iter().filter(|other| self.leases.is_active(**other));
+            accused.map(move |other| (node, member, *other))
+        })
+    }
+
+    /// Follows a member's verdict on a node that is silent here too. Otherwise waits for the other members' reports, and
+    /// gives up one of each pair.
+    fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
+        let now = scene.env.now;
+        let silent = self.leases.late(Span(terms.lease().0 / 2), now);
+        let confirmed = self.reports().filter(|(by, _, node)| silent.contains(node) && !silent.contains(by));
+        for node in confirmed.map(|(.., node)| node).collect::<Vec<_>>() {
+            let cause = self.leases.get(node).map_or(Cause::Omitted, |member| Leases::silence(member, now));
+            self.reject(node, cause, now, scene.outputs);
+        }
+        let pairs = || self.reports().filter(|(by, ..)| !silent.contains(by));
+        if pairs().any(|(_, member, _)| now.since(member.rejects_since).0 >= 2 * terms.margin().0) {
+            let losers = conflict::losers(pairs().map(|(by, _, node)| (by, node)), |node| self.budget.misses(node));
+            losers.into_iter().for_each(|(node, with)| self.reject(node, Cause::Conflict(with), now, scene.outputs));
+        }
+    }
+
+    /// Removes a member that has exhausted its stall budget, and ends a stall that has reached the limit.
+    fn enforce_budget(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
+        let (now, me, peers) = (scene.env.now, scene.env.me, self.leases.nodes(|member| member.rejected.is_none()));
+        let waited = self.budget.waited(now);
+        let at_limit = waited.0 >= terms.stall_limit.0 + LIMIT_MARGIN.0;
+        let stuck = match self.sync.missing[..] {
+            [node]
+                if at_limit && scene.phase == Phase::Synchronizing && now.since(self.high.1) >= terms.stall_limit =>
+            {
+                peers.contains(&node).then_some((node, Cause::Stalls { count: 1, total: waited }))
+            }
+            _ => None,
+        };
+        let affordable = |(node, _): &(NodeId, Cause)| {
+            let stalled =
+                self.leases.active().filter(|(other, it)| other != node && it.flags & flag::STALLED != 0).count();
+            2 * stalled >= peers.len().max(2) - 1
+                && scene.kept_out < ((peers.len() + 1 + scene.kept_out) / 4).max(1)
+                && scene.rule.is_majority(peers.iter().copied().filter(|other| other != node).chain([me]))
+                && scene.env.rules.on(Mutation::StallBudget)
+        };
+        let culprit = self.budget.exhausted(&peers, at_limit, scene.env.base_token(), now).or(stuck);
+        if let Some((node, cause)) = culprit.filter(affordable) {
+            self.reject(node, cause, now, scene.outputs);
+            return None;
+        }
+        let has_token = now.since(self.leases.visit()) < terms.stall_limit;
+        let demand = match scene.phase {
+            _ if !at_limit => return None,
+            // A member that receives the token but no data leaves by itself.
+            Phase::Settled if has_token => return None,
+            Phase::Forming | Phase::Synchronizing if has_token && now.since(self.high.1) < terms.stall_limit => {
+                return None
+            }
+            Phase::Gather if self.all_answer.is_none() => return None,
+            Phase::Gather => Demand::Open,
+            _ => Demand::Gather,
+        };
+        self.budget.restart_wait(now);
+        let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.0 / 1_000_000);
+        log(scene.outputs, LogLevel::Warning, text);
+        Some(demand)
+    }
+
+    /// The next instant at which time alone changes a verdict.
+    fn next_expiry(&self, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
+        let expiry = self.leases.expiry(scene.env.me, scene.rule);
+        let silent = self.leases.active().map(|(node, member)| self.leases.silent_at(node, member, terms));
+        let own = [expiry, expiry.and_then(|expiry| self.hard_deadline(expiry, terms, scene))];
+        silent.chain(own.into_iter().flatten()).filter(|at| *at > scene.env.now).min()
+    }
+}

@@ -1,0 +1,71 @@
+//! When leases need attention, and whether this node has been paused.
+
+use crate::ring::timer::Timer;
+use crate::time::{Instant, Span};
+
+/// The timers of the lease protocol.
+#[derive(Debug, Default)]
+pub struct Pacer {
+    /// The next check for a late token. Each visit postpones it.
+    check: Timer,
+    next_poll: Instant,
+    /// The next expiry of a promise or a lease.
+    deadline: Timer,
+    /// After a pause, nothing expires until the members have had time to answer.
+    grace: Option<Instant>,
+}
+
+impl Pacer {
+    /// Plans a check, no earlier than the next round of status requests.
+    #[inline]
+    pub fn check_at(&mut self, at: Instant) {
+        self.check.set(at.max(self.next_poll));
+    }
+
+    pub fn set_deadline(&mut self, at: Option<Instant>) {
+        self.deadline = Timer::default();
+        if let Some(at) = at {
+            self.deadline.set(at);
+        }
+    }
+
+    /// Whether a round of status requests is due, which the next follows after `interval`.
+    pub fn take_poll(&mut self, interval: Span, now: Instant) -> bool {
+        let due = self.next_poll <= now;
+        if due {
+            self.postpone_poll(now.after(interval));
+        }
+        due
+    }
+
+    pub fn postpone_poll(&mut self, until: Instant) {
+        self.next_poll = until;
+    }
+
+    /// Whether a timer is overdue by more than `margin`, so that this node cannot have run.
+    pub fn was_paused(&self, margin: Span, now: Instant) -> bool {
+        self.next_timer().deadline().is_some_and(|due| now.since(due) > margin)
+    }
+
+    /// Starts a grace period, unless the pause has interrupted one: an overloaded node must still step down.
+    pub fn resume(&mut self, grace: Span, now: Instant) {
+        self.grace.get_or_insert(now.after(grace));
+        self.deadline.stop();
+        self.check.set(now);
+    }
+
+    /// The end of the grace period, while it lasts.
+    pub fn grace(&mut self, now: Instant) -> Option<Instant> {
+        self.grace.take_if(|until| *until <= now);
+        self.grace
+    }
+
+    pub fn next_timer(&self) -> Timer {
+        self.check.min(self.deadline)
+    }
+
+    /// Whether a timer has expired by `now`.
+    pub fn expire(&mut self, now: Instant) -> bool {
+        self.check.expire(now) | self.deadline.expire(now)
+    }
+}

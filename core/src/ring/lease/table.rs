@@ -1,0 +1,261 @@
+//! The promises that this node has made and received, and the members that it has given up.
+//!
+//! A promise says: "for the failure timeout from now, I join no ring that could be quorate without you". Receiving the
+//! token is a promise to all members, and its return proves theirs, made after this node's previous visit. While the
+//! token is late, status frames carry promises. A node whose received promises no longer prevent a quorum without it
+//! steps down, a guard time before they expire at their makers.
+
+use std::collections::BTreeMap;
+
+use evensong_proto::ids::{NodeId, RingId};
+
+use super::cause::Cause;
+use super::terms::{Agreement, Terms};
+use super::votes::QuorumRule;
+use crate::time::{Instant, Span};
+use crate::wire::status::Incarnation;
+
+/// Another member of the watched ring, or of the one before until the new ring has its quorum verdict.
+#[derive(Debug, Default)]
+pub struct Member {
+    pub incarnation: Incarnation,
+    /// When this incarnation was first watched.
+    pub since: Instant,
+    /// It has received something that this node sent at this time.
+    pub answered: Instant,
+    /// Until when this node relies on its promises.
+    lease_until: Instant,
+    promised_at: Instant,
+    /// The last report of its sentinel.
+    stalled_at: Option<Instant>,
+    pub rejected: Option<Cause>,
+    pub released: bool,
+    /// The flags of its last status, and the members that it has given up since `rejects_since`.
+    pub flags: u16,
+    pub rejects: Vec<NodeId>,
+    pub rejects_since: Instant,
+}
+
+/// The latest promise to a node. It outlives the ring.
+#[derive(Clone, Copy, Debug)]
+struct Promise {
+    until: Instant,
+    incarnation: Incarnation,
+    ring_seq: u64,
+}
+
+/// The leases of one node.
+#[derive(Debug, Default)]
+pub struct Leases {
+    /// The last leased ring whose regular token has arrived, and when it first did.
+    pub ring: RingId,
+    pub since: Instant,
+    pub terms: Option<Terms>,
+    members: BTreeMap<NodeId, Member>,
+    promises: BTreeMap<NodeId, Promise>,
+    /// The last two token visits. [`Leases::update`] applies them to the members, so that a visit takes constant time.
+    visit: Option<Instant>,
+    renewed: Option<Instant>,
+    outdated: bool,
+}
+
+impl Leases {
+    /// Starts to watch a ring, before its first visit.
+    pub fn watch(&mut self, agreement: Agreement, me: NodeId, now: Instant) {
+        self.update();
+        self.promises.retain(|_, promise| promise.until > now);
+        let mut old = std::mem::take(&mut self.members);
+        for (node, incarnation) in agreement.members.into_iter().filter(|(node, _)| *node != me) {
+            let kept = old.remove(&node).filter(|member| member.incarnation == incarnation);
+            let (since, lease_until) = kept.map_or((now, Instant(0)), |member| (member.since, member.lease_until));
+            self.members.insert(node, Member { incarnation, since, lease_until, answered: now, ..Member::default() });
+        }
+        for (node, member) in old {
+            self.members.insert(node, Member { rejected: member.rejected.or(Some(Cause::Omitted)), ..member });
+        }
+        (self.ring, self.since, self.terms) = (agreement.ring, now, Some(agreement.terms));
+        (self.visit, self.renewed) = (None, None);
+    }
+
+    /// Stops watching, and returns the members. The promises remain.
+    pub fn clear(&mut self) -> BTreeMap<NodeId, Member> {
+        self.update();
+        self.terms = None;
+        std::mem::take(&mut self.members)
+    }
+
+    /// Removes and returns the rejected members that `selected` names.
+    pub fn take_rejected(&mut self, selected: impl Fn(NodeId) -> bool) -> BTreeMap<NodeId, Member> {
+        let members = std::mem::take(&mut self.members).into_iter();
+        let (taken, kept) = members.partition(|(node, member)| member.rejected.is_some() && selected(*node));
+        self.members = kept;
+        taken
+    }
+
+    #[inline]
+    pub fn on_visit(&mut self, now: Instant) {
+        (self.renewed, self.outdated) = (self.visit.replace(now), true);
+    }
+
+    /// The last visit.
+    pub fn visit(&self) -> Instant {
+        self.visit.unwrap_or(self.since)
+    }
+
+    /// The time from which the token has renewed all leases.
+    #[inline]
+    pub fn renewed(&self) -> Instant {
+        self.renewed.unwrap_or(self.since)
+    }
+
+    /// Must precede every use of the members' times.
+    pub fn update(&mut self) {
+        let (true, Some(terms), Some(visit)) = (std::mem::take(&mut self.outdated), self.terms, self.visit) else {
+            return;
+        };
+        for node in self.active().map(|(node, _)| node).collect::<Vec<_>>() {
+            self.promise(node, visit);
+            if let Some(renewed) = self.renewed {
+                self.on_answer(node, renewed, terms.timeout);
+            }
+        }
+    }
+
+    pub fn get(&self, node: NodeId) -> Option<&Member> {
+        self.members.get(&node)
+    }
+
+    pub fn get_mut(&mut self, node: NodeId) -> Option<&mut Member> {
+        self.members.get_mut(&node)
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = (NodeId, &Member)> {
+        self.members.iter().map(|(node, member)| (*node, member))
+    }
+
+    /// The members that are not rejected.
+    pub fn active(&self) -> impl Iterator<Item = (NodeId, &Member)> {
+        self.all().filter(|(_, member)| member.rejected.is_none())
+    }
+
+    pub fn is_active(&self, node: NodeId) -> bool {
+        self.get(node).is_some_and(|member| member.rejected.is_none())
+    }
+
+    pub fn has_rejected(&self) -> bool {
+        self.all().any(|(_, member)| member.rejected.is_some())
+    }
+
+    /// The selected members.
+    pub fn nodes(&self, selected: impl Fn(&Member) -> bool) -> Vec<NodeId> {
+        self.all().filter(|(_, member)| selected(member)).map(|(node, _)| node).collect()
+    }
+
+    /// The active members that have not answered for `time`.
+    pub fn late(&self, time: Span, now: Instant) -> Vec<NodeId> {
+        self.nodes(|member| member.rejected.is_none() && now.since(member.answered.max(self.renewed())) > time)
+    }
+
+    /// Makes a promise to an active member, and returns how long it lasts.
+    pub fn promise(&mut self, node: NodeId, at: Instant) -> Option<Span> {
+        let (terms, member) = (self.terms?, self.members.get_mut(&node).filter(|member| member.rejected.is_none())?);
+        member.promised_at = member.promised_at.max(at);
+        let until = at.after(terms.timeout).max(self.promises.get(&node).map_or(at, |promise| promise.until));
+        self.promises.insert(node, Promise { until, incarnation: member.incarnation, ring_seq: self.ring.seq });
+        Some(terms.timeout)
+    }
+
+    /// A member has received what this node sent at `sent`, and made a promise for `timeout` then.
+    pub fn on_answer(&mut self, node: NodeId, sent: Instant, timeout: Span) {
+        let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
+        member.answered = member.answered.max(sent);
+        if timeout.0 > 0 {
+            let lease = Terms { timeout: timeout.min(terms.timeout), ..terms }.lease();
+            member.lease_until = member.lease_until.max(sent.after(lease));
+        }
+    }
+
+    /// Takes a sentinel's report of a stalled daemon.
+    pub fn on_stalled(&mut self, node: NodeId, incarnation: Incarnation, now: Instant) {
+        if let Some(member) = self.members.get_mut(&node).filter(|member| member.incarnation == incarnation) {
+            member.stalled_at = Some(now);
+        }
+    }
+
+    /// Gives a member up; true if it was active.
+    pub fn reject(&mut self, node: NodeId, cause: Cause) -> bool {
+        self.update();
+        let Some(member) = self.members.get_mut(&node) else { return false };
+        if cause.releases() {
+            member.released = true;
+            self.promises.remove(&node);
+        }
+        let was_active = member.rejected.is_none();
+        // An exit says more than any suspicion before it.
+        if was_active || matches!(cause, Cause::Ended | Cause::Left) {
+            member.rejected = Some(cause);
+        }
+        was_active
+    }
+
+    /// Drops the promise to this incarnation, if it was made on a ring before `ring_seq`. Returns whether that
+    /// describes a member.
+    pub fn release(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64) -> bool {
+        self.update();
+        let fits = |promise: &Promise| promise.incarnation == incarnation && promise.ring_seq < ring_seq;
+        let released = self.promises.get(&node).is_some_and(fits) && self.promises.remove(&node).is_some();
+        let member = self.get(node).filter(|member| member.incarnation == incarnation && !member.released);
+        member.is_some() && (released || self.ring.seq < ring_seq)
+    }
+
+    /// When an active member counts as silent. The promise to it has expired by then.
+    pub fn silent_at(&self, node: NodeId, member: &Member, terms: Terms) -> Instant {
+        let promised = self.promises.get(&node).map_or(member.promised_at, |promise| promise.until);
+        let limit = member.promised_at.after(terms.stall_limit).after(terms.ticks(4));
+        member.stalled_at.map_or(promised, |at| at.after(terms.timeout).min(limit).max(promised))
+    }
+
+    /// The cause for a member that is silent at `now`.
+    pub fn silence(member: &Member, now: Instant) -> Cause {
+        Cause::Silent(now.since(member.promised_at))
+    }
+
+    /// When this node stops expecting a promise of the member. A new member has a whole lease to make its first.
+    pub fn lapses_at(member: &Member, terms: Terms) -> Instant {
+        match member.lease_until {
+            Instant(0) => member.since.after(terms.lease()),
+            until => until,
+        }
+    }
+
+    /// When this node's lease expires: a member's promise has lapsed, and the nodes without a valid promise could be
+    /// quorate while the rest could not.
+    pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
+        let terms = self.terms?;
+        let first_lapse = self.members.values().map(|member| Leases::lapses_at(member, terms)).min()?;
+        let mut promises: Vec<_> = self.all().map(|(node, member)| (member.lease_until, rule.votes_of(node))).collect();
+        promises.push((Instant(0), 0));
+        promises.sort_unstable();
+        let mut votes = rule.votes_of(me) + promises.iter().map(|(_, votes)| votes).sum::<u64>();
+        let (outvoted, _) = promises.into_iter().find(|(_, lost)| {
+            votes -= lost;
+            rule.is_outvoted(votes)
+        })?;
+        Some(outvoted.max(first_lapse))
+    }
+
+    /// From when this node may join a ring of these sorted `members`.
+    pub fn permits_from(&self, members: &[NodeId], me: NodeId, rule: &QuorumRule) -> Instant {
+        if self.promises.is_empty() || !rule.could_be_quorate(members.iter().copied()) {
+            return Instant(0);
+        }
+        // If the nodes that have given this one up could be quorate too, neither side steps down, and each would wait for
+        // the other's confirmation.
+        let rivals = self.nodes(|member| member.rejects.binary_search(&me).is_ok());
+        let rivals =
+            if !rivals.is_empty() && rule.could_be_quorate(rivals.iter().copied()) { rivals } else { Vec::new() };
+        let binding = |node: &NodeId| members.binary_search(node).is_err() && rivals.binary_search(node).is_err();
+        let promises = self.promises.iter().filter(|(node, _)| binding(node));
+        promises.map(|(_, promise)| promise.until).max().unwrap_or_default()
+    }
+}

@@ -1,0 +1,113 @@
+//! The timeouts of a leased ring, and their negotiation in the commit token.
+//!
+//! The representative appends an offer to the commit token, and each member raises it to its own timeouts. A daemon
+//! without fast membership forwards the token without the offer, so the second rotation tells all whether the ring is
+//! leased.
+
+use evensong_proto::ids::{NodeId, RingId};
+
+use crate::config::FailureConfig;
+use crate::ring::timer::Timer;
+use crate::time::{Instant, Span};
+use crate::wire::commit::{CommitToken, LeaseOffer};
+use crate::wire::status::Incarnation;
+
+const TICK_MAX: Span = Span::from_millis(200);
+const MARGIN_MIN: Span = Span::from_millis(100);
+/// The other nodes get this long to reload a lower timeout too, so that one new ring applies it.
+const RELOAD_SPREAD: Span = Span::from_millis(2000);
+
+/// The timeouts that the members have agreed on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Terms {
+    /// How long a promise lasts.
+    pub timeout: Span,
+    pub stall_limit: Span,
+}
+
+impl Terms {
+    pub fn ticks(self, count: u64) -> Span {
+        Span(count * (self.timeout.0 / 25).min(TICK_MAX.0))
+    }
+
+    /// The time that a node has to react, of which stepping down may take half.
+    pub fn margin(self) -> Span {
+        self.ticks(1).max(MARGIN_MIN)
+    }
+
+    /// How long the holder of a promise relies on it. Clock rates may differ by 1 %.
+    pub fn lease(self) -> Span {
+        Span(self.timeout.0.saturating_sub(self.margin().0 + self.timeout.0 / 100))
+    }
+}
+
+/// A leased ring in recovery.
+#[derive(Debug)]
+pub struct Agreement {
+    pub ring: RingId,
+    pub terms: Terms,
+    pub members: Vec<(NodeId, Incarnation)>,
+}
+
+/// What this node has offered, and what came of it.
+#[derive(Debug, Default)]
+pub struct Negotiation {
+    offered: Option<FailureConfig>,
+    /// The terms of the last ring that reached recovery.
+    pub terms: Option<Terms>,
+    /// That ring, until its regular token arrives.
+    pub agreement: Option<Agreement>,
+    /// Every node that may be quorate with this one obeys its lease, so leases may replace the classic timeouts.
+    pub trusted: bool,
+    /// When a new ring is to apply changed settings.
+    pub renew: Timer,
+}
+
+impl Negotiation {
+    /// Adds this node, the member at index `at`, to the offer of a commit token's first rotation.
+    pub fn sign(&mut self, token: &mut CommitToken, at: usize, own: Option<FailureConfig>, incarnation: Incarnation) {
+        (self.offered, self.renew, self.agreement) = (own, Timer::default(), None);
+        if at == 0 {
+            let incarnations = vec![Incarnation::default(); token.addrs.len()];
+            token.lease = Some(LeaseOffer { timeout_ms: 0, stall_limit_ms: 0, incarnations });
+        }
+        let ms = |span: Span| u32::try_from(span.0 / 1_000_000).unwrap_or(u32::MAX);
+        token.lease = token.lease.take().zip(own).map(|(mut offer, own)| {
+            offer.timeout_ms = offer.timeout_ms.max(ms(own.timeout));
+            offer.stall_limit_ms = offer.stall_limit_ms.max(ms(own.stall_limit));
+            offer.incarnations[at] = incarnation;
+            offer
+        });
+    }
+
+    /// Takes the result from the second rotation.
+    pub fn conclude(&mut self, token: &CommitToken) {
+        let ms = |ms: u32| Span::from_millis(ms.into());
+        self.agreement = token.lease.as_ref().map(|offer| Agreement {
+            ring: token.ring,
+            terms: Terms { timeout: ms(offer.timeout_ms), stall_limit: ms(offer.stall_limit_ms) },
+            members: token.addrs.iter().copied().zip(offer.incarnations.iter().copied()).collect(),
+        });
+        self.terms = self.agreement.as_ref().map(|agreement| agreement.terms);
+        self.trusted &= self.terms.is_some();
+    }
+
+    /// This node is alone.
+    pub fn reset(&mut self, own: Option<FailureConfig>) {
+        *self = Negotiation { offered: own, trusted: own.is_some(), ..Negotiation::default() };
+    }
+
+    /// Plans a new ring if the settings would change its terms.
+    pub fn reconfigure(&mut self, own: Option<FailureConfig>, now: Instant) {
+        let exceeds =
+            |own: FailureConfig, terms: Terms| own.timeout > terms.timeout || own.stall_limit > terms.stall_limit;
+        match (self.offered, own, self.terms) {
+            (None, Some(_), _) | (Some(_), None, Some(_)) => self.renew.set(now),
+            (_, Some(own), Some(terms)) if exceeds(own, terms) => self.renew.set(now),
+            (Some(old), Some(own), Some(terms)) if old.timeout == terms.timeout && own.timeout < old.timeout => {
+                self.renew.set(now.after(RELOAD_SPREAD));
+            }
+            _ => self.renew.stop(),
+        }
+    }
+}
