@@ -50,7 +50,7 @@ help:
 	@echo 'make               build everything into $(STAGE)/usr (the same as make stage)'
 	@echo 'make bench         throughput and latency, compared with corosync if it is installed; about four minutes'
 	@echo '                   (BENCH_ARGS=--full for the long run, BENCH_ARGS=--help for all options)'
-	@echo 'make bench-publish measure every section beside corosync for docs/PERFORMANCE.md; about 50 minutes'
+	@echo 'make bench-publish measure every section beside corosync for docs/PERFORMANCE.md; about an hour'
 	@echo 'make bench-docs    regenerate docs/PERFORMANCE.md, its plots and the README table from the saved results'
 	@echo 'make check         unit, golden-frame and short simulator tests; no root, under a minute once built'
 	@echo 'make test          the whole test suite, then a list of skipped tests; multi-node tests need root'
@@ -58,7 +58,7 @@ help:
 	@echo 'make test-upgrade  build releases 0.1.0 and 0.2.0 from git history and run their clients and daemons with this build'
 	@echo '                   (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo 'make verify        the checks that are too long for CI: $(VERIFY)'
-	@echo 'make test-slow     the tests of make verify that use this tree alone; needs root'
+	@echo 'make test-slow     the tests of make verify that need no release; needs root and make deps COROSYNC=1'
 	@echo 'make deny          check the licences and duplicate versions of dependencies; needs cargo-deny'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, fixed seeds, seeds from the commit id'
@@ -126,7 +126,8 @@ test: need stage
 test-upgrade: need stage $(addsuffix /built,$(filter $(RELEASE_BUILDS),$(RELEASE_TREE)))
 	@status=0; for tree in $(abspath $(RELEASE_TREE)); do \
 	    echo "== upgrade from $$tree"; \
-	    EVENSONG_RELEASE_TREE="$$tree" $(RUN_TESTS) $(CARGO) test -p c-tests --test upgrade -- --ignored || status=1; \
+	    EVENSONG_RELEASE_TREE="$$tree" $(RUN_TESTS) $(CARGO) test -p c-tests --no-fail-fast --test upgrade --test rolling \
+	        -- --ignored --skip from_corosync || status=1; \
 	done; exit $$status
 
 # One at a time, since some measure time; each runs even if an earlier one failed.
@@ -135,7 +136,8 @@ verify:
 	EVENSONG_REQUIRE_ALL=1 $(MAKE) --no-print-directory -j1 --keep-going $(VERIFY) FUZZ_SECONDS=$(FUZZ_SECONDS)
 
 test-slow: need stage
-	$(RUN_TESTS) $(CARGO) test --workspace --test event_loop -- --ignored
+	$(RUN_TESTS) $(CARGO) test --workspace --no-fail-fast --test event_loop --test rolling --test stack \
+	    -- --ignored --skip from_a_release --test-threads 1 --show-output
 
 deny:
 	@$(CARGO) deny --version >/dev/null 2>&1 || { echo 'cargo-deny is missing: cargo install --locked cargo-deny' >&2; exit 1; }
