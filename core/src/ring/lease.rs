@@ -5,6 +5,7 @@
 //! | part | decides |
 //! |---|---|
 //! | `Negotiation` | whether a ring is leased, and its timeouts |
+//! | `Position` | which joins and merge-detects go to the classic protocol |
 //! | `Exchange` | which status frames are signs of life |
 //! | `Monitor` | which members to give up, from `Leases`, the `StallBudget` and conflicts |
 //! | `Admission` | which foreign nodes may join, after their `Probation` |
@@ -16,6 +17,7 @@ mod conflict;
 mod exchange;
 mod monitor;
 mod pacer;
+mod position;
 mod probation;
 mod table;
 mod terms;
@@ -32,6 +34,8 @@ use self::cause::Cause;
 use self::exchange::{Exchange, Receipt};
 pub use self::monitor::SyncWait;
 use self::monitor::{Monitor, Scene, LATE_TICKS};
+pub use self::position::Route;
+use self::position::{Phase, Position, Sender};
 use self::table::Member;
 use self::terms::Negotiation;
 pub use self::terms::Terms;
@@ -55,16 +59,6 @@ const HANDSHAKE: u8 = 3;
 /// The time to agree on a merged ring, beyond four join intervals.
 const MERGE_PATIENCE: Span = Span::from_millis(1000);
 
-/// The state of the membership protocol, as far as it matters here.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Phase {
-    Gather,
-    /// Commit and recovery.
-    Forming,
-    Synchronizing,
-    Settled,
-}
-
 /// What the membership protocol must do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Demand {
@@ -82,16 +76,6 @@ pub enum Demand {
     RetransmitToken,
 }
 
-/// What becomes of a join.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Route {
-    Ignore,
-    /// It belongs to a closed gather, in which leases and admission decide the members.
-    Closed,
-    /// It belongs to an open gather, in which the classic protocol does.
-    Open,
-}
-
 /// The lease protocol of one node.
 #[derive(Debug)]
 pub struct Supervisor {
@@ -100,25 +84,14 @@ pub struct Supervisor {
     monitor: Monitor,
     admission: Admission,
     rule: QuorumRule,
-    /// The members of the installed ring, and whether they are a majority with leases.
-    members: Vec<NodeId>,
-    protected: bool,
-    /// The later of the installed and the watched ring.
-    ring: RingId,
-    /// The sequence number of the last ring that this node has committed to.
-    committed: u64,
-    phase: Phase,
-    /// The next ring is being formed by the classic protocol.
-    open: bool,
+    position: Position,
     /// When the proposal will be permitted.
     permit: Timer,
-    /// This node has been on a ring with others.
-    has_merged: bool,
-    newer_config: Option<u64>,
 }
 
 /// Transitions of the membership protocol.
 impl Supervisor {
+    /// The protocol of a node that has not started.
     pub fn new(config: &NodeConfig) -> Supervisor {
         let mut negotiation = Negotiation::default();
         negotiation.reset(config.totem.failure);
@@ -128,45 +101,41 @@ impl Supervisor {
             monitor: Monitor::default(),
             admission: Admission::default(),
             rule: QuorumRule::default(),
-            members: Vec::new(),
-            protected: false,
-            ring: RingId::default(),
-            committed: 0,
-            phase: Phase::Gather,
-            open: true,
+            position: Position { open: true, ..Position::default() },
             permit: Timer::default(),
-            has_merged: false,
-            newer_config: None,
         }
     }
 
     /// Applies changed settings through a new ring. Timeouts that only follow the size of the nodelist wait for the next.
     pub fn reconfigure(&mut self, resized: bool, env: &Env) {
-        if self.members.len() == 1 && self.phase == Phase::Settled {
+        if self.position.members.len() == 1 && self.position.phase == Phase::Settled {
             self.negotiation.reset(env.config.failure);
         } else if !resized || env.config.failure.is_some() != self.negotiation.terms.is_some() {
             self.negotiation.reconfigure(env.config.failure, env.now);
         }
     }
 
+    /// Takes the quorum rule of the last synchronized ring.
     pub fn set_rule(&mut self, rule: QuorumRule) {
         self.rule = rule;
         self.update_protection();
     }
 
     fn update_protection(&mut self) {
-        let is_majority = self.members.len() > 1 && self.rule.is_majority(self.members.iter().copied());
-        self.protected = self.negotiation.trusted && is_majority;
+        let is_majority =
+            self.position.members.len() > 1 && self.rule.is_majority(self.position.members.iter().copied());
+        self.position.protected = self.negotiation.trusted && is_majority;
     }
 
+    /// Takes the state of the service synchronization.
     pub fn set_sync_wait(&mut self, wait: SyncWait) {
         self.monitor.sync = wait;
     }
 
     /// Gather begins or continues. It is open if `classic`, and stays so until a ring is installed.
     pub fn on_gather(&mut self, classic: bool, env: &Env) {
-        self.open |= classic || !self.negotiation.trusted;
-        if std::mem::replace(&mut self.phase, Phase::Gather) == Phase::Forming || self.open {
+        self.position.open |= classic || !self.negotiation.trusted;
+        if std::mem::replace(&mut self.position.phase, Phase::Gather) == Phase::Forming || self.position.open {
             self.admission.abort_merge(&[], env.base_token(), env.now);
         }
         self.negotiation.agreement = None;
@@ -181,9 +150,10 @@ impl Supervisor {
     pub fn on_commit(&mut self, token: &mut CommitToken, at: usize, env: &Env) {
         self.negotiation.sign(token, at, env.config.failure, self.exchange.incarnation);
         self.monitor.leases.take_rejected(|node| token.addrs.contains(&node));
-        (self.phase, self.committed) = (Phase::Forming, token.ring.seq);
+        (self.position.phase, self.position.committed) = (Phase::Forming, token.ring.seq);
     }
 
+    /// The commit token has come for the second time.
     pub fn on_recovery(&mut self, token: &CommitToken) {
         self.negotiation.conclude(token);
         self.update_protection();
@@ -196,7 +166,7 @@ impl Supervisor {
         if self.negotiation.agreement.is_some() {
             self.watch(env, outputs);
         }
-        self.monitor.on_visit(terms, progress && self.phase == Phase::Settled, env.now);
+        self.monitor.on_visit(terms, progress && self.position.phase == Phase::Settled, env.now);
     }
 
     #[cold]
@@ -207,7 +177,7 @@ impl Supervisor {
         }
         let (ring, tick) = (agreement.ring, agreement.terms.ticks(1));
         self.monitor.leases.watch(agreement, env.me, env.now);
-        (self.ring, self.admission.merge) = (ring, None);
+        (self.position.ring, self.admission.merge) = (ring, None);
         let incarnation = self.exchange.incarnation;
         let frame =
             |body| StatusFrame { from: env.me, to: NodeId(0), incarnation, ring, body }.encode(Order::NATIVE).into();
@@ -216,14 +186,16 @@ impl Supervisor {
         outputs.push_back(Output::Sentinel(Box::new(orders)));
     }
 
+    /// A ring is installed, and its services begin to synchronize.
     pub fn on_install(&mut self, ring: RingId, members: &[NodeId], env: &Env, outputs: &mut Outputs) {
         if members.len() == 1 {
             self.negotiation.reset(env.config.failure);
         } else {
-            (self.negotiation.trusted, self.has_merged) = (self.negotiation.terms.is_some(), true);
+            (self.negotiation.trusted, self.admission.has_merged) = (self.negotiation.terms.is_some(), true);
         }
-        (self.ring, self.committed, self.phase, self.open) = (ring, ring.seq, Phase::Synchronizing, false);
-        (self.members, self.admission.merge, self.permit) = (members.to_vec(), None, Timer::default());
+        (self.position.ring, self.position.committed, self.position.phase, self.position.open) =
+            (ring, ring.seq, Phase::Synchronizing, false);
+        (self.position.members, self.admission.merge, self.permit) = (members.to_vec(), None, Timer::default());
         self.update_protection();
         if let (None, Some(watched)) = (self.negotiation.terms, self.monitor.leases.terms) {
             let former = self.monitor.leases.clear();
@@ -239,10 +211,10 @@ impl Supervisor {
 
     /// Services are synchronized, so the quorum verdict no longer depends on former members.
     pub fn on_synchronized(&mut self, env: &Env) {
-        if self.phase != Phase::Synchronizing {
+        if self.position.phase != Phase::Synchronizing {
             return;
         }
-        self.phase = Phase::Settled;
+        self.position.phase = Phase::Settled;
         if let Some(terms) = self.monitor.leases.terms {
             let former = self.monitor.leases.take_rejected(|_| true);
             self.dismiss(former, terms, env);
@@ -259,7 +231,7 @@ impl Supervisor {
                 continue;
             }
             self.admission.poll(node, Some(terms.timeout), env.now);
-            if self.protected {
+            if self.position.protected {
                 let exhausted = matches!(member.rejected, Some(Cause::Stalls { .. } | Cause::Conflict(_)));
                 self.admission.probation.on_removal(node, member.incarnation, exhausted, env.base_token(), env.now);
             }
@@ -296,7 +268,7 @@ impl Supervisor {
     }
 
     /// The safety rule: whether this node may join a ring of these sorted members now. If not, it stops renewing the
-    /// promises that stand in the way, and [`Demand::Review`] follows when they have expired.
+    /// promises that stand in the way, and a review follows when they have expired.
     pub fn permits(&mut self, members: &[NodeId], call: &mut Call<'_>) -> bool {
         self.monitor.leases.update();
         let from = self.permitted_from(members, call.env);
@@ -313,27 +285,26 @@ impl Supervisor {
 impl Supervisor {
     /// The end of this node's joins and merge-detects.
     pub fn mark(&self, now: Instant) -> Option<Mark> {
-        let closed = if self.is_closed() && self.phase == Phase::Gather { flag::CLOSED } else { 0 };
-        let mark =
-            Mark { flags: self.role(now) | closed, incarnation: self.exchange.incarnation, ring_seq: self.ring.seq };
+        let closed = if self.is_closed() && self.position.phase == Phase::Gather { flag::CLOSED } else { 0 };
+        let mark = Mark {
+            flags: self.role(now) | closed,
+            incarnation: self.exchange.incarnation,
+            ring_seq: self.position.ring.seq,
+        };
         self.negotiation.trusted.then_some(mark)
     }
 
     fn role(&self, now: Instant) -> u16 {
-        match self.protected {
+        match self.position.protected {
             true => flag::PROTECTED,
             false if self.negotiation.trusted && self.admission.has_host(now) => flag::CANDIDATE,
             false => 0,
         }
     }
 
-    fn is_forming(&self) -> bool {
-        matches!(self.phase, Phase::Gather | Phase::Forming)
-    }
-
     /// Whether the next ring is formed in a closed gather.
     pub fn is_closed(&self) -> bool {
-        self.negotiation.trusted && !self.open
+        self.negotiation.trusted && !self.position.open
     }
 
     /// Takes a leave message. The leave of an earlier run has a lower ring number.
@@ -346,71 +317,58 @@ impl Supervisor {
 
     /// Decides what becomes of any other join.
     pub fn route_join(&mut self, join: &Join, mark: Option<Mark>, call: &mut Call<'_>) -> Route {
-        let (from, now, is_current) = (join.from, call.env.now, join.ring_seq >= self.ring.seq);
-        let is_guest = self.admission.merge.as_ref().is_some_and(|merge| merge.members.contains(&from));
+        let (from, now) = (join.from, call.env.now);
+        if !self.negotiation.trusted {
+            return Route::Open;
+        }
         let is_run = |member: &Member| {
-            mark.is_none_or(|it| it.incarnation == member.incarnation && it.ring_seq <= self.committed)
+            mark.is_none_or(|it| it.incarnation == member.incarnation && it.ring_seq <= self.position.committed)
         };
-        let member =
-            self.monitor.leases.get(from).filter(|member| is_run(member)).map(|member| member.rejected.is_none());
-        let closed = mark.filter(|mark| mark.has(flag::CLOSED));
-        match mark {
-            _ if !self.negotiation.trusted => return Route::Open,
-            Some(mark) => self.admission.on_mark(from, mark.flags, mark.incarnation, now),
-            None => self.admission.forget(from),
+        let sender = match self.monitor.leases.get(from) {
+            Some(member) if !is_run(member) => Sender::Former,
+            Some(member) if member.rejected.is_none() && join.ring_seq >= self.position.ring.seq => Sender::Member,
+            Some(_) => Sender::Outdated,
+            None if self.admission.is_merging(from) => Sender::Guest,
+            None => Sender::Foreign,
+        };
+        self.admission.on_mark(from, mark, now);
+        if sender == Sender::Foreign && self.accept_invitation(join, mark, call.env) {
+            return Route::Closed;
         }
-        match (member, closed) {
-            (None, Some(mark)) if !is_guest && self.accept_invitation(join, mark, call.env) => Route::Closed,
-            (Some(_), _) | (None, None) if self.open => Route::Open,
-            (Some(true), None) if is_current => Route::Open,
-            (Some(true), Some(mark)) if is_current => self.on_proposal(join, mark, call),
-            (None, Some(mark)) if is_guest => self.on_proposal(join, mark, call),
-            (Some(_), _) => Route::Ignore,
-            // A protected ring opens a gather only for a classic daemon or another protected ring.
-            (None, None) if !self.is_forming() && mark.is_none() => Route::Open,
-            (None, None)
-                if !self.is_forming() && mark.is_some_and(|it| it.has(flag::PROTECTED)) && !self.watches(from) =>
-            {
-                Route::Open
-            }
-            (None, _) if closed.is_none() && self.merges_with(from, mark, now) => Route::Open,
-            (None, _) => {
-                if mark.is_some_and(|mark| self.watches(from) || mark.flags & !flag::CLOSED != 0 || self.role(now) != 0)
-                {
-                    self.probe(from, call);
-                }
-                Route::Ignore
-            }
+        let route = self.position.route_join(sender, mark, self.role(now));
+        match (route, mark) {
+            (Route::Probe, _) => self.probe(from, call),
+            (Route::Closed, Some(mark)) => self.on_proposal(join, mark, call),
+            _ => {}
         }
+        route
     }
 
     fn watches(&self, node: NodeId) -> bool {
         self.monitor.leases.get(node).is_some()
     }
 
-    /// Whether a foreign node with this mark is merged with by the classic protocol.
-    fn merges_with(&self, node: NodeId, mark: Option<Mark>, now: Instant) -> bool {
-        let ignores =
-            mark.map_or_else(|| self.admission.ignores_joins(node, now), |mark| mark.flags & !flag::CLOSED != 0);
-        !ignores && (self.open || !self.is_forming() && self.role(now) == 0 && !self.watches(node))
+    /// Whether a merge-detect with this mark is for the classic protocol.
+    pub fn passes_merge_detect(&mut self, from: NodeId, mark: Option<Mark>, call: &mut Call<'_>) -> bool {
+        self.admission.on_mark(from, mark, call.env.now);
+        self.passes(from, mark.map(|mark| mark.flags != 0), call)
     }
 
-    /// Whether a merge-detect or, without one, a multicast of another ring is for the classic protocol.
-    pub fn passes(&mut self, from: NodeId, merge_detect: Option<Option<Mark>>, call: &mut Call<'_>) -> bool {
-        match merge_detect {
-            _ if !self.negotiation.trusted => return true,
-            Some(None) if !self.watches(from) => {
-                self.admission.forget(from);
-                return self.open || !self.is_forming();
-            }
-            Some(Some(mark)) => self.admission.on_mark(from, mark.flags, mark.incarnation, call.env.now),
-            _ => {}
+    /// The same for a multicast of another ring. A classic daemon answers this node's own traffic with a join.
+    pub fn passes_multicast(&mut self, from: NodeId, call: &mut Call<'_>) -> bool {
+        self.passes(from, Some(self.admission.ignores_joins(from, call.env.now)), call)
+    }
+
+    fn passes(&mut self, from: NodeId, has_role: Option<bool>, call: &mut Call<'_>) -> bool {
+        if !self.negotiation.trusted {
+            return true;
         }
-        let passes = self.merges_with(from, merge_detect.flatten(), call.env.now);
-        if !passes {
+        let sender = if self.watches(from) { Sender::Former } else { Sender::Foreign };
+        let route = self.position.route_traffic(sender, has_role, self.role(call.env.now));
+        if route == Route::Probe {
             self.probe(from, call);
         }
-        passes
+        route == Route::Open
     }
 
     /// Asks a node that is not known to be a member for its status.
@@ -425,11 +383,12 @@ impl Supervisor {
     }
 
     /// Whether a foreign node's join proposes a ring that this node has asked for.
-    fn accept_invitation(&mut self, join: &Join, mark: Mark, env: &Env) -> bool {
-        let is_invited = mark.has(flag::PROTECTED) && self.members.iter().all(|node| join.proc.contains(node));
+    fn accept_invitation(&mut self, join: &Join, mark: Option<Mark>, env: &Env) -> bool {
+        let is_invited = mark.is_some_and(|mark| mark.has(flag::PROTECTED) && mark.has(flag::CLOSED))
+            && self.position.members.iter().all(|node| join.proc.contains(node));
         let accepts = is_invited && self.is_available() && self.admission.is_accepted_by(join.from, env.now);
         if accepts {
-            self.open = false;
+            self.position.open = false;
             // The hosts give up first.
             self.admission.begin_merge(join.proc.clone(), Span(2 * merge_patience(env).0), env.now);
         }
@@ -438,17 +397,21 @@ impl Supervisor {
 
     /// Whether this node and its ring can join a protected one.
     fn is_available(&self) -> bool {
-        let is_busy = self.phase == Phase::Forming || self.phase == Phase::Gather && !self.open;
-        !is_busy && !self.protected && self.newer_config.is_none() && !self.monitor.leases.has_rejected()
+        let is_busy =
+            self.position.phase == Phase::Forming || self.position.phase == Phase::Gather && !self.position.open;
+        !is_busy
+            && !self.position.protected
+            && self.admission.newer_config.is_none()
+            && !self.monitor.leases.has_rejected()
     }
 
     /// Takes the closed join of a member or guest.
-    fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) -> Route {
-        let (env, members) = (call.env, &self.members);
+    fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
+        let (env, members) = (call.env, &self.position.members);
         let is_guest = |node: &&NodeId| !members.contains(node);
         if self.admission.merge.as_ref().is_some_and(|merge| merge.members != join.proc) {
             self.admission.abort_merge(&[], env.base_token(), env.now);
-        } else if !self.is_forming()
+        } else if !self.position.is_forming()
             && join.proc.len() > members.len()
             && members.iter().all(|node| join.proc.contains(node))
             && join.proc.iter().filter(is_guest).all(|node| self.admission.is_in_contact(*node, env.now))
@@ -456,11 +419,10 @@ impl Supervisor {
             self.admission.begin_merge(join.proc.clone(), merge_patience(env), env.now);
         }
         // Its sender has abandoned the watched ring without a token, so nobody has installed that.
-        if self.is_forming() && mark.ring_seq < self.ring.seq {
+        if self.position.is_forming() && mark.ring_seq < self.position.ring.seq {
             self.monitor.reject_all(|node| !members.contains(&node), Cause::Omitted, env.now, call.outputs);
             self.report_news(call);
         }
-        Route::Closed
     }
 }
 
@@ -593,18 +555,17 @@ impl Supervisor {
         if !self.negotiation.trusted {
             return None;
         }
-        let is_apart = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
+        let is_apart =
+            !status.members.is_empty() && !status.members.iter().any(|node| self.position.members.contains(node));
         let is_host = status.flags & flag::PROTECTED != 0;
-        if is_host && !self.has_merged && (1..status.config_version).contains(&env.config_version) {
-            self.newer_config = Some(status.config_version);
-        }
+        self.admission.compare_config(&status, env.config_version);
         let raised = self.admission.on_status(from, run, status, answers, now);
         if is_host || self.role(now) != 0 {
             self.admission.poll(from, None, now);
         }
-        if is_host && self.protected {
+        if is_host && self.position.protected {
             // Both sides of a split can have a majority only if they count differently.
-            let is_current = self.phase == Phase::Settled && !self.monitor.budget.is_stalled(now);
+            let is_current = self.position.phase == Phase::Settled && !self.monitor.budget.is_stalled(now);
             return (is_apart && is_current).then_some(Demand::Merge(from));
         }
         if is_host && raised != 0 {
@@ -623,7 +584,7 @@ impl Supervisor {
         if hosts.first() != Some(&host) || !self.is_available() || !self.admission.is_accepted_by(host, env.now) {
             return false;
         }
-        let mut members = [hosts, &self.members].concat();
+        let mut members = [hosts, &self.position.members].concat();
         members.sort_unstable();
         self.permitted_from(&members, env) <= env.now
     }
@@ -631,13 +592,14 @@ impl Supervisor {
     /// The representative of a protected ring proposes a merge with the accepted candidates.
     fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
         // During synchronization other members may still be in recovery, unless it only waits for a quorum device.
-        let is_stable = self.phase == Phase::Settled || self.phase == Phase::Synchronizing && self.monitor.sync.device;
+        let is_stable = self.position.phase == Phase::Settled
+            || self.position.phase == Phase::Synchronizing && self.monitor.sync.device;
         let all_answer = self.monitor.leases.late(budget::STALL, env.now).is_empty();
-        if !self.protected || self.members.first() != Some(&env.me) || !is_stable || !all_answer {
+        if !self.position.protected || self.position.members.first() != Some(&env.me) || !is_stable || !all_answer {
             return None;
         }
         let guests = Some(self.admission.select(waited, env.now)).filter(|guests| !guests.is_empty())?;
-        self.admission.begin_merge([guests, self.members.clone()].concat(), merge_patience(env), env.now);
+        self.admission.begin_merge([guests, self.position.members.clone()].concat(), merge_patience(env), env.now);
         Some(Demand::Gather)
     }
 
@@ -656,10 +618,12 @@ impl Supervisor {
         let (env, now, contact, leases) = (call.env, call.env.now, self.exchange.contact(to), &self.monitor.leases);
         let (echo, is_member) = (echo.unwrap_or(contact.echo), self.watches(to));
         let full_size = !is_member && self.admission.full_size.contains(&to);
-        let is_ready = self.protected && !self.is_forming() && self.admission.remaining(to, now) == Some(Span(0));
+        let is_ready = self.position.protected
+            && !self.position.is_forming()
+            && self.admission.remaining(to, now) == Some(Span(0));
         let flags = [
-            (flag::SETTLED, self.phase == Phase::Settled),
-            (flag::READY, is_ready || self.admission.merge.as_ref().is_some_and(|merge| merge.members.contains(&to))),
+            (flag::SETTLED, self.position.phase == Phase::Settled),
+            (flag::READY, is_ready || self.admission.is_merging(to)),
             (flag::ACCEPTED, !is_member && self.is_accepted_by(to, env)),
             (flag::FULL_SIZE, full_size),
             (flag::PADDED, full_size && (echo != 0 || replies == HANDSHAKE)),
@@ -668,19 +632,20 @@ impl Supervisor {
         let promise = if echo == contact.echo && leases.is_active(to) { contact.promise } else { Span(0) };
         let listed = |selected: fn(&Member) -> bool| if is_member { leases.nodes(selected) } else { Vec::new() };
         let status = Status {
-            flags: flags | self.monitor.flags(self.phase, now),
+            flags: flags | self.monitor.flags(self.position.phase, now),
             replies,
             echo,
             promise_ms: u32::try_from(promise.0 / 1_000_000).unwrap_or(u32::MAX),
             config_version: env.config_version,
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),
-            members: if self.members.contains(&to) { Vec::new() } else { self.members.clone() },
-            hears: if is_member || self.protected { Vec::new() } else { self.admission.in_contact(now) },
+            members: if self.position.members.contains(&to) { Vec::new() } else { self.position.members.clone() },
+            hears: if is_member || self.position.protected { Vec::new() } else { self.admission.in_contact(now) },
             stamp: self.exchange.stamp(to, now),
         };
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
-        let mut frame = StatusFrame { from: env.me, to, incarnation, ring: self.ring, body }.encode(Order::NATIVE);
+        let mut frame =
+            StatusFrame { from: env.me, to, incarnation, ring: self.position.ring, body }.encode(Order::NATIVE);
         if flags & flag::PADDED != 0 {
             frame.resize(frame.len().max(call.full_frame), 0);
         }
@@ -707,7 +672,7 @@ impl Supervisor {
 
     fn check(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (env, kept_out) = (call.env, self.admission.on_probation(call.env.now).len());
-        let Supervisor { rule, exchange, phase, .. } = self;
+        let Supervisor { rule, exchange, position: Position { phase, .. }, .. } = self;
         let mut scene = Scene { env, outputs: call.outputs, rule, exchange, phase: *phase, high: call.high, kept_out };
         let (poll, demand) = self.monitor.check(&mut scene);
         let news = self.report_news(call);
@@ -722,22 +687,27 @@ impl Supervisor {
         let (env, now) = (call.env, call.env.now);
         self.admission.due(now).into_iter().for_each(|node| self.request_status(node, call));
         if let Some(merge) = &self.admission.merge {
-            let is_overdue = self.phase == Phase::Gather && now >= merge.deadline;
+            let is_overdue = self.position.phase == Phase::Gather && now >= merge.deadline;
             let fails = |node: &NodeId| is_overdue || !self.admission.is_in_contact(*node, now);
-            let guests = merge.members.iter().filter(|node| !self.members.contains(node));
+            let guests = merge.members.iter().filter(|node| !self.position.members.contains(node));
             let failed: Vec<NodeId> = guests.copied().filter(fails).collect();
             if failed.is_empty() {
                 return None;
             }
-            self.admission.abort_merge(if self.protected { &failed } else { &[] }, env.base_token(), now);
+            self.admission.abort_merge(if self.position.protected { &failed } else { &[] }, env.base_token(), now);
             return Some(Demand::Gather);
         }
-        if self.admission.is_kept_waiting(now) && self.members.len() > 1 && self.is_available() && self.resign(call) {
+        if self.admission.is_kept_waiting(now)
+            && self.position.members.len() > 1
+            && self.is_available()
+            && self.resign(call)
+        {
             return Some(Demand::Gather);
         }
         self.admit(true, env)
     }
 
+    /// When [`Supervisor::on_timer`] is due.
     #[inline]
     pub fn next_timer(&self) -> Timer {
         self.monitor.pacer.next_timer().min(self.admission.timer).min(self.permit).min(self.negotiation.renew)
@@ -754,7 +724,7 @@ impl Supervisor {
             self.check_foreign(call)
         } else if !self.negotiation.renew.expire(due) {
             None
-        } else if self.is_forming() {
+        } else if self.position.is_forming() {
             self.negotiation.renew.set(call.env.now.after(admission::PERIOD));
             None
         } else {
@@ -784,7 +754,7 @@ impl Supervisor {
     pub fn has_failures(&self) -> bool {
         let is_planned = |cause: Cause| matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
         self.monitor.leases.all().any(|(node, member)| {
-            self.members.contains(&node) && member.rejected.is_some_and(|cause| !is_planned(cause))
+            self.position.members.contains(&node) && member.rejected.is_some_and(|cause| !is_planned(cause))
         })
     }
 
@@ -799,12 +769,12 @@ impl Supervisor {
     /// The higher `config_version` of the first ring that this node has tried to join.
     #[inline]
     pub fn newer_config(&self) -> Option<u64> {
-        self.newer_config
+        self.admission.newer_config
     }
 
     /// Why running nodes are not admitted.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
-        if self.protected {
+        if self.position.protected {
             let waiting = self.admission.on_probation(now);
             let (longest, nodes) = (waiting.iter().map(|(_, time)| *time).max(), waiting.iter().map(|(node, _)| *node));
             if let Some(remaining) = longest {
@@ -821,7 +791,7 @@ impl Supervisor {
             let (stalls, stalled) = self.monitor.budget.charges(node, token, now);
             (stalls > 0).then_some(Standing { node, stalls, stalled, probation: Span(0) })
         });
-        let waiting = self.admission.on_probation(now).into_iter().filter(|_| self.protected);
+        let waiting = self.admission.on_probation(now).into_iter().filter(|_| self.position.protected);
         charged.chain(waiting.map(|(node, probation)| Standing { node, probation, ..Standing::default() })).collect()
     }
 }

@@ -11,7 +11,7 @@ use evensong_proto::ids::{NodeId, NODES_MAX};
 use super::probation::Probation;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
-use crate::wire::status::{flag, Incarnation, Status};
+use crate::wire::status::{flag, Incarnation, Mark, Status};
 
 /// The interval of status requests to foreign nodes.
 pub const PERIOD: Span = Span::from_millis(200);
@@ -66,6 +66,10 @@ pub struct Admission {
     pub timer: Timer,
     /// Since when this node has been accepted by a ring.
     accepted_since: Option<Instant>,
+    /// It has been on a ring with others.
+    pub has_merged: bool,
+    /// A higher `config_version` of the first ring that it tried to join.
+    pub newer_config: Option<u64>,
 }
 
 impl Admission {
@@ -107,8 +111,9 @@ impl Admission {
         self.full_size.remove(&node);
     }
 
-    /// Takes the mark of a join or merge-detect.
-    pub fn on_mark(&mut self, node: NodeId, flags: u16, incarnation: Incarnation, now: Instant) {
+    /// Takes the mark of a join or merge-detect. A node without one runs the classic protocol.
+    pub fn on_mark(&mut self, node: NodeId, mark: Option<Mark>, now: Instant) {
+        let Some(Mark { flags, incarnation, .. }) = mark else { return self.forget(node) };
         if self.probation.has_restarted(node, incarnation) {
             // It may have a lower `netmtu` now.
             self.full_size.remove(&node);
@@ -116,6 +121,13 @@ impl Admission {
         if let Some(foreign) = self.foreign.get_mut(&node) {
             let of_mark = flag::PROTECTED | flag::CANDIDATE;
             (foreign.flags, foreign.flags_at) = (foreign.flags & !of_mark | flags & of_mark, now);
+        }
+    }
+
+    /// As in corosync, a node with an older configuration must not join its first ring.
+    pub fn compare_config(&mut self, status: &Status, own: u64) {
+        if status.flags & flag::PROTECTED != 0 && !self.has_merged && (1..status.config_version).contains(&own) {
+            self.newer_config = Some(status.config_version);
         }
     }
 
@@ -133,6 +145,11 @@ impl Admission {
         (foreign.incarnation, foreign.flags, foreign.flags_at) = (run, status.flags, now);
         (foreign.members, foreign.hears) = (status.members, status.hears);
         raised
+    }
+
+    /// Whether a merged ring with this node is being formed.
+    pub fn is_merging(&self, node: NodeId) -> bool {
+        self.merge.as_ref().is_some_and(|merge| merge.members.contains(&node))
     }
 
     pub fn is_polled(&self, node: NodeId, now: Instant) -> bool {
