@@ -382,7 +382,7 @@ impl Membership {
         }
         self.ring_seq_max = number::follow(self.ring_seq_max, join.ring_seq);
         match self.supervisor.route_join(&join, mark, call) {
-            Route::Ignore => return None,
+            Route::Ignore | Route::Probe => return None,
             Route::Closed => return self.on_closed_join(join, call),
             Route::Open => {}
         }
@@ -423,6 +423,10 @@ impl Membership {
         let Env { me, now, .. } = *call.env;
         let is_current = join.ring_seq >= self.ring.seq;
         match &self.state {
+            // A member that proposes a further node will not accept the commit token.
+            State::Commit(members) if !from_corosync && members.contains(&join.from) => {
+                is_current || join.proc.iter().any(|node| !members.contains(node) && !join.failed.contains(node))
+            }
             State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
             _ if self.backoff.ignores_join(join, me, now) => false,
             _ if from_corosync && self.exclusions.ignores_corosync_join(join, me) => false,
@@ -447,7 +451,7 @@ impl Membership {
         }
         self.counters.foreign += 1;
         let now = call.env.now;
-        if self.is_stale(from, ring) || !self.supervisor.passes(from, None, call) {
+        if self.is_stale(from, ring) || !self.supervisor.passes_multicast(from, call) {
             return None;
         }
         if self.excludes(from, now) || self.backoff.ignores(from, false, now) {
@@ -467,7 +471,7 @@ impl Membership {
             return None;
         }
         let mark = frame.get(frame::MERGE_DETECT..).and_then(Mark::decode);
-        if !self.supervisor.passes(from, Some(mark), call) || self.backoff.ignores(from, is_probe, now) {
+        if !self.supervisor.passes_merge_detect(from, mark, call) || self.backoff.ignores(from, is_probe, now) {
             return None;
         }
         if self.excludes(from, now) {
