@@ -88,10 +88,11 @@ fn other_linkers() {
 
 #[test]
 fn programs_link_after_libqb_is_removed() {
-    let copy = "cp -a $(pkg-config --variable=libdir libcpg)/evensong/libqb .; ln -sf $PWD/removed libqb/libg.a";
-    let flags = "$(pkg-config \"--define-variable=libqb=-L$PWD/libqb -levensong_qb\" --cflags --libs libcpg)";
-    let links =
-        ["-fuse-ld=bfd", "-fuse-ld=mold", LLD].map(|linker| format!("cc {linker} -o out/plain plain.c {flags}"));
+    let copy = "mkdir evensong; cp -a $(pkg-config --variable=libdir libcpg)/evensong/libqb evensong; \
+                find evensong -type l -exec ln -sf $PWD/removed {} ';'";
+    let flags = "$(pkg-config --define-variable=libdir=$PWD --cflags --libs libcpg) -L$LD_LIBRARY_PATH";
+    let links = ["-fuse-ld=bfd", "-fuse-ld=gold", "-fuse-ld=mold", LLD]
+        .map(|linker| format!("cc {linker} -o out/plain plain.c {flags}"));
     let qb = format!("if cc qb.c {flags}; then exit 1; fi; cc -o out/qb qb.c $(pkg-config --cflags --libs libcpg)");
     check("mold", &[], &format!("{copy}; {}; {qb}", links.join("; ")));
 }
@@ -114,7 +115,6 @@ fn case_u12_cgo() {
     check("go", &[("plain.go", &plain), ("qb.go", &qb)], &script);
 }
 
-/// The flags for gold on a host without libqb.
 #[test]
 fn libqb_can_be_left_out() {
     let flags = shell(Path::new("/"), "pkg-config --define-variable=libqb= --libs-only-l libcpg corosync");

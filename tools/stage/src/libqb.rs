@@ -1,8 +1,12 @@
 //! `libevensong_qb`, which links libqb if a program calls it, and nothing where libqb is missing.
 //!
-//! Linker scripts have no optional inputs, and only GNU ld and lld know `SEARCH_DIR`. So the script names `libg.a`, an
-//! empty archive of glibc, and a link of that name beside the script leads to libqb. While the link dangles, linkers
-//! skip it and find glibc's archive.
+//! Linker scripts have no optional inputs, and only GNU ld and lld know `SEARCH_DIR`. So a script names an archive of
+//! glibc that changes nothing, and a link of that name leads to libqb. While the link dangles, linkers skip it and find
+//! glibc's archive. There are two such links:
+//!
+//! - Most linkers look beside a script first, and so reach `by-script`. It must not be a `-L` directory, because gold
+//!   fails on a dangling link in one.
+//! - mold 1 and GNU ld before 2.35 search only the `-L` directories, of which `by-path` is the first.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,7 +14,7 @@ use std::process::Command;
 use crate::plan::{Item, Place, Source};
 
 /// The value of the pkg-config variable `libqb`.
-pub const FLAGS: &str = "-L@LIBDIR@/evensong/libqb -levensong_qb";
+pub const FLAGS: &str = "-L@LIBDIR@/evensong/libqb/by-path -L@LIBDIR@/evensong/libqb -levensong_qb";
 
 /// The files for programs that are compiled with `cc_flags`.
 pub fn items(cc_flags: &[&str]) -> Vec<Item> {
@@ -19,9 +23,13 @@ pub fn items(cc_flags: &[&str]) -> Vec<Item> {
     let shared = find("libqb.so").or_else(|| Some(find("libc.so")?.with_file_name("libqb.so")));
     let link = |path: PathBuf| Source::Link(path.to_string_lossy().into_owned());
     let empty_archive = || Source::Template("!<arch>\n".to_owned());
+    let script = |input| Source::Template(format!("INPUT(AS_NEEDED({input}))\n"));
     let files = [
-        ("libevensong_qb.so", Source::Template("INPUT(AS_NEEDED(libg.a))\n".to_owned())),
-        ("libg.a", shared.map_or_else(empty_archive, link)),
+        ("libevensong_qb.so", script("libg.a")),
+        ("by-path/libg.a", shared.clone().map_or_else(empty_archive, link)),
+        ("libg.a", script("by-script/link.ld")),
+        ("by-script/link.ld", script("libc_nonshared.a")),
+        ("by-script/libc_nonshared.a", shared.map_or_else(empty_archive, link)),
         ("libevensong_qb.a", find("libqb.a").map_or_else(empty_archive, link)),
     ];
     files.map(|(name, source)| Item::new(Place::Lib, format!("evensong/libqb/{name}"), 0o644, source)).into()
