@@ -251,3 +251,24 @@ fn a_remembered_window_keeps_the_ring_on_a_link_that_has_slowed_down() {
         assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 3_000_000));
     }
 }
+
+/// A flood opens the window at 1 Gbit/s. The links drop to 10 Mbit/s while the ring is nearly idle, and a burst follows.
+#[test]
+fn a_window_from_before_a_pause_is_not_used_on_a_slower_link() {
+    for (beside_corosync, most_ms) in [(false, 70.0), (true, 200.0)] {
+        let (flood, burst) = (Spec::sender(1, 1, FLOOD, 100_000), Spec::sender(1, 2, FLOOD, 100_000));
+        let programs = vec![
+            Spec { count: 100, ..flood },
+            Spec { count: 15, start: 2 * Spec::START, ..burst },
+            Spec::sender(2, 3, 5, 100),
+        ];
+        let mut options = shaped(3, programs, all_links(Side::Uplink, 1000, DEEP_KB));
+        options.shapes.push(Reshape { at: Spec::START + 500 * MILLI, ..all_links(Side::Uplink, 10, DEEP_KB) });
+        (options.totem.token, options.steady) = (Some(3650), false);
+        if beside_corosync {
+            options = over_knet(Options { plain_hosts: 1, ..options }, KnetOptions::new(1));
+        }
+        let latency = Scenario::loaded(options, 5000).program(2).stats.latency_ms(100);
+        assert!(latency < most_ms, "beside corosync {beside_corosync}: a light sender waits {latency} ms");
+    }
+}

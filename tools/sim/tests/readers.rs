@@ -128,6 +128,19 @@ fn a_fast_reader_paces_a_flood() {
     scenario.end();
 }
 
+/// Among many clients, a reader at 20 MB/s counts as fast, and a sender at 5 MB/s as flooding.
+#[test]
+fn many_senders_are_paced_at_lower_rates() {
+    for (rate, read_time) in [(FLOOD, MILLI / 2), (500, MILLI / 10)] {
+        let mut programs = vec![Spec { read_time, ..Spec::reader(0, 1) }];
+        programs.extend([Spec::sender(0, 1, rate, 10_000); 32]);
+        let scenario = Scenario::loaded(Options::with_programs(1, programs), 300);
+        let reader = scenario.program(0);
+        assert!(reader.unread.level().read >= 290 * MILLI / read_time * 10_000, "the reader never waits");
+        assert!(reader.stats.peak_backlog < 4 << 20, "{} bytes", reader.stats.peak_backlog);
+    }
+}
+
 #[test]
 fn clients_send_from_their_callbacks_up_to_the_hard_limit() {
     for (senders, count, sent) in [(1, 400, 400..=400), (2, 200, 200..=200), (1, 1000, 420..=430)] {
