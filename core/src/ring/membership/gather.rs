@@ -3,10 +3,12 @@
 //! In corosync both lists only grow until a ring forms, so a failure mark outlives its cause and nodes can exclude each
 //! other after connectivity has returned. Here the lists are recomputed from evidence no older than the consensus timeout:
 //!
-//! 1. A node that is silent for that long is marked failed until a frame arrives; one that sent no join, until a join does.
+//! 1. A node that is silent for that long is marked failed until a frame arrives; one that sent no join, or only joins
+//!    that hear nobody, until another join does.
 //! 2. So is a node that another has marked failed, while nothing arrives from it here either.
 //! 3. So is a node that never agrees with this one, until its join changes.
-//! 4. If one live node has marked another failed, no ring can have both. All nodes resolve these conflicts alike.
+//! 4. If one live node has marked another failed, no ring can have both. All nodes resolve these conflicts alike:
+//!    first against a node that hears nobody or has lossy links, then by the number of conflicts.
 //!
 //! Evensong nodes append to a join which nodes they receive from (`wire::hearing`). corosync sends only the lists.
 
@@ -27,6 +29,8 @@ struct LastJoin {
     /// Its lists, sorted.
     proc: Vec<NodeId>,
     failed: Vec<NodeId>,
+    /// When they last changed.
+    since: Instant,
     ring_seq: u64,
     hearing: Hearing,
     /// Sent by corosync, which does not list the nodes that it receives from.
@@ -45,6 +49,11 @@ impl LastJoin {
 
     fn hears(&self, node: &NodeId) -> bool {
         self.hearing.hears.binary_search(node).is_ok()
+    }
+
+    /// Whether it waits for other nodes and receives from none.
+    fn is_deaf(&self) -> bool {
+        !self.corosync && self.hearing.hears.is_empty() && self.proc.len() > 1
     }
 
     /// Whether its lists equal this node's.
@@ -92,8 +101,14 @@ pub(super) struct GatherState {
     heard: BTreeMap<NodeId, Instant>,
     /// Marked failed because nothing arrived, and when.
     silent: BTreeMap<NodeId, Instant>,
-    /// Marked failed because they never agreed or sent no join.
-    refused: BTreeSet<NodeId>,
+    /// Marked failed because they never agreed or sent no join, and when.
+    refused: BTreeMap<NodeId, Instant>,
+    /// Nodes whose latest join hears nobody. Unlike that join, this outlasts a failure mark.
+    deaf: BTreeSet<NodeId>,
+    /// The node whose links lose packets.
+    suspect: Option<NodeId>,
+    /// This node withholds its agreement, so that the others keep sending joins.
+    listening: bool,
     /// Nodes that have sent a leave message.
     gone: BTreeSet<NodeId>,
     proposal: Proposal,
@@ -122,8 +137,23 @@ impl GatherState {
         self.hearers.clear();
         self.heard.clear();
         self.refused.clear();
+        self.deaf.clear();
         self.proposal.since = now;
         self.holdout = None;
+    }
+
+    /// Names the node that loses all its conflicts, and sets whether agreement is withheld. True if either changes.
+    pub fn advise(&mut self, suspect: Option<NodeId>, listening: bool) -> bool {
+        self.changed |= self.listening != listening;
+        let is_new = (self.suspect, self.listening) != (suspect, listening);
+        (self.suspect, self.listening) = (suspect, listening);
+        is_new
+    }
+
+    /// A known node has left without a leave message; false if nothing changes.
+    pub fn on_gone(&mut self, node: NodeId) -> bool {
+        self.set_join(node, None);
+        self.known.contains_key(&node) && self.gone.insert(node)
     }
 
     /// Takes a frame other than a join; false if nothing changes. Its sender may stay on its ring, so no timeout restarts.
@@ -155,7 +185,9 @@ impl GatherState {
         let is_same = self.joins.get(&from).is_some_and(|last| last.frame == frame);
         if is_same {
             self.heard.insert(from, now);
-            self.known.insert(from, now);
+            if !self.deaf.contains(&from) {
+                self.known.insert(from, now);
+            }
         }
         is_same
     }
@@ -196,7 +228,6 @@ impl GatherState {
         if !self.heard.contains_key(&from) {
             return is_new;
         }
-        self.known.insert(from, now);
         if join.leaves || join.failed.contains(&from) {
             self.gone.insert(from);
             self.set_join(from, None);
@@ -206,11 +237,25 @@ impl GatherState {
         let corosync = hearing.is_none();
         let (proc, failed) = (sorted(&join.proc), sorted(&join.failed));
         let hearing = hearing.unwrap_or_else(|| Hearing { hears: Vec::new(), misses: failed.clone() });
-        let last = LastJoin { proc, failed, ring_seq: join.ring_seq, hearing, corosync, fits: None, frame: Vec::new() };
+        let same_lists = self.joins.get(&from).filter(|before| before.proc == proc && before.failed == failed);
+        let since = same_lists.map_or(now, |before| before.since);
+        let last =
+            LastJoin { proc, failed, since, ring_seq: join.ring_seq, hearing, corosync, fits: None, frame: Vec::new() };
+        let is_deaf = last.is_deaf();
+        if is_deaf {
+            self.deaf.insert(from);
+        } else {
+            self.deaf.remove(&from);
+        }
+        if !is_deaf || is_back {
+            self.known.insert(from, now);
+        }
         if self.joins.get(&from).is_some_and(|before| before.is_same(&last)) {
             return is_new || is_back;
         }
-        self.refused.remove(&from);
+        if !is_deaf {
+            self.refused.remove(&from);
+        }
         if last.proc != self.proposal.proc {
             for node in &last.proc {
                 self.add_node(*node, now);
@@ -230,7 +275,8 @@ impl GatherState {
             }
             // A live node that sends no join does not receive ours.
             if self.heard.get(node).is_some_and(|at| !late(*at, timeout)) {
-                found |= self.refused.insert(*node);
+                found |= !self.refused.contains_key(node);
+                self.refused.entry(*node).or_insert(now);
             } else {
                 self.silent.insert(*node, now);
                 self.heard.remove(node);
@@ -240,9 +286,12 @@ impl GatherState {
         }
         mute.into_iter().for_each(|node| self.set_join(node, None));
         if !found && late(self.proposal.since, disagreement_timeout(timeout)) {
-            let other = |node: &NodeId| self.joins.get(node).is_some_and(|last| !last.agrees(&self.proposal));
+            // A node that has just changed its lists may know more than this one.
+            let persists =
+                |last: &LastJoin| late(last.since, disagreement_timeout(timeout)) && !last.agrees(&self.proposal);
+            let other = |node: &NodeId| self.joins.get(node).is_some_and(persists);
             let refused: Vec<NodeId> = self.proposal.members.iter().copied().filter(other).collect();
-            self.refused.extend(refused);
+            self.refused.extend(refused.into_iter().map(|node| (node, now)));
         }
     }
 
@@ -254,7 +303,8 @@ impl GatherState {
     /// When [`GatherState::expire`] is due.
     pub fn deadline(&self, timeout: Span) -> Instant {
         let waits = self.known.iter().filter(|(node, _)| self.is_awaited(node));
-        let last = waits.map(|(node, at)| self.heard.get(node).filter(|_| self.refused.contains(node)).unwrap_or(at));
+        let last =
+            waits.map(|(node, at)| self.heard.get(node).filter(|_| self.refused.contains_key(node)).unwrap_or(at));
         let first = last.map(|at| at.after(timeout)).min();
         let disagreement = self.proposal.since.after(disagreement_timeout(timeout));
         first.map_or(disagreement, |first| first.min(disagreement))
@@ -271,13 +321,9 @@ impl GatherState {
             named && **node != self.me && !self.heard.contains_key(node)
         };
         let mut failed: BTreeSet<NodeId> = self.missed.keys().filter(unheard).copied().collect();
-        failed.extend(self.silent.keys().chain(&self.refused).chain(&self.gone));
+        failed.extend(self.silent.keys().chain(self.refused.keys()).chain(&self.gone));
         self.conflicts = self.find_conflicts();
-        // Nodes mark a crashed one failed at different times, so for a moment some still report it reachable.
-        let is_sure = |node: &NodeId| self.silent.get(node).is_none_or(|at| at.after(grace) <= now);
-        let sure: Vec<_> =
-            self.conflicts.iter().filter(|(one, other)| is_sure(one) && is_sure(other)).copied().collect();
-        let out = conflict_losers(&sure);
+        let out = self.losers(now, grace);
         let excluded = out.contains(&self.me);
         failed.extend(out);
         failed.remove(&self.me);
@@ -301,6 +347,25 @@ impl GatherState {
         is_new || changed
     }
 
+    /// The nodes that the conflicts exclude.
+    fn losers(&self, now: Instant, grace: Span) -> BTreeSet<NodeId> {
+        // Nodes mark a faulty one failed at different times, so for a moment it conflicts with only the first.
+        let is_sure = |node: &NodeId| {
+            let marked = self.silent.get(node).into_iter().chain(self.refused.get(node)).min();
+            marked.is_none_or(|at| at.after(grace) <= now)
+        };
+        let is_faulty = |node: &NodeId| self.deaf.contains(node) || self.suspect == Some(*node);
+        let (mut out, mut open) = (BTreeSet::new(), Vec::new());
+        for pair in self.conflicts.iter().filter(|(one, other)| is_sure(one) && is_sure(other)) {
+            match [pair.0, pair.1].into_iter().rfind(is_faulty) {
+                Some(node) => _ = out.insert(node),
+                None => open.push(*pair),
+            }
+        }
+        out.extend(conflict_losers(&open));
+        out
+    }
+
     /// Whether no node is missing and the lists are current, as during most of a gather.
     fn is_undisputed(&self) -> bool {
         let none_missing = self.missed.is_empty() && self.silent.is_empty() && self.refused.is_empty();
@@ -311,7 +376,7 @@ impl GatherState {
     /// Pairs of live nodes, one of which has marked the other failed.
     fn find_conflicts(&mut self) -> Vec<(NodeId, NodeId)> {
         let GatherState { me, joins, hearers, heard, gone, missed, silent, refused, .. } = self;
-        let own = silent.keys().chain(&*refused);
+        let own = silent.keys().chain(refused.keys());
         let mut is_alive = |node: &NodeId| {
             // With hundreds of nodes, counting again for each join would dominate the work.
             let mut others_hear = || {
@@ -335,6 +400,11 @@ impl GatherState {
         pairs
     }
 
+    /// All nodes that take part or are named, sorted.
+    pub fn named(&self) -> &[NodeId] {
+        &self.proposal.proc
+    }
+
     /// The proposed members, sorted.
     pub fn proposed(&self) -> &[NodeId] {
         &self.proposal.members
@@ -342,6 +412,9 @@ impl GatherState {
 
     /// Whether all proposed members agree and receive from each other. Otherwise a commit token would be lost.
     pub fn has_consensus(&mut self) -> bool {
+        if self.listening {
+            return false;
+        }
         let GatherState { me, proposal, joins, holdout, .. } = self;
         let Proposal { members: proposed, version, .. } = &*proposal;
         let mut fits = |node: NodeId| {
@@ -362,9 +435,13 @@ impl GatherState {
         holdout.is_none()
     }
 
-    /// This node's join. An excluded node lists only the nodes that it misses itself.
+    /// This node's join. An excluded node lists only the nodes that it misses itself, and a listening one none.
     pub fn join_message(&self, ring_seq: u64) -> (Join, Hearing) {
-        let misses: BTreeSet<NodeId> = self.silent.keys().chain(&self.refused).copied().collect();
+        if self.listening {
+            let join = Join { from: self.me, leaves: false, proc: vec![self.me], failed: Vec::new(), ring_seq };
+            return (join, Hearing::default());
+        }
+        let misses: BTreeSet<NodeId> = self.silent.keys().chain(self.refused.keys()).copied().collect();
         let failed = match self.proposal.excluded {
             true => misses.union(&self.gone).copied().collect(),
             false => self.proposal.failed.clone(),

@@ -124,3 +124,41 @@ fn one_that_never_agrees_is_given_up_until_it_says_something_else() {
     gather.review(now, GRACE);
     assert_eq!(gather.proposed(), nodes(&[2]));
 }
+
+#[test]
+fn a_node_that_hears_nobody_or_has_lossy_links_loses_a_tie() {
+    let [bad, me, third] = [1, 2, 3].map(NodeId);
+    for is_deaf in [true, false] {
+        let mut gather = GatherState::default();
+        gather.begin(me, &[bad, me, third], Instant(0));
+        gather.advise((!is_deaf).then_some(bad), false);
+        let join = |from| Join { from, leaves: false, proc: vec![bad, me, third], failed: Vec::new(), ring_seq: 4 };
+        for now in (0..1500).step_by(50).map(Instant) {
+            if is_deaf {
+                gather.on_join(&join(bad), Some(Hearing::default()), now);
+            }
+            gather.on_join(&join(third), Some(Hearing { hears: vec![bad, me], misses: Vec::new() }), now);
+            gather.expire(now, TIMEOUT);
+            gather.review(now, GRACE);
+            assert!(gather.proposed().contains(&third), "at {now:?}");
+        }
+        assert_eq!(gather.proposed(), [me, third]);
+    }
+}
+
+#[test]
+fn a_node_that_changes_its_lists_late_is_not_given_up() {
+    let nodes = [1, 2, 3].map(NodeId);
+    let mut gather = GatherState::default();
+    gather.begin(nodes[0], &nodes, Instant(0));
+    for now in (0..2000).step_by(50).map(Instant) {
+        for from in [nodes[1], nodes[2]] {
+            let failed = if from == nodes[1] && now >= Instant(1200) { vec![nodes[2]] } else { Vec::new() };
+            let join = Join { from, leaves: false, proc: nodes.to_vec(), failed, ring_seq: 4 };
+            gather.on_join(&join, Some(Hearing { hears: vec![nodes[0]], misses: Vec::new() }), now);
+        }
+        gather.expire(now, TIMEOUT);
+        gather.review(now, GRACE);
+        assert_eq!(gather.proposed(), nodes, "at {now:?}");
+    }
+}
