@@ -71,11 +71,13 @@ pub enum Mutation {
     PromiseWait,
     /// A member that stalls the ring again and again is removed.
     StallBudget,
+    /// A node measures its packet loss, and leaves a classic ring that it stalls.
+    LossProbes,
 }
 
 impl Mutation {
     /// The rules that the stand-in for corosync lacks.
-    pub const NOT_IN_COROSYNC: [Mutation; 2] = [Mutation::Exclusions, Mutation::IdleCount];
+    pub const NOT_IN_COROSYNC: [Mutation; 3] = [Mutation::Exclusions, Mutation::IdleCount, Mutation::LossProbes];
     /// The rules of the self-test.
     pub const ALL: [Mutation; 27] = [
         Mutation::RetransmitList,

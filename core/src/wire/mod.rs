@@ -4,6 +4,7 @@ pub mod commit;
 pub mod frame;
 pub mod hearing;
 pub mod join;
+pub mod probe;
 pub mod service;
 pub mod status;
 pub mod sync;
