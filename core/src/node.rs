@@ -311,6 +311,10 @@ impl Node {
             let report = self.monitor().report();
             statistics::set_keys(&mut self.control.maps, stats::health::keys(report));
         }
+        if stats::membership::overlaps(prefix) {
+            let (timeout, standings) = (self.failure_timeout(), self.standings());
+            stats::membership::show(&mut self.control.maps.stats, timeout, &standings);
+        }
     }
 
     #[inline]

@@ -1,7 +1,12 @@
 //! Which recent frames of a peer have been delivered.
 
+use super::wire::Data;
+
 /// Sequence numbers remembered.
 const WINDOW: u16 = 4096;
+
+/// The sequence number of the sentinel's packets, which are sent repeatedly. The window ignores it.
+const EXEMPT: u16 = Data::DETACHED.seq;
 
 /// A sliding window. In doubt a frame counts as new, because Totem drops duplicates too.
 #[derive(Debug)]
@@ -21,7 +26,7 @@ impl Dedup {
 
     /// Moves the window so that it covers `seq`.
     pub fn slide(&mut self, seq: u16) {
-        if self.covers(seq) {
+        if self.covers(seq) || seq == EXEMPT {
             return;
         }
         match seq.wrapping_sub(self.newest) {
@@ -46,12 +51,14 @@ impl Dedup {
     /// `seq` must be covered.
     pub fn is_delivered(&self, seq: u16) -> bool {
         let (at, mask) = bit(seq);
-        self.delivered[at] & mask != 0
+        self.delivered[at] & mask != 0 && seq != EXEMPT
     }
 
     pub fn mark(&mut self, seq: u16) {
-        let (at, mask) = bit(seq);
-        self.delivered[at] |= mask;
+        if seq != EXEMPT {
+            let (at, mask) = bit(seq);
+            self.delivered[at] |= mask;
+        }
     }
 }
 
@@ -64,6 +71,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_sentinel_s_packets_always_pass_and_leave_no_trace() {
+        // It shares its bit with this number.
+        let (mut window, seq) = (Dedup::new(), 8 * WINDOW);
+        window.slide(seq);
+        for is_marked in [false, true] {
+            window.slide(EXEMPT);
+            assert!(!window.is_delivered(EXEMPT));
+            window.mark(EXEMPT);
+            assert!(window.covers(seq) && window.is_delivered(seq) == is_marked);
+            window.mark(seq);
+        }
+    }
+
+    #[test]
     fn new_frames_pass_and_recent_ones_do_not() {
         for step in [1, 7, 4095, 4096, 30_000] {
             let (mut window, mut seq) = (Dedup::new(), 60_000u16);
@@ -74,7 +95,9 @@ mod tests {
                 seq = seq.wrapping_add(step);
                 window.slide(seq);
                 assert!(!window.is_delivered(seq));
-                assert_eq!(window.covers(previous) && window.is_delivered(previous), step < WINDOW);
+                if ![previous, seq].contains(&EXEMPT) {
+                    assert_eq!(window.covers(previous) && window.is_delivered(previous), step < WINDOW);
+                }
             }
         }
     }

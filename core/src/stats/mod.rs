@@ -5,6 +5,7 @@ pub mod health;
 mod keys;
 pub mod knet;
 mod links;
+pub mod membership;
 
 pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS, TOKEN_ROTATION};
 pub use self::links::{refresh as refresh_knet, show as show_links};

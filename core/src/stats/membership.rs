@@ -1,0 +1,57 @@
+//! The keys under `stats.membership`.
+
+use std::collections::BTreeMap;
+
+use evensong_proto::ids::NodeId;
+use evensong_proto::Value;
+
+use crate::health::Standing;
+use crate::map::Map;
+use crate::time::Span;
+
+const PREFIX: &str = "stats.membership.";
+/// The ring's failure timeout; 0 if it does not use fast membership.
+pub const FAILURE_TIMEOUT: &str = "stats.membership.failure_timeout_ms";
+
+/// The keys of a node's recent stalls, their total length, and its probation. They exist while any is not 0.
+pub fn standing_keys(node: NodeId) -> [String; 3] {
+    ["stalls", "stalled_ms", "probation_ms"].map(|name| format!("{PREFIX}node{}.{name}", node.0))
+}
+
+/// Whether a key or prefix may select any of these keys.
+pub fn overlaps(prefix: &str) -> bool {
+    prefix.starts_with(PREFIX) || PREFIX.starts_with(prefix)
+}
+
+/// Makes the map show these values, and no others.
+pub fn show(map: &mut Map, failure_timeout: Option<Span>, standings: &[Standing]) {
+    let ms = |span: Span| span.0.div_ceil(1_000_000);
+    let values = |one: &Standing| [one.stalls.into(), ms(one.stalled), ms(one.probation)];
+    let keys = standings.iter().flat_map(|one| standing_keys(one.node).into_iter().zip(values(one)));
+    let keys: BTreeMap<String, u64> =
+        keys.chain([(FAILURE_TIMEOUT.to_owned(), failure_timeout.map_or(0, ms))]).collect();
+    let stale = map.iter(PREFIX).filter(|(key, _)| !keys.contains_key(*key));
+    for key in stale.map(|(key, _)| key.to_owned()).collect::<Vec<_>>() {
+        let _listed = map.delete(&key);
+    }
+    for (key, value) in keys {
+        // Fails only when the map is full.
+        let _full = map.set(&key, Value::U64(value));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_has_keys_only_while_it_has_a_standing() {
+        let (mut map, ms) = (Map::default(), Span::from_millis);
+        let listed = |map: &Map| map.iter("").filter_map(|(_, value)| value.as_u64()).collect::<Vec<_>>();
+        show(&mut map, Some(ms(1000)), &[Standing { node: NodeId(3), stalls: 2, stalled: ms(1500), probation: ms(7) }]);
+        assert_eq!(listed(&map), [1000, 7, 1500, 2]);
+        assert_eq!(map.get("stats.membership.node3.stalls"), Some(&Value::U64(2)));
+        show(&mut map, None, &[]);
+        assert_eq!(listed(&map), [0]);
+    }
+}
