@@ -23,11 +23,11 @@ pub struct Env {
     pub me: NodeId,
     /// The timers in effect: the configured ones, adapted to the terms of a leased ring.
     pub config: TotemConfig,
-    configured: TotemConfig,
-    terms: Option<Terms>,
+    pub(super) configured: TotemConfig,
+    pub(super) terms: Option<Terms>,
     pub config_version: u64,
     /// The size of the nodelist.
-    nodes: usize,
+    pub(super) nodes: usize,
     /// Whether other nodes are configured.
     pub has_peers: bool,
     pub honour_safe: bool,

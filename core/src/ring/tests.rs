@@ -97,10 +97,15 @@ fn many_conflicts_are_reviewed_in_batches_and_still_resolve() {
             join.encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
             ring.packets(&Bytes::from(frame).into(), now, &mut outputs);
         }
-        assert!(matches!(ring.membership.fault(), Some(Fault::NoConsensus(_))), "the review waits for the join timer");
+        assert!(
+            matches!(ring.membership.fault(ring.env.me, ring.env.now), Some(Fault::NoConsensus(_))),
+            "the review waits for the join timer"
+        );
         ring.tick(now, &mut outputs);
     }
-    assert!(matches!(ring.membership.fault(), Some(Fault::NotInstalled(members)) if members == nodes));
+    assert!(
+        matches!(ring.membership.fault(ring.env.me, ring.env.now), Some(Fault::NotInstalled(members)) if members == nodes)
+    );
 }
 
 #[test]
