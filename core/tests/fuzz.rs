@@ -4,6 +4,8 @@
 
 #[path = "../fuzz/entries/ipc_request.rs"]
 mod ipc_request;
+#[path = "../fuzz/entries/status_frame.rs"]
+mod status_frame;
 #[path = "../fuzz/entries/wire_frame.rs"]
 mod wire_frame;
 
@@ -32,6 +34,7 @@ proptest! {
     #[test]
     fn any_bytes_go_through_every_decoder(bytes in vec(prop_oneof![Just(0_u8), any::<u8>()], 0..600)) {
         wire_frame::run(&bytes);
+        status_frame::run(&bytes);
     }
 
     #[test]

@@ -215,3 +215,6 @@ impl Mark {
         })
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -17,6 +17,7 @@ use crate::wire::frame::FrameType;
 mod compact;
 mod health;
 mod knet;
+mod leases;
 mod lies;
 mod logs;
 mod programs;
@@ -87,6 +88,8 @@ impl Cluster {
             nodes: ids.iter().copied().map(NodeId).collect(),
             last_ring_seq: self.stored.get(&id).copied().unwrap_or(0),
             quorum: self.quorum.clone(),
+            // As in the daemon, every start has its own.
+            seed: self.now.0,
             ..NodeConfig::default()
         };
         self.nodes.insert(id, Node::new(config));

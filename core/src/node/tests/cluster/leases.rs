@@ -1,0 +1,98 @@
+//! Status and sentinel frames that are forged or replayed. The simulator covers the protocol itself.
+
+use evensong_proto::cursor::Order;
+
+use super::*;
+use crate::wire::status::{flag, is_status, Body, Incarnation, Status, StatusFrame};
+
+const ALL: [u32; 3] = [1, 2, 3];
+/// The default failure timeout of these nodes.
+const TIMEOUT_MS: u64 = 6600;
+
+/// Stalls the ring for a moment, and returns the status frames that node 3 sent to each node.
+fn record(cluster: &mut Cluster) -> Vec<(u32, StatusFrame)> {
+    let mut frames = Vec::new();
+    cluster.filtered = Some(FrameType::Token);
+    for _ in 0..10_000 {
+        cluster.run_for(DELAY);
+        let statuses = cluster.wire.iter().filter(|(.., frame)| is_status(frame));
+        let decoded = statuses.map(|(_, to, frame)| (*to, StatusFrame::decode(frame).expect("a valid frame")));
+        frames.extend(decoded.filter(|(_, frame)| frame.from == NodeId(3)));
+    }
+    cluster.filtered = None;
+    cluster.run(2000);
+    assert!(frames.len() > 4);
+    frames
+}
+
+fn formed() -> (Cluster, Vec<(u32, StatusFrame)>) {
+    let mut cluster = Cluster::new(&ALL);
+    cluster.run(1000);
+    assert_eq!(cluster.nodes[&1].failure_timeout(), Some(Span::from_millis(TIMEOUT_MS)));
+    let frames = record(&mut cluster);
+    (cluster, frames)
+}
+
+fn inject(cluster: &mut Cluster, to: u32, frame: &StatusFrame) {
+    cluster.feed(to, Input::Packet { bytes: frame.encode(Order::NATIVE).into() });
+}
+
+fn removals(cluster: &Cluster) -> usize {
+    cluster.logs.iter().filter(|(_, line)| line.contains("A processor failed")).count()
+}
+
+#[test]
+fn a_sentinel_removes_its_own_incarnation_at_once_and_never_a_later_one() {
+    let (mut cluster, frames) = formed();
+    let ended = StatusFrame { to: NodeId(0), body: Body::Ended, ..frames[0].1.clone() };
+    cluster.nodes.remove(&3);
+    // Node 2 learns it from node 1.
+    inject(&mut cluster, 1, &ended);
+    cluster.run(300);
+    assert_eq!([cluster.members(1), cluster.members(2)], [[1, 2]; 2]);
+    cluster.start(3, &ALL);
+    cluster.run(1000);
+    let before = removals(&cluster);
+    [1, 2].into_iter().for_each(|to| inject(&mut cluster, to, &ended));
+    frames.iter().for_each(|(to, frame)| inject(&mut cluster, *to, frame));
+    cluster.run(20_000);
+    assert_eq!((cluster.members(1), removals(&cluster)), (ALL.to_vec(), before));
+}
+
+#[test]
+fn a_status_without_a_valid_echo_removes_nobody() {
+    let (mut cluster, frames) = formed();
+    let (to, real) = frames[0].clone();
+    let everyone = ALL.map(NodeId).to_vec();
+    let lies = Status {
+        flags: flag::SETTLED,
+        stamp: u64::MAX,
+        rejected: everyone.clone(),
+        released: everyone,
+        ..Status::default()
+    };
+    for echo in [0, 1, u64::MAX] {
+        for incarnation in [real.incarnation, Incarnation(!real.incarnation.0)] {
+            let body = Body::Status(Status { echo, replies: u8::MAX, ..lies.clone() });
+            inject(&mut cluster, to, &StatusFrame { incarnation, body, ..real.clone() });
+        }
+    }
+    // The real frames still count afterwards.
+    cluster.filtered = Some(FrameType::Token);
+    cluster.run(2 * TIMEOUT_MS);
+    assert!(!cluster.logs.iter().any(|(_, line)| line.contains("(node ")), "{:?}", cluster.logs);
+}
+
+#[test]
+fn replayed_frames_extend_neither_a_promise_nor_a_lease() {
+    let (mut cluster, frames) = formed();
+    cluster.cut = vec![(1, 3), (2, 3)];
+    let stalled = StatusFrame { to: NodeId(0), ring: RingId::default(), body: Body::Stalled, ..frames[0].1.clone() };
+    for _ in 0..(TIMEOUT_MS + 400) / 100 {
+        frames.iter().for_each(|(to, frame)| inject(&mut cluster, *to, frame));
+        inject(&mut cluster, 1, &stalled);
+        cluster.run(100);
+        assert!(cluster.members(1).len() == 3 || cluster.members(3) == [3], "the minority steps down first");
+    }
+    assert_eq!([cluster.members(1), cluster.members(2)], [[1, 2]; 2]);
+}
