@@ -1,10 +1,12 @@
 //! Redundant links: failover, policies, reloads and the path MTU.
 
+use std::net::UdpSocket;
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 
 use c_tests::dice::{seed, Dice};
-use c_tests::lab::Config;
 use c_tests::lab::Engine::{self, Corosync, Evensong};
+use c_tests::lab::{link_address, Config};
 
 use crate::cluster::{config, lab, link_stat, Cluster};
 
@@ -181,6 +183,41 @@ pub fn case_b71_flapping_links_recover() {
     cluster.group.wait_for_members(&cluster.members);
     cluster.group.settle(&cluster.members);
     cluster.group.check_ours();
+}
+
+pub fn case_f04_data_leaves_a_congested_link() {
+    let config = config(&[0, 1]).interface(0, "knet_ping_interval: 250");
+    let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config) else { return };
+    cluster.group.talk(&[0, 1], 10, 1000);
+    // A queue of 0.4 s, which 2.8 Mbit/s of other traffic fill gradually.
+    cluster.lab.switch_port(2).shape(2, 100);
+    let socket = cluster.node(1).within(|| UdpSocket::bind((link_address(1, 0), 0))).expect("a socket");
+    let (running, stopped) = std::sync::mpsc::channel::<()>();
+    std::thread::scope(|scope| {
+        scope.spawn(move || {
+            let (began, mut sent) = (Instant::now(), 0);
+            while stopped.recv_timeout(Duration::from_millis(4)) == Err(RecvTimeoutError::Timeout) {
+                while sent < began.elapsed().as_millis() / 4 {
+                    socket.send_to(&[0; 1400], (link_address(2, 0), 9)).expect("a route to node 2");
+                    sent += 1;
+                }
+            }
+        });
+        // Dropping it ends the traffic, also after a panic.
+        let _running = running;
+        cluster.node(1).wait_for_log("link: host: 2 link: 0 is slow (round trip ");
+        cluster.node(1).wait_for_log("host: host: 2 (passive) best link: 1 (pri: 1)");
+        let shown = cluster.node(1).shell("evensong status; echo exit status $?");
+        for words in ["! Link 0 to node2 is slow", "; traffic uses a better link", " SLOW ", "exit status 3"] {
+            assert!(shown.contains(words), "{shown}");
+        }
+        let sent = |cluster: &Cluster| [0, 1].map(|link| link_stat(cluster.node(1), 2, link, "tx_data_bytes"));
+        let before = sent(&cluster);
+        cluster.progress(10);
+        let after = sent(&cluster);
+        assert!(after[1] - before[1] > 5 * (after[0] - before[0]), "{before:?}, {after:?}");
+    });
+    cluster.assert_undisturbed();
 }
 
 pub fn a_black_hole_lowers_the_path_mtu() {

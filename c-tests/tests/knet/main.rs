@@ -48,6 +48,7 @@ fn main() -> std::process::ExitCode {
         links::case_b64_colliding_ports_and_impossible_links,
         links::case_b67_local_faults_of_one_link,
         links::case_b71_flapping_links_recover,
+        links::case_f04_data_leaves_a_congested_link,
         links::a_black_hole_lowers_the_path_mtu,
         links::a_black_hole_appears_under_load,
         links::the_mtu_follows_the_interface_and_knet_mtu,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evensong_command::output::status::{Client, Group, Node, Picture, Problem, Severity};
+use evensong_command::output::status::{Client, Group, Impairment, Node, Picture, Problem, Severity};
 use evensong_command::printable;
 
 /// Part of packets sent again from which on the network is to blame, and how many a second it takes.
@@ -31,6 +31,7 @@ pub fn problems(picture: &Picture) -> Vec<Problem> {
     problems.extend(strangers(picture));
     problems.extend(too_long(picture));
     problems.extend(links(picture));
+    problems.extend(impaired_links(picture));
     problems.extend(versions(picture));
     problems.extend(device(picture));
     problems.extend(loss(picture));
@@ -185,6 +186,42 @@ fn links(picture: &Picture) -> Vec<Problem> {
         warning(format!("Link {link} to {} is down{effect}", names(&nodes)), advice)
     };
     down.into_iter().map(problem).collect()
+}
+
+/// Links to members that are slow or lossy: one problem for each link number and condition, with the worst figures.
+fn impaired_links(picture: &Picture) -> Vec<Problem> {
+    let mut impaired: BTreeMap<(u8, &str), (&str, Impairment, Vec<&Node>)> = BTreeMap::new();
+    for node in picture.nodes.iter().filter(|node| node.member) {
+        for (link, found) in node.links.iter().filter_map(|link| Some((link, link.impairment.as_ref()?))) {
+            let (_, worst, nodes) =
+                impaired.entry((link.link, &found.condition)).or_insert((&link.address, found.clone(), Vec::new()));
+            worst.round_trip_us = worst.round_trip_us.max(found.round_trip_us);
+            worst.loss_percent = worst.loss_percent.max(found.loss_percent);
+            nodes.push(node);
+        }
+    }
+    let mut problems = Vec::new();
+    for ((link, condition), (address, worst, nodes)) in impaired {
+        let has_good = |node: &&Node| node.links.iter().any(|link| link.connected && link.impairment.is_none());
+        let effect = if nodes.iter().all(has_good) { "; traffic uses a better link" } else { "" };
+        let (ms, lost) = (worst.round_trip_us / 1000, worst.loss_percent);
+        let (state, advice) = match condition {
+            "slow" => (
+                format!("is slow (round trip {ms} ms)"),
+                format!("Look for other traffic, such as a backup or migration, on the route to {address}"),
+            ),
+            "lossy" => (
+                format!("is lossy ({lost} % of pings lost)"),
+                format!("Check cables, bonds and switch ports on the route to {address}: ip -s link"),
+            ),
+            _ => (
+                "was slow or lossy".to_owned(),
+                "No action is needed if it stays good: traffic returns within minutes".to_owned(),
+            ),
+        };
+        problems.push(warning(format!("Link {link} to {} {state}{effect}", names(&nodes)), advice));
+    }
+    problems
 }
 
 fn names(nodes: &[&Node]) -> String {
@@ -408,6 +445,19 @@ pub mod tests {
         });
         find("No ring yet", &|picture| picture.nodes.iter_mut().for_each(|node| node.member = false));
         find("Link 0 to node3 is down", &|picture| picture.nodes[2].links[0].connected = false);
+        let impair = |picture: &mut Picture, node: usize, condition: &str| {
+            let (round_trip_us, loss_percent) = (node as u64 * 400_000, 30);
+            picture.nodes[node].links[0].impairment =
+                Some(Impairment { condition: condition.to_owned(), round_trip_us, loss_percent });
+        };
+        find("Link 0 to node2, node3 is slow (round trip 800 ms)", &|picture| {
+            (1..=2).for_each(|node| impair(picture, node, "slow"));
+        });
+        find("Link 0 to node3 is lossy (30 % of pings lost); traffic uses a better link", &|picture| {
+            impair(picture, 2, "lossy");
+            picture.nodes[2].links.push(Link { link: 1, connected: true, ..Link::default() });
+        });
+        find("Link 0 to node2 was slow or lossy", &|picture| impair(picture, 1, "recovering"));
         find("Path MTU to node2 is 1400 bytes", &|picture| picture.nodes[1].path_bytes = Some(1400));
         find("is isolated. Cannot use the address", &|picture| {
             picture.cut_off = Some("Cannot use the address 192.0.2.1, port 5405: Address already in use".to_owned());

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use evensong_command::groups::{self, escaped};
 use evensong_command::output::status::{
-    Client, Counters, Device, Group, HeldUp, Link, Node, Picture, Problem, Process, Quorum, Ring, Severity,
+    Client, Counters, Device, Group, HeldUp, Impairment, Link, Node, Picture, Problem, Process, Quorum, Ring, Severity,
 };
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, corosync_is_running, instance, Failure, Maps, Service, Session};
@@ -296,6 +296,14 @@ impl Source {
             link.connected = states.iter().any(|state| state.number.0 == link.link && state.enabled && state.connected);
             link.latency_us = (link.connected && value("latency_samples") > 0).then(|| value("latency_ave"));
             link.mtu = Some(value("mtu")).filter(|mtu| *mtu > 0);
+            let quality = |name: &str| format!("stats.network.quality.node{}.link{}.{name}", node.node, link.link);
+            let condition = figures.get(&quality("condition")).and_then(Value::as_text);
+            link.impairment =
+                condition.filter(|condition| link.connected && *condition != "good").map(|condition| Impairment {
+                    condition: condition.to_owned(),
+                    round_trip_us: number(figures, &quality("round_trip_us")),
+                    loss_percent: number(figures, &quality("loss_percent")),
+                });
         }
     }
 

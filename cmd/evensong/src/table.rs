@@ -67,13 +67,17 @@ pub fn nodes(picture: &Picture) -> Table {
     Table { head: &[" ID", "NODE", "STATE", " VOTES", "LINKS"], rows: picture.nodes.iter().map(row).collect() }
 }
 
-/// The knet links to other nodes, those that are down first. Other transports do not monitor links.
+/// The knet links to other nodes, those that are down or impaired first. Other transports do not monitor links.
 pub fn links(picture: &Picture) -> Table {
     let row = |node: &Node, link: &Link| {
-        let (look, state) = if link.connected { (Look::Plain, "up") } else { (Look::Bad, "DOWN") };
+        let (look, state) = match &link.impairment {
+            _ if !link.connected => (Look::Bad, "DOWN".to_owned()),
+            Some(impairment) => (Look::Bad, impairment.condition.to_uppercase()),
+            None => (Look::Plain, "up".to_owned()),
+        };
         let latency = link.latency_us.map(|us| format!("{:.2} ms", us as f64 / 1000.0)).unwrap_or_default();
         let mtu = link.mtu.map(|mtu| mtu.to_string()).unwrap_or_default();
-        (look, vec![link.link.to_string(), node.title(), node.label(&link.address), state.to_owned(), latency, mtu])
+        (look, vec![link.link.to_string(), node.title(), node.label(&link.address), state, latency, mtu])
     };
     let nodes = picture.nodes.iter().filter(|_| picture.ring.transport == "knet");
     let mut rows: Vec<_> = nodes.flat_map(|node| node.links.iter().map(move |link| row(node, link))).collect();

@@ -11,7 +11,7 @@ use super::host::{Arrival, Host};
 use super::link::Link;
 use super::settings::Settings;
 use super::wire::{Body, Data, Packet, Rejected, DATA_HEADER, HEADER_MAX};
-use super::FRAME_MAX;
+use super::{FRAME_MAX, LINKS_MAX};
 use crate::run::Run;
 use crate::stats::knet::{DropCounters, KnetStats, LinkCounters};
 use crate::time::{Instant, Span};
@@ -58,8 +58,9 @@ impl Engine {
     /// delayed fragment of the previous run is unlikely to share its number with a new frame and corrupt it.
     pub fn new(node: NodeId, settings: Settings, nonce: u64, now: Instant) -> Engine {
         let (controls, events) = (VecDeque::new(), VecDeque::new());
+        let (seq, carried) = ((nonce >> 48) as u16, [0; LINKS_MAX]);
         let mut engine = Engine {
-            local: Local { node, nonce, seq: (nonce >> 48) as u16, settings: Settings::default(), controls, events },
+            local: Local { node, nonce, seq, carried, settings: Settings::default(), controls, events },
             hosts: Vec::new(),
             deadline: None,
             data_mtu: settings.overhead.data_mtu(576, false),
@@ -132,8 +133,7 @@ impl Engine {
             let route = if status { host.addressed() } else { host.route(self.local.settings.policy, urgent) };
             let known = paths.len();
             for link in host.links.iter_mut().filter(|link| route.has(link)) {
-                link.counters.data.tx_packets += packets as u64;
-                link.counters.data.tx_bytes += bytes as u64;
+                link.on_data_sent(packets, bytes, &mut self.local);
                 link.sent_large |= batch.frames.stride() > SMALL;
                 paths.push(link.path);
                 if status {
@@ -212,12 +212,13 @@ impl Engine {
         let host = &mut self.hosts[at];
         let all = &self.local.settings;
         let before = (!matches!(packet.body, Body::Data(..))).then(|| (host.deadline(all), host.data_mtus(all)));
-        let link = host.admit(link, from, &packet.body, self.local.settings.block_unlisted)?;
-        if link.receive(&packet.body, len, &mut self.local, now) {
+        let fastest = before.and_then(|_| host.fastest());
+        let admitted = host.admit(link, from, &packet.body, self.local.settings.block_unlisted)?;
+        if admitted.receive(&packet.body, len, fastest, &mut self.local, now) {
             host.on_pong(now);
         }
         match &packet.body {
-            Body::Data(data, payload) => return host.on_data(*data, payload, now),
+            Body::Data(data, payload) => return host.on_data(link, *data, payload, now),
             Body::Ping(ping) => host.on_ping(ping),
             _ => {}
         }
@@ -340,7 +341,8 @@ impl Engine {
 
     /// The counters, apart from those of encryption and compression.
     pub fn stats(&self) -> KnetStats {
-        let links = self.all_links().map(|link| (link.path.node, link.path.link, link.counters)).collect();
+        let counters = |link: &Link| LinkCounters { quality: link.quality.summary(), ..link.counters };
+        let links = self.all_links().map(|link| (link.path.node, link.path.link, counters(link))).collect();
         KnetStats { links, dropped: self.dropped, ..KnetStats::default() }
     }
 

@@ -6,6 +6,8 @@ use std::net::IpAddr;
 use evensong_proto::ids::{LinkId, NodeId};
 
 use super::settings::Settings;
+use super::LINKS_MAX;
+use crate::stats::knet::LinkQuality;
 
 /// One link to one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,8 +49,14 @@ pub struct Control {
 pub enum Event {
     /// A link answers pings.
     LinkUp(Path),
-    /// A link timed out.
+    /// A link timed out, or is failing.
     LinkDown(Path),
+    /// A link loses most pings, and stays down until that ends.
+    Failing(Path),
+    /// A link is slow or lossy, so data prefers the others.
+    Impaired(Path, LinkQuality),
+    /// It has proved itself again.
+    Recovered(Path),
     /// The usable links to a peer changed, in passive mode.
     BestLink {
         /// The link that carries data.
@@ -110,6 +118,8 @@ pub(super) struct Local {
     pub nonce: u64,
     /// The last data sequence number used.
     pub seq: u16,
+    /// Data bytes sent to and received from all peers, by link number.
+    pub carried: [u64; LINKS_MAX],
     pub settings: Settings,
     pub controls: VecDeque<Control>,
     pub events: VecDeque<Event>,

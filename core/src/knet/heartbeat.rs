@@ -7,6 +7,32 @@ use crate::time::{Instant, Span};
 const SPACING: Span = Span::from_millis(10);
 /// Shortest time after which an answer is overdue.
 const OVERDUE_MIN: Span = Span::from_millis(50);
+/// A link under observation is pinged this many times per ping interval, but at most once in [`OVERDUE_MIN`].
+const WATCH_RATE: u64 = 32;
+/// A series of lost pings counts as at most this many, so that a clean outage does not look like a lossy link.
+const GAP_MAX: u32 = 12;
+/// Each lost ping adds one to a link's debt and each pong repays this much, so it grows above a loss of two thirds.
+const REPAYMENT: u32 = 2;
+/// The debt that takes a link down until all of it is repaid. It takes three series of losses.
+const DEBT_MAX: u32 = 2 * GAP_MAX;
+
+/// Identifies a ping.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stamp {
+    /// Counts the link's pings from 1.
+    pub number: u64,
+    pub sent: Instant,
+}
+
+/// What a pong shows.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Answer {
+    pub round_trip: Span,
+    /// Pings since the last pong that got none, at most [`GAP_MAX`]. A queue delays pings but keeps their order.
+    pub lost: u32,
+    /// The link carried enough of the ring's own data to overflow a queue.
+    pub loaded: bool,
+}
 
 /// Ping timers and link state.
 #[derive(Debug, Default)]
@@ -26,6 +52,13 @@ pub(super) struct Heartbeat {
     /// Since when a pong has been outstanding.
     waiting: Option<Instant>,
     round_trip: Span,
+    /// The numbers of the last ping and of the newest answered one.
+    last_number: u64,
+    answered_number: u64,
+    debt: u32,
+    /// The link is down because it loses most pings.
+    failing: bool,
+    watched: bool,
 }
 
 impl Heartbeat {
@@ -36,6 +69,22 @@ impl Heartbeat {
     /// Whether a pong is late, although the link has not timed out.
     pub fn is_overdue(&self) -> bool {
         self.overdue
+    }
+
+    /// Whether the link is down because it loses most pings. Repeated pings would otherwise keep it up, and the ring
+    /// would keep trying to include a peer that it can hardly reach.
+    pub fn is_failing(&self) -> bool {
+        self.failing
+    }
+
+    /// Sets whether pings are wanted at a high rate, to measure the link.
+    pub fn watch(&mut self, watched: bool) {
+        self.watched = watched;
+    }
+
+    /// Whether the next ping is only one of those.
+    pub fn is_measuring(&self) -> bool {
+        self.watched && !self.hurried
     }
 
     pub fn answered(&self) -> Option<Instant> {
@@ -64,36 +113,51 @@ impl Heartbeat {
     }
 
     pub fn next_ping(&self, settings: &LinkSettings) -> Instant {
-        let interval = match (self.hurried, self.overdue) {
-            (true, _) => SPACING,
-            // Repeated pings keep random loss from taking the link down.
-            (false, true) => self.allowance().min(settings.ping_interval),
-            (false, false) => settings.ping_interval,
-        };
+        let mut interval = if self.hurried { SPACING } else { settings.ping_interval };
+        if self.overdue {
+            // Repeated pings keep moderate loss from taking the link down.
+            interval = interval.min(self.allowance());
+        }
+        if self.watched || (self.failing && self.pongs > 0) {
+            interval = interval.min(OVERDUE_MIN.max(Span(settings.ping_interval.0 / WATCH_RATE)));
+        }
         self.last_ping.map_or(Instant(0), |last| last.after(interval.max(SPACING)))
     }
 
-    pub fn on_ping_sent(&mut self, now: Instant) {
+    pub fn on_ping_sent(&mut self, now: Instant) -> Stamp {
         (self.last_ping, self.hurried) = (Some(now), false);
         self.waiting.get_or_insert(now);
+        self.last_number += 1;
+        Stamp { number: self.last_number, sent: now }
     }
 
-    /// Takes the pong to the ping of time `sent`. Returns the round-trip time unless it is replayed or too late.
-    pub fn on_pong(&mut self, sent: Instant, settings: &LinkSettings, now: Instant) -> Option<Span> {
-        if Some(sent) <= self.answered || Some(sent) > self.last_ping {
+    /// Takes the pong to a ping, unless it is replayed or overtaken.
+    pub fn on_pong(&mut self, ping: Stamp, loaded: bool, settings: &LinkSettings, now: Instant) -> Option<Answer> {
+        let Stamp { number, sent } = ping;
+        let is_new = Some(sent) > self.answered && number > self.answered_number;
+        if !is_new || Some(sent) > self.last_ping || number > self.last_number {
             return None;
         }
-        (self.answered, self.last_pong) = (Some(sent), now);
+        // Before its first pong, the peer may not have been running.
+        let skipped = if self.answered.is_some() { number - self.answered_number - 1 } else { 0 };
+        let answer = Answer { round_trip: now.since(sent), lost: skipped.min(GAP_MAX.into()) as u32, loaded };
+        (self.answered, self.answered_number, self.last_pong) = (Some(sent), number, now);
         self.waiting = (self.answered < self.last_ping).then_some(now);
-        if now.since(sent) > settings.ping_timeout {
-            return None;
+        self.charge(if loaded && self.up { 0 } else { answer.lost });
+        if answer.round_trip <= settings.ping_timeout {
+            (self.round_trip, self.overdue) = (answer.round_trip, false);
+            self.pongs = self.pongs.saturating_add(1);
+            self.up |= self.pongs > settings.pong_count && !self.failing && self.debt < GAP_MAX;
+            self.needed &= !self.up;
+            self.on_activity();
         }
-        (self.round_trip, self.overdue) = (now.since(sent), false);
-        self.pongs = self.pongs.saturating_add(1);
-        self.up |= self.pongs > settings.pong_count;
-        self.needed &= !self.up;
-        self.on_activity();
-        Some(self.round_trip)
+        Some(answer)
+    }
+
+    fn charge(&mut self, lost: u32) {
+        self.debt = (self.debt + lost).saturating_sub(REPAYMENT).min(DEBT_MAX);
+        self.failing = self.debt == DEBT_MAX || (self.failing && self.debt > 0);
+        self.up &= !self.failing;
     }
 
     /// This process did not run for `pause`; a pong may be waiting in the socket.

@@ -12,11 +12,8 @@ use super::reassembly::PartialFrames;
 use super::settings::{PeerSettings, Policy, Settings};
 use super::wire::{Body, Data, Ping, Rejected};
 use crate::time::{Instant, Span};
+use crate::wire::frame::{FrameHeader, FrameType};
 use crate::wire::status::is_status;
-
-/// For this many ping timeouts after its last data or pong, a peer without a usable link is still sent to.
-/// Pings share their queues with data, and load alone must not cut a peer off.
-const GRACE_TIMEOUTS: u64 = 8;
 
 /// A set of link numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -120,8 +117,16 @@ impl Host {
 
     /// Sends the control packets that are due, and chooses the links for data.
     pub fn advance(&mut self, local: &mut Local, now: Instant) {
-        if !self.links.iter().any(|link| link.is_usable(&local.settings) && !link.is_suspect()) {
-            self.links.iter_mut().for_each(|link| link.heartbeat.need());
+        let mut usable = self.links.iter().filter(|link| link.is_usable(&local.settings)).peekable();
+        let unreachable = usable.peek().is_none();
+        let needy = !usable.any(|link| !link.is_suspect() && !link.quality.is_impaired());
+        for link in &mut self.links {
+            if needy {
+                link.heartbeat.need();
+            }
+            // During the grace, only frequent pings tell a lossy link from a long queue in time.
+            let in_grace = unreachable && self.chosen.has(link);
+            link.heartbeat.watch(in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()));
         }
         let seq = if self.sent_data { local.seq } else { 0 };
         self.links.iter_mut().for_each(|link| link.advance(seq, local, now));
@@ -132,7 +137,8 @@ impl Host {
 
     fn report(&mut self, local: &mut Local) {
         let usable = LinkSet::of(self.links.iter().filter(|link| link.is_usable(&local.settings)));
-        let best = self.links.iter().find(|link| usable.has(link)).map(|link| (link.path, link.settings.priority));
+        let best = self.links.iter().filter(|link| usable.has(link)).min_by_key(|link| link.quality.is_impaired());
+        let best = best.map(|link| (link.path, link.settings.priority));
         if (usable, best.unzip().0) == (self.usable, self.best) {
             return;
         }
@@ -147,19 +153,32 @@ impl Host {
         });
     }
 
-    /// A suspect link is backed up at once: waiting for its timeout would use up most of the token's.
+    fn is_in_grace(&self, link: &Link, now: Instant) -> bool {
+        self.heard.is_some_and(|heard| now.since(heard) < link.grace())
+    }
+
+    /// A suspect link is backed up at once: waiting for its timeout would use up most of the token's. If all links are
+    /// impaired, passive mode uses two, which masks loss and leaves no choice to waver over.
     fn choose(&self, policy: Policy, now: Instant) -> LinkSet {
         if !self.is_reachable() {
-            let grace = |link: &Link| Span(link.settings.ping_timeout.0.saturating_mul(GRACE_TIMEOUTS));
-            let recent = |link: &Link| self.heard.is_some_and(|heard| now.since(heard) < grace(link));
-            return LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link) && recent(link)));
+            return LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link) && self.is_in_grace(link, now)));
         }
         let usable = self.links.iter().filter(|link| self.usable.has(link));
-        let healthy = usable.clone().filter(|link| !link.is_suspect());
+        let answering = usable.clone().filter(|link| !link.is_suspect());
+        let healthy = answering.clone().filter(|link| !link.quality.is_impaired());
         match policy {
-            Policy::Passive => LinkSet::of(usable.take(1).chain(healthy.take(1))),
-            Policy::RoundRobin if healthy.clone().next().is_some() => LinkSet::of(healthy),
-            Policy::RoundRobin | Policy::Active => self.usable,
+            Policy::Passive => {
+                let backup = healthy.chain(answering).take(1);
+                match usable.clone().find(|link| !link.quality.is_impaired()) {
+                    Some(best) => LinkSet::of(backup.chain([best])),
+                    None => LinkSet::of(backup.chain(usable.take(2))),
+                }
+            }
+            Policy::RoundRobin => {
+                let sets = [LinkSet::of(healthy), LinkSet::of(answering)];
+                sets.into_iter().find(|set| set.len() > 0).unwrap_or(self.usable)
+            }
+            Policy::Active => self.usable,
         }
     }
 
@@ -202,6 +221,11 @@ impl Host {
         }
     }
 
+    /// The shortest round trip that any of its links has had.
+    pub fn fastest(&self) -> Option<Span> {
+        self.links.iter().filter_map(|link| link.quality.best()).min()
+    }
+
     pub fn on_pong(&mut self, now: Instant) {
         self.heard = Some(now);
     }
@@ -219,13 +243,33 @@ impl Host {
         (self.dedup, self.reassembly) = (Dedup::new(), PartialFrames::default());
     }
 
+    /// Whether data from a peer without a usable link is accepted. Outside the grace Totem could not answer it, and
+    /// its joins would only break the ring of the others.
+    #[cold]
+    fn tolerates(&mut self, on: LinkId, data: Data, payload: &[u8], now: Instant) -> bool {
+        let frame = if data.count == 1 && data.compression == 0 { payload } else { &[] };
+        if is_status(frame) {
+            return true;
+        }
+        let in_grace = self.links.iter().any(|link| link.path.link == on && self.is_in_grace(link, now));
+        // Only the traffic of a working ring explains why pongs are missing.
+        let kind = FrameHeader::decode(frame).map(|header| header.kind);
+        if in_grace && !matches!(kind, Ok(FrameType::Join | FrameType::MergeDetect)) {
+            self.heard = Some(now);
+        }
+        in_grace
+    }
+
     #[inline]
-    pub fn on_data(&mut self, data: Data, payload: &[u8], now: Instant) -> Result<Arrival, Rejected> {
-        // A status frame passes on any link, and says nothing about the link's fitness for data.
-        if !(data.count == 1 && data.compression == 0 && is_status(payload)) {
-            // Totem could not answer a peer that has never been reached.
-            let Some(heard) = &mut self.heard else { return Ok(Arrival::Nothing) };
-            *heard = now;
+    pub fn on_data(&mut self, on: LinkId, data: Data, payload: &[u8], now: Instant) -> Result<Arrival, Rejected> {
+        if self.is_reachable() {
+            self.heard = Some(now);
+        } else if !self.tolerates(on, data, payload, now) {
+            return Ok(Arrival::Nothing);
+        }
+        // The sentinel repeats packets that were sealed in advance. They have the number that no other frame has.
+        if data.seq == 0 && data.count == 1 && is_status(payload) {
+            return Ok(Arrival::Frame);
         }
         self.dedup.slide(data.seq);
         self.reassembly.expire(now, |seq| self.dedup.covers(seq));

@@ -3,17 +3,26 @@
 use std::net::IpAddr;
 
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
-use super::heartbeat::Heartbeat;
+use super::heartbeat::{Heartbeat, Stamp};
 use super::pmtu::Pmtu;
+use super::quality::Quality;
 use super::settings::{LinkSettings, Settings};
 use super::wire::{Body, Packet, Ping, Probe, HEADER_MAX, PROBE_HEADER};
 use crate::stats::knet::{LinkCounters, PacketCounters};
 use crate::time::{Instant, Span};
 
+/// For this many ping timeouts after its last data or pong, data is still exchanged with a peer without a usable link.
+/// Pings share their queues with data, and load alone must not cut a peer off.
+const GRACE_TIMEOUTS: u64 = 8;
+/// A link is loaded if it carries a byte of the ring's data in this time, which is 4 Mbit/s.
+const LOADED: Span = Span(2000);
+
 /// The state last reported as events.
 #[derive(Clone, Copy, Debug)]
 struct Reported {
     up: bool,
+    failing: bool,
+    impaired: bool,
     valid: bool,
     mtu: u32,
     black_hole: Option<u32>,
@@ -26,12 +35,17 @@ pub(super) struct Link {
     pub address: Option<IpAddr>,
     pub settings: LinkSettings,
     pub heartbeat: Heartbeat,
+    pub quality: Quality,
     pub pmtu: Pmtu,
     pub counters: LinkCounters,
     /// Data above the minimum MTU was sent since the last ping, so a new black hole would matter.
     pub sent_large: bool,
+    /// When that last caused a probe.
+    verified: Instant,
     /// The mean round-trip time in nanoseconds.
     latency: u64,
+    /// The time of the last pong, and [`Local::carried`] then.
+    carried: (Instant, u64),
     reported: Reported,
 }
 
@@ -42,11 +56,14 @@ impl Link {
             address,
             settings,
             heartbeat: Heartbeat::default(),
+            quality: Quality::default(),
             pmtu: Pmtu::new(address.is_some_and(|address| address.is_ipv6())),
             counters: LinkCounters { down_count: 1, ..LinkCounters::default() },
             sent_large: false,
+            verified: Instant(0),
             latency: 0,
-            reported: Reported { up: false, valid: true, mtu: 0, black_hole: None },
+            carried: (Instant(0), 0),
+            reported: Reported { up: false, failing: false, impaired: false, valid: true, mtu: 0, black_hole: None },
         };
         link.reported.mtu = link.data_mtu(all);
         link.heartbeat.need();
@@ -64,6 +81,11 @@ impl Link {
     /// Whether data may be getting lost, although the link has not been given up.
     pub fn is_suspect(&self) -> bool {
         self.heartbeat.is_overdue() || self.pmtu.is_in_doubt()
+    }
+
+    /// How long after the last sign of the peer the link carries data, if no link is usable.
+    pub fn grace(&self) -> Span {
+        Span(if self.heartbeat.is_failing() { 0 } else { self.settings.ping_timeout.0.saturating_mul(GRACE_TIMEOUTS) })
     }
 
     pub fn data_mtu(&self, all: &Settings) -> u32 {
@@ -98,25 +120,42 @@ impl Link {
     }
 
     fn ping(&mut self, seq: u16, local: &mut Local, now: Instant) {
-        let time = (u128::from(local.nonce) << 64 | u128::from(now.0)).to_le_bytes();
+        let Stamp { number, sent } = self.heartbeat.on_ping_sent(now);
+        let time = (u128::from(local.nonce.wrapping_add(number)) << 64 | u128::from(sent.0)).to_le_bytes();
         self.send(Kind::Ping, Body::Ping(Ping { link: self.path.link, time, seq, timed: true }), local);
-        self.heartbeat.on_ping_sent(now);
     }
 
-    /// Counts a packet of `len` bytes and, unless it is data, handles it. Returns true for a valid pong.
+    /// Counts data that is sent.
+    pub fn on_data_sent(&mut self, packets: usize, bytes: usize, local: &mut Local) {
+        self.counters.data.tx_packets += packets as u64;
+        self.counters.data.tx_bytes += bytes as u64;
+        local.carried[usize::from(self.path.link.0)] += bytes as u64;
+    }
+
+    /// Counts a packet of `len` bytes and, unless it is data, handles it. Returns true for a valid, timely pong.
+    /// `fastest` is the best round trip of any link to the peer.
     #[inline]
-    pub fn receive(&mut self, body: &Body<'_>, len: usize, local: &mut Local, now: Instant) -> bool {
+    pub fn receive(
+        &mut self,
+        body: &Body<'_>,
+        len: usize,
+        fastest: Option<Span>,
+        local: &mut Local,
+        now: Instant,
+    ) -> bool {
         let mut answered = false;
         let kind = match *body {
-            Body::Data(..) => Kind::Data,
+            Body::Data(..) => {
+                local.carried[usize::from(self.path.link.0)] += len as u64;
+                Kind::Data
+            }
             Body::Ping(ping) => {
                 self.send(Kind::Pong, Body::Pong(ping), local);
                 self.heartbeat.on_activity();
                 Kind::Ping
             }
             Body::Pong(pong) => {
-                let time = u128::from_le_bytes(pong.time);
-                answered = (time >> 64) as u64 == local.nonce && self.on_pong(Instant(time as u64), now);
+                answered = self.on_pong(&pong, fastest, local, now);
                 Kind::Pong
             }
             Body::Probe(probe, _) => {
@@ -134,8 +173,22 @@ impl Link {
         answered
     }
 
-    fn on_pong(&mut self, sent: Instant, now: Instant) -> bool {
-        let Some(Span(round_trip)) = self.heartbeat.on_pong(sent, &self.settings, now) else { return false };
+    fn on_pong(&mut self, pong: &Ping, fastest: Option<Span>, local: &Local, now: Instant) -> bool {
+        let time = u128::from_le_bytes(pong.time);
+        let ping = Stamp { number: ((time >> 64) as u64).wrapping_sub(local.nonce), sent: Instant(time as u64) };
+        let (carried, (since, before)) = (local.carried[usize::from(self.path.link.0)], self.carried);
+        let loaded = carried - before > now.since(since).0 / LOADED.0;
+        let Some(answer) = self.heartbeat.on_pong(ping, loaded, &self.settings, now) else { return false };
+        self.carried = (now, carried);
+        self.quality.on_answer(answer, fastest, now);
+        let timely = answer.round_trip <= self.settings.ping_timeout;
+        if timely {
+            self.record_latency(answer.round_trip);
+        }
+        timely
+    }
+
+    fn record_latency(&mut self, Span(round_trip): Span) {
         let counters = &mut self.counters;
         let first = counters.latency_samples == 0;
         counters.latency_samples = counters.latency_samples.saturating_add(1).min(self.settings.ping_precision.max(1));
@@ -145,7 +198,6 @@ impl Link {
         counters.latency_ave = mean;
         counters.latency_min = if first { mean } else { counters.latency_min.min(mean) };
         counters.latency_max = counters.latency_max.max(mean);
-        true
     }
 
     fn probe_deadline(&self, all: &Settings) -> Option<Instant> {
@@ -162,7 +214,10 @@ impl Link {
     pub fn advance(&mut self, seq: u16, local: &mut Local, now: Instant) {
         self.report(local);
         let mut ping = self.heartbeat.next_ping(&self.settings) <= now;
-        if ping && std::mem::take(&mut self.sent_large) {
+        // A probe with each of the pings that measure a link would be a load of its own.
+        let may_verify = !self.heartbeat.is_measuring() || now.since(self.verified) >= self.settings.ping_interval;
+        if ping && may_verify && std::mem::take(&mut self.sent_large) {
+            self.verified = now;
             self.pmtu.verify();
         }
         if self.probe_deadline(&local.settings).is_some_and(|due| due <= now) {
@@ -182,7 +237,16 @@ impl Link {
     fn report(&mut self, local: &mut Local) {
         let (path, old) = (self.path, self.reported);
         let (up, valid, mtu) = (self.heartbeat.is_up(), self.pmtu.is_valid(), self.data_mtu(&local.settings));
-        self.reported = Reported { up, valid, mtu, black_hole: self.pmtu.black_hole() };
+        let (failing, impaired) = (self.heartbeat.is_failing(), self.quality.is_impaired());
+        self.reported = Reported { up, failing, impaired, valid, mtu, black_hole: self.pmtu.black_hole() };
+        if impaired != old.impaired {
+            self.counters.impaired_count = self.counters.impaired_count.saturating_add(impaired.into());
+            let event = if impaired { Event::Impaired(path, self.quality.summary()) } else { Event::Recovered(path) };
+            local.events.push_back(event);
+        }
+        if failing && !old.failing {
+            local.events.push_back(Event::Failing(path));
+        }
         if up != old.up {
             let count = if up { &mut self.counters.up_count } else { &mut self.counters.down_count };
             *count = count.saturating_add(1);

@@ -17,6 +17,7 @@ mod link;
 mod opener;
 mod packet_key;
 mod pmtu;
+mod quality;
 mod reassembly;
 mod settings;
 #[cfg(test)]

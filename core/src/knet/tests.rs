@@ -1,13 +1,18 @@
 //! Two engines joined by two links.
 
+mod quality;
+
+use std::collections::VecDeque;
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use evensong_proto::ids::{LinkId, NodeId};
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{LinkId, NodeId, RingId};
 
 use super::*;
 use crate::run::Run;
 use crate::time::{Instant, Span};
+use crate::wire::status::{Body, Status, StatusFrame};
 
 fn address(side: usize, link: u8) -> IpAddr {
     IpAddr::from([10, 0, link, side as u8 + 1])
@@ -28,6 +33,13 @@ struct Pair {
     engines: [Engine; 2],
     /// The largest IP packet that each link carries; the interfaces have an MTU of 1500.
     carries: [usize; 2],
+    /// Nanoseconds in the queue, and the loss in percent, by link and sending side.
+    delay: [[u64; 2]; 2],
+    loss: [[u32; 2]; 2],
+    queues: [[VecDeque<(Instant, Vec<u8>)>; 2]; 2],
+    dice: u32,
+    /// The last sequence number of a frame that a test made for node 2.
+    seq: u16,
     now: Instant,
     /// Control packets that node 2 sent.
     captured: Vec<Control>,
@@ -37,14 +49,35 @@ struct Pair {
 impl Pair {
     fn new(policy: Policy) -> Pair {
         let engines = [0, 1].map(|side| engine(side, policy, Instant(0)));
-        let mut pair = Pair { engines, carries: [1500; 2], now: Instant(0), captured: vec![], delivered: vec![] };
+        let mut pair = Pair {
+            engines,
+            carries: [1500; 2],
+            delay: [[0; 2]; 2],
+            loss: [[0; 2]; 2],
+            queues: Default::default(),
+            dice: 1,
+            seq: 0,
+            now: Instant(0),
+            captured: vec![],
+            delivered: vec![],
+        };
         pair.run(50);
         pair
     }
 
     fn carry(&mut self, side: usize, link: LinkId, packet: &[u8]) {
-        if packet.len() + 28 <= self.carries[usize::from(link.0)] {
-            let frame = self.engines[1 - side].receive(link, address(side, link.0), packet, self.now).expect("valid");
+        let at = usize::from(link.0);
+        self.dice = self.dice.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+        if packet.len() + 28 <= self.carries[at] && (self.dice >> 16) % 100 >= self.loss[at][side] {
+            self.queues[at][side].push_back((self.now.after(Span(self.delay[at][side])), packet.to_vec()));
+            self.drain(side, link);
+        }
+    }
+
+    fn drain(&mut self, side: usize, link: LinkId) {
+        let queue = &mut self.queues[usize::from(link.0)][side];
+        for (_, packet) in queue.drain(..queue.iter().take_while(|(due, _)| *due <= self.now).count()) {
+            let frame = self.engines[1 - side].receive(link, address(side, link.0), &packet, self.now).expect("valid");
             self.delivered.extend(frame.map(|frame| frame.bytes.to_vec()));
         }
     }
@@ -52,6 +85,7 @@ impl Pair {
     fn run(&mut self, ms: usize) {
         for side in (0..2).cycle().take(2 * ms) {
             self.now = self.now.after(Span(500_000));
+            (0..2).for_each(|link| self.drain(1 - side, LinkId(link)));
             self.engines[side].tick(self.now);
             assert!(self.engines[side].deadline() > Some(self.now), "the caller would spin");
             while let Some(control) = self.engines[side].poll_control() {
@@ -113,6 +147,59 @@ fn a_retransmitted_token_fails_over_long_before_the_ping_timeout() {
     assert_eq!(pair.send(0, b"data"), [1], "knet_pong_count damps a redundant link");
     pair.run(900);
     assert_eq!(pair.send(0, b"data"), [0]);
+}
+
+fn status() -> Vec<u8> {
+    let (from, to, body) = (NodeId(1), NodeId(2), Body::Status(Status::default()));
+    StatusFrame { from, to, incarnation: Default::default(), ring: RingId::default(), body }.encode(Order::NATIVE)
+}
+
+#[test]
+fn a_status_frame_arrives_once_over_any_link_in_any_state() {
+    for policy in [Policy::Passive, Policy::Active, Policy::RoundRobin] {
+        for (outage_ms, carries) in [(0, [1500; 2]), (0, [0, 1500]), (2000, [0, 1500]), (20_000, [1500, 0])] {
+            let mut pair = Pair::new(policy);
+            pair.carries = [0; 2];
+            pair.run(outage_ms);
+            pair.carries = carries;
+            assert_eq!((pair.send(2, &status()), &pair.delivered), (vec![0, 1], &vec![status()]));
+        }
+        let mut pair = Pair::new(policy);
+        pair.engines = [0, 1].map(|side| engine(side, policy, pair.now));
+        pair.send(2, &status());
+        assert_eq!(pair.delivered, [status()], "before the first pong");
+    }
+}
+
+#[test]
+fn a_status_frame_makes_data_fail_over_and_resume() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.carries[0] = 0;
+    pair.send(2, &status());
+    pair.run(60);
+    assert_eq!(pair.send(0, b"data"), [0, 1]);
+    pair.carries = [0; 2];
+    pair.run(20_000);
+    pair.carries[1] = 1500;
+    pair.send(2, &status());
+    pair.run(45);
+    pair.delivered.clear();
+    pair.send(0, b"data");
+    assert_eq!(pair.delivered, [b"data"]);
+}
+
+#[test]
+fn a_status_frame_with_sequence_number_0_bypasses_the_duplicate_filter() {
+    let mut pair = Pair::new(Policy::Passive);
+    let header = wire::Data { count: 1, ..wire::Data::default() }.header(NodeId(1));
+    (0..2).for_each(|_| pair.carry(0, LinkId(0), &[&header[..], &status()].concat()));
+    assert_eq!(pair.delivered, [status(), status()]);
+}
+
+#[test]
+fn a_status_frame_does_not_hide_a_retransmitted_token() {
+    let mut pair = Pair::new(Policy::Passive);
+    assert_eq!([&b"token"[..], &status(), b"token"].map(|frame| pair.send(2, frame).len()), [1, 2, 2]);
 }
 
 #[test]

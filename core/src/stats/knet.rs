@@ -36,6 +36,47 @@ pub struct LinkCounters {
     pub up_count: u32,
     /// Times that it went down. The initial state counts, as in libknet.
     pub down_count: u32,
+    /// Times that it became slow or lossy.
+    pub impaired_count: u32,
+    /// Its present quality.
+    pub quality: LinkQuality,
+}
+
+/// What the recent pings of a link show.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LinkQuality {
+    /// The verdict.
+    pub condition: Condition,
+    /// The last round-trip time in microseconds.
+    pub round_trip_us: u32,
+    /// The share of the last 64 pings that got no pong.
+    pub loss_percent: u32,
+}
+
+/// Whether a link is impaired, and how. Data prefers links that are [`Condition::Good`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Condition {
+    /// Not impaired.
+    #[default]
+    Good,
+    /// Pings wait in a standing queue.
+    Slow,
+    /// Pings are lost.
+    Lossy,
+    /// The fault has ended, but the link has not yet proved itself.
+    Recovering,
+}
+
+impl Condition {
+    /// Its name in the statistics and the log.
+    pub fn name(self) -> &'static str {
+        match self {
+            Condition::Good => "good",
+            Condition::Slow => "slow",
+            Condition::Lossy => "lossy",
+            Condition::Recovering => "recovering",
+        }
+    }
 }
 
 /// Datagrams of one type.

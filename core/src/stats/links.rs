@@ -1,4 +1,4 @@
-//! The keys under `stats.knet` and `stats.network.dropped`.
+//! The keys under `stats.knet`, `stats.network.dropped` and `stats.network.quality`.
 //!
 //! Link state is written when it changes, so that trackers miss no transition. Counters are fetched from the
 //! transport when a client reads them.
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::{LinkId, NodeId};
 use evensong_proto::Value;
 
-use super::knet::{DropCounters, HandleCounters, KnetStats, LinkCounters, PacketCounters};
+use super::knet::{DropCounters, HandleCounters, KnetStats, LinkCounters, LinkQuality, PacketCounters};
 use crate::input::MapEdit;
 use crate::links::Link;
 use crate::map::Map;
@@ -17,6 +17,8 @@ const KNET: &str = "stats.knet.";
 const LINKS: &str = "stats.knet.node";
 const HANDLE: &str = "stats.knet.handle.";
 const DROPPED: &str = "stats.network.dropped.";
+/// Not under [`KNET`], which has exactly the keys of corosync.
+const QUALITY: &str = "stats.network.quality.";
 
 type Values = Vec<(String, Value)>;
 
@@ -28,7 +30,9 @@ pub fn show(own: NodeId, links: &[Link], map: &mut Map) {
     let monitored = links.iter().filter(|link| link.connected.is_some());
     let shown: BTreeMap<String, &Link> = monitored.rev().map(|link| (prefix(link.node, number(link)), link)).collect();
     let is_stale = |key: &&str| shown.is_empty() || link_prefix(key).is_some_and(|link| !shown.contains_key(link));
-    let stale: Vec<String> = map.iter(KNET).map(|(key, _)| key).filter(is_stale).map(str::to_owned).collect();
+    let mut stale: Vec<String> = map.iter(KNET).map(|(key, _)| key).filter(is_stale).map(str::to_owned).collect();
+    let has_no_link = |key: &&str| is_stale(&key.replacen(QUALITY, KNET, 1).as_str());
+    stale.extend(map.iter(QUALITY).map(|(key, _)| key).filter(has_no_link).map(str::to_owned));
     for key in stale {
         let _existed = map.delete(&key);
     }
@@ -55,7 +59,7 @@ pub fn show(own: NodeId, links: &[Link], map: &mut Map) {
 /// Edits that update the counters whose keys start with `wanted`. Calls `fetch` only if there can be any.
 pub fn refresh(wanted: &str, fetch: impl FnOnce() -> Option<KnetStats>) -> Vec<MapEdit> {
     let covers = |prefix: &str| prefix.starts_with(wanted) || wanted.starts_with(prefix);
-    let Some(stats) = (covers(KNET) || covers(DROPPED)).then(fetch).flatten() else { return Vec::new() };
+    let Some(stats) = [KNET, DROPPED, QUALITY].into_iter().any(covers).then(fetch).flatten() else { return Vec::new() };
     let mut edits = Vec::new();
     let mut add = |prefix: &str, values: &dyn Fn() -> Values| {
         if covers(prefix) {
@@ -69,12 +73,18 @@ pub fn refresh(wanted: &str, fetch: impl FnOnce() -> Option<KnetStats>) -> Vec<M
     let only = node_of(wanted);
     for (node, link, counters) in stats.links.iter().filter(|(node, ..)| only.is_none_or(|only| only == *node)) {
         add(&prefix(*node, *link), &|| of_link(counters));
+        add(&quality_prefix(*node, *link), &|| of_quality(counters));
     }
     edits
 }
 
 fn prefix(node: NodeId, link: LinkId) -> String {
     format!("{LINKS}{}.link{}.", node.0, link.0)
+}
+
+/// The start of the keys that describe the quality of a link.
+fn quality_prefix(node: NodeId, link: LinkId) -> String {
+    format!("{QUALITY}node{}.link{}.", node.0, link.0)
 }
 
 /// The [`prefix`] of a link's key.
@@ -133,6 +143,15 @@ fn of_link(link: &LinkCounters) -> Values {
     values
 }
 
+fn of_quality(link: &LinkCounters) -> Values {
+    let LinkQuality { condition, round_trip_us, loss_percent } = link.quality;
+    let numbers =
+        [("round_trip_us", round_trip_us), ("loss_percent", loss_percent), ("impaired_count", link.impaired_count)];
+    let mut values = named(Value::U32, numbers);
+    values.push(("condition".to_owned(), Value::text(condition.name())));
+    values
+}
+
 fn of_handle(handle: &HandleCounters) -> Values {
     let counts = [
         ("tx_crypt_packets", handle.tx_crypt_packets),
@@ -176,7 +195,11 @@ mod tests {
         show(NodeId(1), &[link(1, 3, true), link(2, 3, true), link(20, 3, true)], &mut map);
         assert_eq!(map.get("stats.knet.node1.link0.connected"), Some(&Value::U8(1)));
         map.refresh("stats.knet.node20.link3.rx_data_bytes", Value::U64(7));
+        [2, 20].into_iter().for_each(|node| {
+            set(&mut map, &quality_prefix(NodeId(node), LinkId(3)), of_quality(&LinkCounters::default()))
+        });
         show(NodeId(1), &[link(1, 3, true), link(20, 3, false)], &mut map);
+        assert_eq!(["node2.", "node20."].map(|node| map.iter(&format!("{QUALITY}{node}")).count()), [0, 4]);
         assert_eq!(map.get("stats.knet.node20.link3.rx_data_bytes"), Some(&Value::U64(7)));
         assert_eq!(map.get("stats.knet.node20.link3.connected"), Some(&Value::U8(0)));
         assert_eq!(map.next("stats.knet.node2.", None), None);
@@ -192,7 +215,7 @@ mod tests {
         let fetch = || Some(KnetStats { links: links.to_vec(), ..KnetStats::default() });
         let key = "stats.knet.node2.link0.tx_total_bytes";
         assert_eq!(refresh(key, fetch), [MapEdit::SetFigure { key: key.to_owned(), value: Value::U64(10) }]);
-        assert_eq!(["stats.knet.node2.", "stats.knet.node2", ""].map(|key| refresh(key, fetch).len()), [36, 72, 98]);
+        assert_eq!(["stats.knet.node2.", "stats.knet.node2", ""].map(|key| refresh(key, fetch).len()), [36, 72, 106]);
         assert_eq!(refresh("stats.srp.", || unreachable!("not a key of the transport")), []);
     }
 }

@@ -23,7 +23,14 @@ fn survives(fault: LinkFault, policy: Policy, redundant: bool, seconds: u64) {
 #[test]
 fn b67_one_failed_link_changes_no_membership() {
     for policy in [Policy::Passive, Policy::Active, Policy::RoundRobin] {
-        for fault in [LinkFault::Cut, LinkFault::Flap, LinkFault::Loss, LinkFault::BlackHole, LinkFault::Relink] {
+        for fault in [
+            LinkFault::Cut,
+            LinkFault::Flap,
+            LinkFault::Loss,
+            LinkFault::Congestion,
+            LinkFault::BlackHole,
+            LinkFault::Relink,
+        ] {
             survives(fault, policy, true, 10);
         }
     }

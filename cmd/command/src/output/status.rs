@@ -149,6 +149,19 @@ pub struct Link {
     pub latency_us: Option<u64>,
     /// Payload bytes per packet; null unless knet has discovered the path MTU.
     pub mtu: Option<u64>,
+    /// Why data prefers other links; null unless the link is up and impaired.
+    pub impairment: Option<Impairment>,
+}
+
+/// The state of a slow or lossy link.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+pub struct Impairment {
+    /// `slow`, `lossy`, or `recovering` until the link has proved itself.
+    pub condition: String,
+    /// The last round-trip time in microseconds.
+    pub round_trip_us: u64,
+    /// The share of recent pings that were lost.
+    pub loss_percent: u64,
 }
 
 /// A process group.

@@ -26,6 +26,18 @@ pub fn describe(event: knet::Event) -> Event {
     let (level, text) = match event {
         LinkUp(path) => (Info, format!("rx: {} is up", name(path))),
         LinkDown(path) => (Info, format!("link: {} is down", name(path))),
+        Failing(path) => (Warning, format!("link: {} loses most packets and stays down until that ends", name(path))),
+        Impaired(path, quality) => (
+            Warning,
+            format!(
+                "link: {} is {} (round trip {} ms, {} % of pings lost); data prefers other links",
+                name(path),
+                quality.condition.name(),
+                quality.round_trip_us / 1000,
+                quality.loss_percent
+            ),
+        ),
+        Recovered(path) => (Info, format!("link: {} has recovered", name(path))),
         BestLink { path: Path { node, link }, priority } => {
             (Info, format!("host: host: {} (passive) best link: {} (pri: {priority})", node.0, link.0))
         }

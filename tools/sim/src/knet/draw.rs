@@ -57,7 +57,7 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
 }
 
 fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
-    use LinkFault::{BlackHole, Cut, Flap, Loss, Mtu, Rekey, RekeyEach, Relink, Replay, Restart, Retune};
+    use LinkFault::{BlackHole, Congestion, Cut, Flap, Loss, Mtu, Rekey, RekeyEach, Relink, Replay, Restart, Retune};
     let count = if rng.one_in(4) { 1 + rng.index(8) } else { rng.pick(&[1, 2, 2, 2, 2, 3]) };
     let mut links = KnetOptions::new(count).links;
     rng.shuffle(&mut links);
@@ -67,12 +67,16 @@ fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
         (link.mtu, link.delay) = (rng.pick(&[mtu, mtu, mtu, 1420]), rng.below(skew + 1));
     }
     let redundant = count > 1 && rng.one_in(2);
-    let mut kinds = vec![Cut, Cut, Flap, Loss, BlackHole, Mtu, Relink, Retune, Rekey, RekeyEach];
+    let mut kinds = vec![Cut, Cut, Flap, Loss, Congestion, BlackHole, Mtu, Relink, Retune, Rekey, RekeyEach];
     if !redundant {
         kinds.extend([Replay, Restart]);
     }
     rng.shuffle(&mut kinds);
     kinds.truncate(1 + rng.index(kinds.len()));
+    // A redundant run requires every datagram to open, but a queue can hold one until its key has been dropped.
+    if redundant && kinds.iter().any(|kind| matches!(kind, Rekey | RekeyEach)) {
+        kinds.retain(|kind| *kind != Congestion);
+    }
     KnetOptions {
         links,
         policy: rng.pick(&POLICIES),

@@ -8,19 +8,49 @@ use crate::rng::Rng;
 
 /// One direction of one link between two hosts. Each impairment lasts until an instant.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Lane {
+pub struct Lane {
+    /// Nothing passes.
     pub cut_until: u64,
     /// Datagrams lost per million.
     pub loss: u32,
+    /// When the loss ends.
     pub loss_until: u64,
     /// Larger IP packets vanish without an error.
     pub mtu: u32,
+    /// When the black hole ends.
     pub mtu_until: u64,
+    /// Other traffic delays every datagram.
+    pub congestion: Congestion,
+}
+
+/// A queue that other traffic fills at a constant rate and keeps full.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Congestion {
+    /// When it begins to fill.
+    pub from: u64,
+    /// The nanoseconds that this takes.
+    pub ramp: u64,
+    /// The delay of the full queue.
+    pub delay: u64,
+    /// When the other traffic ends.
+    pub until: u64,
+}
+
+impl Congestion {
+    fn delay_at(&self, now: u64) -> u64 {
+        let age = now.saturating_sub(self.from);
+        match now < self.until {
+            true if age < self.ramp => (u128::from(self.delay) * u128::from(age) / u128::from(self.ramp)) as u64,
+            true => self.delay,
+            false => 0,
+        }
+    }
 }
 
 impl Lane {
     fn impaired_until(&self) -> u64 {
-        self.cut_until.max(self.loss_until).max(self.mtu_until)
+        let drained = self.congestion.until.saturating_add(self.congestion.delay);
+        self.cut_until.max(self.loss_until).max(self.mtu_until).max(drained)
     }
 }
 
@@ -31,7 +61,7 @@ pub struct Fabric {
     /// MTUs by host and link.
     pub interfaces: Vec<[u32; LINKS_MAX]>,
     /// By sender, receiver and link.
-    pub(super) lanes: Vec<Vec<[Lane; LINKS_MAX]>>,
+    pub lanes: Vec<Vec<[Lane; LINKS_MAX]>>,
     rng: Rng,
 }
 
@@ -62,7 +92,8 @@ impl Fabric {
         let (from, link) = (datagram.sender(), datagram.link());
         let (lane, spec) = (self.lanes[from][to][link], self.links[link]);
         let lost = now < lane.loss_until && self.rng.chance(lane.loss);
-        (!lost && datagram.size(spec.ipv6) <= self.mtu(from, to, link, now)).then_some(spec.delay)
+        let passes = !lost && datagram.size(spec.ipv6) <= self.mtu(from, to, link, now);
+        passes.then(|| spec.delay + lane.congestion.delay_at(now))
     }
 
     /// The delay of the slowest link.
@@ -75,11 +106,11 @@ impl Fabric {
         self.lanes[a][b][link].impaired_until().max(self.lanes[b][a][link].impaired_until())
     }
 
-    /// Ends the loss on a link between two hosts. Cuts and black holes end too if `repair`, or else become permanent.
+    /// Ends loss and congestion on a link between two hosts. Cuts and black holes end too if `repair`, or else become permanent.
     pub(super) fn freeze(&mut self, a: usize, b: usize, link: usize, repair: bool, now: u64) {
         for (from, to) in [(a, b), (b, a)] {
             let lane = &mut self.lanes[from][to][link];
-            lane.loss_until = 0;
+            (lane.loss_until, lane.congestion) = (0, Congestion::default());
             for until in [&mut lane.cut_until, &mut lane.mtu_until] {
                 *until = if *until > now && !repair { NEVER } else { 0 };
             }

@@ -4,7 +4,7 @@ use evensong_core::knet::wire::{Body, Packet};
 use evensong_core::knet::LINKS_MAX;
 
 use super::draw::{OVERHEADS, PRIORITIES};
-use super::fabric::Lane;
+use super::fabric::{Congestion, Lane};
 use super::{Datagram, Fabric, Knet, KnetOptions, Rollout, SimKey};
 use crate::lists::READS_WITHIN;
 use crate::queue::Event;
@@ -24,6 +24,8 @@ pub enum LinkFault {
     Flap,
     /// A link loses 5 to 90 % of its datagrams.
     Loss,
+    /// Other traffic fills a queue of a link, gradually or at once, until it holds up to a token timeout.
+    Congestion,
     /// A link silently drops packets above some size, which may be less than the minimum MTU.
     BlackHole,
     /// The MTU of one interface changes.
@@ -174,6 +176,10 @@ impl Injection<'_> {
             LinkFault::Loss => {
                 let loss = rng.pick(&[50_000, 300_000, 600_000, 900_000]);
                 self.impair(scope, |lane| (lane.loss, lane.loss_until) = (loss, now + lasts));
+            }
+            LinkFault::Congestion => {
+                let (ramp, delay) = (rng.pick(&[0, lasts / 2]), self.world.totem.token.0 / rng.pick(&[1, 3, 10]));
+                self.impair(scope, |lane| lane.congestion = Congestion { from: now, ramp, delay, until: now + lasts });
             }
             LinkFault::BlackHole => {
                 let any = rng.between(minimum.into(), 1500) as u32;

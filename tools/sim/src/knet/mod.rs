@@ -19,7 +19,7 @@ pub(crate) use draw::draw;
 pub use draw::over_knet;
 pub(crate) use endpoint::Configuration;
 pub use endpoint::Endpoint;
-pub use fabric::Fabric;
+pub use fabric::{Congestion, Fabric, Lane};
 pub use faults::{Injector, LinkEvent, LinkFault};
 pub use key::SimKey;
 pub use options::{KnetOptions, LinkSpec};

@@ -1,0 +1,269 @@
+//! Slow and lossy links.
+
+use super::*;
+use crate::stats::knet::{Condition, LinkQuality};
+
+const MS: u64 = 1_000_000;
+
+impl Pair {
+    fn quality(&self, link: usize) -> LinkQuality {
+        self.engines[0].stats().links[link].2.quality
+    }
+
+    /// Times that each link became impaired.
+    fn impairments(&self) -> Vec<u32> {
+        self.engines[0].stats().links.iter().map(|link| link.2.impaired_count).collect()
+    }
+
+    /// The links that two frames of node 1 take.
+    fn used(&mut self) -> Vec<u8> {
+        let mut links = [self.send(0, b"a"), self.send(0, b"b")].concat();
+        links.sort_unstable();
+        links.dedup();
+        links
+    }
+
+    /// Milliseconds until a condition holds.
+    #[track_caller]
+    fn wait(&mut self, limit: usize, done: impl Fn(&mut Pair) -> bool) -> usize {
+        for ms in (0..limit).step_by(10) {
+            if done(self) {
+                return ms;
+            }
+            self.run(10);
+        }
+        panic!("not within {limit} ms: {:?}", self.events());
+    }
+
+    fn leaves_link_0(&mut self, limit: usize) {
+        self.wait(limit, |pair| pair.quality(0).condition != Condition::Good);
+        assert_eq!(self.used(), [1]);
+    }
+}
+
+#[test]
+fn data_leaves_a_queue_that_fills_gradually_or_at_once_in_either_direction() {
+    for policy in [Policy::Passive, Policy::RoundRobin] {
+        for (side, step, full) in [(0, 2, 200), (1, 2, 200), (0, 1200, 1200), (1, 1200, 1200), (0, 70, 70)] {
+            let mut pair = Pair::new(policy);
+            for delay in (step..=full).step_by(step as usize) {
+                pair.delay[0][side] = delay * MS;
+                pair.run(100);
+            }
+            pair.leaves_link_0(5000);
+            pair.run(30_000);
+            let quality = pair.quality(0);
+            let shown = u64::from(quality.round_trip_us) / 1000;
+            assert!(quality.condition == Condition::Slow && shown.abs_diff(full) <= 1, "{quality:?}");
+            assert_eq!((pair.used(), pair.impairments()), (vec![1], vec![1, 0]));
+        }
+    }
+}
+
+#[test]
+fn a_link_that_is_congested_from_the_start_is_left() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.delay[0][0] = 400 * MS;
+    pair.engines[0] = engine(0, Policy::Passive, pair.now);
+    pair.run(1000);
+    pair.leaves_link_0(5000);
+}
+
+#[test]
+fn data_leaves_a_lossy_link_and_stays_away() {
+    for policy in [Policy::Passive, Policy::RoundRobin] {
+        for (side, percent) in [(0, 10), (1, 10), (0, 30), (1, 50), (0, 90)] {
+            let mut pair = Pair::new(policy);
+            pair.loss[0][side] = percent;
+            pair.leaves_link_0(if percent == 10 { 40_000 } else { 10_000 });
+            pair.run(120_000);
+            assert_eq!((pair.used(), pair.impairments()), (vec![1], vec![1, 0]), "{percent} %");
+            assert!(percent == 90 || pair.quality(0).loss_percent.abs_diff(percent) < 20, "{:?}", pair.quality(0));
+        }
+    }
+}
+
+#[test]
+fn active_mode_names_a_slow_link_and_keeps_using_it() {
+    let mut pair = Pair::new(Policy::Active);
+    pair.delay[0][0] = 300 * MS;
+    pair.run(5000);
+    assert!(pair.events().iter().any(|event| matches!(event, Event::Impaired(slow, _) if *slow == path(0))));
+    assert_eq!(pair.used(), [0, 1]);
+}
+
+#[test]
+fn two_bad_links_both_carry_data_until_one_recovers() {
+    let mut pair = Pair::new(Policy::Passive);
+    (pair.delay[0][0], pair.loss[1][1]) = (300 * MS, 30);
+    pair.run(20_000);
+    for _ in 0..600 {
+        assert_eq!(pair.send(0, b"data"), [0, 1]);
+        pair.run(100);
+    }
+    pair.loss[1][1] = 0;
+    pair.run(12_000);
+    assert_eq!((pair.used(), pair.impairments()), (vec![1], vec![1, 1]));
+}
+
+#[test]
+fn an_impaired_link_takes_over_from_one_that_fails() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.delay[0][0] = 300 * MS;
+    pair.leaves_link_0(5000);
+    pair.carries[1] = 0;
+    pair.run(850);
+    assert_eq!(pair.used(), [0, 1]);
+    pair.run(1500);
+    assert_eq!(pair.used(), [0]);
+}
+
+#[test]
+fn a_preferred_link_with_a_longer_path_stays_in_use() {
+    for (path_ms, queue_ms) in [(5, 40), (40, 40), (150, 30)] {
+        let mut pair = Pair::new(Policy::Passive);
+        pair.delay[0][0] = path_ms * MS;
+        pair.engines[0] = engine(0, Policy::Passive, pair.now);
+        pair.run(5000);
+        pair.delay[0][1] = queue_ms * MS;
+        pair.run(30_000);
+        assert_eq!((pair.used(), pair.impairments()), (vec![0], vec![0, 0]));
+    }
+}
+
+#[test]
+fn a_queue_that_drains_in_each_rotation_impairs_no_link() {
+    for visit_ms in [100, 500, 1400] {
+        let mut pair = Pair::new(Policy::Passive);
+        for left in (0..visit_ms / 10).rev().cycle().take(6000) {
+            pair.delay[0][0] = left * 10 * MS;
+            pair.run(10);
+        }
+        assert_eq!(pair.impairments(), [0, 0]);
+    }
+}
+
+#[test]
+fn occasional_loss_under_load_impairs_no_link_but_heavy_loss_does() {
+    for (percent, impairments) in [(2, [0, 0]), (15, [1, 0])] {
+        let mut pair = Pair::new(Policy::Passive);
+        pair.loss[0][0] = percent;
+        for _ in 0..30_000 {
+            pair.engines[0].send(NodeId(0), Bytes::from_static(&[0; 20_000]).into(), 0, pair.now, &mut Vec::new());
+            pair.run(10);
+        }
+        assert_eq!(pair.impairments(), impairments);
+    }
+}
+
+#[test]
+fn outages_and_pauses_of_the_peer_impair_no_link() {
+    let mut pair = Pair::new(Policy::Passive);
+    for ms in [1000, 3000, 20_000] {
+        pair.carries = [0; 2];
+        pair.run(ms);
+        pair.carries = [1500; 2];
+        pair.run(4000);
+        // A paused peer answers all pings when it resumes.
+        for left in (0..ms as u64 / 10).rev() {
+            pair.delay = [[left * 10 * MS, 0]; 2];
+            pair.run(10);
+        }
+        pair.run(4000);
+    }
+    assert_eq!((pair.used(), pair.impairments()), (vec![0], vec![0, 0]));
+}
+
+#[test]
+fn data_returns_after_a_proof_that_doubles_with_each_relapse() {
+    let mut pair = Pair::new(Policy::Passive);
+    for (calm_ms, proof_ms) in [(0, 6400), (0, 12_800), (0, 25_600), (600_000, 6400)] {
+        pair.run(calm_ms);
+        pair.delay[0][0] = 100 * MS;
+        pair.leaves_link_0(5000);
+        pair.delay[0][0] = 0;
+        pair.events();
+        pair.run(1000);
+        assert_eq!(pair.quality(0).condition, Condition::Recovering);
+        let waited = 1000 + pair.wait(30_000, |pair| pair.used() == [0]);
+        assert!(waited.abs_diff(proof_ms) < 300, "{waited} ms");
+        assert_eq!(pair.events(), [Event::Recovered(path(0)), Event::BestLink { path: path(0), priority: 1 }]);
+    }
+    let pings = |pair: &Pair| pair.engines[0].stats().links[0].2.ping.tx_packets;
+    let before = pings(&pair);
+    pair.run(7500);
+    assert_eq!(pings(&pair) - before, 10, "pings return to their interval");
+}
+
+/// Only link 0 works.
+fn lossy_pair(loss: [u32; 2], seed: u32) -> Pair {
+    let mut pair = Pair::new(Policy::Passive);
+    (pair.carries[1], pair.loss[0], pair.dice) = (0, loss, seed);
+    pair
+}
+
+/// Passes a frame of node 2 to node 1 without loss. Returns whether it is accepted.
+fn accepts(pair: &mut Pair, frame: &[u8]) -> bool {
+    pair.seq += 1;
+    let data = wire::Data { seq: pair.seq, count: 1, ..wire::Data::default() };
+    let packet = [&data.header(NodeId(2)), frame].concat();
+    pair.engines[0].receive(LinkId(0), address(1, 0), &packet, pair.now).expect("valid").is_some()
+}
+
+#[test]
+fn a_link_that_loses_most_packets_goes_down_and_stays_down() {
+    for (loss, seed) in
+        [[80, 80], [85, 0], [0, 85], [60, 60]].into_iter().flat_map(|loss| (1..6).map(move |seed| (loss, seed)))
+    {
+        let mut pair = lossy_pair(loss, seed);
+        let is_cut_off = |pair: &mut Pair| !accepts(pair, b"data") && pair.send(0, b"data").is_empty();
+        pair.wait(10_000, is_cut_off);
+        for _ in 0..1200 {
+            pair.run(100);
+            assert!(is_cut_off(&mut pair), "{loss:?}");
+        }
+        assert!(pair.events().contains(&Event::Failing(path(0))));
+        pair.loss[0] = [0; 2];
+        pair.wait(1000, |pair| pair.send(0, b"data") == [0] && accepts(pair, b"data"));
+    }
+}
+
+#[test]
+fn a_link_with_moderate_loss_stays_up() {
+    for loss in [[30, 30], [50, 0], [0, 50]] {
+        let mut pair = lossy_pair(loss, 1);
+        pair.run(300_000);
+        assert!(!pair.events().contains(&Event::LinkDown(path(0))), "{loss:?}");
+    }
+}
+
+#[test]
+fn a_link_is_up_three_pongs_after_a_clean_outage() {
+    for ms in [2000, 30_000] {
+        let mut pair = lossy_pair([100; 2], 1);
+        pair.run(ms);
+        pair.loss[0] = [0; 2];
+        let pongs = |pair: &Pair| pair.engines[0].stats().links[0].2.pong.rx_packets;
+        let before = pongs(&pair);
+        pair.wait(800, |pair| pongs(pair) > before);
+        pair.run(21);
+        assert_eq!(pair.connected(), [true, false]);
+    }
+}
+
+#[test]
+fn data_renews_the_grace_but_joins_do_not() {
+    use crate::wire::frame::{FrameHeader, FrameType};
+    for (kind, renews) in [(FrameType::Mcast, true), (FrameType::Join, false), (FrameType::MergeDetect, false)] {
+        let (order, mut frame) = (evensong_proto::cursor::Order::NATIVE, Vec::new());
+        FrameHeader { order, kind, encapsulated: 0, node: NodeId(2), target: NodeId(0) }.encode(&mut frame);
+        let mut pair = lossy_pair([100, 0], 1);
+        for second in 1..30 {
+            pair.run(1000);
+            if !(12..15).contains(&second) {
+                let expected = renews || second < 12;
+                assert_eq!((accepts(&mut pair, &frame), !pair.send(0, b"data").is_empty()), (expected, expected));
+            }
+        }
+    }
+}
