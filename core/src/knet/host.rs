@@ -267,10 +267,6 @@ impl Host {
         } else if !self.tolerates(on, data, payload, now) {
             return Ok(Arrival::Nothing);
         }
-        // The sentinel repeats packets that were sealed in advance. They have the number that no other frame has.
-        if data.seq == 0 && data.count == 1 && is_status(payload) {
-            return Ok(Arrival::Frame);
-        }
         self.dedup.slide(data.seq);
         self.reassembly.expire(now, |seq| self.dedup.covers(seq));
         if data.channel != 0 {
