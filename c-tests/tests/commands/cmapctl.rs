@@ -18,7 +18,10 @@ pub fn tidy(shown: &str) -> String {
         let parts = line.split('.').enumerate();
         let connection = line.starts_with("stats.ipcs.service");
         // corosync lacks these keys.
-        if ["stats.token.", "stats.window.", "stats.health.", "stats.loop."].iter().any(|own| line.starts_with(own)) {
+        if ["stats.token.", "stats.window.", "stats.health.", "stats.loop.", "stats.membership.", "stats.sentinel."]
+            .iter()
+            .any(|own| line.starts_with(own))
+        {
             continue;
         }
         let kept: Vec<&str> =

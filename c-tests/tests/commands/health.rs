@@ -57,6 +57,7 @@ fn await_recovery(lab: &Lab) {
 struct Scenario {
     name: &'static str,
     transport: &'static str,
+    fast_membership: &'static str,
     inject: fn(&Lab),
     repair: fn(&Lab),
     status: &'static str,
@@ -67,6 +68,7 @@ struct Scenario {
 const NODE_LOST: Scenario = Scenario {
     name: "partition",
     transport: "udpu",
+    fast_membership: "yes",
     inject: |lab| lab.split(&[&[1, 2], &[3]]),
     repair: |lab| {
         lab.heal();
@@ -76,7 +78,7 @@ const NODE_LOST: Scenario = Scenario {
     log: "leave message. failed: 3",
 };
 
-const SCENARIOS: [Scenario; 15] = [
+const SCENARIOS: [Scenario; 16] = [
     Scenario {
         name: "crash loop",
         inject: |lab| {
@@ -100,6 +102,15 @@ const SCENARIOS: [Scenario; 15] = [
     Scenario {
         name: "multicast without unicast",
         transport: "udp",
+        inject: |lab| lab.rules(3, "add rule netdev lab loss ip daddr 10.88.0.3 drop\n"),
+        status: "two-way connectivity",
+        log: "No two-way connectivity with node 3",
+        ..NODE_LOST
+    },
+    Scenario {
+        name: "multicast without unicast, classic membership",
+        transport: "udp",
+        fast_membership: "no",
         inject: |lab| lab.rules(3, "add rule netdev lab loss ip daddr 10.88.0.3 drop\n"),
         status: "Cluster lab: stalled",
         log: "Message delivery stalled",
@@ -187,8 +198,9 @@ const SCENARIOS: [Scenario; 15] = [
 impl Scenario {
     fn run(&self) {
         let Some(lab) = Lab::new(3) else { return };
+        let membership = format!("evensong {{\nfast_membership: {}\n}}", self.fast_membership);
         // A member that misses data stays, so that only the lack of delivery reveals it.
-        lab.configure(config(self.transport).totem("fail_recv_const: 10000000"));
+        lab.configure(config(self.transport).totem("fail_recv_const: 10000000").section(&membership));
         lab.single();
         lab.form(&[Evensong; 3]);
         let mut group = Group::join(&lab, "talk", &[1, 2]);

@@ -40,13 +40,14 @@ use self::table::Member;
 use self::terms::Negotiation;
 pub use self::terms::Terms;
 pub use self::votes::QuorumRule;
-use super::env::{send, Env, Outputs};
+use super::env::{log, send, Env, Outputs};
 use super::membership::Call;
 use super::mutation::Mutation;
+use super::notices;
 use super::timer::Timer;
 use crate::config::NodeConfig;
 use crate::health::{Fault, Standing};
-use crate::output::{Output, SentinelOrders};
+use crate::output::{LogLevel, Output, SentinelOrders};
 use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
@@ -136,9 +137,22 @@ impl Supervisor {
     pub fn on_gather(&mut self, classic: bool, env: &Env) {
         self.position.open |= classic || !self.negotiation.trusted;
         if std::mem::replace(&mut self.position.phase, Phase::Gather) == Phase::Forming || self.position.open {
-            self.admission.abort_merge(&[], env.base_token(), env.now);
+            self.abort_merge(env);
         }
         self.negotiation.agreement = None;
+    }
+
+    /// A merge has failed. Its hosts blame the guests, unless a member or a classic daemon has interfered.
+    fn abort_merge(&mut self, env: &Env) {
+        let blames = self.position.protected && !self.position.open && !self.monitor.leases.has_rejected();
+        self.admission.abort_merge(blames.then(|| env.base_token()), env.now);
+    }
+
+    /// All proposed members agree. The commit token may take long to come.
+    pub fn on_consensus(&mut self) {
+        if let Some(merge) = &mut self.admission.merge {
+            merge.deadline = None;
+        }
     }
 
     /// Large frames do not pass between this node and `peers`.
@@ -149,7 +163,7 @@ impl Supervisor {
     /// This node, the member at index `at`, forwards a commit token in its first rotation.
     pub fn on_commit(&mut self, token: &mut CommitToken, at: usize, env: &Env) {
         self.negotiation.sign(token, at, env.config.failure, self.exchange.incarnation);
-        self.monitor.leases.take_rejected(|node| token.addrs.contains(&node));
+        self.monitor.leases.reinstate(&token.addrs, env.now);
         (self.position.phase, self.position.committed) = (Phase::Forming, token.ring.seq);
     }
 
@@ -216,7 +230,7 @@ impl Supervisor {
         }
         self.position.phase = Phase::Settled;
         if let Some(terms) = self.monitor.leases.terms {
-            let former = self.monitor.leases.take_rejected(|_| true);
+            let former = self.monitor.leases.take_rejected();
             self.dismiss(former, terms, env);
         }
         // Former members may be waiting for the confirmation.
@@ -297,7 +311,7 @@ impl Supervisor {
     fn role(&self, now: Instant) -> u16 {
         match self.position.protected {
             true => flag::PROTECTED,
-            false if self.negotiation.trusted && self.admission.has_host(now) => flag::CANDIDATE,
+            false if self.negotiation.trusted && self.admission.host(now).is_some() => flag::CANDIDATE,
             false => 0,
         }
     }
@@ -389,8 +403,7 @@ impl Supervisor {
         let accepts = is_invited && self.is_available() && self.admission.is_accepted_by(join.from, env.now);
         if accepts {
             self.position.open = false;
-            // The hosts give up first.
-            self.admission.begin_merge(join.proc.clone(), Span(2 * merge_patience(env).0), env.now);
+            self.admission.begin_merge(join.proc.clone(), None, env.now);
         }
         accepts
     }
@@ -407,16 +420,16 @@ impl Supervisor {
 
     /// Takes the closed join of a member or guest.
     fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
-        let (env, members) = (call.env, &self.position.members);
+        let (env, members) = (call.env, self.position.members.clone());
         let is_guest = |node: &&NodeId| !members.contains(node);
         if self.admission.merge.as_ref().is_some_and(|merge| merge.members != join.proc) {
-            self.admission.abort_merge(&[], env.base_token(), env.now);
+            self.abort_merge(env);
         } else if !self.position.is_forming()
             && join.proc.len() > members.len()
             && members.iter().all(|node| join.proc.contains(node))
             && join.proc.iter().filter(is_guest).all(|node| self.admission.is_in_contact(*node, env.now))
         {
-            self.admission.begin_merge(join.proc.clone(), merge_patience(env), env.now);
+            self.admission.begin_merge(join.proc.clone(), None, env.now);
         }
         // Its sender has abandoned the watched ring without a token, so nobody has installed that.
         if self.position.is_forming() && mark.ring_seq < self.position.ring.seq {
@@ -477,8 +490,9 @@ impl Supervisor {
         // A confirmation is a fact, however old the frame is.
         let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
-        if has(flag::FULL_SIZE) && !self.watches(from) && self.admission.is_polled(from, now) {
-            self.admission.full_size.insert(from);
+        self.admission.on_sign(from, now);
+        if has(flag::FULL_SIZE) {
+            self.admission.require_full_size(from);
         }
         let needs_padding = !self.watches(from) && self.admission.full_size.contains(&from);
         let answered = self.exchange.contact(from).answered;
@@ -536,6 +550,7 @@ impl Supervisor {
                 self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
             }
         }
+        self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.position.members.contains(node)), now);
         if let Some(lasts) = self.monitor.leases.promise(from, now) {
             self.exchange.promise(from, lasts);
         }
@@ -592,14 +607,16 @@ impl Supervisor {
     /// The representative of a protected ring proposes a merge with the accepted candidates.
     fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
         // During synchronization other members may still be in recovery, unless it only waits for a quorum device.
-        let is_stable = self.position.phase == Phase::Settled
-            || self.position.phase == Phase::Synchronizing && self.monitor.sync.device;
-        let all_answer = self.monitor.leases.late(budget::STALL, env.now).is_empty();
-        if !self.position.protected || self.position.members.first() != Some(&env.me) || !is_stable || !all_answer {
+        let is_stable = match self.position.phase {
+            Phase::Settled => !self.monitor.budget.is_stalled(env.now),
+            phase => phase == Phase::Synchronizing && self.monitor.sync.device,
+        };
+        if !self.position.protected || self.position.members.first() != Some(&env.me) || !is_stable {
             return None;
         }
         let guests = Some(self.admission.select(waited, env.now)).filter(|guests| !guests.is_empty())?;
-        self.admission.begin_merge([guests, self.position.members.clone()].concat(), merge_patience(env), env.now);
+        let patience = Span(MERGE_PATIENCE.0 + 4 * env.config.join.0 + env.config.send_join.0);
+        self.admission.begin_merge([guests, self.position.members.clone()].concat(), Some(patience), env.now);
         Some(Demand::Gather)
     }
 
@@ -640,7 +657,7 @@ impl Supervisor {
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),
             members: if self.position.members.contains(&to) { Vec::new() } else { self.position.members.clone() },
-            hears: if is_member || self.position.protected { Vec::new() } else { self.admission.in_contact(now) },
+            hears: if is_member == self.position.protected { self.admission.in_contact(now) } else { Vec::new() },
             stamp: self.exchange.stamp(to, now),
         };
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
@@ -660,7 +677,7 @@ impl Supervisor {
     /// Follows up on members that were given up.
     fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (is_urgent, env) = (self.monitor.take_news()?, call.env);
-        self.admission.abort_merge(&[], env.base_token(), env.now);
+        self.abort_merge(env);
         if is_urgent {
             self.poll_members(call);
         }
@@ -687,15 +704,22 @@ impl Supervisor {
         let (env, now) = (call.env, call.env.now);
         self.admission.due(now).into_iter().for_each(|node| self.request_status(node, call));
         if let Some(merge) = &self.admission.merge {
-            let is_overdue = self.position.phase == Phase::Gather && now >= merge.deadline;
-            let fails = |node: &NodeId| is_overdue || !self.admission.is_in_contact(*node, now);
-            let guests = merge.members.iter().filter(|node| !self.position.members.contains(node));
-            let failed: Vec<NodeId> = guests.copied().filter(fails).collect();
-            if failed.is_empty() {
+            if !merge.has_failed(&self.position, |node| self.admission.is_in_contact(node, now), env) {
                 return None;
             }
-            self.admission.abort_merge(if self.position.protected { &failed } else { &[] }, env.base_token(), now);
+            self.abort_merge(env);
             return Some(Demand::Gather);
+        }
+        let hosts = self.admission.host(now).map_or_else(Vec::new, |host| self.admission.ring_of(host).to_vec());
+        self.admission.on_hearsay(hosts.into_iter().filter(|node| !self.position.members.contains(node)), now);
+        for node in self.admission.take_unreachable(now) {
+            log(call.outputs, LogLevel::Warning, notices::unreachable(node));
+        }
+        // A member that a candidate cannot reach learns only from the others that it runs.
+        if self.position.protected {
+            for member in self.admission.unheard(&self.position.members, now).into_iter().filter(|it| *it != env.me) {
+                self.request_status(member, call);
+            }
         }
         if self.admission.is_kept_waiting(now)
             && self.position.members.len() > 1
@@ -774,15 +798,11 @@ impl Supervisor {
 
     /// Why running nodes are not admitted.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
-        if self.position.protected {
-            let waiting = self.admission.on_probation(now);
-            let (longest, nodes) = (waiting.iter().map(|(_, time)| *time).max(), waiting.iter().map(|(node, _)| *node));
-            if let Some(remaining) = longest {
-                return Some(Fault::Probation { nodes: nodes.collect(), remaining });
-            }
-        }
-        let apart = self.admission.kept_apart(now);
-        (!apart.is_empty() && self.role(now) != 0).then_some(Fault::PartialConnectivity(apart))
+        let (apart, waiting) = (self.admission.kept_apart(now), self.admission.on_probation(now));
+        let remaining = waiting.iter().map(|(_, time)| *time).max().filter(|_| self.position.protected);
+        let probation =
+            remaining.map(|remaining| Fault::Probation { nodes: waiting.iter().map(|it| it.0).collect(), remaining });
+        (!apart.is_empty()).then_some(Fault::PartialConnectivity(apart)).or(probation)
     }
 
     /// The nodes with recent stalls or on probation.
@@ -794,8 +814,4 @@ impl Supervisor {
         let waiting = self.admission.on_probation(now).into_iter().filter(|_| self.position.protected);
         charged.chain(waiting.map(|(node, probation)| Standing { node, probation, ..Standing::default() })).collect()
     }
-}
-
-fn merge_patience(env: &Env) -> Span {
-    Span(MERGE_PATIENCE.0 + 4 * env.config.join.0 + env.config.send_join.0)
 }

@@ -329,6 +329,9 @@ impl Membership {
         let (me, agreed) = (call.env.me, self.round.has_consensus(call.env));
         let members = self.round.proposed();
         let agreed = agreed && self.supervisor.permits(members, call);
+        if agreed {
+            self.supervisor.on_consensus();
+        }
         if !agreed || members.first() != Some(&me) {
             return None;
         }

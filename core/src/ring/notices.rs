@@ -34,6 +34,11 @@ fn list(label: &str, nodes: &[NodeId]) -> String {
     }
 }
 
+/// The line for a running node that is kept out of the ring.
+pub fn unreachable(node: NodeId) -> String {
+    format!("No two-way connectivity with node {}; forming a ring without it. Check firewall and routing", node.0)
+}
+
 /// The line for a rotation that exceeds `token_warning`.
 pub fn late_token(took: Span, config: &TotemConfig) -> Option<String> {
     let percent = u64::from(config.token_warning.min(100));

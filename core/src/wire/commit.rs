@@ -65,7 +65,7 @@ pub struct LeaseOffer {
 impl LeaseOffer {
     fn decode(mut reader: Reader<'_>, members: usize) -> Option<LeaseOffer> {
         reader.array("lease magic").ok().filter(|magic| *magic == LEASE_MAGIC)?;
-        let timeout_ms = reader.u32("timeout").ok().filter(|ms| ms >= FAILURE_TIMEOUT_MS.start())?;
+        let timeout_ms = reader.u32("timeout").ok().filter(|ms| FAILURE_TIMEOUT_MS.contains(ms))?;
         let stall_limit_ms = reader.u32("stall limit").ok().filter(|ms| *ms >= timeout_ms)?;
         let incarnations =
             (0..members).map(|_| reader.u32("incarnation").ok().map(Incarnation)).collect::<Option<_>>()?;

@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
+use super::position::{Phase, Position};
 use super::probation::Probation;
+use crate::ring::env::Env;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
 use crate::wire::status::{flag, Incarnation, Mark, Status};
@@ -30,6 +32,9 @@ struct Foreign {
     incarnation: Incarnation,
     /// The start of unbroken two-way contact, and its last proof.
     contact: Option<(Instant, Instant)>,
+    /// The same for signs that it runs, and whether the lack of contact has been logged since.
+    running: Option<(Instant, Instant)>,
+    reported: bool,
     poll_until: Instant,
     flags: u16,
     flags_at: Instant,
@@ -42,6 +47,13 @@ impl Foreign {
         self.contact.filter(|(_, last)| now.since(*last) <= GAP).map(|(since, _)| since)
     }
 
+    /// Whether it has been running for a while without any two-way contact.
+    fn is_unreachable(&self, now: Instant) -> bool {
+        let running =
+            self.running.is_some_and(|(since, last)| now.since(since) > PATIENCE && now.since(last) <= INTEREST);
+        running && self.contact.is_none_or(|(_, last)| now.since(last) > PATIENCE)
+    }
+
     fn says(&self, flag: u16, now: Instant) -> bool {
         self.flags & flag != 0 && self.contact_since(now).is_some()
     }
@@ -51,8 +63,18 @@ impl Foreign {
 #[derive(Debug)]
 pub struct Merge {
     pub members: Vec<NodeId>,
-    /// All must have agreed by then.
-    pub deadline: Instant,
+    began: Instant,
+    /// At the node that proposed it, all must have agreed by then.
+    pub deadline: Option<Instant>,
+}
+
+impl Merge {
+    /// Whether it is overdue, or has lost a node of the other side. Once all agree, the commit token gets its timeout.
+    pub fn has_failed(&self, position: &Position, is_in_contact: impl Fn(NodeId) -> bool, env: &Env) -> bool {
+        let deadline = self.deadline.unwrap_or(self.began.after(env.config.token).after(PATIENCE));
+        let is_lost = |node: &NodeId| !position.members.contains(node) && !is_in_contact(*node);
+        position.phase == Phase::Gather && env.now >= deadline || self.members.iter().any(is_lost)
+    }
 }
 
 /// The foreign nodes, on both sides of the check.
@@ -118,6 +140,7 @@ impl Admission {
             // It may have a lower `netmtu` now.
             self.full_size.remove(&node);
         }
+        self.on_sign(node, now);
         if let Some(foreign) = self.foreign.get_mut(&node) {
             let of_mark = flag::PROTECTED | flag::CANDIDATE;
             (foreign.flags, foreign.flags_at) = (foreign.flags & !of_mark | flags & of_mark, now);
@@ -152,8 +175,11 @@ impl Admission {
         self.merge.as_ref().is_some_and(|merge| merge.members.contains(&node))
     }
 
-    pub fn is_polled(&self, node: NodeId, now: Instant) -> bool {
-        self.foreign.get(&node).is_some_and(|foreign| now < foreign.poll_until)
+    /// A foreign node asks for frames of full size.
+    pub fn require_full_size(&mut self, node: NodeId) {
+        if self.foreign.contains_key(&node) && self.full_size.len() < NODES_MAX {
+            self.full_size.insert(node);
+        }
     }
 
     pub fn is_in_contact(&self, node: NodeId, now: Instant) -> bool {
@@ -169,9 +195,9 @@ impl Admission {
         self.foreign.get(&node).map_or(&[], |foreign| &foreign.members)
     }
 
-    /// Whether this node is in contact with a protected ring.
-    pub fn has_host(&self, now: Instant) -> bool {
-        self.foreign.values().any(|foreign| foreign.says(flag::PROTECTED, now))
+    /// A member of a protected ring with which this node is in contact.
+    pub fn host(&self, now: Instant) -> Option<NodeId> {
+        self.foreign.iter().find(|(_, foreign)| foreign.says(flag::PROTECTED, now)).map(|(node, _)| *node)
     }
 
     /// Whether the node would ignore a join, as far as is known.
@@ -195,9 +221,44 @@ impl Admission {
         running.map(needed).filter(|(_, time)| time.0 > 0).collect()
     }
 
-    /// The nodes that have been in contact for longer than any admission takes.
+    /// Another node has contact with these foreign ones, so this one tries too.
+    pub fn on_hearsay(&mut self, nodes: impl IntoIterator<Item = NodeId>, now: Instant) {
+        for node in nodes {
+            self.poll(node, None, now);
+            self.on_sign(node, now);
+        }
+    }
+
+    /// Records a sign that a polled node runs, which proves no contact.
+    pub fn on_sign(&mut self, node: NodeId, now: Instant) {
+        let Some(foreign) = self.foreign.get_mut(&node) else { return };
+        let since = foreign.running.filter(|(_, last)| now.since(*last) <= INTEREST).map(|(since, _)| since);
+        foreign.reported &= since.is_some();
+        foreign.running = Some((since.unwrap_or(now), now));
+    }
+
+    /// The nodes that have become unreachable since the last call.
+    pub fn take_unreachable(&mut self, now: Instant) -> Vec<NodeId> {
+        let is_new =
+            |foreign: &mut Foreign| foreign.is_unreachable(now) && !std::mem::replace(&mut foreign.reported, true);
+        self.foreign.iter_mut().filter_map(|(node, foreign)| is_new(foreign).then_some(*node)).collect()
+    }
+
+    /// The running nodes that lack contact with this one, or that stay outside although their probation is over.
     pub fn kept_apart(&self, now: Instant) -> Vec<NodeId> {
-        self.nodes(|foreign| foreign.contact_since(now).is_some_and(|since| now.since(since) > PATIENCE))
+        let is_apart = |(node, foreign): &(&NodeId, &Foreign)| {
+            let due = |since: Instant| since.after(self.probation.of(**node, foreign.incarnation)).after(PATIENCE);
+            foreign.is_unreachable(now) || foreign.contact_since(now).is_some_and(|since| due(since) < now)
+        };
+        self.foreign.iter().filter(is_apart).map(|(node, _)| *node).collect()
+    }
+
+    /// Those of the `members` that a candidate in lasting contact with this node does not hear.
+    pub fn unheard(&self, members: &[NodeId], now: Instant) -> Vec<NodeId> {
+        let lasts = |foreign: &&Foreign| foreign.contact_since(now).is_some_and(|since| now.since(since) > GAP);
+        let misses =
+            |member: &NodeId| self.foreign.values().filter(lasts).any(|it| it.hears.binary_search(member).is_err());
+        members.iter().copied().filter(misses).collect()
     }
 
     /// Whether this node has passed the check of every member of `host`'s ring.
@@ -229,6 +290,10 @@ impl Admission {
                     && guests.iter().all(|guest| hears(node, guest) && hears(guest, node))
             };
             if members.first() == Some(first) && members.iter().all(fits) {
+                // A node with a record comes alone, so that a failure is charged to no other.
+                if members.iter().any(|node| self.probation.of(*node, self.foreign[node].incarnation).0 > 0) {
+                    return members.clone();
+                }
                 guests.extend(members);
             }
         }
@@ -240,19 +305,19 @@ impl Admission {
     }
 
     /// Starts to form a merged ring.
-    pub fn begin_merge(&mut self, mut members: Vec<NodeId>, patience: Span, now: Instant) {
+    pub fn begin_merge(&mut self, mut members: Vec<NodeId>, patience: Option<Span>, now: Instant) {
         members.sort_unstable();
         members.dedup();
-        self.merge = Some(Merge { members, deadline: now.after(patience) });
+        self.merge = Some(Merge { members, began: now, deadline: patience.map(|patience| now.after(patience)) });
         self.timer.set(now.after(PERIOD));
     }
 
-    /// Abandons the merge. Its guests must pass the check again; those that are `at_fault` get probation.
-    pub fn abort_merge(&mut self, at_fault: &[NodeId], token: Span, now: Instant) {
+    /// Abandons the merge. Its guests must pass the check again, after a probation if `penalty` has the token timeout.
+    pub fn abort_merge(&mut self, penalty: Option<Span>, now: Instant) {
         for node in self.merge.take().map_or_else(Vec::new, |merge| merge.members) {
             let Some(foreign) = self.foreign.get_mut(&node) else { continue };
             foreign.flags &= !(flag::ACCEPTED | flag::READY);
-            if at_fault.contains(&node) {
+            if let Some(token) = penalty {
                 foreign.contact = None;
                 self.probation.on_removal(node, foreign.incarnation, false, token, now);
             }

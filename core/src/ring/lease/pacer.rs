@@ -49,7 +49,8 @@ impl Pacer {
 
     /// Starts a grace period, unless the pause has interrupted one: an overloaded node must still step down.
     pub fn resume(&mut self, grace: Span, now: Instant) {
-        self.grace.get_or_insert(now.after(grace));
+        let paused_by = self.next_timer().deadline().unwrap_or(now);
+        self.grace = self.grace.filter(|until| *until >= paused_by).or(Some(now.after(grace)));
         self.deadline.stop();
         self.check.set(now);
     }
@@ -67,5 +68,24 @@ impl Pacer {
     /// Whether a timer has expired by `now`.
     pub fn expire(&mut self, now: Instant) -> bool {
         self.check.expire(now) | self.deadline.expire(now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_pause_gets_a_grace_period_unless_it_interrupts_one() {
+        let (mut pacer, grace) = (Pacer::default(), Span(100));
+        pacer.check_at(Instant(0));
+        pacer.resume(grace, Instant(300));
+        // The token returned at once, so the grace period was never seen to end.
+        pacer.check_at(Instant(900));
+        pacer.resume(grace, Instant(7000));
+        assert_eq!(pacer.grace(Instant(7000)), Some(Instant(7100)));
+        pacer.check_at(Instant(7040));
+        pacer.resume(grace, Instant(9000));
+        assert_eq!(pacer.grace(Instant(9000)), None);
     }
 }

@@ -84,12 +84,22 @@ impl Leases {
         std::mem::take(&mut self.members)
     }
 
-    /// Removes and returns the rejected members that `selected` names.
-    pub fn take_rejected(&mut self, selected: impl Fn(NodeId) -> bool) -> BTreeMap<NodeId, Member> {
-        let members = std::mem::take(&mut self.members).into_iter();
-        let (taken, kept) = members.partition(|(node, member)| member.rejected.is_some() && selected(*node));
+    /// Removes and returns the rejected members.
+    pub fn take_rejected(&mut self) -> BTreeMap<NodeId, Member> {
+        let (taken, kept) =
+            std::mem::take(&mut self.members).into_iter().partition(|(_, member)| member.rejected.is_some());
         self.members = kept;
         taken
+    }
+
+    /// An open gather has agreed on `members`, perhaps with rejected ones. This node's lease still depends on those.
+    pub fn reinstate(&mut self, members: &[NodeId], now: Instant) {
+        self.members.retain(|node, member| !member.released || !members.contains(node));
+        for node in members {
+            if self.members.get_mut(node).is_some_and(|member| member.rejected.take().is_some()) {
+                self.promise(*node, now);
+            }
+        }
     }
 
     #[inline]

@@ -14,6 +14,7 @@ use evensong_proto::ids::NodeId;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Env, Outputs};
 use crate::ring::mutation::Mutation;
+use crate::ring::notices;
 use crate::time::{Instant, Span};
 use crate::wire::hearing::Surroundings;
 use crate::wire::join::Join;
@@ -43,11 +44,7 @@ impl Exclusions {
         for (node, conflicts) in outside.into_iter().filter(|_| env.rules.on(Mutation::Exclusions)) {
             if conflicts.contains(&env.me) {
                 exclusions.unreachable.insert(node);
-                let text = format!(
-                    "No two-way connectivity with node {}; forming a ring without it. Check firewall and routing",
-                    node.0
-                );
-                log(outputs, LogLevel::Warning, text);
+                log(outputs, LogLevel::Warning, notices::unreachable(node));
             } else if !conflicts.is_empty() || singleton {
                 exclusions.indirect.insert(node);
             }
