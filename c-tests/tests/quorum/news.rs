@@ -75,10 +75,10 @@ impl Listener {
     }
 }
 
-/// A cluster's life as node 1 hears of it.
-fn life(engine: Engine) -> Option<String> {
+/// A cluster's life as node 1 hears of it. `fast`: with fast membership, which misses every crashed daemon at once.
+fn life(engine: Engine, fast: bool) -> Option<String> {
     let lab = Lab::new(4)?;
-    lab.configure(config(""));
+    lab.configure(if fast { config("") } else { config("").section("evensong {\nfast_membership: no\n}") });
     lab.form(&[engine; 4]);
     let mut first = Listener::new(&lab, 1);
     first.hear_of(lab.wait_for_ring(&[1, 2, 3, 4]));
@@ -113,6 +113,9 @@ fn life(engine: Engine) -> Option<String> {
     lab.node(3).restart();
     first.hear_of(lab.wait_for_ring(&[1, 2, 3, 4]));
     lab.node(4).kill();
+    if fast && engine == Engine::Corosync {
+        first.hear_of(lab.wait_for_ring(&[1, 2, 3]));
+    }
     lab.node(4).restart();
     first.hear_of(lab.wait_for_ring(&[1, 2, 3, 4]));
     first.running.say("leave");
@@ -122,11 +125,18 @@ fn life(engine: Engine) -> Option<String> {
 
 #[test]
 fn case_b22_and_b53_all_services_tell_the_same_story() {
-    let Some(ours) = life(Engine::Evensong) else { return };
-    println!("{ours}");
-    if Engine::Corosync.is_here() {
-        let original = life(Engine::Corosync).expect("there was a lab a moment ago");
-        let report = c_tests::text::difference(&original, &ours);
-        assert!(report.is_none(), "{}", report.unwrap_or_default());
+    if !Engine::Corosync.is_here() {
+        return println!("{}", life(Engine::Evensong, true).unwrap_or_default());
     }
+    std::thread::scope(|scope| {
+        for fast in [true, false] {
+            scope.spawn(move || {
+                let Some((original, ours)) = life(Engine::Corosync, fast).zip(life(Engine::Evensong, fast)) else {
+                    return;
+                };
+                let report = c_tests::text::difference(&original, &ours);
+                assert!(report.is_none(), "fast membership {fast}:\n{}", report.unwrap_or_default());
+            });
+        }
+    });
 }

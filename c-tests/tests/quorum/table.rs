@@ -84,6 +84,11 @@ fn ring_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("A new membership").count()).collect()
 }
 
+/// How often each node has dropped a member because its minority's ring was not ready when its lease ran out.
+fn step_down_counts(lab: &Lab) -> Vec<usize> {
+    lab.nodes().iter().map(|node| node.log().matches("this node leaves the ring").count()).collect()
+}
+
 /// The most rings that a member of `part` should install after the partitions `before`. A merge can take any number.
 fn planned_rings(before: &[Vec<usize>], part: &[usize]) -> Option<usize> {
     before.iter().find(|old| part.iter().all(|node| old.contains(node))).map(|old| usize::from(old != part))
@@ -123,6 +128,7 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
     let is_evensong = |node: &usize| engines[node - 1] == Engine::Evensong;
     let mut seen = format!("{count} nodes, {}\n", options.replace('\n', ", "));
     for step in std::iter::once("").chain(steps.split(' ')) {
+        let step_downs = step_down_counts(lab);
         let number = step.get(1..).and_then(|digits| digits.parse().ok()).unwrap_or_default();
         match step.chars().next() {
             None => {}
@@ -145,7 +151,12 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         present.iter().for_each(|part| _ = lab.wait_for_ring(part));
         waits.into_iter().for_each(std::thread::sleep);
         let unplanned = |now: &[usize]| {
-            let exceeds = |part: &[usize], most| part.iter().any(|node| now[node - 1] > counts[node - 1] + most);
+            // Such a node passes through a ring of one, after which its part merges again.
+            let later = step_down_counts(lab);
+            let detours = |part: &[usize]| part.iter().filter(|node| later[*node - 1] > step_downs[*node - 1]).count();
+            let exceeds = |part: &[usize], most: usize| {
+                part.iter().any(|node| now[node - 1] > counts[node - 1] + most + 2 * detours(part))
+            };
             let is_unplanned =
                 |part: &&Vec<usize>| planned_rings(&before, part).is_some_and(|most| exceeds(part, most));
             present.iter().filter(is_unplanned).collect::<Vec<_>>()
