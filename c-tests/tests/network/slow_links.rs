@@ -42,9 +42,12 @@ fn case_a06a_three_nodes_send_small_messages() {
 }
 
 /// The window has grown on a fast link, and the next visit meets one that takes several token timeouts to drain it.
+/// Only the failure timeout bounds that wait.
 #[test]
 fn a_link_suddenly_gets_slower() {
-    let Some(mut cluster) = cluster(&[Evensong; 3], "udpu") else { return };
+    let config = Config::default().transport("udpu").token(1500).totem("token_coefficient: 0");
+    let config = config.section("evensong {\nfailure_timeout_ms: 15000\n}");
+    let Some(mut cluster) = Cluster::form(&[Evensong; 3], config) else { return };
     cluster.burst(&[1], 500, 100_000);
     shape(&cluster, 2, DEEP_QUEUE);
     cluster.burst(&[1], 1, 1_000_000);
