@@ -145,6 +145,16 @@ impl Case {
         }
     }
 
+    /// Seconds from this fault to the next one in another ring.
+    pub fn head_start(self, ring: Ring) -> f64 {
+        match (self, ring.variant) {
+            (Case::Idle, _) | (_, Variant::Corosync) => 0.0,
+            (Case::Killed | Case::Stopped | Case::Lossy, _) | (_, Variant::Default) => 0.5,
+            (Case::TwoSilent, Variant::Short) => 2.5,
+            (_, Variant::Short) => 1.5,
+        }
+    }
+
     /// The nodes that the fault is applied to.
     pub fn victims(self) -> &'static [usize] {
         match self {

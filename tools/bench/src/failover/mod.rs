@@ -7,6 +7,7 @@ mod case;
 mod trial;
 mod verdict;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_lab::lab::Lab;
@@ -24,7 +25,7 @@ pub const SPEC: Spec = Spec {
     title: "Failover: one node fails, flaps or loses packets",
     programs: &[],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 16.0, 110.0), Pace(1, 60.0, 400.0), Pace(1, 60.0, 400.0), Pace(3, 60.0, 1200.0)],
+    paces: [Pace(1, 16.0, 130.0), Pace(1, 60.0, 450.0), Pace(1, 60.0, 450.0), Pace(3, 60.0, 1350.0)],
     all_cases_by_default: true,
     axis: None,
     measure,
@@ -42,8 +43,6 @@ const BATCHES: [&[Case]; 7] = [
 ];
 /// Seconds between the formation of the last ring and the first fault.
 const SETTLE: f64 = 1.0;
-/// Seconds between the faults of a batch, so that their rings do not all re-form at once.
-const STAGGER: f64 = 0.3;
 
 /// The nodes that break a rule in one trial.
 type Check = fn(&Histories) -> Vec<usize>;
@@ -114,6 +113,14 @@ fn launch(session: &Session, ring: Ring, case: Case) -> Result<Lab, String> {
     Ok(lab)
 }
 
+/// Seconds until the fault of each trial. A stalled ring of 16 takes much of a small host's CPU time, so the trials that
+/// measure fractions of a second come first, one at a time.
+fn delays(plans: &[(Ring, Case)]) -> Vec<f64> {
+    let rank = |&(ring, case): &(Ring, Case)| (Reverse(ring.variant), case, Reverse(ring.nodes));
+    let earlier = |plan| plans.iter().filter(move |other| rank(other) < rank(plan));
+    plans.iter().map(|plan| SETTLE + earlier(plan).map(|(ring, case)| case.head_start(*ring)).sum::<f64>()).collect()
+}
+
 /// An outcome, and logs of its daemons.
 type Finished = (Result<Outcome, String>, String);
 
@@ -127,8 +134,7 @@ fn run_batch(session: &Session, plans: &[(Ring, Case)], window: f64) -> Result<V
     session.screen.now(&format!("{} trials", plans.len()));
     // The clients and rings outlive all threads: stopping them takes CPU time too.
     let outcomes = std::thread::scope(|scope| {
-        let threads = Vec::from_iter((0..).zip(&mut trials).map(|(index, trial)| {
-            let delay = SETTLE + STAGGER * f64::from(index);
+        let threads = Vec::from_iter(trials.iter_mut().zip(delays(plans)).map(|(trial, delay)| {
             scope.spawn(move || catch_panic(|| trial.as_mut().map_err(|why| why.clone())?.run(delay, window)).flatten())
         }));
         Vec::from_iter(threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| Err("panic".to_owned()))))

@@ -33,6 +33,8 @@ pub struct Trial<'a> {
     ring: Ring,
     observers: Vec<Observer>,
     lab: Lab,
+    /// The nodes whose logs are shown, and the length of each before the fault.
+    logged: [(usize, usize); 2],
     interrupt: &'a Interrupt,
 }
 
@@ -45,7 +47,7 @@ impl<'a> Trial<'a> {
         };
         lab.wait_until("all nodes are in one ring", || observers.iter_mut().all(whole));
         crate::knet::ENCRYPTED.wait_for_mtu(&lab);
-        Trial { case, ring, lab, observers, interrupt }
+        Trial { case, ring, lab, observers, logged: [(1, 0), (VICTIM, 0)], interrupt }
     }
 
     /// Applies the fault after `delay` seconds. Service is measured for `window` seconds.
@@ -55,6 +57,7 @@ impl<'a> Trial<'a> {
         if self.histories().nodes.iter().any(|history| !history.has_members(&Vec::from_iter(1..=self.ring.nodes))) {
             return Err("the ring broke before the fault".to_owned());
         }
+        self.logged = self.logged.map(|(node, _)| (node, self.lab.node(node).log().len()));
         let figure = match self.case {
             Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => self.recovery(),
             Case::ShortCut | Case::Stopped => self.outage(),
@@ -71,9 +74,12 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// The logs of a healthy node and of the victim.
+    /// The logs of a healthy node and of the victim, from the fault on.
     pub fn logs(&self) -> String {
-        [1, VICTIM].map(|node| format!("log of node {node}:\n{}", self.lab.node(node).log())).concat()
+        let since_fault = |(node, skipped): (usize, usize)| {
+            format!("log of node {node}:\n{}", self.lab.node(node).log().get(skipped..).unwrap_or_default())
+        };
+        self.logged.map(since_fault).concat()
     }
 
     fn histories(&mut self) -> Histories {
