@@ -1,5 +1,6 @@
 //! The event loop never waits, and no permitted use of a service keeps the token waiting.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use c_tests::compile::{compile_as, source, Against};
@@ -9,6 +10,7 @@ use c_tests::stage;
 
 /// corosync's default.
 const TOKEN_MS: u32 = 3000;
+const PATIENCE: Duration = Duration::from_secs(300);
 const QUORUM: &str = "quorum {\n provider: corosync_votequorum\n}";
 
 /// Checks the longest iteration since the last check.
@@ -44,16 +46,46 @@ fn nor_does_a_checkpoint_with_the_most_sections() {
     heavy_use("sections list", "delete");
 }
 
+#[test]
+#[ignore = "takes a minute: make verify"]
+fn nor_does_a_whole_window_for_the_most_readers() {
+    heavy_use("evs-window", "lck");
+}
+
+#[test]
+#[ignore = "takes a minute: make verify"]
+fn nor_does_a_merge_of_full_queues_and_channels() {
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(Config::default().knet().token(TOKEN_MS).realtime().section(QUORUM));
+    let heavy = compile_heavy();
+    lab.cut(1, 2);
+    lab.start(&[1, 2], Evensong);
+    let mut sides = [1, 2].map(|number| lab.node(number).client(&heavy).arg("merge").timeout(PATIENCE).spawn());
+    for (side, node) in sides.iter_mut().zip(lab.nodes()) {
+        assert_eq!(side.line_within(PATIENCE).as_deref(), Some("full"));
+        assert_responsive(node, "filling");
+    }
+    lab.heal();
+    for side in sides {
+        side.finish().expect_success();
+    }
+    lab.nodes().iter().for_each(|node| assert_responsive(node, "merge"));
+}
+
+fn compile_heavy() -> PathBuf {
+    compile_as(&source("lab/heavy.c"), "heavy", |cc| {
+        Against::Staged.arguments(&stage::usr(), cc);
+        cc.args(["-lSaCkpt", "-lSaEvt", "-lSaLck", "-lSaMsg"]);
+    })
+}
+
 /// Runs the uses in `before`, transfers the SA Forum replica to a restarted node, and runs those in `after`.
 fn heavy_use(before: &str, after: &str) {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().knet().token(TOKEN_MS).realtime().section(QUORUM));
-    let heavy = compile_as(&source("lab/heavy.c"), "heavy", |cc| {
-        Against::Staged.arguments(&stage::usr(), cc);
-        cc.args(["-lSaCkpt", "-lSaEvt", "-lSaLck", "-lSaMsg"]);
-    });
+    let heavy = compile_heavy();
     let run = |name| {
-        lab.node(1).client(&heavy).arg(name).timeout(Duration::from_secs(300)).run().expect_success();
+        lab.node(1).client(&heavy).arg(name).timeout(PATIENCE).run().expect_success();
         lab.nodes().iter().for_each(|node| assert_responsive(node, name));
     };
     let ring = lab.form(&[Evensong; 2]);

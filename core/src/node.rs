@@ -1,12 +1,13 @@
 //! The node: one deterministic state machine of ring and services.
 //!
 //! Two calls change it: [`Node::handle`] takes an event, and [`Node::submit`] the requests of a client. After each, the
-//! caller drains [`Node::poll_output`]. All that the ring can deliver is delivered before the call returns; on a single
-//! node that includes the submitted message.
+//! caller drains [`Node::poll_output`]. A single node delivers everything before the call returns, the submitted message
+//! included. With peers, what exceeds the `DeliveryBudget` follows with the next ticks.
 //!
 //! `Node` only routes between its parts: `Flow` admits requests, `Multicast` carries cpg and evs messages, `Control`
 //! runs the other services, and `ServiceSync` synchronizes them after a membership change.
 
+mod budget;
 mod control;
 mod meter;
 mod monitor;
@@ -107,6 +108,13 @@ impl Node {
     #[cfg(feature = "simulated")]
     pub fn emulating_corosync(mut self) -> Node {
         self.shared.ring.emulate_corosync();
+        self
+    }
+
+    /// A new node that delivers only until it has this many `outputs` in each `interval`, for the simulator.
+    #[cfg(feature = "simulated")]
+    pub fn delivering_slowly(mut self, outputs: usize, interval: crate::time::Span) -> Node {
+        self.shared.budget = budget::DeliveryBudget::new(outputs, interval);
         self
     }
 
@@ -286,6 +294,7 @@ impl Node {
     }
 
     fn tick(&mut self) {
+        self.shared.budget.tick(self.shared.now);
         self.monitor().check();
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
         if self.shared.ring.is_changing() {
@@ -353,10 +362,19 @@ impl Node {
         self.shared.ring.supervisor().set_rule(rule);
     }
 
-    /// Passes all that the ring delivers to the services, whose reactions may let it deliver more.
+    /// Passes what the ring delivers to the services, whose reactions may let it deliver more.
     fn drain_ring(&mut self) {
         loop {
-            match self.shared.ring.poll_event() {
+            let Shared { ring, outputs, budget, now, .. } = &mut self.shared;
+            if budget.is_spent(outputs.len()) && ring.pause_delivery(true, *now) {
+                budget.pause(*now);
+                // A lasting backlog must not keep the services from sending.
+                if self.control.registry.demand().has_output {
+                    self.control.send_bulk(&mut self.shared);
+                }
+                return;
+            }
+            match ring.poll_event() {
                 Some(Event::Local { origin, message }) => {
                     self.shared.traffic.received(traffic::route_of(&message));
                     match message {
@@ -368,8 +386,11 @@ impl Node {
                 Some(Event::Config(change)) => self.on_config(&change),
                 None if self.sync.has_steps() && self.advance_sync() => {}
                 None if self.control.registry.demand().has_output && self.control.send_bulk(&mut self.shared) => {}
-                None => return,
+                None => break,
             }
+        }
+        if self.shared.budget.finish() {
+            self.shared.ring.pause_delivery(false, self.shared.now);
         }
     }
 
@@ -449,10 +470,10 @@ impl Node {
 
     /// When [`Input::Tick`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let Shared { ring, now, .. } = &self.shared;
+        let Shared { ring, budget, now, .. } = &self.shared;
         let deadlines =
             [ring.next_deadline(), self.control.deadline(*now), self.sync.deadline(), self.flow.deadline(*now)];
-        deadlines.into_iter().flatten().min()
+        deadlines.into_iter().chain([budget.deadline()]).flatten().min()
     }
 
     /// The bytes of a [`Payload::Frame`] in an output. They are held until a call finds all outputs drained. Empty for

@@ -20,6 +20,8 @@
 #define CONNECTIONS 1000
 #define SECTIONS 510000
 #define WRITERS 30
+#define MESSAGES 510000
+#define EVENTS 110000
 #define VERSION (&(SaVersionT){ 'B', 1, 1 })
 #define NAME (&(SaNameT){ 5, "heavy" })
 #define REQUIRE(condition) do { if (!(condition)) { printf("line %d failed\n", __LINE__); exit(1); } } while (0)
@@ -207,6 +209,56 @@ static void use_retained(void)
 	CALL(saEvtFinalize(service));
 }
 
+static void on_queued(SaMsgQueueHandleT queue)
+{
+	(void)queue;
+	received++;
+}
+
+/* Fills a queue and a channel on one side of a partition. After the merge, the channel has the other side's events too. */
+static void use_merge(void)
+{
+	SaMsgQueueCreationAttributesT limits = { SA_MSG_QUEUE_PERSISTENT, { LARGE, 1, 1, 1 }, 0 };
+	SaMsgMessageT message = { .size = 1, .data = "x" };
+	SaEvtChannelHandleT channel;
+	SaMsgQueueStatusT status;
+	SaMsgQueueHandleT queue;
+	SaEvtEventHandleT event;
+	SaMsgHandleT messages;
+	SaEvtHandleT events;
+	SaEvtEventIdT id;
+
+	CALL(saMsgInitialize(&messages, &(SaMsgCallbacksT){ .saMsgMessageReceivedCallback = on_queued }, VERSION));
+	CALL(saMsgQueueOpen(messages, NAME, &limits, SA_MSG_QUEUE_CREATE, SA_TIME_END, &queue));
+	for (int i = 0; i < MESSAGES; i++)
+		CALL(saMsgMessageSendAsync(messages, i, NAME, &message, 0));
+	CALL(saMsgQueueClose(queue));
+	CALL(saMsgQueueOpen(messages, NAME, NULL, SA_MSG_QUEUE_RECEIVE_CALLBACK, SA_TIME_END, &queue));
+	while (received < MESSAGES)
+		CALL(saMsgDispatch(messages, SA_DISPATCH_ONE));
+
+	CALL(saEvtInitialize(&events, &(SaEvtCallbacksT){ NULL, on_event }, VERSION));
+	CALL(saEvtChannelOpen(events, NAME, 7, SA_TIME_END, &channel));
+	CALL(saEvtEventAllocate(channel, &event));
+	CALL(saEvtEventAttributesSet(event, NULL, SA_EVT_LOWEST_PRIORITY, 600000000000LL, NAME));
+	for (int i = 0; i < EVENTS; i++)
+		CALL(saEvtEventPublish(event, "x", 1, &id));
+	CALL(saEvtEventSubscribe(channel, &(SaEvtEventFilterArrayT){ 0, NULL }, 1));
+	for (received = 0; received < EVENTS;)
+		CALL(saEvtDispatch(events, SA_DISPATCH_ONE));
+	puts("full");
+	fflush(stdout);
+
+	for (received = 0; received < EVENTS;)
+		CALL(saEvtDispatch(events, SA_DISPATCH_ONE));
+	CALL(saMsgQueueStatusGet(messages, NAME, &status));
+	REQUIRE(status.saMsgQueueUsage[0].numberOfMessages == 2 * MESSAGES);
+	/* Only one side's handle survives. */
+	if (saMsgMessageCancel(queue) != SA_AIS_ERR_BAD_HANDLE)
+		for (received = 0; received < MESSAGES;)
+			CALL(saMsgDispatch(messages, SA_DISPATCH_ONE));
+}
+
 static void on_grant(SaInvocationT invocation, SaLckLockStatusT status, SaAisErrorT error)
 {
 	(void)invocation, (void)status;
@@ -269,8 +321,8 @@ static void on_evs(evs_handle_t handle, unsigned int node, const void *data, siz
 	received += len;
 }
 
-/* Messages go to as many members as a node admits. The last one reads. */
-static void fan_out(int count, size_t size)
+/* Messages go to as many members as a node admits. The last one reads. `unread` ones for nobody open the window first. */
+static void fan_out(int unread, int count, size_t size)
 {
 	struct iovec message = { calloc(1, size), size };
 	evs_handle_t handle;
@@ -280,6 +332,8 @@ static void fan_out(int count, size_t size)
 		CALL(evs_initialize(&handle, &(evs_callbacks_t){ on_evs, NULL }));
 		CALL(evs_join(handle, &(struct evs_group){ "heavy" }, 1));
 	}
+	for (int i = 0; i < unread; i++)
+		CALL(evs_mcast_groups(handle, EVS_TYPE_AGREED, &(struct evs_group){ "nobody" }, 1, &message, 1));
 	for (int i = 0; i < count; i++)
 		CALL(evs_mcast_joined(handle, EVS_TYPE_AGREED, &message, 1));
 	while (received < count * (long)size)
@@ -288,17 +342,22 @@ static void fan_out(int count, size_t size)
 
 static void use_evs(void)
 {
-	fan_out(1, 1000000);
+	fan_out(0, 1, 1000000);
 }
 
 static void use_evs_short(void)
 {
-	fan_out(5000, 1);
+	fan_out(0, 5000, 1);
 }
 
 static void use_evs_medium(void)
 {
-	fan_out(1000, 1000);
+	fan_out(0, 1000, 1000);
+}
+
+static void use_evs_window(void)
+{
+	fan_out(100000, 15000, 1);
 }
 
 static void on_change(cmap_handle_t handle, cmap_track_handle_t tracker, int32_t event, const char *key,
@@ -380,7 +439,8 @@ int main(int argc, char **argv)
 		{ "cpg", use_cpg }, { "evs", use_evs }, { "cmap", use_cmap }, { "connections", use_connections },
 		{ "evs-short", use_evs_short }, { "retained", use_retained }, { "vector", write_vector },
 		{ "sections", use_sections }, { "list", list_sections }, { "delete", delete_checkpoint },
-		{ "trackers", use_trackers }, { "evs-medium", use_evs_medium },
+		{ "trackers", use_trackers }, { "evs-medium", use_evs_medium }, { "evs-window", use_evs_window },
+		{ "merge", use_merge },
 	};
 
 	for (size_t i = 0; argc == 2 && i < sizeof(uses) / sizeof(*uses); i++)

@@ -59,6 +59,9 @@ impl Control {
         };
         let result = work(&mut self.registry, &mut context);
         self.registry.settle(&mut context);
+        if self.registry.demand().busy {
+            shared.budget.exhaust();
+        }
         if let Some(config) = adjusted {
             self.reconfigure(*config, shared);
         }
@@ -156,6 +159,7 @@ impl Control {
 
     /// Delivers a message that the ring has ordered.
     pub fn deliver(&mut self, origin: NodeId, message: &Incoming<'_>, shared: &mut Shared) -> Result<(), DecodeError> {
+        shared.budget.charge(message.bytes.len());
         if origin == shared.config.node {
             if let Some(at) = self.undelivered.iter().position(|sent| sent.as_incoming().as_ref() == Some(message)) {
                 self.undelivered.remove(at);

@@ -265,9 +265,9 @@ impl Multicast {
     /// Delivers the compact messages to the same group that follow in the frame, without a lookup for each.
     #[inline(never)]
     fn deliver_following(&mut self, origin: NodeId, group: GroupIndex, shared: &mut Shared) {
-        let (Multicast { cpg, frames, .. }, Shared { ring, traffic, outputs, .. }) = (self, shared);
+        let (Multicast { cpg, frames, .. }, Shared { ring, traffic, outputs, budget, .. }) = (self, shared);
         ring.take_whole_messages(|memory, range| {
-            let decoded = cpg::compact::decode(&memory[range.clone()]);
+            let decoded = cpg::compact::decode(&memory[range.clone()]).filter(|_| !budget.is_spent(outputs.len()));
             let Some((_, pid, start)) = decoded.filter(|(name, ..)| *name == cpg.name(group).bytes()) else {
                 return false;
             };

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use evensong_proto::ids::ClientId;
 use evensong_proto::{Reply, ReplyBody, Status};
 
+use super::budget::DeliveryBudget;
 use super::negotiation::Negotiation;
 use super::traffic::{self, Traffic};
 use crate::config::NodeConfig;
@@ -34,6 +35,7 @@ pub struct Shared {
     pub ring: Ring<Message>,
     pub negotiation: Negotiation,
     pub outputs: VecDeque<Output>,
+    pub budget: DeliveryBudget,
     /// The time of the current call.
     pub now: Instant,
     pub traffic: Traffic,
@@ -46,6 +48,7 @@ impl Shared {
             ring: Ring::new(&config),
             negotiation: Negotiation::default(),
             outputs: VecDeque::new(),
+            budget: DeliveryBudget::default(),
             now: Instant(0),
             traffic: Traffic::default(),
             counters: Counters::default(),

@@ -1,13 +1,16 @@
 //! Every reason for which the token stays at a node.
 //!
 //! After a visit, the representative of an idle ring holds it, and the only sender lets it [`rest`]. A hold cancel
-//! ends both. Before a visit, it is deferred to pace a stalled ring or to throttle senders that ignore backpressure.
+//! ends both. Before a visit, it is deferred to pace a stalled ring, to throttle senders that ignore backpressure, or
+//! until deliveries [`catch_up`].
 
+mod catch_up;
 mod rest;
 
 use bytes::Bytes;
 use evensong_proto::ids::RingId;
 
+use self::catch_up::CatchUp;
 use self::rest::Rest;
 use super::env::{send, Env, Outputs, View, ALL};
 use super::mutation::Mutation;
@@ -49,6 +52,7 @@ pub struct TokenHold {
     deferred: Option<Token>,
     defer_timer: Timer,
     paced_until: Instant,
+    catch_up: CatchUp,
     /// The next token is to be throttled; the deferred one is.
     throttle: bool,
     throttled: bool,
@@ -82,15 +86,21 @@ impl TokenHold {
 
     /// Returns an arriving token unless its visit is deferred. `may_throttle`: clients can send now.
     pub fn admit(&mut self, token: Token, may_throttle: bool, members: usize, env: &Env) -> Option<Token> {
+        // All members together use at most half of the token timeout.
+        let share = Span(env.config.token.0 / 2 / members as u64);
+        let catching_up = self.catch_up.wait(token.seq, share, env.now).filter(|_| may_throttle);
         let was_throttled = std::mem::replace(&mut self.throttled, self.throttle && may_throttle);
         if self.throttled {
-            // All members together use at most half of the token timeout. A retransmission does not extend that.
+            // A retransmission does not extend the wait.
             if !was_throttled {
-                self.defer_timer.set(env.now.after(Span(env.config.token.0 / 2 / members as u64)));
+                self.defer_timer.set(env.now.after(share));
             }
         } else if env.now < self.paced_until {
             self.defer_timer.set(self.paced_until);
+        } else if let Some(until) = catching_up {
+            self.defer_timer.set(until);
         } else {
+            self.catch_up.on_visit(token.seq, may_throttle);
             (self.deferred, self.defer_timer) = (None, Timer::default());
             return Some(token);
         }
@@ -108,6 +118,13 @@ impl TokenHold {
     pub fn set_throttle(&mut self, on: bool, now: Instant) {
         self.throttle = on;
         if self.throttled && !on {
+            self.defer_timer.hasten(now);
+        }
+    }
+
+    /// Delivery has paused behind this frame, or with `None` has caught up.
+    pub fn set_delivered(&mut self, delivered: Option<Seq>, now: Instant) {
+        if std::mem::replace(&mut self.catch_up.delivered, delivered) != delivered && !self.throttled {
             self.defer_timer.hasten(now);
         }
     }

@@ -667,6 +667,15 @@ impl<M> Ring<M> {
         self.ordering.poll_window()
     }
 
+    /// Asks to leave the remaining events for later, or reports that there are none. Returns whether they may wait: not
+    /// without peers, and not if the ring could end or send client messages before its configuration is delivered.
+    pub fn pause_delivery(&mut self, on: bool, now: Instant) -> bool {
+        let installs_in_order = !self.ordering.is_installing() || self.is_operational() && self.outbox.syncing;
+        let paused = on && self.members().len() > 1 && installs_in_order;
+        self.hold.set_delivered(paused.then(|| self.ordering.delivered()), now);
+        paused
+    }
+
     /// The bytes of the message that was delivered last.
     #[inline]
     pub fn found(&self, delivery: &Delivery) -> Option<Found<'_>> {

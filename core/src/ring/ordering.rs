@@ -391,6 +391,16 @@ impl<M> Ordering<M> {
         self.missing.clear();
     }
 
+    /// Whether the installed ring's configuration has yet to be delivered.
+    pub fn is_installing(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
+    /// The last frame of the installed ring whose delivery has begun.
+    pub fn delivered(&self) -> Seq {
+        self.window.delivered()
+    }
+
     /// Whether [`Ordering::poll_pending`] may have an event.
     #[inline]
     pub fn has_pending(&self) -> bool {

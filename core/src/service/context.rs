@@ -160,6 +160,8 @@ pub struct Demand {
     pub has_output: bool,
     /// [`ControlService::defers`] holds for some requests.
     pub congested: bool,
+    /// It has divided the work for a message over ticks, and the next deliveries should wait for that.
+    pub busy: bool,
 }
 
 /// A service. Every callback is optional.

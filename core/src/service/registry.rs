@@ -260,6 +260,7 @@ impl Registry {
         self.demand = self.iter().map(ControlService::demand).fold(Demand::default(), |all, one| Demand {
             has_output: all.has_output || one.has_output,
             congested: all.congested || one.congested,
+            busy: all.busy || one.busy,
         });
     }
 

@@ -5,6 +5,7 @@
 use evensong_core::config::{ReaderLimits, TotemOptions};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::seq::Seq;
+use evensong_core::time::Span;
 
 use crate::failover::Plan;
 use crate::faults::Kind;
@@ -145,6 +146,8 @@ pub struct Options {
     pub slow_hosts: usize,
     /// What one input costs a slow host, in nanoseconds.
     pub slow: u64,
+    /// Every second host, from the first on, pauses its deliveries after this many outputs, for this long.
+    pub slow_delivery: Option<(usize, Span)>,
     /// Most that a clock goes wrong, in parts per million.
     pub drift: u64,
     /// Longest time that storing a ring number takes, in nanoseconds.
@@ -326,6 +329,7 @@ impl Options {
             late_start: 0,
             slow_hosts: 0,
             slow: 0,
+            slow_delivery: None,
             drift: 0,
             store: 0,
             wiped: 0,

@@ -9,7 +9,7 @@ use evensong_core::output::Output;
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::seq::Seq;
 use evensong_core::submit::{Admission, SliceSource, Source};
-use evensong_core::time::Instant;
+use evensong_core::time::{Instant, Span};
 use evensong_proto::ids::ClientId;
 
 use crate::submission::{Payloads, Requests};
@@ -23,6 +23,8 @@ pub struct Setup {
     pub first_seq: Seq,
     /// It stands in for corosync.
     pub corosync: bool,
+    /// See [`Options::slow_delivery`](crate::options::Options::slow_delivery).
+    pub slow_delivery: Option<(usize, Span)>,
     /// The rule that the self-test switches off.
     pub rule_off: Option<Mutation>,
 }
@@ -31,6 +33,8 @@ impl Setup {
     fn create(&self) -> Node {
         let node = Node::new(self.config.clone()).numbering_from(self.first_seq);
         let node = if self.corosync { node.emulating_corosync() } else { node };
+        let node =
+            self.slow_delivery.into_iter().fold(node, |node, (outputs, each)| node.delivering_slowly(outputs, each));
         #[cfg(feature = "mutation")]
         let node = self.rule_off.into_iter().fold(node, Node::without_rule);
         node

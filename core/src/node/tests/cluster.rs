@@ -14,6 +14,7 @@ use crate::run::Run;
 use crate::time::Span;
 use crate::wire::frame::FrameType;
 
+mod budget;
 mod compact;
 mod health;
 mod knet;

@@ -1,7 +1,8 @@
 //! Replication: orders the records of the participants, and reconciles their replicas on each new ring.
 //!
 //! The participants are the members that announced the capability. Reconciliation follows service synchronization
-//! and uses ordinary messages, so cpg and quorum never wait for it. A stream is valid on one ring only. A node always
+//! and uses ordinary messages, so cpg and quorum wait only for its last step, the merge.
+//! A stream is valid on one ring only. A node always
 //! delivers what it has sent in full, so it sends exactly the undelivered records again on the next ring.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,11 +19,12 @@ use super::data::PAGE;
 use super::id::Handle;
 use super::local::Local;
 use super::memory::{Guard, Share};
+use super::merge::Merge;
 use super::replica::{Replica, Version};
 use super::stream::{RecordAssembler, Records, Undelivered};
 use super::transfer::Transfer;
 use super::wire::{self, Record, LENGTH};
-use super::{evt, merge, Rule};
+use super::{evt, merge, splice, Rule};
 use crate::service::context::Outgoing;
 use crate::time::Instant;
 use crate::wire::service::Incoming;
@@ -39,6 +41,8 @@ enum Phase {
     Synchronizing,
     Comparing(BTreeMap<NodeId, Version>),
     Transferring(Box<Transfer>),
+    /// The ring's deliveries wait meanwhile. If one comes nevertheless, the merge is completed at once.
+    Merging(Merge),
     Serving,
 }
 
@@ -83,6 +87,10 @@ impl Engine {
         matches!(self.epoch.phase, Phase::Serving) && !self.epoch.ending
     }
 
+    pub fn is_merging(&self) -> bool {
+        matches!(self.epoch.phase, Phase::Merging(_))
+    }
+
     pub fn undelivered_bytes(&self) -> usize {
         self.undelivered.bytes()
     }
@@ -93,6 +101,7 @@ impl Engine {
     }
 
     pub fn on_config(&mut self, change: &TotemConfchg) {
+        self.continue_merge(u64::MAX);
         self.replica.suspend_grants(&mut self.local);
         self.epoch.ending = true;
         if !change.transitional {
@@ -263,6 +272,7 @@ impl Engine {
     }
 
     fn receive(&mut self, origin: NodeId, record: Record, tail: &[u8]) {
+        self.continue_merge(u64::MAX);
         match (&mut self.epoch.phase, record) {
             (Phase::Serving, record) => {
                 if origin == self.local.node && record.is_durable() {
@@ -298,8 +308,16 @@ impl Engine {
             let (count, nodes) = (sides.len(), nodes.join(" "));
             self.notice = Some(format!("Merged {count} SA Forum replicas; that of nodes {nodes} takes precedence"));
         }
-        self.replica = merge::merge(sides, self.epoch.ring.seq, &mut self.local);
-        self.serve();
+        let (replica, rest) = merge::merge(sides, self.epoch.ring.seq, &mut self.local);
+        (self.replica, self.epoch.phase) = (replica, Phase::Merging(rest));
+        self.continue_merge(splice::PORTION);
+    }
+
+    fn continue_merge(&mut self, budget: u64) {
+        let Phase::Merging(rest) = &mut self.epoch.phase else { return };
+        if rest.advance(&mut self.replica, budget, &mut self.local) {
+            self.serve();
+        }
     }
 
     fn apply(&mut self, origin: NodeId, record: Record, tail: &[u8]) {
@@ -340,6 +358,7 @@ impl Engine {
     }
 
     pub fn tick(&mut self) {
+        self.continue_merge(splice::PORTION);
         let now = self.local.now;
         if self.deadline().is_some_and(|at| at <= now) {
             self.epoch.expiring = true;

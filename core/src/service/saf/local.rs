@@ -81,6 +81,8 @@ pub struct Local {
     pub trackers: Trackers,
     pub inactive: Inactive,
     pub garbage: Garbage,
+    /// By queue handle, the messages that it has not been told of since it was opened.
+    pub unannounced: BTreeMap<Handle, usize>,
     pub rule_off: Option<Rule>,
     /// The results of the calls that are being withdrawn, by call number.
     withdrawn: BTreeMap<u64, Answer>,

@@ -3,18 +3,20 @@
 //! A side is a set of members with equal replicas. Each node's own side decides which handles and locks it has, so
 //! those of nodes that left or restarted are released here too.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use evensong_proto::ids::NodeId;
 use evensong_proto::saf::Kind;
 
-use super::entries::Entry;
 use super::id::{Id, Seen};
 use super::lck::{self, Lock};
 use super::local::Local;
 use super::object::{Body, Object};
+use super::offers::Audience;
 use super::replica::Replica;
-use super::{group, msg, Rule};
+use super::splice::{Branch, Content, Splice};
+use super::{group, Rule};
 
 #[derive(Debug, Default)]
 pub struct Side {
@@ -46,10 +48,31 @@ impl Knowledge {
     }
 }
 
-/// Merges the sides, which come in the order of their rank.
-pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> Replica {
+/// The entries that a merged replica still lacks. Nothing may be applied to it before [`Merge::advance`] returns true.
+#[derive(Debug, Default)]
+pub struct Merge(VecDeque<Splice>);
+
+impl Merge {
+    /// Merges entries up to a total cost of `budget`. Returns whether that has completed the replica.
+    pub fn advance(&mut self, merged: &mut Replica, mut budget: u64, local: &mut Local) -> bool {
+        while let Some(splice) = self.0.front_mut() {
+            if !merged.store.amend(splice.id, |winner| splice.advance(&mut winner.entries, &mut budget, local)) {
+                return false;
+            }
+            self.0.pop_front();
+        }
+        local.inboxes.forget_audiences();
+        merged.store.settle_all(local);
+        group::prune(&mut merged.store, local);
+        merged.report_groups(local);
+        true
+    }
+}
+
+/// Merges the objects of the sides, which come in the order of their rank.
+pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge) {
     let known: Vec<Knowledge> = sides.iter().map(Knowledge::of).collect();
-    let mut merged = Replica::default();
+    let (mut merged, mut rest) = (Replica::default(), Merge::default());
     for (rank, Side { nodes, replica }) in sides.into_iter().enumerate() {
         let Replica { version, seen, unlinked, senders, store } = replica;
         if rank == 0 {
@@ -59,6 +82,7 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> Replica {
         merged.advance(&[ring, version.history], local);
         nodes.iter().for_each(|node| merged.advance(&[node.0.into()], local));
         merged.senders.extend(senders.into_iter().filter(|(_, sender)| nodes.contains(&sender.call.id.node)));
+        let saw = [Arc::new(merged.seen.clone()), Arc::new(seen)];
         for mut object in store.into_objects() {
             object.detach_if(&|handle| !nodes.contains(&handle.node), &mut Local::default());
             if let Body::Resource { locks } = &mut object.header.body {
@@ -68,15 +92,11 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> Replica {
                 let held = merged.store.counterpart(&object).map_or(&[][..], Object::locks);
                 revoke(&mut object, held, &known[..rank], local);
             }
-            add(&mut merged, object, &seen, local);
+            add(&mut merged, object, &saw, &mut rest, local);
         }
-        seen.last.iter().for_each(|id| merged.seen.insert(*id));
+        saw[1].last.iter().for_each(|id| merged.seen.insert(*id));
     }
-    local.inboxes.forget_audiences();
-    merged.store.settle_all(local);
-    group::prune(&mut merged.store, local);
-    merged.report_groups(local);
-    merged
+    (merged, rest)
 }
 
 /// Removes the locks that a higher side has released or contradicts, and closes their handles.
@@ -94,8 +114,8 @@ fn revoke(resource: &mut Object, held: &[Lock], higher: &[Knowledge], local: &mu
     losers.into_iter().for_each(|handle| resource.detach(handle, local));
 }
 
-/// Adds an object of a side that has applied the calls in `seen`.
-fn add(merged: &mut Replica, mut object: Object, seen: &Seen, local: &mut Local) {
+/// Adds an object of a side. `saw` has the calls that the higher sides have applied, and those of this one.
+fn add(merged: &mut Replica, mut object: Object, saw: &[Arc<Seen>; 2], rest: &mut Merge, local: &mut Local) {
     let id = object.header.id;
     let is_copy = merged.store.counterpart(&object).is_some_and(|winner| winner.is_copy_of(&object));
     let is_deleted = !is_copy && merged.seen.contains(id);
@@ -111,14 +131,19 @@ fn add(merged: &mut Replica, mut object: Object, seen: &Seen, local: &mut Local)
         return local.garbage.push(object.entries);
     }
     merged.store.amend(winner.header.id, |winner| {
-        match winner.kind() {
-            Kind::Channel => merge_events((winner, &merged.seen), (&mut object, seen), local),
-            Kind::Queue => merge_messages((winner, &merged.seen), (&mut object, seen), local),
-            _ => {}
-        }
+        let plan = match winner.kind() {
+            Kind::Channel => Some(plan_events(winner, &object, local)),
+            Kind::Queue => Some(plan_messages(winner, &saw[0], &mut object, local)),
+            _ => None,
+        };
         winner.add_aliases(&object);
         winner.handles.extend(object.handles);
-        local.garbage.push(object.entries);
+        if let Some((content, readers)) = plan {
+            let branches = [0, 1].map(|at| Branch { saw: Arc::clone(&saw[at]), readers: Arc::clone(&readers[at]) });
+            rest.0.push_back(Splice::new(winner.header.id, branches, content, object.entries));
+        } else {
+            local.garbage.push(object.entries);
+        }
         match (&mut winner.header.body, object.header.body) {
             (Body::Resource { locks: all }, Body::Resource { locks }) => {
                 locks.into_iter().for_each(|lock| lck::enqueue(all, lock, local));
@@ -129,42 +154,24 @@ fn add(merged: &mut Replica, mut object: Object, seen: &Seen, local: &mut Local)
     });
 }
 
-/// An object, and the calls that its side has applied.
-type Branch<'a> = (&'a mut Object, &'a Seen);
-
 /// The subscribers of each side get the retained events that only the other side has seen.
-fn merge_events((winner, winner_saw): Branch<'_>, (loser, loser_saw): Branch<'_>, local: &mut Local) {
-    let once = local.obeys(Rule::EventsOnce);
-    let [winners, losers] = [&*winner, &*loser].map(|side| local.inboxes.subscribers(side.readers(local.node)));
-    for event in winner.entries.iter().filter(|event| !(once && loser_saw.contains(event.label.id))) {
-        local.inboxes.offer(&losers, || std::iter::once(event.data.unwritten()));
-    }
-    while let Some((priority, event)) = loser.entries.pop() {
-        if !winner_saw.contains(event.label.id) {
-            local.inboxes.offer(&winners, || std::iter::once(event.data.unwritten()));
-            winner.entries.push(priority, event);
-        }
-    }
+fn plan_events(winner: &Object, loser: &Object, local: &Local) -> (Content, [Audience; 2]) {
+    let readers = [winner, loser].map(|side| local.inboxes.subscribers(side.readers(local.node)));
+    (Content::Events { once: local.obeys(Rule::EventsOnce) }, readers)
 }
 
 /// Keeps the messages that neither side has consumed. The queue has one reader afterwards.
-fn merge_messages((winner, winner_saw): Branch<'_>, (loser, loser_saw): Branch<'_>, local: &mut Local) {
+fn plan_messages(
+    winner: &Object,
+    winner_saw: &Seen,
+    loser: &mut Object,
+    local: &mut Local,
+) -> (Content, [Audience; 2]) {
     if !winner.handles.is_empty() {
         loser.detach_if(&|_| true, local);
     }
-    let is_new = |message: &Entry| !loser_saw.contains(message.label.id);
     let emptied = if let Body::Queue { queue } = &loser.header.body { queue.emptied } else { None };
     let has_only_read = emptied.is_none_or(|call| winner_saw.contains(call));
-    if has_only_read && winner.is_copy_of(loser) && local.obeys(Rule::MessagesOnce) {
-        let mut unread = BTreeSet::new();
-        unread.extend(loser.entries.iter().map(|message| message.label.id));
-        winner.entries.retain(&|message| is_new(message) || unread.contains(&message.label.id));
-    }
-    msg::announce(loser, winner.entries.iter().filter(|message| is_new(message)).count(), local);
-    while let Some((priority, message)) = loser.entries.pop() {
-        if !winner_saw.contains(message.label.id) {
-            winner.entries.push(priority, message);
-            msg::announce(winner, 1, local);
-        }
-    }
+    let unread = (has_only_read && winner.is_copy_of(loser) && local.obeys(Rule::MessagesOnce)).then(BTreeSet::new);
+    (Content::Messages { unread }, [winner, loser].map(|side| side.readers(local.node).collect()))
 }

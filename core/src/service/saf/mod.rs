@@ -28,6 +28,7 @@ mod offers;
 mod parts;
 mod replica;
 mod sessions;
+mod splice;
 mod store;
 mod stream;
 mod transfer;
@@ -535,7 +536,8 @@ impl ControlService for Saf {
     }
 
     fn demand(&self) -> Demand {
-        Demand { has_output: self.engine.has_output(), congested: self.engine.pauses_publishers() }
+        let engine = &self.engine;
+        Demand { has_output: engine.has_output(), congested: engine.pauses_publishers(), busy: engine.is_merging() }
     }
 
     fn poll_message(&mut self, size: usize, now: Instant) -> Option<Outgoing> {
@@ -551,6 +553,8 @@ impl ControlService for Saf {
         let local = &self.engine.local;
         let has_work = !self.batch.events.is_empty()
             || local.inboxes.is_spent()
+            || self.engine.is_merging()
+            || !local.unannounced.is_empty()
             || !local.garbage.is_empty()
             || (!self.waiting.is_empty() && self.has_turn())
             || self.standing == Standing::Withdrawing;
@@ -567,6 +571,7 @@ impl ControlService for Saf {
             }
             saf.engine.local.inboxes.tick(context.now);
             saf.engine.local.garbage.collect();
+            msg::announce_more(&mut saf.engine.local);
             saf.start_expensive(context);
             saf.engine.local.inboxes.resume();
             saf.send_batch();

@@ -10,7 +10,7 @@ use evensong_proto::{coded_struct, Status};
 use super::data::Data;
 use super::entries::{Entries, Entry, Info, Label};
 use super::group::{self, Turn};
-use super::id::{Call, Id};
+use super::id::{Call, Handle, Id};
 use super::local::{require, Applied, Local, Progress};
 use super::object::{access, Body, Object};
 use super::parts::Parts;
@@ -19,6 +19,8 @@ use super::store::Store;
 /// Most blocked receivers of a queue, and most senders in the cluster that wait for a reply.
 const RECEIVERS_MAX: usize = 256;
 const SENDERS_MAX: usize = 16_384;
+/// Most messages of a newly opened queue that one loop iteration announces.
+const ANNOUNCED_MAX: usize = 8192;
 
 coded_struct! {
     /// A call that waits for a message of at most `capacity` bytes.
@@ -183,9 +185,21 @@ fn status(Object { header, entries, .. }: &Object, local: &Local) -> Applied {
 }
 
 /// Tells the queue's reader of `count` new messages.
-pub fn announce(queue: &Object, count: usize, local: &mut Local) {
-    for handle in queue.readers(local.node) {
-        (0..count).for_each(|_| local.notify(handle, Event::MessageReceived { handle: handle.number }));
+fn announce(queue: &Object, count: usize, local: &mut Local) {
+    queue.readers(local.node).for_each(|handle| announce_to(handle, count, local));
+}
+
+fn announce_to(handle: Handle, count: usize, local: &mut Local) {
+    (0..count.min(ANNOUNCED_MAX)).for_each(|_| local.notify(handle, Event::MessageReceived { handle: handle.number }));
+    if count > ANNOUNCED_MAX {
+        *local.unannounced.entry(handle).or_default() += count - ANNOUNCED_MAX;
+    }
+}
+
+/// Continues announcing the messages that a queue had when it was opened.
+pub fn announce_more(local: &mut Local) {
+    if let Some((handle, count)) = local.unannounced.pop_first() {
+        announce_to(handle, count, local);
     }
 }
 

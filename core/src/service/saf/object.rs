@@ -140,7 +140,10 @@ impl Object {
         match &mut self.header.body {
             Body::Channel if handle.node == local.node => local.inboxes.close(handle),
             Body::Resource { locks } => locks.retain_mut(|lock| lock.owner != Some(handle) || lock.abandon(local)),
-            Body::Queue { queue } => queue.interrupt(Status::BadHandle, local),
+            Body::Queue { queue } => {
+                local.unannounced.remove(&handle);
+                queue.interrupt(Status::BadHandle, local);
+            }
             _ => {}
         }
     }

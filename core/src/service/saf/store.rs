@@ -192,10 +192,11 @@ impl Store {
     }
 
     /// Changes an object during a merge, which may add handles. [`Store::settle_all`] must follow.
-    pub fn amend(&mut self, id: Id, change: impl FnOnce(&mut Object)) {
-        change(self.uncount(id));
+    pub fn amend<T>(&mut self, id: Id, change: impl FnOnce(&mut Object) -> T) -> T {
+        let result = change(self.uncount(id));
         self.handles.extend(self.objects[&id].handles.keys().map(|handle| (*handle, id)));
         self.count(id);
+        result
     }
 
     pub fn settle_all(&mut self, local: &mut Local) {

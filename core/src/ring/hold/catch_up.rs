@@ -1,0 +1,73 @@
+//! Defers the token while this node's deliveries lag behind the ring, which slows the senders down.
+//!
+//! The token waits until little is left, but only for this node's share of the token timeout. It waits longer only
+//! if the backlog would otherwise grow from one visit to the next. That bounds the memory, and takes no longer than
+//! delivering the frames of one rotation.
+
+use crate::config::WINDOW_SIZE;
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+
+/// The undelivered frames of this node, as far as they concern the token.
+#[derive(Debug, Default)]
+pub struct CatchUp {
+    /// The last delivered frame, while delivery is paused.
+    pub delivered: Option<Seq>,
+    /// When the waiting token arrived.
+    arrived: Option<Instant>,
+    /// The undelivered frames at the last visit, if they were more than a default window.
+    backlog: Option<u32>,
+}
+
+impl CatchUp {
+    fn backlog_at(&self, seq: Seq) -> Option<u32> {
+        Some(seq.distance_from(self.delivered?)).filter(|frames| *frames > WINDOW_SIZE)
+    }
+
+    /// When to ask again about a token at `seq`, unless delivery advances before. `None`: it need not wait.
+    pub fn wait(&mut self, seq: Seq, share: Span, now: Instant) -> Option<Instant> {
+        let backlog = self.backlog_at(seq)?;
+        let until = self.arrived.get_or_insert(now).after(share);
+        if now < until {
+            return Some(until);
+        }
+        self.backlog.is_some_and(|before| backlog > before).then(|| now.after(share))
+    }
+
+    /// The token at `seq` gets its visit. A backlog from before clients `may_send` is no measure for later ones.
+    pub fn on_visit(&mut self, seq: Seq, may_send: bool) {
+        self.arrived = None;
+        self.backlog = self.backlog_at(seq).filter(|_| may_send);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_token_waits_beyond_the_share_only_for_a_growing_backlog() {
+        let mut catch_up = CatchUp::default();
+        // Delivered frames, the token's frames, the time, and the end of the wait.
+        for (delivered, seq, now, until) in [
+            (None, 100, 0, None),
+            (Some(100), 200, 1, Some(11)),
+            (Some(120), 200, 11, None),
+            (Some(120), 210, 12, Some(22)),
+            (Some(140), 210, 22, None),
+            (Some(140), 250, 23, Some(33)),
+            (Some(179), 250, 33, Some(43)),
+            (Some(180), 250, 34, None),
+            (Some(180), 260, 35, Some(45)),
+            (Some(210), 260, 36, None),
+            (Some(210), 900, 37, Some(47)),
+            (Some(220), 900, 47, None),
+        ] {
+            catch_up.delivered = delivered.map(Seq);
+            assert_eq!(catch_up.wait(Seq(seq), Span(10), Instant(now)), until.map(Instant), "at {now}");
+            if until.is_none() {
+                catch_up.on_visit(Seq(seq), true);
+            }
+        }
+    }
+}

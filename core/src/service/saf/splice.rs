@@ -1,0 +1,112 @@
+//! Merges the entries of two sides' channel or queue in portions, since each side may have half a million.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use evensong_proto::saf::Event;
+
+use super::entries::{Entries, Entry};
+use super::id::{Handle, Id, Seen};
+use super::local::Local;
+use super::offers::Audience;
+
+/// What one loop iteration merges, by [`Entry::cost`].
+pub const PORTION: u64 = 4 << 20;
+
+/// One side of an object.
+#[derive(Debug)]
+pub struct Branch {
+    /// The calls that the side has applied.
+    pub saw: Arc<Seen>,
+    /// Its handles on this node that learn of the entries that only the other side has seen.
+    pub readers: Audience,
+}
+
+#[derive(Debug)]
+pub enum Content {
+    /// `once` is false only in the simulator's self-test.
+    Events { once: bool },
+    /// With `unread`, the winner loses the messages that the loser has seen but no longer has.
+    Messages { unread: Option<BTreeSet<Id>> },
+}
+
+/// The remaining work for one object.
+#[derive(Debug)]
+pub struct Splice {
+    /// The object that gets the entries.
+    pub id: Id,
+    winner: Branch,
+    loser: Branch,
+    content: Content,
+    /// The loser's entries that have not been moved.
+    entries: Entries,
+    /// The next positions to visit, of the loser and of the winner.
+    cursors: [Option<u64>; 2],
+}
+
+impl Splice {
+    pub fn new(id: Id, [winner, loser]: [Branch; 2], content: Content, entries: Entries) -> Splice {
+        Splice { id, winner, loser, content, entries, cursors: [Some(0); 2] }
+    }
+
+    /// Works on the winner's `entries` until `budget` is spent. Returns whether it is finished.
+    pub fn advance(&mut self, entries: &mut Entries, budget: &mut u64, local: &mut Local) -> bool {
+        while *budget > 0 {
+            let cost = self.note_unread().or_else(|| self.review(entries, local));
+            let Some(cost) = cost.or_else(|| self.move_one(entries, local)) else { return true };
+            *budget = budget.saturating_sub(cost);
+        }
+        false
+    }
+
+    /// Notes the loser's next message. Like the other steps, it returns the entry's cost.
+    fn note_unread(&mut self) -> Option<u64> {
+        let Content::Messages { unread: Some(unread) } = &mut self.content else { return None };
+        let (_, message) = next(&self.entries, &mut self.cursors[0])?;
+        unread.insert(message.label.id);
+        Some(message.cost())
+    }
+
+    /// Shows the winner's next entry to the loser's readers, or removes it if they have consumed it.
+    fn review(&mut self, entries: &mut Entries, local: &mut Local) -> Option<u64> {
+        let (position, entry) = next(entries, &mut self.cursors[1])?;
+        let (cost, id) = (entry.cost(), entry.label.id);
+        match &self.content {
+            content if !self.loser.saw.contains(id) || matches!(content, Content::Events { once: false }) => {
+                content.announce(entry, &self.loser.readers, local);
+            }
+            Content::Messages { unread: Some(unread) } if !unread.contains(&id) => drop(entries.remove(position)),
+            _ => {}
+        }
+        Some(cost)
+    }
+
+    /// Moves the loser's next entry, unless the winner has seen it.
+    fn move_one(&mut self, entries: &mut Entries, local: &mut Local) -> Option<u64> {
+        let (priority, entry) = self.entries.pop()?;
+        let cost = entry.cost();
+        if !self.winner.saw.contains(entry.label.id) {
+            self.content.announce(&entry, &self.winner.readers, local);
+            entries.push(priority, entry);
+        }
+        Some(cost)
+    }
+}
+
+impl Content {
+    fn announce(&self, entry: &Entry, readers: &Audience, local: &mut Local) {
+        match self {
+            Content::Events { .. } => local.inboxes.offer(readers, || std::iter::once(entry.data.unwritten())),
+            Content::Messages { .. } => {
+                let notify = |reader: &Handle| local.notify(*reader, Event::MessageReceived { handle: reader.number });
+                readers.iter().for_each(notify);
+            }
+        }
+    }
+}
+
+fn next<'a>(entries: &'a Entries, cursor: &mut Option<u64>) -> Option<(u64, &'a Entry)> {
+    let found = entries.from((*cursor)?).next();
+    *cursor = found.and_then(|(position, _)| position.checked_add(1));
+    found
+}
