@@ -60,6 +60,8 @@ pub struct Monitor {
     pub sync: SyncWait,
     /// The ring's highest sequence number at the last check, and when it was seen to grow.
     high: (Seq, Instant),
+    /// The last round of status requests.
+    polled: Instant,
     /// Frames of a long visit are still arriving here.
     receiving: bool,
     /// Since when all members answer although the token is late.
@@ -190,6 +192,10 @@ impl Monitor {
     /// Records the state of the ring and of the answers, once per round of requests.
     fn observe(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
+        let previous = std::mem::replace(&mut self.polled, now);
+        for (node, member) in self.leases.all_mut().filter(|(_, member)| member.since <= previous) {
+            member.unanswered.record(scene.exchange.contact(node).answered < previous);
+        }
         let grew = std::mem::replace(&mut self.high.0, scene.high) != scene.high;
         if grew {
             self.high.1 = now;
@@ -281,7 +287,8 @@ impl Monitor {
     }
 
     /// Follows a member's verdict on a node that is silent here too. Otherwise waits for the other members' reports, and
-    /// gives up one of each pair.
+    /// gives up one of each pair. Members may judge a single pair differently, so the lowest other one decides first,
+    /// and its report breaks the tie for the rest.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
         let silent = self.leases.late(Span(terms.lease().0 / 2), now);
@@ -291,8 +298,14 @@ impl Monitor {
             self.reject(node, cause, now, scene.outputs);
         }
         let pairs = || self.reports().filter(|(by, ..)| !silent.contains(by));
-        if pairs().any(|(_, member, _)| now.since(member.rejects_since).0 >= 2 * terms.margin().0) {
-            let losers = conflict::losers(pairs().map(|(by, _, node)| (by, node)), |node| self.budget.misses(node));
+        let Some((one, _, other)) = pairs().next() else { return };
+        let parties = [one, other];
+        let is_single = pairs().all(|(by, _, node)| parties.contains(&by) && parties.contains(&node));
+        let precedes = |node: NodeId| node < scene.env.me && !parties.contains(&node) && !silent.contains(&node);
+        let margins = if is_single && self.leases.active().any(|(node, _)| precedes(node)) { 5 } else { 2 };
+        if pairs().any(|(_, member, _)| now.since(member.rejects_since).0 >= margins * terms.margin().0) {
+            let unanswered = |node| self.leases.get(node).map(|member| member.unanswered).unwrap_or_default();
+            let losers = conflict::losers(pairs().map(|(by, _, node)| (by, node)), unanswered);
             losers.into_iter().for_each(|(node, with)| self.reject(node, Cause::Conflict(with), now, scene.outputs));
         }
     }
@@ -318,7 +331,10 @@ impl Monitor {
                 && scene.rule.is_majority(peers.iter().copied().filter(|other| other != node).chain([me]))
                 && scene.env.rules.on(Mutation::StallBudget)
         };
-        let culprit = self.budget.exhausted(&peers, at_limit, scene.env.base_token(), now).or(stuck);
+        // The other members must have seen enough to take this node's side.
+        let is_evident = |node: NodeId| self.leases.get(node).is_some_and(|member| member.unanswered.is_evident());
+        let exhausted = self.budget.exhausted(&peers, at_limit, scene.env.base_token(), now);
+        let culprit = exhausted.filter(|(node, _)| at_limit || is_evident(*node)).or(stuck);
         if let Some((node, cause)) = culprit.filter(affordable) {
             self.reject(node, cause, now, scene.outputs);
             return None;

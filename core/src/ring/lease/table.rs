@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::cause::Cause;
+use super::conflict::Unanswered;
 use super::terms::{Agreement, Terms};
 use super::votes::QuorumRule;
 use crate::time::{Instant, Span};
@@ -23,6 +24,7 @@ pub struct Member {
     pub since: Instant,
     /// It has received something that this node sent at this time.
     pub answered: Instant,
+    pub unanswered: Unanswered,
     /// Until when this node relies on its promises.
     lease_until: Instant,
     promised_at: Instant,
@@ -141,6 +143,10 @@ impl Leases {
 
     pub fn all(&self) -> impl Iterator<Item = (NodeId, &Member)> {
         self.members.iter().map(|(node, member)| (*node, member))
+    }
+
+    pub fn all_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut Member)> {
+        self.members.iter_mut().map(|(node, member)| (*node, member))
     }
 
     /// The members that are not rejected.
