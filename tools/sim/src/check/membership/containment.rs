@@ -26,7 +26,10 @@ impl Containment {
 
     pub(super) fn check(&mut self, checker: &Checker, service: Option<&Service>, at: usize, now: u64) -> Checked {
         let fail = |text| wrong(Property::Containment, text);
-        for config in &checker.configs[std::mem::replace(&mut self.seen, checker.configs.len())..] {
+        let new = &checker.configs[std::mem::replace(&mut self.seen, checker.configs.len())..];
+        // A failure during the rotation that installs a ring leaves some members on the old one. As in every Totem
+        // ring, both groups then have a transitional configuration of their own.
+        for config in new.iter().filter(|config| !config.transitional) {
             let present = self.healthy.iter().filter(|host| config.members.contains(&checker.views[**host].node));
             if (1..self.healthy.len()).contains(&present.count()) {
                 return fail(format!("{} separates healthy nodes", config.name()));
