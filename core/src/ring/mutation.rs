@@ -79,7 +79,7 @@ impl Mutation {
     /// The rules that the stand-in for corosync lacks.
     pub const NOT_IN_COROSYNC: [Mutation; 3] = [Mutation::Exclusions, Mutation::IdleCount, Mutation::LossProbes];
     /// The rules of the self-test.
-    pub const ALL: [Mutation; 27] = [
+    pub const ALL: [Mutation; 30] = [
         Mutation::RetransmitList,
         Mutation::Asking,
         Mutation::LowerAru,
@@ -107,6 +107,9 @@ impl Mutation {
         Mutation::SafResendOrder,
         Mutation::SafEventsOnce,
         Mutation::SafMessagesOnce,
+        Mutation::StepDown,
+        Mutation::PromiseWait,
+        Mutation::StallBudget,
     ];
 }
 

@@ -21,7 +21,7 @@ pub struct Caught {
 /// Runs up to `most` seeds from `first` on without `rule`. Seeds that fail anyway do not count.
 pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
     // The profiles in turn: a rule may matter under one kind of fault only.
-    // A rule of flow control, knet or the SA Forum services must be caught by the check that is meant for it.
+    // A rule of flow control, knet, fast membership or the SA Forum services must be caught by the check that is meant for it.
     let (profiles, check): (&[Profile], _) = match rule {
         // Ours begin a message anew that a change cut in two.
         Mutation::ForgetParts => (&[Profile::Plain], None),
@@ -36,6 +36,9 @@ pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         Mutation::SafQuorum | Mutation::SafRevocation => (&[Profile::Saf], Some(Property::LockExclusion)),
         Mutation::SafResendOrder => (&[Profile::Saf], Some(Property::DeliveryOrder)),
         Mutation::SafEventsOnce | Mutation::SafMessagesOnce => (&[Profile::Saf], Some(Property::SingleDelivery)),
+        Mutation::StepDown => (&[Profile::Failover], Some(Property::MinorityFirst)),
+        Mutation::PromiseWait => (&[Profile::Failover], Some(Property::EarlyRemoval)),
+        Mutation::StallBudget => (&[Profile::Failover], Some(Property::Containment)),
         _ => (&[Profile::Mixed, Profile::Lossy, Profile::Partition, Profile::Crash, Profile::Plain], None),
     };
     (0..most).find_map(|n| {
