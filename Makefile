@@ -22,7 +22,7 @@ SOAK_SECONDS ?= 14400
 # nodes:depth:depth without interrupted synchronization
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
-VERIFY = deny loom mutations quorum-search fuzz test-slow test-upgrade test-packages
+VERIFY = deny sim-failover loom mutations quorum-search fuzz test-slow test-upgrade test-packages
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -42,7 +42,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
 
 .PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean bench-publish bench-docs \
-        verify deny test-slow sim-hashes
+        verify deny test-slow sim-hashes sim-failover
 
 all: stage
 
@@ -62,6 +62,7 @@ help:
 	@echo 'make deny          check the licences and duplicate versions of dependencies; needs cargo-deny'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, fixed seeds, seeds from the commit id'
+	@echo 'make sim-failover  50,000 simulated clusters with one bad node'
 	@echo 'make sim-hashes    a hash of 200 simulated runs per profile, which a pure restructuring keeps'
 	@echo 'make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
 	@echo 'make soak          the quorum search, real daemons under restarts and partitions for STORM_SECONDS=1800,'
@@ -165,9 +166,13 @@ sim-check:
 	done
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seeds 400 --time 10 --keep-going
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile saf --seeds 100 --time 4 --keep-going
+	$(CARGO) run -q --profile plain -p evensong-sim -- --profile failover --seeds 300 --time 4 --keep-going
+
+sim-failover:
+	$(CARGO) run -q --profile plain -p evensong-sim -- --profile failover --seeds 50000 --keep-going
 
 sim-hashes:
-	@for profile in mixed membership plain hostile links saf $(LOAD_PROFILES); do \
+	@for profile in mixed membership plain hostile links saf failover $(LOAD_PROFILES); do \
 	    report=$$($(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seeds 200) || { echo "$$report"; exit 1; }; \
 	    echo "$$profile: $$(echo "$$report" | grep '^trace hash')"; \
 	done
@@ -176,16 +181,16 @@ quorum-search:
 	QUORUM_DEPTHS='$(QUORUM_DEPTHS)' $(CARGO) test --profile plain -p evensong-core --lib deep_search -- --ignored --nocapture
 
 # daemons in labs first, restarts and partitions side by side; then the simulator: a quarter of the time each for
-# ordinary runs, knet links and SA Forum services, flow control, and runs with half an hour of faults without a break
+# ordinary runs, knet links with SA Forum services and failover, flow control, and runs with half an hour of faults without a break
 soak: need stage quorum-search
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
 	    $(CARGO) test -p c-tests --test storm -- --nocapture
 	EVENSONG_LAB_KNET=1 $(CARGO) test -p c-tests --test backpressure -- --skip over_knet
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(date +%s)000000" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
-	for profile in links saf; do \
+	for profile in links saf failover; do \
 	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seed "$$(date +%s)000000" \
-	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 8)) --keep-going || exit; \
+	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 12)) --keep-going || exit; \
 	done
 	for profile in $(LOAD_PROFILES) $(LOAD_PROFILES:%='% --knet'); do \
 	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seed "$$(date +%s)000000" \
