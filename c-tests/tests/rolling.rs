@@ -1,4 +1,4 @@
-//! Rolling changes to this build and back, with default timers: only the node that restarts ever leaves.
+//! Rolling changes to this build and back, with default timers and priority: only the node that restarts ever leaves.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -77,7 +77,7 @@ fn roll(config: &Config, upgraded: &Config, launch_old: &impl Fn(&Node)) {
 
 /// With the default failure timeout and with 1 s, side by side.
 fn roll_both(config: Config, launch_old: impl Fn(&Node) + Sync) {
-    let config = config.token(3000).section("quorum {\n  provider: corosync_votequorum\n}");
+    let config = config.token(3000).realtime().section("quorum {\n  provider: corosync_votequorum\n}");
     let short = config.clone().section("evensong {\n  failure_timeout_ms: 1000\n}");
     std::thread::scope(|scope| {
         scope.spawn(|| roll(&config, &short, &launch_old));

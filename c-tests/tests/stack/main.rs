@@ -40,9 +40,9 @@ fn quorum(more: &str) -> Config {
     Config::default().section(&format!("quorum {{\n  provider: corosync_votequorum\n{more}\n}}"))
 }
 
-/// Encrypted knet with corosync's default timers, and perhaps a failure timeout.
+/// Encrypted knet with corosync's default timers and scheduling class, and perhaps a failure timeout.
 fn default_timers(config: Config, failure_timeout_ms: Option<u32>) -> Config {
-    let config = config.transport("knet").crypto("aes256", "sha256").token(3000);
+    let config = config.transport("knet").crypto("aes256", "sha256").token(3000).realtime();
     match failure_timeout_ms {
         Some(ms) => config.section(&format!("evensong {{\n  failure_timeout_ms: {ms}\n}}")),
         None => config,
