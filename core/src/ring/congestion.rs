@@ -30,7 +30,7 @@ use crate::time::{Instant, Span};
 const DELAY_TARGET: Span = Span::from_millis(5);
 /// A short path forgets a window that is not used for this long. Its rotations regain it within milliseconds.
 const VALID_FOR: Span = Span::from_millis(100);
-/// Bytes per second (10 Mbit/s) to which a link may drop without warning before the token needs progress reports.
+/// Bytes per second (10 Mbit/s) to which a link may drop without warning before the token is late.
 const FALLBACK_RATE: u64 = 1_250_000;
 /// The smallest window, in frames: two per visit.
 const WINDOW_MIN: u64 = 6;

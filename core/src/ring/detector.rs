@@ -1,22 +1,17 @@
 //! Failure detection: token loss, failure to receive, and pauses of this node.
 //!
-//! A visit cannot be recalled once it is queued, so on a link that suddenly slows down the token may exceed its
-//! timeout. Members that still receive new frames send progress reports, and each report postpones the timeout. After
-//! a failure no new frames arrive, so it is detected as early as without them.
+//! Nothing but the token postpones its timeout. Frames that still arrive may have been queued long ago, and do not show
+//! that the others hear this node.
 //!
 //! A ring is stalled if the token rotates but retransmissions do not bring a member the frame that it misses. The
 //! usual cause is a path that drops full-size packets.
 
-use std::collections::BTreeMap;
-
 use evensong_proto::ids::NodeId;
 
 use super::env::Env;
-use super::mutation::Mutation;
 use super::timer::Timer;
 use crate::config::TotemConfig;
 use crate::health::Fault;
-use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
 /// Rotations with a retransmit request for one frame that random loss does not explain.
@@ -45,10 +40,6 @@ pub enum Suspicion {
 pub struct FailureDetector {
     token: Timer,
     heartbeat: Timer,
-    /// From when a new frame is reported, the number of reports sent, and each member's latest report.
-    report_due: Option<Instant>,
-    reports_sent: u32,
-    reports: BTreeMap<NodeId, Seq>,
     /// The last visit at which the token's aru had advanced or was complete, and the visits since.
     progress_at: Instant,
     aru_count: u32,
@@ -107,34 +98,11 @@ impl FailureDetector {
         }
     }
 
-    /// A new frame has arrived. Returns the number of the progress report to send, if one is due.
-    #[inline]
-    pub fn on_new_frame(&mut self, env: &Env) -> Option<Seq> {
-        self.report_due.filter(|due| *due <= env.now)?;
-        self.report_due = Some(env.now.after(Span(env.config.token.0 / 16)));
-        self.reports_sent = self.reports_sent.wrapping_add(1);
-        Some(Seq(self.reports_sent))
-    }
-
-    /// Takes a member's progress report. A replayed one must not keep a dead ring alive.
-    pub fn on_report(&mut self, member: NodeId, report: Seq, env: &Env) {
-        // The reports are part of congestion control, and its mutation disables them too.
-        if !env.rules.on(Mutation::Congestion) {
-            return;
-        }
-        if self.reports.get(&member).is_none_or(|latest| latest.is_before(report)) {
-            self.reports.insert(member, report);
-            // An idle token is held for less than the other half, so the frames that follow a hold postpone nothing.
-            self.token.postpone(env.now.after(Span(env.config.token.0 / 2)));
-        }
-    }
-
     /// Records a token visit. `lagging`: the member that has kept the token's aru unchanged since the last one.
     pub fn on_visit(&mut self, lagging: Option<NodeId>, env: &Env) -> Option<Suspicion> {
         let (now, config) = (env.now, &env.config);
         self.await_token(env);
         self.on_heartbeat(env);
-        self.report_due = Some(now.after(Span(config.token.0 / 2)));
         match lagging {
             Some(_) => self.aru_count += 1,
             None => self.on_progress(now),
@@ -246,18 +214,6 @@ mod tests {
         assert_eq!(rotate(PEER, 5000, u32::MAX, Span(100_000)), [(500, Suspicion::Stalled(PEER))]);
         let failed = (3000, Suspicion::FailedToReceive { rotations: 946 });
         assert_eq!(rotate(me, 5000, u32::MAX, Span(100_000)), [(500, Suspicion::Stalled(me)), failed]);
-    }
-
-    #[test]
-    fn only_new_progress_reports_postpone_the_token_timeout() {
-        let mut detector = FailureDetector::default();
-        detector.on_visit(None, &at(0));
-        let reports = [1499, 1500, 1687, 1688].map(|ms| detector.on_new_frame(&at(ms)));
-        assert_eq!(reports, [None, Some(Seq(1)), None, Some(Seq(2))]);
-        for (ms, report) in [(2000, 2), (2500, 2), (2500, 1)] {
-            detector.on_report(PEER, Seq(report), &at(ms));
-        }
-        assert_eq!([3499, 3500].map(|ms| detector.poll(at(ms).now)), [None, Some(Suspicion::TokenTimeout)]);
     }
 
     #[test]

@@ -86,11 +86,6 @@ impl Env {
         self.config.failure.map_or(self.config.token, |failure| failure.token)
     }
 
-    /// Whether members report their progress during a long visit. On a leased ring, status frames do that.
-    pub fn reports_progress(&self) -> bool {
-        self.is_adaptive() && self.terms.is_none()
-    }
-
     /// Whether every member has congestion control.
     pub fn is_adaptive(&self) -> bool {
         self.features.adaptive_window.is_some()

@@ -8,6 +8,7 @@
 mod backoff;
 mod exclusions;
 mod gather;
+mod loss;
 mod round;
 
 use bytes::Bytes;
@@ -18,6 +19,7 @@ use evensong_proto::TotemConfchg;
 use self::backoff::{Announce, Backoff};
 use self::exclusions::{Exclusions, PROBE};
 use self::gather::GatherState;
+use self::loss::{Action, LossMonitor, Situation};
 use self::round::{broadcast_join, Round};
 use super::detector::Suspicion;
 use super::env::{log, send, Env, Outputs, View, ALL};
@@ -36,6 +38,7 @@ use crate::wire::commit::{CommitEntry, CommitToken};
 use crate::wire::frame::{self, FrameHeader};
 use crate::wire::hearing::{Hearing, Surroundings};
 use crate::wire::join::Join;
+use crate::wire::probe::Probe;
 use crate::wire::status::{Mark, StatusFrame};
 
 #[derive(Debug, PartialEq, Eq)]
@@ -86,6 +89,8 @@ pub struct Call<'a> {
     /// This node has just resumed from a pause, so the frames that it reads may be old.
     pub resumed: bool,
     pub syncing: bool,
+    /// When the ring last delivered; `None` during a membership change.
+    pub progress: Option<Instant>,
     /// Bytes of a full data frame.
     pub full_frame: usize,
 }
@@ -112,6 +117,7 @@ pub struct Membership {
     pub supervisor: Supervisor,
     exclusions: Exclusions,
     backoff: Backoff,
+    loss: LossMonitor,
     /// Until then, foreign nodes are ignored during service synchronization.
     settles_by: Instant,
     timers: Timers,
@@ -135,6 +141,7 @@ impl Membership {
             supervisor: Supervisor::new(config),
             exclusions: Exclusions::default(),
             backoff: Backoff::default(),
+            loss: LossMonitor::default(),
             settles_by: Instant(0),
             timers: Timers::default(),
             leaves: Leaves::default(),
@@ -213,6 +220,7 @@ impl Membership {
             broadcast_join(&Join { from: env.me, leaves: true, ..join }, None, outputs);
         }
         (self.state, self.timers) = (State::Left, Timers::default());
+        self.loss.stop();
         self.round.stop();
     }
 
@@ -221,6 +229,7 @@ impl Membership {
             Suspicion::TokenTimeout if self.supervisor.excuses_token(call.env) => return Some(Transition::AwaitToken),
             Suspicion::TokenTimeout => "token timeout",
             Suspicion::HeartbeatTimeout => "heartbeat timeout",
+            Suspicion::FailedToReceive { .. } if self.loss.excuses_failure_to_receive(call.env) => "packet loss",
             Suspicion::FailedToReceive { rotations } => return Some(self.on_failure_to_receive(rotations, call)),
             // That member removes itself.
             Suspicion::Stalled(_) => return None,
@@ -244,6 +253,9 @@ impl Membership {
             self.counters.bad_frames += 1;
             return None;
         };
+        if self.loss.is_withdrawn() {
+            return None;
+        }
         let demand = self.supervisor.on_status(frame, call)?;
         self.on_demand(demand, call)
     }
@@ -268,7 +280,7 @@ impl Membership {
 
     /// Declares this node failed and continues alone.
     fn on_failure_to_receive(&mut self, rotations: u32, call: &mut Call<'_>) -> Transition {
-        let (me, RingId { rep, seq }, frame) = (call.env.me, self.ring, call.entry.aru.next());
+        let (RingId { rep, seq }, frame) = (self.ring, call.entry.aru.next());
         let text = format!(
             "FAILED TO RECEIVE: frame {} of ring {:x}.{seq:x} is still missing after {rotations} token rotations; \
              leaving the ring",
@@ -278,6 +290,11 @@ impl Membership {
         if self.supervisor.resign(call) {
             return self.enter_gather(call);
         }
+        self.withdraw(call)
+    }
+
+    fn withdraw(&mut self, call: &mut Call<'_>) -> Transition {
+        let (me, seq) = (call.env.me, self.ring.seq);
         let join = Join { from: me, leaves: false, proc: self.members.clone(), failed: vec![me], ring_seq: seq };
         broadcast_join(&join, None, call.outputs);
         self.shift_to_gather(true, call);
@@ -294,6 +311,7 @@ impl Membership {
     fn enter_open_gather(&mut self, call: &mut Call<'_>, record: impl FnOnce(&mut GatherState)) -> Transition {
         self.shift_to_gather(true, call);
         record(&mut self.round.open);
+        self.loss.advise(&mut self.round.open, call.env.now);
         self.announce(call)
     }
 
@@ -304,6 +322,7 @@ impl Membership {
 
     fn shift_to_gather(&mut self, open: bool, call: &Call<'_>) {
         let Env { me, now, .. } = *call.env;
+        self.loss.on_progress(call.progress);
         self.counters.gathered += 1;
         self.counters.gathered_in_vain += 1;
         if let Some(member) = call.stalled {
@@ -362,6 +381,11 @@ impl Membership {
     pub fn on_join(&mut self, frame: &[u8], header: FrameHeader, call: &mut Call<'_>) -> Option<Transition> {
         let Env { me, now, .. } = *call.env;
         let gathering = self.state == State::Gather && !self.round.is_closed();
+        if self.loss.is_withdrawn() {
+            return None;
+        } else if gathering {
+            self.loss.on_join(header.node, self.round.join_interval(call.env), call.env);
+        }
         if gathering && !call.resumed && self.round.open.on_repeated_join(header.node, frame, now) {
             return None;
         }
@@ -503,7 +527,7 @@ impl Membership {
     fn on_foreign_node(&mut self, node: NodeId, call: &mut Call<'_>) -> Option<Transition> {
         let now = call.env.now;
         match self.state {
-            State::Operational if !self.is_settling(call) => {
+            State::Operational if !self.is_settling(call) && !self.loss.is_withdrawn() => {
                 Some(self.enter_open_gather(call, |gather| _ = gather.on_traffic(node, now)))
             }
             State::Gather if self.round.open.on_traffic(node, now) => self.review(call),
@@ -516,6 +540,7 @@ impl Membership {
         self.exclusions.append_report(&self.members, call.env.now, &mut frame);
         let mark = self.supervisor.mark(call.env.now);
         match self.backoff.announce(call.env.now) {
+            _ if self.loss.is_withdrawn() => return,
             Announce::Normal => {}
             Announce::Probe => frame.resize(frame.len().max(call.full_frame - mark.map_or(0, |_| Mark::SIZE)), 0),
             Announce::Silent => return,
@@ -536,6 +561,7 @@ impl Membership {
     /// A ring of one has no token visits, and is idle for as long as peers are configured.
     pub fn look_for_peers(&mut self, env: &Env) {
         if env.has_peers && self.is_singleton() {
+            self.loss.start(env);
             self.set_idle(true, env);
         }
     }
@@ -654,7 +680,12 @@ impl Membership {
 
     pub fn next_timer(&self) -> Timer {
         let supervisor = if self.is_started() { self.supervisor.next_timer() } else { Timer::default() };
-        self.timers.merge_detect.min(self.timers.probe).min(self.round.next_timer()).min(supervisor)
+        self.timers
+            .merge_detect
+            .min(self.timers.probe)
+            .min(self.round.next_timer())
+            .min(supervisor)
+            .min(self.loss.next_timer())
     }
 
     /// Handles one timer that expires at `due`.
@@ -671,10 +702,38 @@ impl Membership {
         } else if self.round.poll_consensus(due, env) {
             self.counters.disagreed += u64::from(!self.round.is_closed());
             return self.review(call);
+        } else if self.loss.expire(due) {
+            return self.poll_loss(call);
         } else if let Some(demand) = self.supervisor.on_timer(due, call) {
             return self.on_demand(demand, call);
         }
         None
+    }
+
+    fn poll_loss(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+        // Leases handle loss on their own.
+        let is_leased = self.supervisor.is_closed();
+        self.loss.on_progress(is_leased.then_some(call.env.now).or(call.progress));
+        let gathering = self.state == State::Gather && !self.round.is_closed();
+        let ring =
+            Situation { members: &self.members, named: self.round.open.named(), ring_seq: self.ring.seq, gathering };
+        match self.loss.poll(ring, call.env, call.outputs) {
+            Some(Action::Withdraw) => Some(self.withdraw(call)),
+            Some(Action::Listen) => Some(self.enter_open_gather(call, |_| {})),
+            None => (gathering && self.loss.advise(&mut self.round.open, call.env.now)).then(|| self.review(call))?,
+        }
+    }
+
+    /// Takes a loss probe. That of a withdrawn node replaces its last join, which was probably lost.
+    pub fn on_probe(&mut self, from: NodeId, probe: Probe, call: &mut Call<'_>) -> Option<Transition> {
+        let has_left = self.loss.on_probe(from, probe, self.installed.seq, call.env, call.outputs);
+        let members = match &self.state {
+            _ if !has_left || self.supervisor.is_closed() => return None,
+            State::Gather => return self.round.open.on_gone(from).then(|| self.review(call))?,
+            State::Commit(members) | State::Recovery { members, .. } => members,
+            _ => &self.members,
+        };
+        members.contains(&from).then(|| self.enter_open_gather(call, |gather| _ = gather.on_gone(from)))
     }
 
     /// The members that keep the ring from running, or why no ring is installed.
@@ -693,7 +752,7 @@ impl Membership {
         let any = |nodes: Vec<_>| Some(nodes).filter(|nodes| !nodes.is_empty());
         let backoff = any(self.backoff.excluded(now)).map(Fault::MergeBackoff);
         let classic = backoff.or_else(|| any(self.exclusions.nodes(now)).map(Fault::PartialConnectivity));
-        classic.or_else(|| self.supervisor.exclusion(now))
+        self.loss.fault().or(classic).or_else(|| self.supervisor.exclusion(now))
     }
 
     #[inline]

@@ -41,7 +41,7 @@ use evensong_proto::ids::{NodeId, RingId};
 use self::congestion::Rotation;
 pub use self::detector::is_overdue;
 use self::detector::{FailureDetector, Suspicion};
-use self::env::{log, send, successor, Env, Outputs, ALL};
+use self::env::{log, successor, Env, Outputs};
 use self::hold::{TokenHold, Visit};
 pub use self::lease::{QuorumRule, Supervisor, SyncWait};
 use self::membership::{Call, Membership, Transition};
@@ -65,6 +65,7 @@ use crate::stats::WindowStats;
 use crate::time::Instant;
 use crate::wire::commit::CommitToken;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY};
+use crate::wire::probe::Probe;
 use crate::wire::status::is_status;
 use crate::wire::token::Token;
 
@@ -215,7 +216,6 @@ impl<M> Ring<M> {
             if let Some(taken) = self.ordering.receive_run(run, at, self.membership.view(), &self.env) {
                 self.detector.on_heartbeat(&self.env);
                 self.hold.on_frames(self.env.is_adaptive());
-                self.report_progress(outputs);
                 at += taken;
             } else {
                 self.bad_frames += u64::from(self.on_frame(run.bytes().slice_ref(run.frame(at)), outputs).is_none());
@@ -241,10 +241,9 @@ impl<M> Ring<M> {
             }
             FrameType::HoldCancel => {
                 let (ring, view) = (frame::decode_hold_cancel(&bytes, order).ok()?, self.membership.view());
-                match frame::decode_progress(&bytes, order) {
+                match Probe::decode(&bytes, order) {
+                    Some(probe) => self.with_membership(outputs, |it, call| it.on_probe(header.node, probe, call)),
                     _ if ring != view.ring || !view.operational => {}
-                    Some(_) if !view.members.contains(&header.node) => {}
-                    Some(report) => self.detector.on_report(header.node, report, &self.env),
                     None => self.on_hold_cancel(ring, outputs),
                 }
             }
@@ -268,20 +267,9 @@ impl<M> Ring<M> {
             self.with_membership(outputs, |it, call| it.on_foreign_frame(mcast.from, mcast.ring, call));
         } else if view.members.contains(&mcast.from) {
             self.hold.on_frames(true);
-            if self.ordering.receive(mcast, frame, header.encapsulated == RECOVERY, &self.env) {
-                self.report_progress(outputs);
-            }
+            self.ordering.receive(mcast, frame, header.encapsulated == RECOVERY, &self.env);
         }
         Some(())
-    }
-
-    #[inline]
-    fn report_progress(&mut self, outputs: &mut Outputs) {
-        let report = self.detector.on_new_frame(&self.env);
-        if let Some(report) = report.filter(|_| self.env.reports_progress() && self.is_operational()) {
-            send(outputs, ALL, Bytes::from(frame::progress(self.env.me, self.membership.view().ring, report)));
-            self.detector.on_report(self.env.me, report, &self.env);
-        }
     }
 
     /// When [`Ring::tick`] is due.
@@ -318,6 +306,7 @@ impl<M> Ring<M> {
         outputs: &mut Outputs,
         input: impl FnOnce(&mut Membership, &mut Call<'_>) -> Option<Transition>,
     ) {
+        let progress = self.progress(self.env.now);
         let mut call = Call {
             env: &self.env,
             outputs,
@@ -326,6 +315,7 @@ impl<M> Ring<M> {
             stalled: self.detector.stalled_member(),
             resumed: self.detector.has_resumed(self.env.now),
             syncing: self.outbox.syncing,
+            progress,
             full_frame: self.outbox.full_frame(),
         };
         if let Some(transition) = input(&mut self.membership, &mut call) {

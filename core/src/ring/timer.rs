@@ -36,11 +36,6 @@ impl Timer {
         }
     }
 
-    /// Makes a running timer expire no earlier than `at`.
-    pub fn postpone(&mut self, at: Instant) {
-        self.0 = self.0.max(at);
-    }
-
     /// Stops the timer and returns true if it is due at `now`.
     pub fn expire(&mut self, now: Instant) -> bool {
         self.0 <= now && std::mem::take(self).is_running()
@@ -55,7 +50,6 @@ mod tests {
     fn only_a_running_timer_moves_and_it_expires_once() {
         let mut timer = Timer::default();
         timer.hasten(Instant(4));
-        timer.postpone(Instant(4));
         assert_eq!(timer.deadline(), None);
         timer.set(Instant(9));
         [12, 4, 6].into_iter().for_each(|at| timer.hasten(Instant(at)));

@@ -30,7 +30,10 @@ pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
 pub const ANNOUNCE: u32 = 1;
 /// Flag: the node has congestion control. Its `window` is an upper bound, and its `max_messages` is 0, which keeps
 /// nodes of release 0.1.0 at corosync's window instead of a fixed large one.
-pub const CONGESTION_CONTROL: u64 = 2;
+///
+/// Release 0.2.0 announces it as flag 2, and on a ring that shares that flag it postpones its token timeout while old
+/// frames arrive, and so keeps quorum when it is cut off. Without the flag it uses corosync's window and timeout.
+pub const CONGESTION_CONTROL: u64 = 1 << 8;
 /// The node decodes [compact](super::cpg::compact) cpg messages.
 pub const COMPACT_CPG: u64 = 1 << 3;
 /// The version that this build sends.

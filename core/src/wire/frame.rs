@@ -237,23 +237,6 @@ pub fn decode_hold_cancel(bytes: &[u8], order: Order) -> Result<RingId, DecodeEr
     read_ring(&mut reader)
 }
 
-/// Follows a hold cancel frame that is a progress report.
-const PROGRESS_MARK: [u8; 4] = *b"evp1";
-
-/// A progress report: a hold cancel frame, a mark and the report's number.
-pub fn progress(from: NodeId, ring: RingId, report: Seq) -> Vec<u8> {
-    let mut out = hold_cancel(from, ring);
-    out.extend_from_slice(&PROGRESS_MARK);
-    Writer::new(&mut out, Order::NATIVE).u32(report.0);
-    out
-}
-
-/// The number of a progress report; `None` for a plain hold cancel frame.
-pub fn decode_progress(bytes: &[u8], order: Order) -> Option<Seq> {
-    let rest = bytes.get(HOLD_CANCEL..)?.strip_prefix(&PROGRESS_MARK)?;
-    Reader::new(rest, order).u32("report").ok().map(Seq)
-}
-
 /// Header of a frame to all, from this machine.
 fn plain(kind: FrameType, node: NodeId) -> FrameHeader {
     FrameHeader { order: Order::NATIVE, kind, encapsulated: 0, node, target: NodeId(0) }

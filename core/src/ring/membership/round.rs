@@ -104,7 +104,7 @@ impl Round {
         self.closed.as_ref().map_or(self.open.known_nodes(), |closed| closed.proposal.len()) as u64
     }
 
-    fn join_interval(&self, env: &Env) -> Span {
+    pub fn join_interval(&self, env: &Env) -> Span {
         let interval = env.config.join.0 * (self.nodes() / NODES_PER_INTERVAL);
         Span(interval.min(env.config.consensus.0 / JOINS_MIN).max(env.config.join.0))
     }

@@ -1,0 +1,241 @@
+//! Takes a node with heavy packet loss out of a classic ring.
+//!
+//! Enough of such a node's joins arrive to reach consensus, but ring after ring then fails in commit, recovery or
+//! synchronization. So while a ring does not deliver, its nodes exchange probes (`wire::probe`) and measure their loss
+//! (`links`). A node that finds the loss on its own links, and on no others, withdraws to a ring of one until they
+//! have recovered.
+//!
+//! No node is removed by the others. The lossy node therefore loses quorum before they go on, and corosync and
+//! earlier releases, which ignore probes, see only a member that has failed.
+
+mod links;
+
+use bytes::Bytes;
+use evensong_proto::ids::NodeId;
+
+use self::links::Links;
+use super::gather::GatherState;
+use crate::health::{recovery_time, Fault};
+use crate::output::LogLevel;
+use crate::ring::env::{log, send, Env, Outputs, ALL};
+use crate::ring::is_overdue;
+use crate::ring::mutation::Mutation;
+use crate::ring::timer::Timer;
+use crate::time::{Instant, Span};
+use crate::wire::probe::Probe;
+
+const PROBES_PER_TOKEN: u64 = 50;
+/// Limits a node of a large ring to 500 probes per second.
+const INTERVAL_PER_NODE: Span = Span::from_millis(2);
+/// Join intervals for which agreement is withheld, to measure the nodes that send no probes.
+const JOINS_MEASURED: u64 = 20;
+/// Token timeouts after which a withdrawn node that receives no probes returns. They double for repeated withdrawals.
+const UNMEASURED_FIRST: u64 = 4;
+const UNMEASURED_LONGEST: u64 = 16;
+/// A withdrawal this many token timeouts after the last return is a new fault.
+const FORGET_AFTER: u64 = 60;
+const ADVICE: &str = "Check its cables, bonds and switch ports";
+
+/// The membership protocol at one instant.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Situation<'a> {
+    /// Of the installed ring.
+    pub members: &'a [NodeId],
+    /// The nodes that gather or commit involves; empty on an installed ring.
+    pub named: &'a [NodeId],
+    /// Of the ring that this node is on or has committed to.
+    pub ring_seq: u64,
+    pub gathering: bool,
+}
+
+/// What the membership protocol must do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    /// Leave for a ring of one.
+    Withdraw,
+    /// Enter gather, and withhold agreement for as long as [`LossMonitor::advise`] says.
+    Listen,
+}
+
+/// Finds out whether this node's packet loss keeps the ring from delivering.
+#[derive(Debug, Default)]
+pub(super) struct LossMonitor {
+    links: Links,
+    timer: Timer,
+    counter: u32,
+    /// When the ring last delivered.
+    progress_at: Instant,
+    stalled: bool,
+    suspect: Option<NodeId>,
+    listens_until: Instant,
+    /// This node's id, while it has withdrawn.
+    withdrawn: Option<NodeId>,
+    /// When this node returns if no probe arrives, and the token timeouts by which a probe postpones that.
+    returns_at: Instant,
+    absence: u64,
+}
+
+impl LossMonitor {
+    /// Starts watching if there are peers.
+    pub fn start(&mut self, env: &Env) {
+        if env.has_peers && env.rules.on(Mutation::LossProbes) && !self.timer.is_running() {
+            self.progress_at = env.now;
+            self.timer.set(env.now.after(Span(env.config.token.0 / 2)));
+        }
+    }
+
+    /// Stops for good, or until the next start.
+    pub fn stop(&mut self) {
+        *self = LossMonitor { counter: self.counter, ..LossMonitor::default() };
+    }
+
+    /// `at`: when the installed ring last delivered, unless a membership change is in progress.
+    pub fn on_progress(&mut self, at: Option<Instant>) {
+        self.progress_at = at.map_or(self.progress_at, |at| at.max(self.progress_at));
+    }
+
+    /// Takes a join that arrives during gather.
+    pub fn on_join(&mut self, from: NodeId, interval: Span, env: &Env) {
+        if self.stalled && from != env.me {
+            self.links.on_join(from, interval, env.now);
+        }
+    }
+
+    /// Takes a probe. Returns whether its sender has withdrawn since the ring `installed` formed.
+    pub fn on_probe(&mut self, from: NodeId, probe: Probe, installed: u64, env: &Env, outputs: &mut Outputs) -> bool {
+        let was_withdrawn = probe.withdrawn && self.links.withdrawn().any(|node| node == from);
+        if from == env.me || from == ALL || !self.timer.is_running() || !self.links.on_probe(from, probe, env.now) {
+            return false;
+        }
+        if probe.asks {
+            self.timer.hasten(env.now.after(interval(env)));
+        }
+        if self.is_withdrawn() && !probe.withdrawn {
+            self.returns_at = env.now.after(tokens(self.absence, env));
+        }
+        let has_withdrawn = probe.withdrawn && probe.ring_seq > installed;
+        if has_withdrawn && !was_withdrawn {
+            let text = format!("Node {} has left the ring because its links lose packets. {ADVICE}", from.0);
+            log(outputs, LogLevel::Warning, text);
+        }
+        has_withdrawn
+    }
+
+    pub fn next_timer(&self) -> Timer {
+        self.timer
+    }
+
+    /// Whether [`LossMonitor::poll`] is due.
+    pub fn expire(&mut self, due: Instant) -> bool {
+        self.timer.expire(due)
+    }
+
+    /// Judges the measurements and sends the next probe.
+    pub fn poll(&mut self, ring: Situation<'_>, env: &Env, outputs: &mut Outputs) -> Option<Action> {
+        let Env { me, now, config, .. } = env;
+        if !env.has_peers {
+            self.stop();
+            return None;
+        }
+        self.links.expire(recovery_time(config), ring.gathering, *now);
+        self.stalled = is_overdue(self.progress_at, config, *now);
+        if self.is_withdrawn() && self.may_return(*now) {
+            (self.withdrawn, self.returns_at) = (None, *now);
+            log(outputs, LogLevel::Notice, "Rejoining the other nodes after packet loss".to_owned());
+        }
+        let nodes = if ring.named.is_empty() { ring.members } else { ring.named };
+        let weakest = self.stalled.then(|| self.links.weakest(*me, nodes, Span(config.token.0 / 4), *now));
+        self.suspect = weakest.and_then(|own| self.links.suspect(*me, own));
+        let is_probing = self.send_probes(ring, weakest.flatten(), env, outputs);
+        let overdue = self.progress_at.after(Span(config.token.0 / 2)).max(now.after(Span(config.token.0 / 8)));
+        self.timer.set(now.after(interval(env)).max(if is_probing { *now } else { overdue }));
+        (self.stalled && now.since(self.progress_at) >= config.token).then(|| self.judge(ring, env, outputs))?
+    }
+
+    /// The ring has delivered nothing for a token timeout.
+    fn judge(&mut self, ring: Situation<'_>, env: &Env, outputs: &mut Outputs) -> Option<Action> {
+        let Env { me, now, config, .. } = env;
+        // Without this node the others must still be a majority, or they would lose quorum too.
+        if !self.is_withdrawn() && 2 * self.links.peers() > env.nodes.max(3) && self.links.blame(*me) {
+            self.withdraw(env, outputs);
+            return Some(Action::Withdraw);
+        }
+        let peers = ring.members.iter().copied().filter(|node| node != me);
+        let may_listen = !ring.gathering && ring.members.len() > 2 && *now >= self.listens_until.after(config.token);
+        (may_listen && self.links.need_joins(peers.clone())).then(|| {
+            self.links.expect_joins(peers, *now);
+            self.listens_until = now.after(Span((JOINS_MEASURED * config.join.0).min(config.consensus.0 / 2)));
+            Action::Listen
+        })
+    }
+
+    fn withdraw(&mut self, env: &Env, outputs: &mut Outputs) {
+        let is_repeated = env.now < self.returns_at.after(tokens(FORGET_AFTER, env));
+        self.absence = (if is_repeated { 2 * self.absence } else { 0 }).clamp(UNMEASURED_FIRST, UNMEASURED_LONGEST);
+        (self.withdrawn, self.returns_at) = (Some(env.me), env.now.after(tokens(self.absence, env)));
+        let text = format!(
+            "Node {} (this node) loses many packets, and the ring has stalled for {} ms; \
+             leaving it until the loss ends. {ADVICE}",
+            env.me.0,
+            env.now.since(self.progress_at).0 / Span::from_millis(1).0
+        );
+        log(outputs, LogLevel::Error, text);
+    }
+
+    /// Whether the links have recovered, cannot be measured, or are needed for a majority.
+    fn may_return(&self, now: Instant) -> bool {
+        let has_majority = self.links.reports().map(|(_, probe)| probe.majority).reduce(|one, other| one || other);
+        self.links.have_recovered() || now >= self.returns_at || has_majority == Some(false)
+    }
+
+    /// Returns whether any probe was sent.
+    fn send_probes(&mut self, ring: Situation<'_>, weakest: Option<NodeId>, env: &Env, outputs: &mut Outputs) -> bool {
+        let asks = self.stalled || self.is_withdrawn();
+        let addressees: Vec<_> =
+            if asks { vec![(ALL, false)] } else { self.links.askers(env.config.token, env.now).collect() };
+        for &(to, recovered) in &addressees {
+            let probe = Probe {
+                counter: self.counter,
+                ring_seq: ring.ring_seq,
+                asks,
+                withdrawn: self.is_withdrawn(),
+                majority: 2 * ring.members.len() > env.nodes,
+                recovered,
+                reception: self.links.reception(),
+                weakest,
+            };
+            send(outputs, to, Bytes::from(probe.encode(env.me)));
+        }
+        self.counter = self.counter.wrapping_add((!addressees.is_empty()).into());
+        !addressees.is_empty()
+    }
+
+    /// Whether this node must neither start nor answer a merge.
+    pub fn is_withdrawn(&self) -> bool {
+        self.withdrawn.is_some()
+    }
+
+    /// Tells gather which node loses its conflicts, and whether to withhold agreement. True if that changes.
+    pub fn advise(&self, gather: &mut GatherState, now: Instant) -> bool {
+        gather.advise(self.suspect, now < self.listens_until)
+    }
+
+    /// Whether a frame that this node keeps missing is more likely the fault of its sender, which will withdraw.
+    pub fn excuses_failure_to_receive(&self, env: &Env) -> bool {
+        self.links.may_blame_peer() && env.now.since(self.progress_at).0 < 2 * recovery_time(&env.config).0
+    }
+
+    /// Names the nodes that have withdrawn, which may include this one.
+    pub fn fault(&self) -> Option<Fault> {
+        let nodes: Vec<NodeId> = self.withdrawn.into_iter().chain(self.links.withdrawn()).collect();
+        (!nodes.is_empty()).then_some(Fault::PacketLoss(nodes))
+    }
+}
+
+fn interval(env: &Env) -> Span {
+    Span((env.config.token.0 / PROBES_PER_TOKEN).max(INTERVAL_PER_NODE.0 * env.nodes.max(1) as u64))
+}
+
+fn tokens(count: u64, env: &Env) -> Span {
+    Span(env.config.token.0.saturating_mul(count))
+}
