@@ -4,7 +4,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::seq::Seq;
 use crate::wire::commit::{CommitEntry, CommitToken, LeaseOffer};
-use crate::wire::frame::{decode_hold_cancel, decode_progress};
+use crate::wire::frame::decode_hold_cancel;
+use crate::wire::probe::Probe;
 
 fn nodes() -> impl Strategy<Value = Vec<NodeId>> {
     btree_set(any::<u32>().prop_map(NodeId), 0..20).prop_map(Vec::from_iter)
@@ -45,7 +46,7 @@ proptest! {
             prop_assert_eq!(StatusFrame::decode(&bytes), Ok(frame.clone()));
             // What older daemons see.
             prop_assert_eq!(decode_hold_cancel(&bytes, order), Ok(RingId::default()));
-            prop_assert_eq!(decode_progress(&bytes, order), None);
+            prop_assert_eq!(Probe::decode(&bytes, order), None);
         }
     }
 
