@@ -33,6 +33,8 @@ pub fn problems(picture: &Picture) -> Vec<Problem> {
     problems.extend(links(picture));
     problems.extend(impaired_links(picture));
     problems.extend(versions(picture));
+    problems.extend(probation(picture));
+    problems.extend(sentinel(picture));
     problems.extend(device(picture));
     problems.extend(loss(picture));
     problems.extend(blocked(picture).or_else(|| backlog(picture)));
@@ -47,6 +49,23 @@ pub fn problems(picture: &Picture) -> Vec<Problem> {
     }
     problems.sort_by_key(|problem| std::cmp::Reverse(problem.severity));
     problems
+}
+
+fn probation(picture: &Picture) -> Option<Problem> {
+    let waiting: Vec<&Node> = picture.nodes.iter().filter(|node| node.probation_ms > 0).collect();
+    let seconds = waiting.iter().map(|node| node.probation_ms.div_ceil(1000)).max()?;
+    Some(warning(
+        format!("On probation after a removal: {}; admission needs {seconds} s of stable contact", names(&waiting)),
+        "The log names the cause of the removal. Repair it; restarting the daemon there ends the probation",
+    ))
+}
+
+fn sentinel(picture: &Picture) -> Option<Problem> {
+    let timeout = picture.ring.failure_timeout_ms.filter(|_| picture.ring.sentinel == Some(false))?;
+    Some(warning(
+        format!("The sentinel is not running: other nodes would notice a crash of this daemon only after {timeout} ms"),
+        "The log says why. Restart the daemon on this node to replace it",
+    ))
 }
 
 fn ago(seconds: u64) -> String {
@@ -337,6 +356,7 @@ pub mod tests {
             config_version: 4,
             speaks: None,
             path_bytes: (id != 1).then_some(1500),
+            ..Node::default()
         };
         let client = |program: &str, pid, rate| Client {
             pid,
@@ -458,6 +478,12 @@ pub mod tests {
             picture.nodes[2].links.push(Link { link: 1, connected: true, ..Link::default() });
         });
         find("Link 0 to node2 was slow or lossy", &|picture| impair(picture, 1, "recovering"));
+        find("On probation after a removal: node3; admission needs 4 s", &|picture| {
+            picture.nodes[2].probation_ms = 3100
+        });
+        find("The sentinel is not running", &|picture| {
+            (picture.ring.failure_timeout_ms, picture.ring.sentinel) = (Some(1000), Some(false));
+        });
         find("Path MTU to node2 is 1400 bytes", &|picture| picture.nodes[1].path_bytes = Some(1400));
         find("is isolated. Cannot use the address", &|picture| {
             picture.cut_off = Some("Cannot use the address 192.0.2.1, port 5405: Address already in use".to_owned());

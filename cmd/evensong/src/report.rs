@@ -145,6 +145,17 @@ attrd        3  node1 node2 node3
     }
 
     #[test]
+    fn fast_membership_shows_its_timeout_charges_and_probation() {
+        let mut picture = healthy();
+        (picture.ring.failure_timeout_ms, picture.ring.sentinel) = (Some(1000), Some(true));
+        (picture.nodes[1].stalls, picture.nodes[1].stalled_ms) = (2, 1500);
+        (picture.nodes[2].member, picture.nodes[2].probation_ms) = (false, 4000);
+        let shown = text(&picture, Colours::No);
+        let expected = "\nFailover  failure timeout 1000 ms, sentinel running\nStalls    2 by node2 (1500 ms)\n";
+        assert!(shown.contains(expected) && shown.contains(" 3  node3  on probation "), "{shown}");
+    }
+
+    #[test]
     fn a_node_by_itself_has_no_transport() {
         let mut picture = healthy();
         picture.cluster.clear();

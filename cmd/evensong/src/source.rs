@@ -11,7 +11,7 @@ use evensong_command::output::status::{
 };
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, corosync_is_running, instance, Failure, Maps, Service, Session};
-use evensong_core::stats::health;
+use evensong_core::stats::{health, membership};
 use evensong_daemon::net::way::longest_packet;
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
@@ -160,6 +160,8 @@ impl Source {
                 id: format!("{}.{:x}", partition.ring.rep.0, partition.ring.seq),
                 transport,
                 token_timeout_ms: timeout.unwrap_or_default(),
+                failure_timeout_ms: Some(number(&figures, membership::FAILURE_TIMEOUT)).filter(|ms| *ms != 0),
+                sentinel: figures.get("stats.sentinel.running").map(|running| running.as_u64() == Some(1)),
                 port: port.unwrap_or(DEFAULT_PORT),
                 packet_bytes: size.filter(|size| *size != 0).map_or(DEFAULT_PACKET, |size| size + longer),
                 window_bytes: number(&figures, "stats.window.bytes"),
@@ -258,6 +260,8 @@ impl Source {
             node.member = members.contains(id);
             node.seen = seen.contains_key(&format!("runtime.members.{id}.status"));
             node.config_version = number(seen, &format!("runtime.members.{id}.config_version"));
+            [node.stalls, node.stalled_ms, node.probation_ms] =
+                membership::standing_keys(NodeId(*id)).map(|key| number(figures, &key));
             node.votes = self.cluster.info(*id).and_then(Result::ok).map(|info| info.votes);
             if !node.member {
                 let speaks = figures.get(&format!("stats.peers.{id}.speaks")).and_then(Value::as_text);

@@ -51,6 +51,7 @@ pub fn nodes(picture: &Picture) -> Table {
             Node { local: true, .. } => "this node",
             Node { member: true, .. } => "online",
             Node { speaks: Some(_), .. } => "incompatible",
+            Node { probation_ms: 1.., .. } => "on probation",
             Node { seen: true, .. } => "offline",
             Node { .. } => "offline (never seen)",
         };
@@ -167,6 +168,16 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
             ),
         },
     ));
+    if let Some(ms) = ring.failure_timeout_ms {
+        let sentinel = if ring.sentinel == Some(true) { "sentinel running" } else { "NO sentinel" };
+        lines.push(("Failover", format!("failure timeout {ms} ms, {sentinel}")));
+    }
+    let charged = picture.nodes.iter().filter(|node| node.stalls > 0);
+    let charges: Vec<String> =
+        charged.map(|node| format!("{} by {} ({} ms)", node.stalls, node.title(), node.stalled_ms)).collect();
+    if !charges.is_empty() {
+        lines.push(("Stalls", charges.join(", ")));
+    }
     if ring.transport == "knet" {
         let crypto = match (&ring.cipher, &ring.hash) {
             (Some(cipher), Some(hash)) => format!("encrypted ({cipher}), authenticated ({hash})"),

@@ -58,6 +58,10 @@ pub struct Ring {
     pub transport: String,
     /// Effective token timeout.
     pub token_timeout_ms: u64,
+    /// Time from the last contact with a silent node to its removal; null unless the ring uses fast membership.
+    pub failure_timeout_ms: Option<u64>,
+    /// Whether the local sentinel runs, which reports a crash of the daemon at once; null if the daemon needs none.
+    pub sentinel: Option<bool>,
     /// UDP port of link 0.
     pub port: u64,
     /// Maximum packet size, including all headers.
@@ -134,6 +138,12 @@ pub struct Node {
     pub speaks: Option<String>,
     /// Path MTU as known to the kernel.
     pub path_bytes: Option<u32>,
+    /// Recent stalls of the ring that are charged to it.
+    pub stalls: u64,
+    /// Their total length.
+    pub stalled_ms: u64,
+    /// The uninterrupted contact that it still needs to be admitted; 0 unless it is on probation.
+    pub probation_ms: u64,
 }
 
 /// A link to another node.

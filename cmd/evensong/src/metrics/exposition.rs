@@ -27,6 +27,9 @@ pub fn up(status: &Picture, stats: &Keys) -> String {
         for node in &status.nodes {
             let out = out.label("node_id", node.node).label("name", node.title());
             out.flag("node_member", "Whether the node is a member of the local ring.", node.member);
+            if status.ring.failure_timeout_ms.is_some() {
+                standing(&out, node);
+            }
             if status.ring.transport == "knet" {
                 links(&out, node, stats);
             }
@@ -81,6 +84,9 @@ fn ring(out: &Samples, status: &Picture, stats: &Keys) {
     let rotation = scaled(stats::TOKEN_ROTATION, 1e9).or(scaled("stats.srp.mtt_rx_token", 1e3));
     out.gauge("token_rotation_seconds", "Moving average of the token rotation time.", rotation);
     out.gauge("token_timeout_seconds", "Effective token timeout.", status.ring.token_timeout_ms as f64 / 1e3);
+    let failure_timeout = status.ring.failure_timeout_ms.map(|ms| ms as f64 / 1e3);
+    out.gauge("failure_timeout_seconds", "Time from the last contact with a node to its removal.", failure_timeout);
+    out.gauge("sentinel_running", "Whether the sentinel process runs.", status.ring.sentinel.map(f64::from));
     out.gauge("window_bytes", "Congestion window per token rotation.", scaled("stats.window.bytes", 1.0));
     let counters = &status.counters;
     out.counter("tokens_received_total", "Tokens received.", counters.tokens);
@@ -94,6 +100,16 @@ fn ring(out: &Samples, status: &Picture, stats: &Keys) {
             out.label("reason", reason).counter("packets_dropped_total", "Packets that knet dropped.", value.as_u64());
         }
     }
+}
+
+fn standing(out: &Samples, node: &Node) {
+    out.gauge("node_stalls", "Recent stalls of the ring that are charged to the node.", node.stalls as f64);
+    out.gauge("node_stalled_seconds", "Total length of those stalls.", node.stalled_ms as f64 / 1e3);
+    out.gauge(
+        "node_probation_seconds",
+        "Contact that the node still needs to be admitted.",
+        node.probation_ms as f64 / 1e3,
+    );
 }
 
 fn links(out: &Samples, node: &Node, stats: &Keys) {
@@ -162,6 +178,24 @@ impl Samples {
 mod tests {
     use super::*;
     use crate::judge::tests::link_down;
+
+    #[test]
+    fn standings_are_exported_only_with_fast_membership() {
+        let mut picture = link_down();
+        assert!(!up(&picture, &Keys::new()).contains("node_stalls"));
+        (picture.ring.failure_timeout_ms, picture.ring.sentinel) = (Some(1500), Some(true));
+        (picture.nodes[1].stalls, picture.nodes[1].stalled_ms, picture.nodes[2].probation_ms) = (2, 2500, 4000);
+        let text = up(&picture, &Keys::new());
+        for line in [
+            "evensong_failure_timeout_seconds 1.5",
+            "evensong_sentinel_running 1",
+            r#"evensong_node_stalls{name="node2",node_id="2"} 2"#,
+            r#"evensong_node_stalled_seconds{name="node2",node_id="2"} 2.5"#,
+            r#"evensong_node_probation_seconds{name="node3",node_id="3"} 4"#,
+        ] {
+            assert!(text.lines().any(|other| other == line), "{line}\n{text}");
+        }
+    }
 
     #[test]
     fn times_are_in_seconds() {
