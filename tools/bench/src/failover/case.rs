@@ -149,6 +149,7 @@ impl Case {
     pub fn head_start(self, ring: Ring) -> f64 {
         match (self, ring.variant) {
             (Case::Idle, _) | (_, Variant::Corosync) => 0.0,
+            (Case::Stopped, Variant::Short) if ring.nodes > 3 => ring.stop(),
             (Case::Killed | Case::Stopped | Case::Lossy, _) | (_, Variant::Default) => 0.5,
             (Case::TwoSilent, Variant::Short) => 2.5,
             (_, Variant::Short) => 1.5,
