@@ -47,7 +47,7 @@ use super::notices;
 use super::timer::Timer;
 use crate::config::NodeConfig;
 use crate::health::{Fault, Standing};
-use crate::output::{LogLevel, Output, SentinelOrders};
+use crate::output::{LogLevel, Output};
 use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
@@ -189,15 +189,9 @@ impl Supervisor {
         if self.monitor.leases.terms.is_none() {
             self.monitor.budget.on_progress(env.now);
         }
-        let (ring, tick) = (agreement.ring, agreement.terms.ticks(1));
+        outputs.push_back(Output::Sentinel(Box::new(agreement.sentinel_orders(env.me, self.exchange.incarnation))));
+        (self.position.ring, self.admission.merge) = (agreement.ring, None);
         self.monitor.leases.watch(agreement, env.me, env.now);
-        (self.position.ring, self.admission.merge) = (ring, None);
-        let incarnation = self.exchange.incarnation;
-        let frame =
-            |body| StatusFrame { from: env.me, to: NodeId(0), incarnation, ring, body }.encode(Order::NATIVE).into();
-        let peers = self.monitor.leases.nodes(|member| member.rejected.is_none());
-        let orders = SentinelOrders { peers, ended: frame(Body::Ended), stalled: frame(Body::Stalled), tick };
-        outputs.push_back(Output::Sentinel(Box::new(orders)));
     }
 
     /// A ring is installed, and its services begin to synchronize.
@@ -205,11 +199,11 @@ impl Supervisor {
         if members.len() == 1 {
             self.negotiation.reset(env.config.failure);
         } else {
-            (self.negotiation.trusted, self.admission.has_merged) = (self.negotiation.terms.is_some(), true);
+            self.negotiation.trusted = self.negotiation.terms.is_some();
         }
         (self.position.ring, self.position.committed, self.position.phase, self.position.open) =
             (ring, ring.seq, Phase::Synchronizing, false);
-        (self.position.members, self.admission.merge, self.permit) = (members.to_vec(), None, Timer::default());
+        (self.position.members, self.permit) = (members.to_vec(), Timer::default());
         self.update_protection();
         if let (None, Some(watched)) = (self.negotiation.terms, self.monitor.leases.terms) {
             let former = self.monitor.leases.clear();
@@ -217,10 +211,7 @@ impl Supervisor {
             self.dismiss(former, watched, env);
             outputs.push_back(Output::Sentinel(Box::default()));
         }
-        for node in members {
-            self.admission.forget(*node);
-            self.admission.probation.on_admission(*node, env.now);
-        }
+        self.admission.on_install(members, env.now);
     }
 
     /// Services are synchronized, so the quorum verdict no longer depends on former members.
@@ -273,12 +264,8 @@ impl Supervisor {
     }
 
     fn permitted_from(&self, members: &[NodeId], env: &Env) -> Instant {
-        let waits = env.rules.on(Mutation::PromiseWait);
-        if waits {
-            self.monitor.leases.permits_from(members, env.me, &self.rule)
-        } else {
-            Instant(0)
-        }
+        let from = self.monitor.leases.permits_from(members, env.me, &self.rule);
+        Some(from).filter(|_| env.rules.on(Mutation::PromiseWait)).unwrap_or_default()
     }
 
     /// The safety rule: whether this node may join a ring of these sorted members now. If not, it stops renewing the
@@ -443,20 +430,19 @@ impl Supervisor {
 impl Supervisor {
     /// Takes a status or sentinel frame.
     pub fn on_status(&mut self, frame: StatusFrame, call: &mut Call<'_>) -> Option<Demand> {
-        let (&Env { me, now, .. }, StatusFrame { from, incarnation, ring, .. }) = (call.env, &frame);
-        let (from, incarnation, ring) = (*from, *incarnation, *ring);
+        let (&Env { me, now, .. }, StatusFrame { from, to, incarnation, ring, body }) = (call.env, frame);
         if from == me || from == NodeId(0) || call.env.config.failure.is_none() && self.monitor.leases.terms.is_none() {
             return None;
         }
         self.monitor.notice_pause(&self.exchange, now);
         self.monitor.leases.update();
-        let demand = match frame.body {
+        let demand = match body {
             Body::Ended => self.release(from, incarnation, u64::MAX, Cause::Ended, call),
             Body::Stalled if ring == self.monitor.leases.ring => {
                 self.monitor.leases.on_stalled(from, incarnation, now);
                 None
             }
-            Body::Status(status) if frame.to == me => self.on_report(from, incarnation, ring, status, call),
+            Body::Status(status) if to == me => self.on_report(from, incarnation, ring, status, call),
             _ => None,
         };
         self.report_news(call).or(demand)
@@ -710,9 +696,7 @@ impl Supervisor {
             self.abort_merge(env);
             return Some(Demand::Gather);
         }
-        let hosts = self.admission.host(now).map_or_else(Vec::new, |host| self.admission.ring_of(host).to_vec());
-        self.admission.on_hearsay(hosts.into_iter().filter(|node| !self.position.members.contains(node)), now);
-        for node in self.admission.take_unreachable(now) {
+        for node in self.admission.take_unreachable(&self.position.members, now) {
             log(call.outputs, LogLevel::Warning, notices::unreachable(node));
         }
         // A member that a candidate cannot reach learns only from the others that it runs.
@@ -798,11 +782,7 @@ impl Supervisor {
 
     /// Why running nodes are not admitted.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
-        let (apart, waiting) = (self.admission.kept_apart(now), self.admission.on_probation(now));
-        let remaining = waiting.iter().map(|(_, time)| *time).max().filter(|_| self.position.protected);
-        let probation =
-            remaining.map(|remaining| Fault::Probation { nodes: waiting.iter().map(|it| it.0).collect(), remaining });
-        (!apart.is_empty()).then_some(Fault::PartialConnectivity(apart)).or(probation)
+        self.admission.exclusion(self.position.protected, now)
     }
 
     /// The nodes with recent stalls or on probation.

@@ -35,13 +35,12 @@ mod token_sender;
 use std::ops::Range;
 
 use bytes::Bytes;
-use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use self::congestion::Rotation;
 pub use self::detector::is_overdue;
 use self::detector::{FailureDetector, Suspicion};
-use self::env::{log, successor, Env, Outputs};
+use self::env::{log, Env, Outputs};
 use self::hold::{TokenHold, Visit};
 pub use self::lease::{QuorumRule, Supervisor, SyncWait};
 use self::membership::{Call, Membership, Transition};
@@ -145,18 +144,12 @@ impl<M> Ring<M> {
         self.configure(false);
     }
 
-    /// Applies the negotiated features. On a ring of evensong nodes, frames are filled across messages, and a message
-    /// that the membership change interrupted is restarted for the nodes that joined. That is also possible if the
-    /// previous ring had only evensong nodes.
+    /// Applies the negotiated features.
     pub fn set_features(&mut self, features: RingFeatures) {
         let changed = std::mem::replace(&mut self.env.features, features).all_evensong != features.all_evensong;
         let resize = changed && self.policy.frame_size.datagram.is_some();
         self.configure(resize);
-        let queue = &mut self.outbox.regular;
-        if features.all_evensong || queue.fills() {
-            queue.restart();
-        }
-        queue.set_fills(features.all_evensong);
+        self.outbox.set_fills(features.all_evensong);
     }
 
     fn configure(&mut self, resize_frames: bool) {
@@ -236,13 +229,11 @@ impl<M> Ring<M> {
                 let token = CommitToken::decode(&bytes, order).ok()?;
                 self.with_membership(outputs, |it, call| it.on_commit_token(token, call));
             }
-            FrameType::HoldCancel if is_status(&bytes) => {
-                self.with_membership(outputs, |it, call| it.on_status(&bytes, call))
-            }
             FrameType::HoldCancel => {
                 let (ring, view) = (frame::decode_hold_cancel(&bytes, order).ok()?, self.membership.view());
                 match Probe::decode(&bytes, order) {
                     Some(probe) => self.with_membership(outputs, |it, call| it.on_probe(header.node, probe, call)),
+                    _ if is_status(&bytes) => self.with_membership(outputs, |it, call| it.on_status(&bytes, call)),
                     _ if ring != view.ring || !view.operational => {}
                     None => self.on_hold_cancel(ring, outputs),
                 }
@@ -342,7 +333,7 @@ impl<M> Ring<M> {
             Transition::CreateToken => {
                 let token = self.ordering.create_token(self.membership.view().ring, &self.env);
                 self.detector.await_token(&self.env);
-                self.forward_token(&token, outputs);
+                self.end_visit(Some(token), outputs);
             }
             Transition::Singleton(changes) => {
                 self.prepare_ring(1);
@@ -370,12 +361,9 @@ impl<M> Ring<M> {
         self.configure(false);
     }
 
-    fn forward_commit_token(&mut self, mut token: CommitToken, outputs: &mut Outputs) {
-        token.token_seq = token.token_seq.next();
-        let (to, mut frame) = (successor(&token.addrs, self.env.me), Vec::new());
-        token.encode(self.env.me, to, Order::NATIVE, &mut frame);
+    fn forward_commit_token(&mut self, token: CommitToken, outputs: &mut Outputs) {
         self.detector.await_token(&self.env);
-        self.sender.send(to, frame, self.activity(), &self.env, outputs);
+        self.sender.forward_commit(token, self.activity(), &self.env, outputs);
     }
 }
 
@@ -495,8 +483,9 @@ impl<M> Ring<M> {
 
     /// Forwards the token unless it is held.
     fn end_visit(&mut self, token: Option<Token>, outputs: &mut Outputs) {
+        let members = self.membership.view().members;
         match token {
-            Some(token) => self.forward_token(&token, outputs),
+            Some(token) => self.sender.forward(&token, members, self.activity(), &self.env, outputs),
             None => self.sender.stop(),
         }
     }
@@ -516,12 +505,6 @@ impl<M> Ring<M> {
         let may_rest = may_continue && self.has_spare_share() && !self.ordering.awaits_safe();
         let token = self.hold.keep_resting(token, may_rest, self.env.now);
         self.end_visit(token, outputs);
-    }
-
-    fn forward_token(&mut self, token: &Token, outputs: &mut Outputs) {
-        let (to, mut frame) = (successor(self.membership.view().members, self.env.me), Vec::new());
-        token.encode(self.env.me, to, Order::NATIVE, &mut frame);
-        self.sender.send(to, frame, self.activity(), &self.env, outputs);
     }
 
     fn on_hold_cancel(&mut self, ring: RingId, outputs: &mut Outputs) {
@@ -793,13 +776,9 @@ impl<M> Ring<M> {
     /// The protocol's counters.
     pub fn counters(&self) -> RingCounters {
         let (membership, ordering) = (self.membership.counters(), self.ordering.counters());
-        RingCounters {
-            bad_frames: self.bad_frames + membership.bad_frames + ordering.bad_frames,
-            resent: ordering.resent,
-            asked: ordering.asked,
-            token_resent: self.sender.retransmissions(),
-            ..membership
-        }
+        let (resent, asked, token_resent) = (ordering.resent, ordering.asked, self.sender.retransmissions());
+        let bad_frames = self.bad_frames + membership.bad_frames + ordering.bad_frames;
+        RingCounters { bad_frames, resent, asked, token_resent, ..membership }
     }
 
     /// Asserts the invariants of all parts.

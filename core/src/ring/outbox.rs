@@ -54,6 +54,15 @@ impl Outbox {
         self.sync.set_limit(limit);
     }
 
+    /// On a ring of evensong nodes, frames are filled across messages, and a message that the membership change
+    /// interrupted is restarted for the nodes that joined. That is also possible if the previous ring was one.
+    pub fn set_fills(&mut self, all_evensong: bool) {
+        if all_evensong || self.regular.fills() {
+            self.regular.restart();
+        }
+        self.regular.set_fills(all_evensong);
+    }
+
     /// Completes the partly filled payloads, unless `beyond` others precede them and they may still fill up.
     pub fn flush(&mut self, beyond: usize) {
         if self.regular.len() < beyond {

@@ -1,12 +1,15 @@
 //! Forwards the token and retransmits it until the next one arrives.
 
 use bytes::Bytes;
+use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
-use super::env::{send, Env, Outputs};
+use super::env::{send, successor, Env, Outputs};
 use super::timer::Timer;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
+use crate::wire::commit::CommitToken;
+use crate::wire::token::Token;
 
 /// Rotation times before the first retransmission. Duplicates are dropped, and waiting for `token_retransmit` would
 /// stall a lossy ring for a quarter of a second at every lost token.
@@ -68,7 +71,22 @@ impl TokenSender {
         self.loaded = [self.loaded[1], self.loaded[2], if clean { took } else { Span(0) }];
     }
 
-    pub fn send(&mut self, to: NodeId, token: Vec<u8>, activity: Activity, env: &Env, outputs: &mut Outputs) {
+    /// Sends the regular token to this node's successor among `members`.
+    pub fn forward(&mut self, token: &Token, members: &[NodeId], activity: Activity, env: &Env, outputs: &mut Outputs) {
+        let (to, mut frame) = (successor(members, env.me), Vec::new());
+        token.encode(env.me, to, Order::NATIVE, &mut frame);
+        self.send(to, frame, activity, env, outputs);
+    }
+
+    /// Sends a commit token on its next hop.
+    pub fn forward_commit(&mut self, mut token: CommitToken, activity: Activity, env: &Env, outputs: &mut Outputs) {
+        token.token_seq = token.token_seq.next();
+        let (to, mut frame) = (successor(&token.addrs, env.me), Vec::new());
+        token.encode(env.me, to, Order::NATIVE, &mut frame);
+        self.send(to, frame, activity, env, outputs);
+    }
+
+    fn send(&mut self, to: NodeId, token: Vec<u8>, activity: Activity, env: &Env, outputs: &mut Outputs) {
         (self.last, self.retries) = (Some((to, token.into())), 0);
         self.transmit(activity, env, outputs);
     }

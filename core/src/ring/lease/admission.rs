@@ -10,6 +10,7 @@ use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::position::{Phase, Position};
 use super::probation::Probation;
+use crate::health::Fault;
 use crate::ring::env::Env;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
@@ -89,7 +90,7 @@ pub struct Admission {
     /// Since when this node has been accepted by a ring.
     accepted_since: Option<Instant>,
     /// It has been on a ring with others.
-    pub has_merged: bool,
+    has_merged: bool,
     /// A higher `config_version` of the first ring that it tried to join.
     pub newer_config: Option<u64>,
 }
@@ -127,8 +128,16 @@ impl Admission {
         self.foreign.iter().filter(|(_, foreign)| selected(foreign)).map(|(node, _)| *node).collect()
     }
 
-    /// The node is a member now, or runs another daemon.
-    pub fn forget(&mut self, node: NodeId) {
+    /// A ring of these members is installed.
+    pub fn on_install(&mut self, members: &[NodeId], now: Instant) {
+        (self.merge, self.has_merged) = (None, self.has_merged || members.len() > 1);
+        for node in members {
+            self.forget(*node);
+            self.probation.on_admission(*node, now);
+        }
+    }
+
+    fn forget(&mut self, node: NodeId) {
         self.foreign.remove(&node);
         self.full_size.remove(&node);
     }
@@ -237,20 +246,31 @@ impl Admission {
         foreign.running = Some((since.unwrap_or(now), now));
     }
 
-    /// The nodes that have become unreachable since the last call.
-    pub fn take_unreachable(&mut self, now: Instant) -> Vec<NodeId> {
+    /// The nodes outside `members` that have become unreachable since the last call. All of a host's ring are running.
+    pub fn take_unreachable(&mut self, members: &[NodeId], now: Instant) -> Vec<NodeId> {
+        let hosts = self.host(now).map_or_else(Vec::new, |host| self.ring_of(host).to_vec());
+        self.on_hearsay(hosts.into_iter().filter(|node| !members.contains(node)), now);
         let is_new =
             |foreign: &mut Foreign| foreign.is_unreachable(now) && !std::mem::replace(&mut foreign.reported, true);
         self.foreign.iter_mut().filter_map(|(node, foreign)| is_new(foreign).then_some(*node)).collect()
     }
 
     /// The running nodes that lack contact with this one, or that stay outside although their probation is over.
-    pub fn kept_apart(&self, now: Instant) -> Vec<NodeId> {
+    fn kept_apart(&self, now: Instant) -> Vec<NodeId> {
         let is_apart = |(node, foreign): &(&NodeId, &Foreign)| {
             let due = |since: Instant| since.after(self.probation.of(**node, foreign.incarnation)).after(PATIENCE);
             foreign.is_unreachable(now) || foreign.contact_since(now).is_some_and(|since| due(since) < now)
         };
         self.foreign.iter().filter(is_apart).map(|(node, _)| *node).collect()
+    }
+
+    /// Why running nodes stay outside. Only a `protected` ring enforces probation.
+    pub fn exclusion(&self, protected: bool, now: Instant) -> Option<Fault> {
+        let (apart, waiting) = (self.kept_apart(now), self.on_probation(now));
+        let remaining = waiting.iter().map(|(_, time)| *time).max().filter(|_| protected);
+        let probation =
+            remaining.map(|remaining| Fault::Probation { nodes: waiting.iter().map(|it| it.0).collect(), remaining });
+        (!apart.is_empty()).then_some(Fault::PartialConnectivity(apart)).or(probation)
     }
 
     /// Those of the `members` that a candidate in lasting contact with this node does not hear.

@@ -4,13 +4,15 @@
 //! without fast membership forwards the token without the offer, so the second rotation tells all whether the ring is
 //! leased.
 
+use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use crate::config::FailureConfig;
+use crate::output::SentinelOrders;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
 use crate::wire::commit::{CommitToken, LeaseOffer};
-use crate::wire::status::Incarnation;
+use crate::wire::status::{Body, Incarnation, StatusFrame};
 
 const TICK_MAX: Span = Span::from_millis(200);
 const MARGIN_MIN: Span = Span::from_millis(100);
@@ -47,6 +49,16 @@ pub struct Agreement {
     pub ring: RingId,
     pub terms: Terms,
     pub members: Vec<(NodeId, Incarnation)>,
+}
+
+impl Agreement {
+    /// What the sentinel of this node is to send to the other members.
+    pub fn sentinel_orders(&self, from: NodeId, incarnation: Incarnation) -> SentinelOrders {
+        let frame =
+            |body| StatusFrame { from, to: NodeId(0), incarnation, ring: self.ring, body }.encode(Order::NATIVE).into();
+        let peers = self.members.iter().map(|(node, _)| *node).filter(|node| *node != from).collect();
+        SentinelOrders { peers, ended: frame(Body::Ended), stalled: frame(Body::Stalled), tick: self.terms.ticks(1) }
+    }
 }
 
 /// What this node has offered, and what came of it.
