@@ -29,6 +29,9 @@ fn engine(side: usize, policy: Policy, now: Instant) -> Engine {
     Engine::new(NodeId(side as u32 + 1), Settings { policy, links, peers, ..Settings::default() }, now.0, now)
 }
 
+/// Datagrams in flight, each with its arrival time.
+type Queue = VecDeque<(Instant, Vec<u8>)>;
+
 struct Pair {
     engines: [Engine; 2],
     /// The largest IP packet that each link carries; the interfaces have an MTU of 1500.
@@ -36,7 +39,7 @@ struct Pair {
     /// Nanoseconds in the queue, and the loss in percent, by link and sending side.
     delay: [[u64; 2]; 2],
     loss: [[u32; 2]; 2],
-    queues: [[VecDeque<(Instant, Vec<u8>)>; 2]; 2],
+    queues: [[Queue; 2]; 2],
     dice: u32,
     /// The last sequence number of a frame that a test made for node 2.
     seq: u16,

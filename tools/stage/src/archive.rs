@@ -3,7 +3,7 @@
 //! Both come from the same objects. The archive loses its symbol versions, which only the dynamic linker understands,
 //! and the standard library's debug information and bitcode, which make up most of it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
@@ -15,17 +15,37 @@ pub fn prepare(library: &Library, built: &mut Built) -> Result<(), String> {
     let [name, shared] = ["a", "so"].map(|extension| format!("lib{}.{extension}", library.stem));
     let [full, shared] = [&name, &shared].map(|name| built.get(name).ok_or(format!("cargo did not build {name}")));
     let (full, shared) = (full?, shared?);
-    let (partial, converted) = (full.with_extension("partial.a"), full.with_extension("converted.a"));
-    if modified(&converted) <= modified(full) {
+    let converted = convert(full, "converted.a", |objcopy| {
         let symbols = binutils(Command::new("nm").args(["--dynamic", "--defined-only", "--portability"]).arg(shared))?;
-        let mut objcopy = Command::new("objcopy");
-        objcopy.args(["--strip-debug", "--remove-section=.llvmbc", "--remove-section=.llvmcmd"]);
+        objcopy.args(["--remove-section=.llvmbc", "--remove-section=.llvmcmd"]);
         objcopy.args(symbols.lines().filter_map(|line| unversion(line.split(' ').next()?)));
+        Ok(())
+    })?;
+    built.insert(name, converted);
+    Ok(())
+}
+
+/// Replaces a program in `built` with a copy without debug information.
+pub fn strip(name: &str, built: &mut Built) -> Result<(), String> {
+    let stripped = convert(built.get(name).ok_or(format!("cargo did not build {name}"))?, "stripped", |_| Ok(()))?;
+    built.insert(name.to_owned(), stripped);
+    Ok(())
+}
+
+/// Returns a current copy of `full` without debug information, made by objcopy with any further `options`.
+fn convert(
+    full: &Path,
+    extension: &str,
+    options: impl FnOnce(&mut Command) -> Result<(), String>,
+) -> Result<PathBuf, String> {
+    let (partial, converted) = (full.with_extension("partial"), full.with_extension(extension));
+    if modified(&converted) <= modified(full) {
+        let mut objcopy = Command::new("objcopy");
+        options(objcopy.arg("--strip-debug"))?;
         binutils(objcopy.args([full, &partial]))?;
         std::fs::rename(&partial, &converted).map_err(|e| format!("{}: {e}", converted.display()))?;
     }
-    built.insert(name, converted);
-    Ok(())
+    Ok(converted)
 }
 
 /// The option of objcopy that gives a default version its bare name, or removes any other version.

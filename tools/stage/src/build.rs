@@ -23,6 +23,8 @@ pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> R
     for library in libraries.iter().filter(|library| library.archive.is_some()) {
         archive::prepare(library, &mut built)?;
     }
+    // It is built with the daemon, whose line tables would be most of it.
+    archive::strip(SENTINEL, &mut built)?;
     Ok(built)
 }
 
