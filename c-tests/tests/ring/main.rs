@@ -5,6 +5,7 @@
 
 mod addresses;
 mod cases;
+mod classic;
 mod faults;
 mod forming;
 mod loss;
