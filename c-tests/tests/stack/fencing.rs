@@ -12,7 +12,7 @@ use crate::pacemaker::{home, start_with};
 use crate::{cluster, default_timers, installed, quorum, see, serve, PATIENCE};
 
 const RUNS: usize = 5;
-/// sbd counts in whole seconds, so equal timers give reset times that differ by this much.
+/// sbd counts in whole seconds, and pacemaker waits a second before fencing in some runs, on both daemons.
 const RESOLUTION: f64 = 1.0;
 const WATCHDOG: &str = "/run/watchdog";
 
