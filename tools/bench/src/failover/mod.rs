@@ -25,16 +25,17 @@ pub const SPEC: Spec = Spec {
     title: "Failover: one node fails, flaps or loses packets",
     programs: &[],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 16.0, 130.0), Pace(1, 60.0, 450.0), Pace(1, 60.0, 450.0), Pace(3, 60.0, 1350.0)],
+    paces: [Pace(1, 16.0, 130.0), Pace(1, 60.0, 480.0), Pace(1, 60.0, 480.0), Pace(3, 60.0, 1440.0)],
     all_cases_by_default: true,
     axis: None,
     measure,
 };
 
-/// The cases that run at the same time. Rings that keep re-forming need more CPU time, so those cases run alone.
-const BATCHES: [&[Case]; 7] = [
+/// The cases that run at the same time. Two stalled rings of 16 beside two of corosync would saturate two cores.
+const BATCHES: [&[Case]; 8] = [
     &[Case::Killed, Case::Silent],
-    &[Case::Rejecting, Case::TwoSilent],
+    &[Case::Rejecting],
+    &[Case::TwoSilent],
     &[Case::ShortCut, Case::Stopped],
     &[Case::Flapping],
     &[Case::Lossy],
