@@ -1,0 +1,148 @@
+//! The targets of fast membership, at 3 and 16 nodes, with the default failure timeout and with 1000 ms.
+
+use evensong_sim::check::membership::Timeouts;
+use evensong_sim::failover::{options, Direction, NodeFault, Plan, Trial};
+use evensong_sim::options::{Options, Profile};
+use evensong_sim::run::{run, Outcome};
+use evensong_sim::scenario::Scenario;
+use evensong_sim::world::World;
+
+const MILLI: u64 = 1_000_000;
+
+/// A cluster and its bad host.
+#[derive(Clone, Copy, Debug)]
+struct Case {
+    nodes: usize,
+    setting: Option<u32>,
+    bad: usize,
+}
+
+impl Case {
+    /// The bad host is the representative, or its successor.
+    fn all() -> impl Iterator<Item = Case> {
+        let clusters = [3, 16].into_iter().flat_map(|nodes| [None, Some(1000)].map(|setting| (nodes, setting)));
+        clusters.flat_map(|(nodes, setting)| [0, 1].map(|bad| Case { nodes, setting, bad }))
+    }
+
+    fn options(self) -> Options {
+        let mut options = options(self.nodes, self.setting);
+        // The rotations that follow each message would be most of a run.
+        options.totem.seqno_unchanged_const = Some(3);
+        options
+    }
+
+    fn failure_ms(self) -> u64 {
+        self.setting.map_or(if self.nodes == 3 { 8030 } else { 26_620 }, u64::from)
+    }
+
+    fn settled(self) -> Scenario {
+        let mut scenario = Scenario::with(self.options());
+        scenario.wait_for_one_ring(3000);
+        scenario.run(2000);
+        assert_eq!(Timeouts::of(&scenario.totem()).unwrap().failure, self.failure_ms() * MILLI);
+        scenario
+    }
+
+    /// Injects a fault under the checkers of the profile. Returns the percentage of a healthy node's messages that
+    /// reached all healthy nodes within 0.5 s, the sum of the stalls in milliseconds, and whether a node was removed.
+    fn suffer(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
+        let mut world = World::new(self.options(), 0);
+        let mut trial = Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).unwrap();
+        trial.inject();
+        assert_eq!(trial.world.wrong, None, "{self:?}");
+        let service = trial.world.membership.service.as_ref().unwrap();
+        let stalls = service.stalls.iter().map(|stall| stall.end - stall.start).sum::<u64>();
+        let (percent, stalls) = (service.percent_within(500 * MILLI), stalls + service.stall(trial.world.now));
+        assert_eq!(trial.recover(), Ok(()), "{self:?}");
+        (percent as u64, stalls / MILLI, world.checker.most_removals() > 0)
+    }
+
+    fn assert_service(self, fault: NodeFault, least: u64) {
+        let (percent, ..) = self.suffer(fault, 60_000);
+        assert!(percent >= least, "{self:?}: {percent} % instead of {least} %");
+    }
+}
+
+#[test]
+fn a_killed_daemon_is_out_in_half_a_second() {
+    for case in Case::all() {
+        let mut scenario = case.settled();
+        scenario.kill(case.bad);
+        scenario.wait_for_one_ring(500);
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_silent_host_is_out_half_a_second_after_the_failure_timeout() {
+    for case in Case::all() {
+        let mut scenario = case.settled();
+        scenario.world.power_off(case.bad);
+        scenario.wait_for_one_ring(case.failure_ms() + 500);
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_second_silent_host_adds_only_its_delay() {
+    for case in Case::all() {
+        let mut scenario = case.settled();
+        scenario.world.power_off(case.bad);
+        scenario.run(1000);
+        scenario.world.power_off(2);
+        scenario.wait_for_one_ring(case.failure_ms() + 500);
+        scenario.end();
+    }
+}
+
+#[test]
+fn a_node_that_is_cut_off_briefly_stays() {
+    for case in Case::all() {
+        let ms = if case.setting.is_some() { 400 } else { case.failure_ms() * 3 / 4 };
+        assert!(!case.suffer(NodeFault::Cut(Direction::Both), ms).2, "{case:?}");
+    }
+}
+
+#[test]
+fn a_stopped_daemon_stays() {
+    for case in Case::all() {
+        assert!(!case.suffer(NodeFault::Stall, if case.nodes == 3 { 6000 } else { 12_000 }).2, "{case:?}");
+    }
+}
+
+const FLAP: NodeFault = NodeFault::Flap { off: 4000 * MILLI, on: 4000 * MILLI, direction: Direction::Both };
+
+#[test]
+fn service_continues_while_a_node_flaps() {
+    Case::all().for_each(|case| case.assert_service(FLAP, if case.setting.is_some() { 90 } else { 70 }));
+}
+
+#[test]
+fn service_continues_while_a_node_loses_30_percent() {
+    Case::all().for_each(|case| case.assert_service(NodeFault::Loss(30, Direction::In), 95));
+}
+
+#[test]
+fn service_continues_while_a_node_receives_nothing() {
+    for case in Case::all() {
+        case.assert_service(NodeFault::Cut(Direction::In), (60_000 - case.failure_ms() - 2000) / 600);
+    }
+}
+
+#[test]
+fn a_lasting_fault_stalls_the_ring_for_the_stall_limit_and_five_tokens_in_ten_minutes() {
+    for case in Case::all().filter(|case| case.nodes == 3) {
+        for fault in [FLAP, NodeFault::Loss(80, Direction::Both), NodeFault::Loss(95, Direction::In)] {
+            let (_, stalls, _) = case.suffer(fault, 600_000);
+            assert!(stalls <= 8030 + 5 * 3000, "{case:?}, {fault:?}: {stalls} ms");
+        }
+    }
+}
+
+/// Seeds in which a healthy node lost a conflict with the bad one.
+#[test]
+fn seeds_that_once_failed() {
+    for seed in [212, 234, 257, 277, 1038, 1087, 1121] {
+        assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
+    }
+}
