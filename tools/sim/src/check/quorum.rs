@@ -34,8 +34,8 @@ struct Last {
 /// What was said so far.
 #[derive(Debug, Default)]
 pub struct Verdicts {
-    /// The first verdict in each ring. Two rings of a host that lost its state can have one id.
-    rings: BTreeMap<(RingId, Vec<NodeId>), bool>,
+    /// The first verdict in each ring and configuration. Hosts that lost their state can form a ring with an earlier id.
+    rings: BTreeMap<(RingId, Option<usize>), bool>,
     last: BTreeMap<usize, Last>,
     quorate: BTreeSet<Vec<NodeId>>,
     /// The rings that the quorum device has voted for.
@@ -85,7 +85,7 @@ impl Checker {
         let before = verdicts.last.insert(host, last);
         // Later verdicts in a ring alternate, so it is enough to compare the first and, in `check_quorum`, the last.
         let is_first = members.len() > 1 && before.is_none_or(|before| before.ring != *ring);
-        if is_first && verdicts.rings.entry((*ring, members.clone())).or_insert(*quorate) != quorate {
+        if is_first && verdicts.rings.entry((*ring, given_in.1)).or_insert(*quorate) != quorate {
             let text = format!("node {node} says {quorate} in ring {}:{}, others did not", ring.rep.0, ring.seq);
             return wrong(Property::Quorum, text);
         }
