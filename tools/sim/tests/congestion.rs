@@ -108,14 +108,35 @@ fn slowing_down(senders: usize, links: Reshape) -> Options {
     options
 }
 
+/// The run on a classic ring, and on a leased one whose failure timeout outlasts the queues. Promises wait in those
+/// queues too, and a node that receives only old frames cannot tell whether the others have removed it.
+fn outlasting_the_queues(options: Options) -> [Options; 2] {
+    let mut leased = options.clone();
+    leased.totem.failure_timeout = Some(120_000);
+    [options.classic(), leased]
+}
+
+#[test]
+fn a_queue_that_outlasts_the_lease_breaks_the_ring_safely() {
+    for side in [Side::Uplink, Side::Port] {
+        let options = Options { steady: false, ..slowing_down(3, all_links(side, 1, DEEP_KB)) };
+        let mut scenario = Scenario::loaded(options, 30_000);
+        assert!(scenario.world.checker.most_removals() > 0, "{side:?}");
+        scenario.world.quiet = true;
+        scenario.wait_for_one_ring(120_000);
+    }
+}
+
 #[test]
 fn a_link_that_suddenly_slows_down_keeps_the_ring() {
     for side in [Side::Uplink, Side::Port] {
         for (senders, mbit, host) in [(3, 10, None), (3, 1, None), (1, 2, None), (2, 1, Some(0)), (3, 1, Some(2))] {
             let options = slowing_down(senders, Reshape { host, ..all_links(side, mbit, DEEP_KB) });
-            let scenario = Scenario::loaded(options, 40_000 / mbit);
-            assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
-            scenario.end();
+            for options in outlasting_the_queues(options) {
+                let scenario = Scenario::loaded(options, 40_000 / mbit);
+                assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
+                scenario.end();
+            }
         }
     }
 }
@@ -128,9 +149,11 @@ fn a_knet_link_that_suddenly_slows_down_keeps_the_ring() {
             [(3, 10, None, 2), (3, 1, None, 1), (1, 2, None, 1), (2, 1, Some(0), 2), (3, 1, Some(2), 1)]
         {
             let options = slowing_down(senders, Reshape { host, ..all_links(side, mbit, DEEP_KB) });
-            let scenario = Scenario::loaded(over_knet(options, KnetOptions::new(links)), 40_000 / mbit);
-            assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
-            scenario.end();
+            for options in outlasting_the_queues(options) {
+                let scenario = Scenario::loaded(over_knet(options, KnetOptions::new(links)), 40_000 / mbit);
+                assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
+                scenario.end();
+            }
         }
     }
 }
@@ -139,7 +162,7 @@ fn a_knet_link_that_suddenly_slows_down_keeps_the_ring() {
 fn a_node_that_is_cut_off_while_a_visit_drains_notices_within_the_token_timeout() {
     let mut options = Options { steady: false, ..slowing_down(1, all_links(Side::Uplink, 1, DEEP_KB)) };
     options.totem.token = Some(1000);
-    let mut scenario = Scenario::loaded(options, 2500);
+    let mut scenario = Scenario::loaded(options.classic(), 2500);
     assert_eq!(Totals::of(&scenario.world).token_losses, 0);
     scenario.part(&[&[0], &[1, 2]]);
     scenario.run(1000);
@@ -247,8 +270,10 @@ fn a_remembered_window_keeps_the_ring_on_a_link_that_has_slowed_down() {
     for mbit in [10, 1] {
         let mut options = bursts(1, 3, 20);
         options.shapes.push(Reshape { at: 4800 * MILLI, ..all_links(Side::Uplink, mbit, DEEP_KB) });
-        let scenario = Scenario::loaded(options, 5000 + 20_000 / mbit);
-        assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 3_000_000));
+        for options in outlasting_the_queues(options) {
+            let scenario = Scenario::loaded(options, 5000 + 20_000 / mbit);
+            assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 3_000_000));
+        }
     }
 }
 

@@ -12,7 +12,7 @@ fn case_b14_a_node_that_stood_still_speaks_only_when_it_is_back() {
     let mut options = Scenario::options(2);
     options.load.burst = 20;
     options.load.long = 200_000;
-    let mut scenario = Scenario::with(options);
+    let mut scenario = Scenario::with(options.classic());
     scenario.wait_for_one_ring(1500);
     for round in 0..u64::from(rounds(100)) {
         let before = [scenario.rings(0), scenario.rings(1)];
