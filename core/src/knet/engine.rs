@@ -137,8 +137,7 @@ impl Engine {
                 link.sent_large |= batch.frames.stride() > SMALL;
                 paths.push(link.path);
                 if status {
-                    // The token is late, so data may need another link, or one that has just returned.
-                    link.heartbeat.hurry();
+                    link.heartbeat.on_late_token(now);
                     self.deadline = self.deadline.min(Some(link.deadline(&self.local.settings).max(now)));
                 }
             }

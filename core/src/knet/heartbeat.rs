@@ -3,6 +3,8 @@
 use super::settings::LinkSettings;
 use crate::time::{Instant, Span};
 
+/// Status frames that are closer than this belong to one delay of the token.
+const LATE_SERIES: Span = Span::from_millis(500);
 /// Shortest interval between timed pings.
 const SPACING: Span = Span::from_millis(10);
 /// Shortest time after which an answer is overdue.
@@ -44,6 +46,8 @@ pub(super) struct Heartbeat {
     needed: bool,
     /// The next ping is wanted early.
     hurried: bool,
+    /// When the token was last late.
+    token_late: Option<Instant>,
     overdue: bool,
     last_ping: Option<Instant>,
     last_pong: Instant,
@@ -98,6 +102,13 @@ impl Heartbeat {
 
     pub fn hurry(&mut self) {
         self.hurried = true;
+    }
+
+    /// The token is late, so data may need another link, or one that has just returned. A link that is up gets one early
+    /// ping per series: on a slow ring, more would all leave while its own queue is longest, and make the link look slow.
+    pub fn on_late_token(&mut self, now: Instant) {
+        let is_first = self.token_late.replace(now).is_none_or(|last| now.since(last) > LATE_SERIES);
+        self.hurried |= !self.up || is_first;
     }
 
     /// No other link to the peer works.

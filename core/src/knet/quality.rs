@@ -9,7 +9,8 @@ use crate::stats::knet::{Condition, LinkQuality};
 use crate::time::{Instant, Span};
 
 /// A pong is slow if it takes this much longer than the link's best, and twice as long.
-const QUEUE_MIN: Span = Span::from_millis(50);
+/// Pings and status frames that queue up during a visit leave about half of this on a link of 2 Mbit/s.
+const QUEUE_MIN: Span = Span::from_millis(100);
 /// A link's best round trip counts as at most this much above that of the peer's fastest link. A link that was
 /// congested from the start has never shown its own.
 const SKEW_MAX: Span = Span::from_millis(100);

@@ -33,7 +33,7 @@ use self::admission::Admission;
 use self::cause::Cause;
 use self::exchange::{Exchange, Receipt};
 pub use self::monitor::SyncWait;
-use self::monitor::{Monitor, Scene, LATE_TICKS};
+use self::monitor::{Monitor, Scene};
 pub use self::position::Route;
 use self::position::{Phase, Position, Sender};
 use self::table::Member;
@@ -515,13 +515,13 @@ impl Supervisor {
     ) -> Option<Demand> {
         let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
         // Every member had committed to the watched ring before its token came here.
-        let (terms, applies) = (leases.terms?, ring == leases.ring || sent >= leases.since);
+        let applies = ring == leases.ring || sent >= leases.since;
         let member = leases.get_mut(from)?;
         if member.incarnation != run {
             let (old, is_successor) = (member.incarnation, sent >= member.since);
             return is_successor.then(|| self.release(from, old, u64::MAX, Cause::Ended, call)).flatten();
         }
-        let (was_late, is_active) = (now.since(member.answered) > terms.ticks(LATE_TICKS), member.rejected.is_none());
+        let (was_late, is_active) = (sent.since(member.answered) > budget::STALL, member.rejected.is_none());
         let is_news = applies && status.rejected != member.rejects;
         if is_news {
             member.rejects_since = if member.rejects.is_empty() { now } else { member.rejects_since };

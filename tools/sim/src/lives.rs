@@ -39,7 +39,7 @@ impl World {
         let config = self.config_of(at);
         let knet = self.open_knet(at, config.seed);
         let (first_seq, rule_off) = (self.options.start(), self.options.rule_off);
-        let slow_delivery = self.options.slow_delivery.filter(|_| at % 2 == 0);
+        let slow_delivery = self.options.slow_delivery.filter(|_| at.is_multiple_of(2));
         let setup = Setup { config, first_seq, corosync: self.hosts[at].plain, slow_delivery, rule_off };
         let node = Recorder::new(setup, self.recorded_host == Some(at));
         let host = &mut self.hosts[at];

@@ -186,11 +186,11 @@ fn case_r01_the_others_go_on_whatever_one_node_loses() {
     each(cases.flat_map(|case| losses().map(move |loss| (case, loss))), |(case, loss)| lossy(case, loss));
 }
 
-/// Above 90 % of inbound loss, too few joins of a single corosync node arrive to measure it.
+/// Above 90 % of loss, a single other evensong node and the joins of a corosync node do not suffice to measure it.
 #[test]
 fn case_r01_the_others_go_on_beside_corosync() {
     let cases = Case::beside_corosync().flat_map(|case| losses().map(move |loss| (case, loss)));
-    each(cases.filter(|(_, (inbound, _))| *inbound <= 90), |(case, loss)| lossy(case, loss));
+    each(cases.filter(|(_, (inbound, outbound))| *inbound.max(outbound) <= 90), |(case, loss)| lossy(case, loss));
 }
 
 #[test]
@@ -257,7 +257,8 @@ fn trickle(case: Case, slow: &[usize], is_cut: bool) {
     let mut scenario = case.start_with(options);
     scenario.run(3300 - scenario.world.now / MILLI);
     scenario.world.cut_where(|from, to| is_cut && slow.contains(&from) && !slow.contains(&to));
-    scenario.run(recovery_ms(&scenario) + 300);
+    // The joins of the others wait in the slow port, and a conflict with them gets a grace period.
+    scenario.run(recovery_ms(&scenario) + 700);
     for host in 0..case.hosts {
         let members = scenario.members(host);
         let beside_slow = members.iter().filter(|node| slow.contains(&(**node as usize - 1))).count();

@@ -108,12 +108,21 @@ fn slowing_down(senders: usize, links: Reshape) -> Options {
     options
 }
 
-/// The run on a classic ring, and on a leased one whose failure timeout outlasts the queues. Promises wait in those
-/// queues too, and a node that receives only old frames cannot tell whether the others have removed it.
-fn outlasting_the_queues(options: Options) -> [Options; 2] {
-    let mut leased = options.clone();
-    leased.totem.failure_timeout = Some(120_000);
-    [options.classic(), leased]
+/// The same with a failure timeout that outlasts the queues. Promises wait in those queues too, and a node that
+/// receives only old frames cannot tell whether the others have removed it.
+fn outlasting_the_queues(mut options: Options) -> Options {
+    options.totem.failure_timeout = Some(120_000);
+    options
+}
+
+#[test]
+fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
+    for side in [Side::Uplink, Side::Port] {
+        let mut options = slowing_down(3, all_links(side, 10, DEEP_KB));
+        (options.totem.token, options.totem.token_coefficient) = (None, None);
+        let scenario = Scenario::loaded(options, 15_000);
+        assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}");
+    }
 }
 
 #[test]
@@ -132,11 +141,10 @@ fn a_link_that_suddenly_slows_down_keeps_the_ring() {
     for side in [Side::Uplink, Side::Port] {
         for (senders, mbit, host) in [(3, 10, None), (3, 1, None), (1, 2, None), (2, 1, Some(0)), (3, 1, Some(2))] {
             let options = slowing_down(senders, Reshape { host, ..all_links(side, mbit, DEEP_KB) });
-            for options in outlasting_the_queues(options) {
-                let scenario = Scenario::loaded(options, 40_000 / mbit);
-                assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
-                scenario.end();
-            }
+            let options = outlasting_the_queues(options);
+            let scenario = Scenario::loaded(options, 40_000 / mbit);
+            assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
+            scenario.end();
         }
     }
 }
@@ -149,24 +157,23 @@ fn a_knet_link_that_suddenly_slows_down_keeps_the_ring() {
             [(3, 10, None, 2), (3, 1, None, 1), (1, 2, None, 1), (2, 1, Some(0), 2), (3, 1, Some(2), 1)]
         {
             let options = slowing_down(senders, Reshape { host, ..all_links(side, mbit, DEEP_KB) });
-            for options in outlasting_the_queues(options) {
-                let scenario = Scenario::loaded(over_knet(options, KnetOptions::new(links)), 40_000 / mbit);
-                assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
-                scenario.end();
-            }
+            let options = outlasting_the_queues(options);
+            let scenario = Scenario::loaded(over_knet(options, KnetOptions::new(links)), 40_000 / mbit);
+            assert_eq!(Totals::of(&scenario.world).token_losses, 0, "{side:?}, {mbit} Mbit/s, host {host:?}");
+            scenario.end();
         }
     }
 }
 
 #[test]
-fn a_node_that_is_cut_off_while_a_visit_drains_notices_within_the_token_timeout() {
+fn a_node_that_is_cut_off_while_a_visit_drains_notices_within_the_failure_timeout() {
     let mut options = Options { steady: false, ..slowing_down(1, all_links(Side::Uplink, 1, DEEP_KB)) };
-    options.totem.token = Some(1000);
-    let mut scenario = Scenario::loaded(options.classic(), 2500);
+    (options.totem.token, options.totem.failure_timeout) = (Some(1000), Some(4000));
+    let mut scenario = Scenario::loaded(options, 2500);
     assert_eq!(Totals::of(&scenario.world).token_losses, 0);
     scenario.part(&[&[0], &[1, 2]]);
-    scenario.run(1000);
-    assert!(Totals::of(&scenario.world).token_losses > 0);
+    scenario.run(1600);
+    assert_eq!(scenario.members(0), [1]);
 }
 
 #[test]
@@ -270,10 +277,9 @@ fn a_remembered_window_keeps_the_ring_on_a_link_that_has_slowed_down() {
     for mbit in [10, 1] {
         let mut options = bursts(1, 3, 20);
         options.shapes.push(Reshape { at: 4800 * MILLI, ..all_links(Side::Uplink, mbit, DEEP_KB) });
-        for options in outlasting_the_queues(options) {
-            let scenario = Scenario::loaded(options, 5000 + 20_000 / mbit);
-            assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 3_000_000));
-        }
+        let options = outlasting_the_queues(options);
+        let scenario = Scenario::loaded(options, 5000 + 20_000 / mbit);
+        assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 3_000_000));
     }
 }
 

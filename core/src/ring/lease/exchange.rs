@@ -26,7 +26,7 @@ pub struct Contact {
     /// The incarnation and stamp of the last fresh status, and its arrival.
     incarnation: Incarnation,
     newest: u64,
-    heard: Option<Instant>,
+    pub heard: Option<Instant>,
     /// The stamp to echo, and the promise that this node made at its arrival.
     pub echo: u64,
     pub promise: Span,

@@ -2,7 +2,7 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::budget::StallBudget;
+use super::budget::{StallBudget, STALL};
 use super::cause::Cause;
 use super::conflict;
 use super::exchange::Exchange;
@@ -182,11 +182,11 @@ impl Monitor {
     }
 
     /// Whether this node, or a member that has answered lately, has a flag.
-    fn anyone_says(&self, flag: u16, terms: Terms, scene: &Scene<'_>) -> bool {
-        let is_recent =
-            |member: &Member| scene.env.now.since(member.answered) <= terms.ticks(LATE_TICKS).max(terms.margin());
+    fn anyone_says(&self, flag: u16, scene: &Scene<'_>) -> bool {
+        // On a slow link, a recent status echoes an old request.
+        let is_recent = |node| scene.exchange.contact(node).heard.is_some_and(|at| scene.env.now.since(at) <= STALL);
         self.flags(scene.phase, scene.env.now) & flag != 0
-            || self.leases.active().any(|(_, member)| member.flags & flag != 0 && is_recent(member))
+            || self.leases.active().any(|(node, member)| member.flags & flag != 0 && is_recent(node))
     }
 
     /// Records the state of the ring and of the answers, once per round of requests.
@@ -194,18 +194,18 @@ impl Monitor {
         let now = scene.env.now;
         let previous = std::mem::replace(&mut self.polled, now);
         for (node, member) in self.leases.all_mut().filter(|(_, member)| member.since <= previous) {
-            member.unanswered.record(scene.exchange.contact(node).answered < previous);
+            let missed = scene.exchange.contact(node).answered < previous;
+            member.unanswered.record(missed);
+            member.missed_at = if missed { now } else { member.missed_at };
         }
         let grew = std::mem::replace(&mut self.high.0, scene.high) != scene.high;
         if grew {
             self.high.1 = now;
         }
         // Frames that came with the last token do not count.
-        let is_late =
-            |at: Instant| at.since(self.leases.visit()) > terms.ticks(LATE_TICKS + 1).max(super::budget::STALL);
-        self.receiving = is_late(self.high.1) && now.since(self.high.1) <= super::budget::STALL;
-        let (receiving, device) =
-            (self.anyone_says(flag::RECEIVING, terms, scene), self.anyone_says(flag::DEVICE, terms, scene));
+        let is_late = |at: Instant| at.since(self.leases.visit()) > terms.ticks(LATE_TICKS + 1).max(STALL);
+        self.receiving = is_late(self.high.1) && now.since(self.high.1) <= STALL;
+        let (receiving, device) = (self.anyone_says(flag::RECEIVING, scene), self.anyone_says(flag::DEVICE, scene));
         if device {
             self.budget.restart_wait(now);
         }
@@ -223,7 +223,10 @@ impl Monitor {
             // On a long path the answer to the previous request may still be on its way.
             let contact = scene.exchange.contact(*node);
             let patience = Span(contact.round_trip.min(LIMIT_MARGIN).0 + terms.ticks(1).0 + JITTER.0);
+            // Steady loss can hold up the token although no silence lasts that long.
+            let is_lossy = |member: &Member| member.missed_at > previous && member.unanswered.is_evident();
             contact.answered < previous && now.since(contact.answered) > patience
+                || contact.round_trip < terms.ticks(1) && self.leases.get(*node).is_some_and(is_lossy)
         };
         let missed = (!excused).then(|| peers.iter().copied().filter(has_missed).collect());
         let Some(stall) = self.budget.sample(&peers, missed, token, now).filter(|it| !it.misses.is_empty()) else {

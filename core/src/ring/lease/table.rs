@@ -24,7 +24,9 @@ pub struct Member {
     pub since: Instant,
     /// It has received something that this node sent at this time.
     pub answered: Instant,
+    /// The rounds of status requests that it has missed, and when the last was noticed.
     pub unanswered: Unanswered,
+    pub missed_at: Instant,
     /// Until when this node relies on its promises.
     lease_until: Instant,
     promised_at: Instant,
