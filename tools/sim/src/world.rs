@@ -669,6 +669,14 @@ impl World {
         }
     }
 
+    fn on_reply(&mut self, at: usize, client: ClientId, reply: evensong_proto::Reply) {
+        let client = self.hosts[at].daemon.as_ref().expect("it runs").clients[client.0 as usize - 1];
+        self.answer = Some((client, Status::from_code(reply.error).expect("a cs_error_t value")));
+        if let evensong_proto::ReplyBody::CpgMembership(members) = reply.body {
+            self.clients[client as usize].membership = members.iter().map(|member| (member.node, member.pid)).collect();
+        }
+    }
+
     fn do_output(&mut self, at: usize, output: Output) {
         let World { hosts, checker, trace, .. } = self;
         let host = &mut hosts[at];
@@ -716,14 +724,7 @@ impl World {
             Output::ControlEvent { to: OBSERVER, event } => self.saf.on_verdict(at, &event, checker),
             Output::Reply { client: OBSERVER, .. } => Ok(()),
             _ if Device::receives(&output) => return Device::on_output(self, at, &output),
-            Output::Reply { client, reply } => {
-                self.answer = Some((number(client), Status::from_code(reply.error).expect("a cs_error_t value")));
-                if let evensong_proto::ReplyBody::CpgMembership(members) = reply.body {
-                    self.clients[number(client) as usize].membership =
-                        members.iter().map(|member| (member.node, member.pid)).collect();
-                }
-                Ok(())
-            }
+            Output::Reply { client, reply } => return self.on_reply(at, client, *reply),
             Output::CpgDeliver { to, node, pid, payload }
             | Output::CpgPartialDeliver { to, node, pid, payload, .. } => {
                 checker.on_cpg(at, number(to), (node, pid), bytes(payload))

@@ -268,10 +268,10 @@ impl Leases {
             return Instant(0);
         }
         // If the nodes that have given this one up could be quorate too, neither side steps down, and each would wait for
-        // the other's confirmation.
+        // the other's confirmation. A majority always waits.
         let rivals = self.nodes(|member| member.rejects.binary_search(&me).is_ok());
-        let rivals =
-            if !rivals.is_empty() && rule.could_be_quorate(rivals.iter().copied()) { rivals } else { Vec::new() };
+        let is_rivalry = rule.could_be_quorate(rivals.iter().copied()) && !rule.is_majority(members.iter().copied());
+        let rivals = if is_rivalry { rivals } else { Vec::new() };
         let binding = |node: &NodeId| members.binary_search(node).is_err() && rivals.binary_search(node).is_err();
         let promises = self.promises.iter().filter(|(node, _)| binding(node));
         promises.map(|(_, promise)| promise.until).max().unwrap_or_default()
