@@ -207,7 +207,9 @@ pub fn case_f04_data_leaves_a_congested_link() {
         let _running = running;
         cluster.node(1).wait_for_log("link: host: 2 link: 0 is slow (round trip ");
         cluster.node(1).wait_for_log("host: host: 2 (passive) best link: 1 (pri: 1)");
-        let shown = cluster.node(1).shell("evensong status; echo exit status $?");
+        let shown = cluster
+            .node(1)
+            .shell(&format!("{}/bin/evensong status; echo exit status $?", c_tests::stage::usr().display()));
         for words in ["! Link 0 to node2 is slow", "; traffic uses a better link", " SLOW ", "exit status 3"] {
             assert!(shown.contains(words), "{shown}");
         }
