@@ -155,9 +155,12 @@ fn case_b62_what_follows_from_a_timeout_is_as_after_a_fresh_start() {
 #[test]
 fn case_b62_nodes_are_missed_by_the_new_timeout() {
     let Some(lab) = lab(2) else { return };
-    let ring = lab.wait_for_ring(&[1, 2]);
+    let before = lab.wait_for_ring(&[1, 2]);
     lab.configure(Config::default().token(10_000));
     reload(&lab).expect_success();
+    // A ring with the same members applies the new failure timeout.
+    lab.node(1).wait_for_log(&format!("A new membership (1.{:x}) was formed", before.seq + 4));
+    let ring = lab.wait_for_ring(&[1, 2]);
     lab.node(2).pause();
     // Far beyond the old timeout, far below the new one.
     std::thread::sleep(Duration::from_secs(3));
