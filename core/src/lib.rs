@@ -25,4 +25,5 @@ pub mod stats;
 pub mod submit;
 pub mod sync;
 pub mod time;
+pub mod votes;
 pub mod wire;

@@ -1,11 +1,8 @@
 //! The timeouts of fast membership that a node announces.
 
-use std::ops::RangeInclusive;
-
 use crate::time::Span;
+pub use crate::wire::commit::FAILURE_TIMEOUT_MS;
 
-/// The range of `evensong.failure_timeout_ms`.
-pub const FAILURE_TIMEOUT_MS: RangeInclusive<u32> = 500..=3_600_000;
 /// `token_coefficient` does not raise the default above this, which keeps a large cluster within a watchdog of 60 s.
 const COEFFICIENT_CAP_MS: u32 = 30_000;
 

@@ -21,7 +21,6 @@ mod position;
 mod probation;
 mod table;
 mod terms;
-mod votes;
 
 use std::collections::BTreeMap;
 
@@ -39,7 +38,6 @@ use self::position::{Phase, Position, Sender};
 use self::table::Member;
 use self::terms::Negotiation;
 pub use self::terms::Terms;
-pub use self::votes::QuorumRule;
 use super::env::{log, send, Env, Outputs};
 use super::membership::Call;
 use super::mutation::Mutation;
@@ -49,6 +47,7 @@ use crate::config::NodeConfig;
 use crate::health::{Fault, Standing};
 use crate::output::{LogLevel, Output};
 use crate::time::{Instant, Span};
+use crate::votes::QuorumRule;
 use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Body, Incarnation, Mark, Status, StatusFrame};

@@ -42,7 +42,7 @@ pub use self::detector::is_overdue;
 use self::detector::{FailureDetector, Suspicion};
 use self::env::{log, Env, Outputs};
 use self::hold::{TokenHold, Visit};
-pub use self::lease::{QuorumRule, Supervisor, SyncWait};
+pub use self::lease::{Supervisor, SyncWait};
 use self::membership::{Call, Membership, Transition};
 use self::mutation::Mutation;
 use self::notices::RetransmitLog;

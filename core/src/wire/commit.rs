@@ -16,14 +16,17 @@
 //! frame comes from a machine of the other byte order (nobody has filled it in yet); the same
 //! here. Other bytes after the entries are ignored.
 
+use std::ops::RangeInclusive;
+
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
 
 use super::frame::{read_nodes, read_ring, write_nodes, write_ring, FrameHeader, FrameType, HEADER, RING_ID};
 use super::status::Incarnation;
-use crate::config::FAILURE_TIMEOUT_MS;
 use crate::seq::Seq;
 
+/// The range of a ring's failure timeout, and so of `evensong.failure_timeout_ms`.
+pub const FAILURE_TIMEOUT_MS: RangeInclusive<u32> = 500..=3_600_000;
 const LEASE_MAGIC: [u8; 4] = *b"evl1";
 
 /// Size of a commit token without members.

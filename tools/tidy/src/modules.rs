@@ -8,7 +8,7 @@ use crate::references::References;
 const CORE: &[&str] = &[
     "time+seq+run+flight",
     "wire",
-    "pack+map+config+links features",
+    "pack+map+config+links features votes",
     "input+output+frames+submit health",
     "stats",
     "ring sync service knet",
@@ -22,11 +22,12 @@ const DAEMON: &[&str] = &[
     "config",
     "error",
     "process",
-    "args errands readings watchdog",
+    "args errands readings sentinel watchdog",
     "stats",
     "effects",
     "event_loop compare",
     "start",
+    "bin",
 ];
 
 /// The only part of the daemon that knows the shared-memory format.

@@ -10,13 +10,13 @@ use super::pacer::Pacer;
 use super::position::Phase;
 use super::table::{Leases, Member};
 use super::terms::Terms;
-use super::votes::QuorumRule;
 use super::Demand;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Env, Outputs};
 use crate::ring::mutation::Mutation;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
+use crate::votes::QuorumRule;
 use crate::wire::status::flag;
 
 /// A lease of this age in ticks is renewed by status.
@@ -350,7 +350,7 @@ impl Monitor {
             Phase::Forming | Phase::Synchronizing if has_token && now.since(self.high.1) < terms.stall_limit => {
                 return None
             }
-            Phase::Gather if self.all_answer.is_none() => return None,
+            Phase::Gather if self.all_answer.is_none() || self.reports().next().is_some() => return None,
             Phase::Gather => Demand::Open,
             _ => Demand::Gather,
         };

@@ -12,8 +12,8 @@ use evensong_proto::ids::{NodeId, RingId};
 use super::cause::Cause;
 use super::conflict::Unanswered;
 use super::terms::{Agreement, Terms};
-use super::votes::QuorumRule;
 use crate::time::{Instant, Span};
+use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
 
 /// Another member of the watched ring, or of the one before until the new ring has its quorum verdict.

@@ -41,8 +41,8 @@ use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::config::NodeConfig;
 use crate::map::{Change, RELOADING, RELOAD_STATUS};
 use crate::output::{LogLevel, Output};
-use crate::ring::QuorumRule;
 use crate::time::Instant;
+use crate::votes::QuorumRule;
 use crate::wire::service::Incoming;
 
 /// Longest name of a quorum device, in bytes.

@@ -1,3 +1,5 @@
+//! Status frames, marks and lease offers: round trips, truncation and damage.
+
 use proptest::collection::btree_set;
 use proptest::prelude::*;
 

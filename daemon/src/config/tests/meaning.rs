@@ -73,11 +73,7 @@ udpu;#totem;interface { | udp;interface {;mcastaddr: 224.0.0.1 | warning: | rese
 #top | logging {;logging_daemon {;name: corosync;debug: yes;};} | error: logging.logging_daemon.debug | trace
 #top | logging {;logger_subsys {;subsys: CPG;to_logfile: yes;};} | warning: | logfile is not set
 #top | evensong {;nodeid: 5;} | warning: evensong.nodeid | ignored
-#top | evensong {;failure_timeout_ms: 0;} | error: evensong.failure_timeout_ms | between 500 and 3600000
-#top | evensong {;failure_timeout_ms: 499;} | error: evensong.failure_timeout_ms | between 500 and 3600000
-#top | evensong {;failure_timeout_ms: 3600001;} | error: evensong.failure_timeout_ms | between 500 and 3600000
 #top | evensong {;fast_membership: no;failure_timeout_ms: 500;} | warning: evensong.failure_timeout_ms | ignored
-#top | evensong {;fast_membership: off;} | error: evensong.fast_membership | yes
 "#;
 
 fn look_up(name: &str) -> std::io::Result<Vec<IpAddr>> {
@@ -106,6 +102,18 @@ fn each_cause_is_named_and_the_file_still_starts() {
         accepted(&outcome, &parts[2..]);
         assert_eq!(outcome.for_test(false).1, parts[2].starts_with("warning"), "{case}");
     }
+}
+
+#[test]
+fn a_wrong_membership_setting_is_refused_with_its_range() {
+    let verify = |line: &str| verify("#top", &format!("evensong {{;{line};}}"));
+    for ms in [0, 499, 3_600_001] {
+        rejected(
+            &verify(&format!("failure_timeout_ms: {ms}")),
+            &["evensong.failure_timeout_ms", "between 500 and 3600000"],
+        );
+    }
+    rejected(&verify("fast_membership: off"), &["evensong.fast_membership", "yes"]);
 }
 
 #[test]

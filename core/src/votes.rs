@@ -26,22 +26,22 @@ impl QuorumRule {
     }
 
     /// The votes that a node is known to have.
-    pub(super) fn votes_of(&self, node: NodeId) -> u64 {
+    pub(crate) fn votes_of(&self, node: NodeId) -> u64 {
         self.votes.get(&node).map_or(0, |votes| u64::from(*votes))
     }
 
-    pub(super) fn could_be_quorate(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
+    pub(crate) fn could_be_quorate(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
         let votes: Option<u64> =
             nodes.into_iter().map(|node| self.votes.get(&node).map(|votes| u64::from(*votes))).sum();
         votes.is_none_or(|votes| votes >= self.with_help.into())
     }
 
-    pub(super) fn is_majority(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
+    pub(crate) fn is_majority(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
         self.total > 0 && nodes.into_iter().map(|node| self.votes_of(node)).sum::<u64>() >= self.unaided.into()
     }
 
     /// Whether nodes with these votes cannot be quorate, while all others could.
-    pub(super) fn is_outvoted(&self, votes: u64) -> bool {
+    pub(crate) fn is_outvoted(&self, votes: u64) -> bool {
         votes < self.with_help.into() && u64::from(self.total).saturating_sub(votes) >= self.with_help.into()
     }
 }
