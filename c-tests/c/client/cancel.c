@@ -87,13 +87,17 @@ static void round_of(int how)
 	struct cpg_name group = {.length = 6, .value = "cancel"};
 	cpg_handle_t handle;
 	pthread_t thread;
+	cs_error_t error;
 	long before;
 	int i;
 
 	way = how;
 	calm = 0;
 	CHECK(cpg_initialize(&handle, &callbacks) == CS_OK);
-	CHECK(cpg_join(handle, &group) == CS_OK);
+	/* The previous round's membership lasts until the daemon has seen its connection close. */
+	while ((error = cpg_join(handle, &group)) == CS_ERR_TRY_AGAIN)
+		usleep(100);
+	CHECK(error == CS_OK);
 	for (i = 0; i < 5; i++) {
 		inside = 0;
 		CHECK(pthread_create(&thread, NULL, dispatch, &handle) == 0);
