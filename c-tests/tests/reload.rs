@@ -156,20 +156,23 @@ fn case_b62_what_follows_from_a_timeout_is_as_after_a_fresh_start() {
 fn case_b62_nodes_are_missed_by_the_new_timeout() {
     let Some(lab) = lab(2) else { return };
     let before = lab.wait_for_ring(&[1, 2]);
-    lab.configure(Config::default().token(10_000));
+    lab.configure(Config::default().token(3000));
     reload(&lab).expect_success();
     // A ring with the same members applies the new failure timeout.
     lab.node(1).wait_for_log(&format!("A new membership (1.{:x}) was formed", before.seq + 4));
     let ring = lab.wait_for_ring(&[1, 2]);
     lab.node(2).pause();
-    // Far beyond the old timeout, far below the new one.
+    // Beyond the old failure timeout of 2.2 s, far below the new one of 6.6 s.
     std::thread::sleep(Duration::from_secs(3));
     lab.node(2).resume();
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
     lab.configure(Config::default().token(500));
     reload(&lab).expect_success();
+    lab.node(1).wait_for_log(&format!("A new membership (1.{:x}) was formed", ring.seq + 4));
+    // The promises of the previous ring remain binding.
+    std::thread::sleep(Duration::from_millis(6600));
     lab.node(2).kill();
-    assert!(lab.ring_within(&[1], Duration::from_secs(9)).is_ok(), "{}", lab.node(1).log());
+    assert!(lab.ring_within(&[1], Duration::from_secs(5)).is_ok(), "{}", lab.node(1).log());
 }
 
 #[test]
