@@ -36,7 +36,8 @@ fn names_node_2(lab: &Lab) {
 
 #[test]
 fn a_node_that_receives_nothing_is_the_only_one_to_go() {
-    without_node_2(Config::default(), [Corosync, Evensong, Evensong], |lab| lab.loss(2, 100), |_| {});
+    let drop_all = |lab: &Lab| lab.rules(2, "add rule netdev lab loss drop\n");
+    without_node_2(Config::default(), [Corosync, Evensong, Evensong], drop_all, |_| {});
 }
 
 #[test]

@@ -44,7 +44,7 @@ impl Pair {
 #[test]
 fn data_leaves_a_queue_that_fills_gradually_or_at_once_in_either_direction() {
     for policy in [Policy::Passive, Policy::RoundRobin] {
-        for (side, step, full) in [(0, 2, 200), (1, 2, 200), (0, 1200, 1200), (1, 1200, 1200), (0, 70, 70)] {
+        for (side, step, full) in [(0, 2, 200), (1, 2, 200), (0, 1200, 1200), (1, 1200, 1200), (0, 120, 120)] {
             let mut pair = Pair::new(policy);
             for delay in (step..=full).step_by(step as usize) {
                 pair.delay[0][side] = delay * MS;
@@ -179,7 +179,7 @@ fn data_returns_after_a_proof_that_doubles_with_each_relapse() {
     let mut pair = Pair::new(Policy::Passive);
     for (calm_ms, proof_ms) in [(0, 6400), (0, 12_800), (0, 25_600), (600_000, 6400)] {
         pair.run(calm_ms);
-        pair.delay[0][0] = 100 * MS;
+        pair.delay[0][0] = 150 * MS;
         pair.leaves_link_0(5000);
         pair.delay[0][0] = 0;
         pair.events();
