@@ -39,7 +39,10 @@ impl Case {
         let mut scenario = Scenario::with(self.options());
         scenario.wait_for_one_ring(3000);
         scenario.run(2000);
-        assert_eq!(Timeouts::of(&scenario.totem()).unwrap().failure, self.failure_ms() * MILLI);
+        assert_eq!(
+            Timeouts::of(&scenario.totem()).expect("the scenario provides it").failure,
+            self.failure_ms() * MILLI
+        );
         scenario
     }
 
@@ -47,10 +50,11 @@ impl Case {
     /// reached all healthy nodes within 0.5 s, the sum of the stalls in milliseconds, and whether a node was removed.
     fn suffer(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
         let mut world = World::new(self.options(), 0);
-        let mut trial = Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).unwrap();
+        let mut trial =
+            Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).expect("the scenario provides it");
         trial.inject();
         assert_eq!(trial.world.wrong, None, "{self:?}");
-        let service = trial.world.membership.service.as_ref().unwrap();
+        let service = trial.world.membership.service.as_ref().expect("the scenario provides it");
         let stalls = service.stalls.iter().map(|stall| stall.end - stall.start).sum::<u64>();
         let (percent, stalls) = (service.percent_within(500 * MILLI), stalls + service.stall(trial.world.now));
         assert_eq!(trial.recover(), Ok(()), "{self:?}");
