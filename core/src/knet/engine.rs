@@ -15,7 +15,8 @@ use super::{FRAME_MAX, LINKS_MAX};
 use crate::run::Run;
 use crate::stats::knet::{DropCounters, KnetStats, LinkCounters};
 use crate::time::{Instant, Span};
-use crate::wire::status::is_status;
+use crate::wire::frame::{FrameHeader, FrameType};
+use crate::wire::status::{is_status, Mark};
 
 /// All peers are told the sequence number at its multiples of this, even if they get no data.
 const ANNOUNCE_EVERY: u16 = 8191;
@@ -121,6 +122,9 @@ impl Engine {
         if frames.bytes().is_empty() || frames.stride() > FRAME_MAX {
             return None;
         }
+        if compression == 0 && is_classic_join(frames.frame(0)) {
+            self.on_classic_gather(now);
+        }
         let (broadcast, before) = (to.0 == 0, self.local.seq);
         let status = compression == 0 && is_status(frames.frame(0));
         // A retransmitted token is the first sign of a failed link.
@@ -158,6 +162,13 @@ impl Engine {
             self.summarize(now);
         }
         Some(batch)
+    }
+
+    #[cold]
+    fn on_classic_gather(&mut self, now: Instant) {
+        if self.hosts.iter_mut().map(Host::on_classic_gather).filter(|changed| *changed).count() > 0 {
+            self.advance(now);
+        }
     }
 
     fn repeats(&mut self, to: NodeId, frame: &[u8]) -> bool {
@@ -372,4 +383,11 @@ impl Engine {
         let at = self.index(path.node)?;
         self.hosts[at].links.iter_mut().find(|link| link.path == path)
     }
+}
+
+/// Whether a frame is the join of a ring without leases. A leave message names node 0.
+#[inline]
+fn is_classic_join(frame: &[u8]) -> bool {
+    FrameHeader::decode(frame).is_ok_and(|header| header.kind == FrameType::Join && header.node != NodeId(0))
+        && Mark::decode(frame).is_none()
 }

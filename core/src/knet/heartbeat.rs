@@ -171,6 +171,15 @@ impl Heartbeat {
         self.up &= !self.failing;
     }
 
+    /// Takes the link down if it has lost more pings than one outage explains. Returns whether it did.
+    pub fn fail_if_lossy(&mut self) -> bool {
+        let is_lossy = self.up && self.debt >= GAP_MAX;
+        if is_lossy {
+            (self.up, self.failing) = (false, true);
+        }
+        is_lossy
+    }
+
     /// This process did not run for `pause`; a pong may be waiting in the socket.
     pub fn excuse(&mut self, pause: Span, now: Instant) {
         self.waiting = self.waiting.map(|since| since.after(pause).min(now));

@@ -55,6 +55,8 @@ pub(super) struct Host {
     turn: u32,
     /// The last data or pong; `None` before the first pong.
     heard: Option<Instant>,
+    /// The peer gets no grace until it is reachable again.
+    given_up: bool,
     /// Until data is sent to the peer, pings carry sequence number 0, which tells it that this node restarted.
     sent_data: bool,
     dedup: Dedup,
@@ -82,6 +84,7 @@ impl Host {
             chosen: LinkSet::default(),
             turn: 0,
             heard: None,
+            given_up: false,
             sent_data: false,
             dedup: Dedup::new(),
             reassembly: PartialFrames::default(),
@@ -132,7 +135,22 @@ impl Host {
         self.links.iter_mut().for_each(|link| link.advance(seq, local, now));
         self.reassembly.expire(now, |seq| self.dedup.covers(seq));
         self.report(local);
+        self.given_up &= !self.is_reachable();
         self.chosen = self.choose(local.settings.policy, now);
+    }
+
+    /// A classic ring has ended, so links get no more patience than with libknet. The few packets of a lossy link would
+    /// restart consensus timeouts, which stalls the healthy nodes or keeps the lossy one quorate beside them.
+    /// Returns whether anything changed.
+    pub fn on_classic_gather(&mut self) -> bool {
+        let mut changed = false;
+        for link in &mut self.links {
+            changed |= link.heartbeat.fail_if_lossy();
+        }
+        if changed || !(self.given_up || self.is_reachable()) {
+            (self.given_up, changed) = (true, true);
+        }
+        changed
     }
 
     fn report(&mut self, local: &mut Local) {
@@ -154,7 +172,7 @@ impl Host {
     }
 
     fn is_in_grace(&self, link: &Link, now: Instant) -> bool {
-        self.heard.is_some_and(|heard| now.since(heard) < link.grace())
+        !self.given_up && self.heard.is_some_and(|heard| now.since(heard) < link.grace())
     }
 
     /// A suspect link is backed up at once: waiting for its timeout would use up most of the token's. If all links are

@@ -155,8 +155,7 @@ fn a_node_that_receives_nothing_is_the_only_one_to_go() {
 
 #[test]
 fn a_node_that_receives_nothing_is_the_only_one_to_go_beside_corosync() {
-    // The stand-in lacks libknet, which would stop the deaf node's joins.
-    let cases = Case::all(3, 8).chain(Case::all(5, 1)).filter(|case| !case.knet);
+    let cases = Case::all(3, 8).chain(Case::all(5, 1));
     each(cases.map(|case| case.with_corosync(0)), |case| deaf(case, 2));
     each(Case::beside_corosync(), |case| deaf(case, 2));
 }
@@ -191,6 +190,21 @@ fn case_r01_the_others_go_on_whatever_one_node_loses() {
 fn case_r01_the_others_go_on_beside_corosync() {
     let cases = Case::beside_corosync().flat_map(|case| losses().map(move |loss| (case, loss)));
     each(cases.filter(|(_, (inbound, outbound))| *inbound.max(outbound) <= 90), |(case, loss)| lossy(case, loss));
+}
+
+/// With libknet the links go down, and the node is excluded as if it had crashed.
+#[test]
+fn case_r01_over_knet_a_lossy_node_that_does_not_withdraw_costs_one_recovery() {
+    let losses = [(90, 90), (95, 95), (99, 99), (95, 0), (0, 95)];
+    let cases = Case::all(3, 4).filter(|case| case.knet).map(|case| case.with_corosync(0));
+    each(cases.flat_map(|case| losses.map(|loss| (case, loss))), |(case, loss)| {
+        let mut scenario = case.start();
+        case.lose(&mut scenario, loss);
+        let recovery = recovery_ms(&scenario);
+        let gap = case.watch(&mut scenario, 4 * recovery);
+        assert!(gap <= recovery + 700, "{case:?}, {loss:?}: no delivery for {gap} ms");
+        case.assert_excluded(&scenario);
+    });
 }
 
 #[test]

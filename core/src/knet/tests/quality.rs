@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::stats::knet::{Condition, LinkQuality};
+use crate::wire::frame::{FrameHeader, FrameType};
+use crate::wire::status::Mark;
 
 const MS: u64 = 1_000_000;
 
@@ -251,12 +253,44 @@ fn a_link_is_up_three_pongs_after_a_clean_outage() {
     }
 }
 
+fn frame(kind: FrameType, node: u32) -> Vec<u8> {
+    let (order, mut frame) = (evensong_proto::cursor::Order::NATIVE, Vec::new());
+    FrameHeader { order, kind, encapsulated: 0, node: NodeId(node), target: NodeId(0) }.encode(&mut frame);
+    frame
+}
+
+#[test]
+fn only_a_classic_join_ends_the_grace_and_only_until_the_link_is_up() {
+    let mut leased_join = frame(FrameType::Join, 1);
+    Mark { flags: 0, incarnation: Default::default(), ring_seq: 4 }.encode(&mut leased_join);
+    let mut pair = lossy_pair([0; 2], 1);
+    for (frame, ends) in [(frame(FrameType::Join, 1), true), (frame(FrameType::Join, 0), false), (leased_join, false)] {
+        assert_eq!(pair.send(0, &frame), [0]);
+        pair.loss[0] = [100, 0];
+        pair.run(3000);
+        assert!(pair.connected() == [false; 2] && accepts(&mut pair, b"data"));
+        assert_eq!(pair.send(0, &frame).is_empty(), ends);
+        assert_eq!((accepts(&mut pair, b"data"), pair.send(0, b"data").is_empty()), (!ends, ends));
+        pair.loss[0] = [0; 2];
+        pair.run(3000);
+    }
+}
+
+#[test]
+fn classic_joins_take_a_lossy_link_down_early() {
+    let lasts = |frame: &[u8], seed| {
+        let mut pair = lossy_pair([80, 0], seed);
+        pair.wait(30_000, |pair| pair.send(0, frame).is_empty())
+    };
+    let total = |frame: &[u8]| (1..20).map(|seed| lasts(frame, seed)).sum::<usize>();
+    let (joins, data) = (total(&frame(FrameType::Join, 1)), total(&frame(FrameType::Mcast, 1)));
+    assert!(3 * joins < 2 * data, "{joins} ms with joins, {data} ms with data");
+}
+
 #[test]
 fn data_renews_the_grace_but_joins_do_not() {
-    use crate::wire::frame::{FrameHeader, FrameType};
     for (kind, renews) in [(FrameType::Mcast, true), (FrameType::Join, false), (FrameType::MergeDetect, false)] {
-        let (order, mut frame) = (evensong_proto::cursor::Order::NATIVE, Vec::new());
-        FrameHeader { order, kind, encapsulated: 0, node: NodeId(2), target: NodeId(0) }.encode(&mut frame);
+        let frame = frame(kind, 2);
         let mut pair = lossy_pair([100, 0], 1);
         for second in 1..30 {
             pair.run(1000);

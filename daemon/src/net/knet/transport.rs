@@ -15,6 +15,7 @@ use evensong_core::output::{CryptoPhase, LogLevel};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
 use evensong_core::time::{Instant as CoreInstant, Span};
+use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_core::wire::status::is_status;
 use evensong_proto::ids::NodeId;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
@@ -271,8 +272,9 @@ impl Transport for Knet {
         let clock = self.clock(now);
         self.transmitter.set_batching(outbox.batching());
         for (to, run) in outbox.runs() {
-            // The engine must be able to recognize a status frame.
-            if self.compressor.is_none() || is_status(run.bytes()) {
+            // The engine must be able to recognize status frames and joins.
+            let is_join = || FrameHeader::decode(run.bytes()).is_ok_and(|header| header.kind == FrameType::Join);
+            if self.compressor.is_none() || is_status(run.bytes()) || is_join() {
                 self.send_run(*to, run.clone(), 0, clock);
                 continue;
             }
