@@ -104,7 +104,8 @@ impl Votequorum {
         let unaided = basis / 2 + 1;
         let with_help = match settings.tie_breaker {
             _ if nodes.any_member(flag::DEVICE_WINS) => 0,
-            Some(_) => threshold.needed.min(basis / 2),
+            // With an odd total, the smaller half needs half of this ring too.
+            Some(_) => threshold.needed.min((basis / 2).max(present.total.div_ceil(2))),
             None => threshold.needed.min(unaided).saturating_sub(nodes.device_votes),
         };
         QuorumRule { votes, total: basis.saturating_sub(nodes.device_votes), with_help, unaided }
