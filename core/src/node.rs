@@ -1,8 +1,8 @@
 //! The node: one deterministic state machine of ring and services.
 //!
 //! Two calls change it: [`Node::handle`] takes an event, and [`Node::submit`] the requests of a client. After each, the
-//! caller drains [`Node::poll_output`]. A single node delivers everything before the call returns, the submitted message
-//! included. With peers, what exceeds the `DeliveryBudget` follows with the next ticks.
+//! caller drains [`Node::poll_output`]. What exceeds the `DeliveryBudget` follows with the next ticks. A node that builds
+//! no frames has no such backlog, and delivers a submitted message before the call returns.
 //!
 //! `Node` only routes between its parts: `Flow` admits requests, `Multicast` carries cpg and evs messages, `Control`
 //! runs the other services, and `ServiceSync` synchronizes them after a membership change.

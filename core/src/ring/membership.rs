@@ -89,6 +89,8 @@ pub struct Call<'a> {
     /// This node has just resumed from a pause, so the frames that it reads may be old.
     pub resumed: bool,
     pub syncing: bool,
+    /// The last configuration still waits for delivery, so this node cannot commit to another ring.
+    pub installing: bool,
     /// When the ring last delivered; `None` during a membership change.
     pub progress: Option<Instant>,
     /// Bytes of a full data frame.
@@ -601,7 +603,7 @@ impl Membership {
 
     fn shift_to_commit(&mut self, mut token: CommitToken, call: &mut Call<'_>) -> Option<Transition> {
         let at = token.memb_index as usize;
-        token.addrs.get(at).filter(|node| **node == call.env.me)?;
+        token.addrs.get(at).filter(|node| **node == call.env.me && !call.installing)?;
         token.entries[at] = CommitEntry { ring: self.installed, ..call.entry };
         token.memb_index += 1;
         // Members of the old ring whose aru is below the highest one need recovery.

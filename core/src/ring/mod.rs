@@ -167,11 +167,13 @@ impl<M> Ring<M> {
         self.outbox.regular.repack(rewrite);
     }
 
-    /// Service synchronization has ended, and client messages are sent again.
+    /// Service synchronization has ended. Client messages are sent again, unless it was that of an earlier ring.
     pub fn sync_done(&mut self) {
-        self.outbox.syncing = false;
+        self.outbox.syncing = self.ordering.is_installing();
         self.ordering.reassembler.end_sync();
-        self.membership.supervisor.on_synchronized(&self.env);
+        if !self.outbox.syncing {
+            self.membership.supervisor.on_synchronized(&self.env);
+        }
     }
 
     /// Disables a rule of the protocol.
@@ -306,6 +308,7 @@ impl<M> Ring<M> {
             stalled: self.detector.stalled_member(),
             resumed: self.detector.has_resumed(self.env.now),
             syncing: self.outbox.syncing,
+            installing: self.ordering.is_installing(),
             progress,
             full_frame: self.outbox.full_frame(),
         };
@@ -337,10 +340,8 @@ impl<M> Ring<M> {
             }
             Transition::Singleton(changes) => {
                 self.prepare_ring(1);
-                // This ring's synchronization ends at once, so messages of an earlier one would pass for client messages.
-                self.outbox.sync.clear();
                 self.ordering.install(*changes, &self.env);
-                self.outbox.syncing = true;
+                (self.outbox.syncing, self.outbox.draining) = (true, true);
             }
         }
     }
@@ -530,11 +531,7 @@ impl<M> Ring<M> {
     }
 
     fn activity(&self) -> Activity {
-        match self.policy.is_loaded() {
-            _ if self.hold.is_idle() => Activity::Idle,
-            true => Activity::Loaded,
-            false => Activity::Light,
-        }
+        Activity::of(self.hold.is_idle(), self.policy.is_loaded())
     }
 
     fn has_spare_share(&self) -> bool {
@@ -627,8 +624,9 @@ impl<M> Ring<M> {
     pub fn poll_event(&mut self) -> Option<Event<M>> {
         if self.ordering.has_pending() {
             if let Some(event) = self.ordering.poll_pending() {
-                if matches!(event, Event::Config(_)) {
-                    self.outbox.syncing = true;
+                if matches!(event, Event::Config(_)) && self.members().len() == 1 {
+                    // This ring synchronizes at once, so messages of an earlier one would pass for client messages.
+                    self.outbox.sync.clear();
                 }
                 return Some(event);
             }
@@ -636,15 +634,18 @@ impl<M> Ring<M> {
         if !self.is_operational() {
             return None;
         }
-        self.number_queued();
-        self.ordering.poll_window()
+        // On a ring of one, queued messages wait for the earlier ones, so that their senders are held back.
+        self.ordering.poll_window().or_else(|| {
+            self.outbox.draining &= self.outbox.syncing || !self.outbox.is_empty();
+            self.number_queued();
+            self.ordering.poll_window()
+        })
     }
 
     /// Asks to leave the remaining events for later, or reports that there are none. Returns whether they may wait: not
-    /// without peers, and not if the ring could end or send client messages before its configuration is delivered.
+    /// if they are a single node's own messages, which can be in their sender's memory.
     pub fn pause_delivery(&mut self, on: bool, now: Instant) -> bool {
-        let installs_in_order = !self.ordering.is_installing() || self.is_operational() && self.outbox.syncing;
-        let paused = on && self.members().len() > 1 && installs_in_order;
+        let paused = on && (self.members().len() > 1 || self.outbox.draining);
         self.hold.set_delivered(paused.then(|| self.ordering.delivered()), now);
         paused
     }
@@ -709,7 +710,7 @@ impl<M> Ring<M> {
     /// Whether messages have to be put into frames.
     #[inline]
     pub fn builds_frames(&self) -> bool {
-        self.env.always_frame || self.outbox.syncing || !self.membership.is_singleton()
+        self.env.always_frame || self.outbox.draining || !self.membership.is_singleton()
     }
 
     /// Members of the last configuration.

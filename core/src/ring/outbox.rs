@@ -16,12 +16,14 @@ pub struct Outbox {
     pub regular: Queue,
     pub sync: Queue,
     pub syncing: bool,
+    /// A ring of one has yet to synchronize, or to deliver what was queued before.
+    pub draining: bool,
 }
 
 impl Outbox {
     /// For payloads of at most `limit` bytes.
     pub fn new(limit: usize) -> Outbox {
-        Outbox { regular: Queue::new(limit), sync: Queue::new(limit), syncing: true }
+        Outbox { regular: Queue::new(limit), sync: Queue::new(limit), syncing: true, draining: false }
     }
 
     #[inline]

@@ -25,6 +25,7 @@ fn started(config: &NodeConfig) -> Ring<Vec<u8>> {
     ring.start(Instant(0), &mut VecDeque::new());
     while ring.poll_event().is_some() {}
     ring.sync_done();
+    assert!(ring.poll_event().is_none());
     ring
 }
 

@@ -28,6 +28,16 @@ pub enum Activity {
     Loaded,
 }
 
+impl Activity {
+    pub fn of(idle: bool, loaded: bool) -> Activity {
+        match (idle, loaded) {
+            (true, _) => Activity::Idle,
+            (false, true) => Activity::Loaded,
+            (false, false) => Activity::Light,
+        }
+    }
+}
+
 /// The last token sent, and the rotation time from which its retransmission timeout follows.
 #[derive(Debug, Default)]
 pub struct TokenSender {

@@ -4,13 +4,13 @@ use evensong_core::time::Span;
 use evensong_sim::measure::Totals;
 use evensong_sim::options::{Options, Profile};
 use evensong_sim::run::{run, Outcome};
-use evensong_sim::scenario::Scenario;
+use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::workload::{Spec, FLOOD};
 
 #[test]
 fn faults_strike_between_any_two_deliveries() {
     for profile in [Profile::Mixed, Profile::Membership, Profile::Saf] {
-        for seed in 1..=6 {
+        for seed in 1..=u64::from(rounds(48)) {
             let slow_delivery = Some([(1, Span(20_000)), (8, Span(300_000))][seed as usize % 2]);
             let options = Options { slow_delivery, ..Options::draw(seed, profile, None) };
             assert_eq!(run(options, 0).outcome, Outcome::Ok, "{profile:?}, seed {seed}");

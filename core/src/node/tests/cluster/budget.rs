@@ -2,9 +2,10 @@
 
 use super::*;
 
-#[test]
-fn what_a_retransmission_releases_is_delivered_over_several_ticks() {
-    const READERS: usize = 100;
+const READERS: usize = 100;
+
+/// A ring of two with many readers on node 1, and a thousand messages.
+fn with_readers() -> (Cluster, Vec<String>) {
     let mut cluster = Cluster::new(&[1, 2]);
     cluster.run(500);
     for pid in 101..=100 + READERS as u32 {
@@ -15,7 +16,12 @@ fn what_a_retransmission_releases_is_delivered_over_several_ticks() {
     cluster.join(2);
     cluster.run(50);
     cluster.take(1);
-    let messages: Vec<String> = (0..1000).map(|number| format!("<{number}>")).collect();
+    (cluster, (0..1000).map(|number| format!("<{number}>")).collect())
+}
+
+#[test]
+fn what_a_retransmission_releases_is_delivered_over_several_ticks() {
+    let (mut cluster, messages) = with_readers();
     messages.iter().for_each(|message| cluster.mcast(2, message.as_bytes(), Guarantee::Agreed));
 
     // The frame with the first message is lost until the last one has arrived.
@@ -40,4 +46,30 @@ fn what_a_retransmission_releases_is_delivered_over_several_ticks() {
     assert_eq!(portions.iter().map(Vec::len).collect::<Vec<_>>(), [32_800, 32_800, 32_800, 1600]);
     let expected = messages.iter().flat_map(|message| std::iter::repeat_n(format!("2:{message}"), READERS));
     assert!(portions.into_iter().flatten().eq(expected));
+}
+
+#[test]
+fn a_node_that_is_left_alone_delivers_its_queue_over_several_ticks() {
+    let (mut cluster, messages) = with_readers();
+    cluster.join(1);
+    cluster.run(50);
+    cluster.take(1);
+    cluster.cut.push((1, 2));
+    cluster.run(1000);
+    messages.iter().for_each(|message| cluster.mcast(1, message.as_bytes(), Guarantee::Agreed));
+
+    let mut portions = Vec::new();
+    while portions.len() < 2 || cluster.nodes[&1].builds_frames() {
+        cluster.now = cluster.now.max(cluster.nodes[&1].next_deadline().expect("a ring has timers"));
+        cluster.feed(1, Input::Tick);
+        portions.extend(Some(cluster.take(1)).filter(|seen| !seen.is_empty()));
+        if portions.len() == 1 {
+            cluster.mcast(1, b"later", Guarantee::Agreed);
+            assert_eq!(cluster.take(1), Vec::<String>::new(), "it waits for the earlier messages");
+        }
+    }
+    assert!(portions.len() == 4 && portions.iter().all(|seen| seen.len() < 33_000), "{}", portions.len());
+    let sent = messages.iter().map(String::as_str).chain(["later"]);
+    let expected = sent.flat_map(|message| std::iter::repeat_n(format!("1:{message}"), READERS + 1));
+    assert!(portions.into_iter().flatten().filter(|seen| seen.starts_with("1:")).eq(expected));
 }
