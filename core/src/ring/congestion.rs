@@ -111,9 +111,10 @@ pub struct Bounds {
 
 impl Bounds {
     /// Limits a visit to what drains in `time` at the fallback rate, since it cannot be recalled once it is queued.
-    /// The next node sees the delay before it sends.
-    pub fn draining_within(self, time: Span) -> Bounds {
-        let drains = scale(FALLBACK_RATE, time.0, 1_000_000_000) / self.receivers.max(1) / self.frame;
+    /// The next node sees the delay before it sends. A visit of `usual` bytes may take the `longest` time instead.
+    pub fn draining_within(self, time: Span, usual: u64, longest: Span) -> Bounds {
+        let bytes = |time: Span| scale(FALLBACK_RATE, time.0, 1_000_000_000) / self.receivers.max(1);
+        let drains = bytes(time).max(usual.min(bytes(longest))) / self.frame;
         let visit = drains.max(MAX_MESSAGES.into()).min(self.visit.min(self.window).into()).max(1) as u32;
         Bounds { visit, window: self.window.max(1), ..self }
     }

@@ -5,9 +5,10 @@ use evensong_proto::ids::NodeId;
 use super::congestion::{AdaptiveWindow, Bounds, Budget, Controller, Path, Rotation, RotationLoad, FRAME_MIN};
 use super::env::{Env, View};
 use super::frame_size::FrameSize;
+use super::lease::Terms;
 use super::mutation::Mutation;
 use super::ordering::{Sent, WINDOW};
-use crate::config::ADAPTIVE_MAX;
+use crate::config::{ADAPTIVE_MAX, MAX_MESSAGES};
 use crate::seq::Seq;
 use crate::stats::WindowStats;
 use crate::time::{Instant, Span};
@@ -88,7 +89,7 @@ impl SendPolicy {
     }
 
     fn with(selector: Selector, frame_size: FrameSize, buffers: (u32, u32), receivers: u64, env: &Env) -> SendPolicy {
-        let (bounds, large_frames) = bounds(frame_size, buffers, receivers, env);
+        let (bounds, large_frames) = bounds(frame_size, buffers, receivers, false, env);
         SendPolicy {
             selector,
             controller: selector(&bounds, large_frames),
@@ -116,7 +117,8 @@ impl SendPolicy {
 
     /// Derives the bounds again. This must follow any change of the configuration, the features or the sizes.
     pub fn configure(&mut self, env: &Env) {
-        let (bounds, large_frames) = bounds(self.frame_size, self.socket_buffers, self.bounds.receivers, env);
+        let (bounds, large_frames) =
+            bounds(self.frame_size, self.socket_buffers, self.bounds.receivers, self.path.is_long(), env);
         if std::mem::replace(&mut self.large_frames, large_frames) == large_frames {
             self.controller.on_bounds(&self.bounds, &bounds);
         } else {
@@ -210,7 +212,11 @@ impl SendPolicy {
         let (number, shared) =
             (token.token_seq.0 / (self.bounds.receivers as u32 + 1), env.now < self.light.shared_until);
         let rotation = Rotation { number, load, lossless, shared, ..rotation };
+        let was_long = self.path.is_long();
         self.controller.on_rotation(&rotation, &mut self.path, &self.bounds, env.now);
+        if self.path.is_long() != was_long {
+            self.configure(env);
+        }
         (load.frames >= LOADED).then_some(lossless)
     }
 
@@ -360,7 +366,7 @@ fn receive_window(size: FrameSize, buffer: u32, env: &Env) -> u32 {
 }
 
 /// The bounds of a ring, and whether its frames may span many datagrams.
-fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, env: &Env) -> (Bounds, bool) {
+fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, is_long: bool, env: &Env) -> (Bounds, bool) {
     let (config, large_frames) = (&env.config, size.is_large(env.features.all_evensong));
     let (window, visit) = match env.features.adaptive_window {
         Some(window) => (window, size.convert(config.adaptive_max.1, ADAPTIVE_MAX.1)),
@@ -378,7 +384,10 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, env: &En
         receivers,
         corosync: (config.max_messages, size.is_large(false)),
     };
-    (bounds.draining_within(Span(bounds.timeout.0 / 3 * 2)), large_frames)
+    // A long path needs corosync's visit, and leases that are not shortened survive it wherever corosync does.
+    let lease = env.terms.filter(|terms| is_long && !terms.is_shortened()).map_or(Span(0), Terms::lease);
+    let usual = u64::from(MAX_MESSAGES) * u64::from(size.configured);
+    (bounds.draining_within(Span(bounds.timeout.0 / 3 * 2), usual, lease), large_frames)
 }
 
 #[cfg(test)]

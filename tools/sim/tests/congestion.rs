@@ -234,13 +234,15 @@ fn repeated_burst_ms(scenario: &Scenario) -> u64 {
 /// With 5 unchanged rotations, the representative holds the token between the bursts.
 #[test]
 fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
-    for unchanged in [30, 5] {
+    for (unchanged, token) in [(30, 3650), (5, 3650), (30, 1650), (30, 1000)] {
         let mut udpu = bursts(1, 5, 20);
-        udpu.totem.seqno_unchanged_const = Some(unchanged);
+        (udpu.totem.seqno_unchanged_const, udpu.totem.token) = (Some(unchanged), Some(token));
         let knet = |nodes: usize| over_knet(Options { plain_hosts: nodes, ..udpu.clone() }, KnetOptions::new(1));
         let [corosync, times @ ..] = [knet(Corosync::All.hosts()), knet(1), knet(0), udpu.clone()]
             .map(|options| repeated_burst_ms(&Scenario::loaded(options, 7000)));
-        assert!(times.iter().all(|ms| 2 * ms <= 3 * corosync), "{times:?} ms, corosync {corosync} ms");
+        // Over udpu corosync needs 2 s, and its visit is no reason for a larger one.
+        let compared = &times[..if token < 3000 { 2 } else { 3 }];
+        assert!(compared.iter().all(|ms| 2 * ms <= 3 * corosync), "{token}: {times:?} ms, corosync {corosync} ms");
     }
 }
 

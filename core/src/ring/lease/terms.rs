@@ -32,6 +32,11 @@ impl Terms {
         Span(count * (self.timeout.0 / 25).min(TICK_MAX.0))
     }
 
+    /// Whether the setting is below the default.
+    pub fn is_shortened(self) -> bool {
+        self.timeout < self.stall_limit
+    }
+
     /// The time that a node has to react, of which stepping down may take half.
     pub fn margin(self) -> Span {
         self.ticks(1).max(MARGIN_MIN)
