@@ -28,6 +28,8 @@ pub struct Env {
     pub config_version: u64,
     /// The size of the nodelist.
     pub(super) nodes: usize,
+    /// The nodes that can be reached, sorted; `None` if there may be others.
+    pub(super) listed: Option<Vec<NodeId>>,
     /// Whether other nodes are configured.
     pub has_peers: bool,
     pub honour_safe: bool,
@@ -46,6 +48,7 @@ impl Env {
             terms: None,
             config_version: config.config_version,
             nodes: config.nodes.len(),
+            listed: (!config.discovery).then(|| config.nodes.clone()),
             has_peers: config.has_peers(),
             honour_safe: config.honour_safe,
             always_frame: config.always_frame,

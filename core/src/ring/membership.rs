@@ -551,11 +551,15 @@ impl Membership {
         send(call.outputs, ALL, Bytes::from(frame));
     }
 
-    /// The representative sends merge-detects while the ring has no other traffic.
+    /// The representative sends merge-detects while the ring has no other traffic, unless every node is a member.
     pub fn set_idle(&mut self, idle: bool, env: &Env) {
         if !idle {
             self.timers.merge_detect.stop();
-        } else if self.ring.rep == env.me && self.is_operational() && !self.timers.merge_detect.is_running() {
+        } else if self.ring.rep == env.me
+            && self.is_operational()
+            && !self.timers.merge_detect.is_running()
+            && env.listed.as_ref() != Some(&self.members)
+        {
             self.timers.merge_detect.set(env.now.after(env.config.merge));
         }
     }
