@@ -1,5 +1,6 @@
 //! Carries out a [`Plan`], and tells the checkers what it entitles the nodes to.
 
+use evensong_proto::ids::NodeId;
 use evensong_proto::{Guarantee, Request};
 
 use super::{NodeFault, Plan, Replays};
@@ -15,6 +16,8 @@ const MILLI: u64 = 1_000_000;
 const POLL: u64 = 25 * MILLI;
 /// Time for a membership change, once the failure is known.
 const CHANGE: u64 = 500 * MILLI;
+/// Messages that precede the promptness check.
+const WARM_UP: usize = 8;
 
 /// A plan under way. It moves the world's time.
 #[derive(Debug)]
@@ -60,11 +63,18 @@ impl<'a> Trial<'a> {
         // The removal of a second node can leave the bad one with a single broken path.
         let is_ambiguous = matches!(plan.fault, NodeFault::Partial { .. }) && plan.second.is_some();
         if is_contained && !is_ambiguous {
-            let stalls = plan.second.is_none().then(|| stall_bounds(&plan, &timeouts));
+            let stalls = plan.second.is_none().then(|| stall_bounds(&plan, &timeouts, world.options.load.safe > 0));
             world.membership.containment = Some(Containment::new(&world.checker, healthy.clone(), stalls));
-            world.membership.service = Some(Service::new(&healthy, 20 * timeouts.token));
+            let mut service = Service::new(&healthy, 20 * timeouts.token);
+            if let NodeFault::Latency(most, _) = plan.fault {
+                // A long path is no stall. A message waits for the token and for the frames that it has overtaken.
+                // Behind a safe message it waits three more rotations, until the aru has risen and is confirmed.
+                let rotations = if world.options.load.safe > 0 { 5 } else { 2 };
+                service.prompt = service.prompt.max(rotations * (2 * most).min(Service::STALL));
+            }
+            world.membership.service = Some(service);
         }
-        if is_survived(&plan, &timeouts) {
+        if is_survived(&plan, &timeouts, outvotes_the_rest(world, plan.bad)) {
             world.membership.forbid_removals(&world.checker);
         }
         trial.next_message = trial.world.now;
@@ -98,6 +108,11 @@ impl<'a> Trial<'a> {
         self.run_for(latency + CHANGE);
         self.wait_for_ring()?;
         self.world.membership.service = None;
+        // The token's retransmission timeout follows the recovered path only with rotations that are not idle.
+        for _ in 0..WARM_UP {
+            self.send();
+            self.world.run_until(self.world.now + 4 * POLL);
+        }
         Ok(())
     }
 
@@ -157,13 +172,25 @@ impl<'a> Trial<'a> {
     }
 }
 
+/// Whether a host has more votes than all others together.
+fn outvotes_the_rest(world: &World, host: usize) -> bool {
+    let mut ids: Vec<NodeId> = world.hosts.iter().map(|host| host.id).collect();
+    ids.sort_unstable();
+    let nodes = world.options.quorum.options(&ids, 0).nodes;
+    let own: u32 = nodes.iter().filter(|it| it.node == world.hosts[host].id).map(|it| it.votes).sum();
+    2 * own > nodes.iter().map(|it| it.votes).sum()
+}
+
 /// Whether the plan is a single silence or stall that is too short to remove anybody.
-fn is_survived(plan: &Plan, timeouts: &Timeouts) -> bool {
+///
+/// A daemon that is quorate `alone` could remove the others when it resumes, so they step down as if it were silent.
+fn is_survived(plan: &Plan, timeouts: &Timeouts, alone: bool) -> bool {
     let limit = match plan.fault {
         NodeFault::None => NEVER,
         NodeFault::Cut(_) | NodeFault::Partial { .. } | NodeFault::Freeze | NodeFault::Blackout => {
             timeouts.survived_silence()
         }
+        NodeFault::Stall if alone => timeouts.survived_silence(),
         NodeFault::Stall => timeouts.survived_stall(),
         _ => 0,
     };
@@ -171,7 +198,7 @@ fn is_survived(plan: &Plan, timeouts: &Timeouts) -> bool {
 }
 
 /// The longest single stall that the fault may cause, and the most within the window of the stall budget.
-fn stall_bounds(plan: &Plan, timeouts: &Timeouts) -> (u64, u64) {
+fn stall_bounds(plan: &Plan, timeouts: &Timeouts, has_safe: bool) -> (u64, u64) {
     let Timeouts { failure, stall_limit, token, tick, .. } = *timeouts;
     let slow = |time: u64| time + time / 100;
     // A frame that arrives late, or a replayed "stalled", is contact.
@@ -180,11 +207,14 @@ fn stall_bounds(plan: &Plan, timeouts: &Timeouts) -> (u64, u64) {
         NodeFault::Stall | NodeFault::Overload { .. } => stall_limit + 4 * tick,
         _ => failure,
     };
+    // The budget ends a stall after S + 1 s, and the removal waits for the last promise.
+    let exhausted = stall_limit + 1000 * MILLI + failure;
     let longest = match plan.fault {
         NodeFault::Crash => 0,
         NodeFault::PowerOff | NodeFault::Freeze | NodeFault::Stall | NodeFault::Cut(_) if !is_replayed => silence,
-        // The budget ends a stall after S + 1 s, and the removal waits for the last promise.
-        _ => stall_limit + 1000 * MILLI + failure,
+        _ => exhausted,
     };
-    (slow(longest) + CHANGE, slow(longest.max(silence) + 2 * silence + 3 * token) + CHANGE)
+    let total = slow(longest.max(silence) + 2 * silence + 3 * token) + CHANGE;
+    // A message behind a safe one needs several rotations, and an intermittent fault can stall each of them.
+    (if has_safe && longest == exhausted { total } else { slow(longest) + CHANGE }, total)
 }
