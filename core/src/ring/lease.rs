@@ -32,7 +32,7 @@ use self::admission::Admission;
 use self::cause::Cause;
 use self::exchange::{Exchange, Receipt};
 pub use self::monitor::SyncWait;
-use self::monitor::{Monitor, Scene};
+use self::monitor::{Monitor, Poll, Scene};
 pub use self::position::Route;
 use self::position::{Phase, Position, Sender};
 use self::table::Member;
@@ -52,8 +52,6 @@ use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Body, Incarnation, Mark, Status, StatusFrame};
 
-/// An echo is accepted for the failure timeout, and at least this long.
-const ECHO_AGE_MIN: Span = Span::from_millis(2000);
 /// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
 const HANDSHAKE: u8 = 3;
 /// The time to agree on a merged ring, beyond four join intervals.
@@ -98,7 +96,7 @@ impl Supervisor {
         Supervisor {
             exchange: Exchange::new(config.seed),
             negotiation,
-            monitor: Monitor::default(),
+            monitor: Monitor::new(config.seed ^ u64::from(config.node.0)),
             admission: Admission::default(),
             rule: QuorumRule::default(),
             position: Position { open: true, ..Position::default() },
@@ -138,7 +136,7 @@ impl Supervisor {
         if std::mem::replace(&mut self.position.phase, Phase::Gather) == Phase::Forming || self.position.open {
             self.abort_merge(env);
         }
-        self.negotiation.agreement = None;
+        (self.negotiation.agreement, self.monitor.gather_began) = (None, env.now);
     }
 
     /// A merge has failed. Its hosts blame the guests, unless a member or a classic daemon has interfered.
@@ -172,14 +170,14 @@ impl Supervisor {
         self.update_protection();
     }
 
-    /// A visit of the regular token. `progress`: its aru has advanced or is complete.
+    /// A visit of the regular token that has `sent` frames. `progress`: its aru has advanced or is complete.
     #[inline]
-    pub fn on_visit(&mut self, progress: bool, env: &Env, outputs: &mut Outputs) {
+    pub fn on_visit(&mut self, progress: bool, sent: u32, env: &Env, outputs: &mut Outputs) {
         let Some(terms) = self.negotiation.terms else { return };
         if self.negotiation.agreement.is_some() {
             self.watch(env, outputs);
         }
-        self.monitor.on_visit(terms, progress && self.position.phase == Phase::Settled, env.now);
+        self.monitor.on_visit(terms, progress && self.position.phase == Phase::Settled, sent, env.now);
     }
 
     #[cold]
@@ -206,7 +204,7 @@ impl Supervisor {
         self.update_protection();
         if let (None, Some(watched)) = (self.negotiation.terms, self.monitor.leases.terms) {
             let former = self.monitor.leases.clear();
-            self.monitor = Monitor::keeping(std::mem::take(&mut self.monitor.leases));
+            self.monitor.start_over();
             self.dismiss(former, watched, env);
             outputs.push_back(Output::Sentinel(Box::default()));
         }
@@ -331,6 +329,7 @@ impl Supervisor {
             None if self.admission.is_merging(from) => Sender::Guest,
             None => Sender::Foreign,
         };
+        self.monitor.leases.get_mut(from).into_iter().for_each(|member| member.joined_at = now);
         self.admission.on_mark(from, mark, now);
         if sender == Sender::Foreign && self.accept_invitation(join, mark, call.env) {
             return Route::Closed;
@@ -483,7 +482,7 @@ impl Supervisor {
         let answered = self.exchange.contact(from).answered;
         let receipt = match needs_padding && !has(flag::PADDED) {
             true => Receipt::Unproven,
-            false => self.exchange.receive(from, run, &status, self.echo_age(), now),
+            false => self.exchange.receive(from, run, &status, self.monitor.leases.terms, now),
         };
         match receipt {
             Receipt::Duplicate => return demand,
@@ -492,7 +491,9 @@ impl Supervisor {
                 demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
             }
             Receipt::Fresh(sent) => {
-                demand = self.on_foreign_status(from, run, status, sent > answered, call).or(demand)
+                // With a longer round trip it would stall every rotation.
+                let answers = sent > answered && now.since(sent) < budget::STALL;
+                demand = self.on_foreign_status(from, run, status, answers, call).or(demand)
             }
         }
         if replies > 0 {
@@ -536,9 +537,7 @@ impl Supervisor {
             }
         }
         self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.position.members.contains(node)), now);
-        if let Some(lasts) = self.monitor.leases.promise(from, now) {
-            self.exchange.promise(from, lasts);
-        }
+        self.monitor.leases.promise(from, now);
         let demand = is_news.then(|| self.check(call)).flatten();
         demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
     }
@@ -605,20 +604,16 @@ impl Supervisor {
         Some(Demand::Gather)
     }
 
-    fn echo_age(&self) -> Span {
-        self.monitor.leases.terms.map_or(ECHO_AGE_MIN, |terms| terms.timeout.max(ECHO_AGE_MIN))
-    }
-
     /// Asks a node for its status.
     fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
-        let is_current = self.exchange.contact(to).is_current(self.echo_age(), call.env.now);
+        let is_current = self.exchange.contact(to).is_current(self.monitor.leases.terms, call.env.now);
         self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
     }
 
     /// Sends a status. A reply has the stamp to `echo`.
     fn send_status(&mut self, to: NodeId, replies: u8, echo: Option<u64>, call: &mut Call<'_>) {
         let (env, now, contact, leases) = (call.env, call.env.now, self.exchange.contact(to), &self.monitor.leases);
-        let (echo, is_member) = (echo.unwrap_or(contact.echo), self.watches(to));
+        let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
         let full_size = !is_member && self.admission.full_size.contains(&to);
         let is_ready = self.position.protected
             && !self.position.is_forming()
@@ -631,7 +626,7 @@ impl Supervisor {
             (flag::PADDED, full_size && (echo != 0 || replies == HANDSHAKE)),
         ];
         let flags = flags.iter().filter(|(_, set)| *set).fold(self.role(now), |all, (flag, _)| all | flag);
-        let promise = if echo == contact.echo && leases.is_active(to) { contact.promise } else { Span(0) };
+        let promise = if echo == contact.echo.stamp { leases.promise_since(to, contact.echo) } else { Span(0) };
         let listed = |selected: fn(&Member) -> bool| if is_member { leases.nodes(selected) } else { Vec::new() };
         let status = Status {
             flags: flags | self.monitor.flags(self.position.phase, now),
@@ -654,9 +649,9 @@ impl Supervisor {
         send(call.outputs, to, Bytes::from(frame));
     }
 
-    fn poll_members(&mut self, call: &mut Call<'_>) {
-        let runs = |member: &Member| !matches!(member.rejected, Some(Cause::Ended | Cause::Left));
-        self.monitor.leases.nodes(runs).into_iter().for_each(|node| self.request_status(node, call));
+    /// Asks the members whose status is due, or `all` that run.
+    fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
+        self.monitor.leases.ask(all, call.env.now).into_iter().for_each(|node| self.request_status(node, call));
     }
 
     /// Follows up on members that were given up.
@@ -664,7 +659,7 @@ impl Supervisor {
         let (is_urgent, env) = (self.monitor.take_news()?, call.env);
         self.abort_merge(env);
         if is_urgent {
-            self.poll_members(call);
+            self.poll_members(true, call);
         }
         // The next ring usually forms before then.
         self.monitor.pacer.postpone_poll(env.now.after(self.monitor.leases.terms?.ticks(1)));
@@ -678,8 +673,8 @@ impl Supervisor {
         let mut scene = Scene { env, outputs: call.outputs, rule, exchange, phase: *phase, high: call.high, kept_out };
         let (poll, demand) = self.monitor.check(&mut scene);
         let news = self.report_news(call);
-        if poll && news.is_none() {
-            self.poll_members(call);
+        if poll != Poll::None && news.is_none() {
+            self.poll_members(poll == Poll::All, call);
         }
         demand.or(news)
     }

@@ -82,8 +82,8 @@ pub struct Call<'a> {
     pub outputs: &'a mut Outputs,
     /// This node's state on the installed ring.
     pub entry: CommitEntry,
-    /// The highest sequence number of the current ring.
-    pub high: Seq,
+    /// The highest sequence number of the current ring, and its sender.
+    pub high: (Seq, NodeId),
     /// The member that does not receive, if the ring has stalled.
     pub stalled: Option<NodeId>,
     /// This node has just resumed from a pause, so the frames that it reads may be old.

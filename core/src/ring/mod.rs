@@ -304,7 +304,7 @@ impl<M> Ring<M> {
             env: &self.env,
             outputs,
             entry: self.ordering.commit_entry(),
-            high: self.ordering.high(),
+            high: (self.ordering.high(), self.ordering.last_sender()),
             stalled: self.detector.stalled_member(),
             resumed: self.detector.has_resumed(self.env.now),
             syncing: self.outbox.syncing,
@@ -447,7 +447,7 @@ impl<M> Ring<M> {
             Some(suspicion) => return self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call)),
             None => {}
         }
-        self.membership.supervisor.on_visit(self.detector.progress_at() == env.now, env, outputs);
+        self.membership.supervisor.on_visit(self.detector.progress_at() == env.now, sent, env, outputs);
         token.token_seq = token.token_seq.next();
         if self.ordering.end_visit(&mut token, env) {
             self.ordering.install(self.membership.finish_recovery(env, outputs), env);

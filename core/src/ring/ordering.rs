@@ -452,6 +452,11 @@ impl<M> Ordering<M> {
         self.window.high()
     }
 
+    /// The sender of that frame, while it is retained; otherwise 0.
+    pub fn last_sender(&self) -> NodeId {
+        self.window.entries().next_back().map_or(NodeId(0), |entry| entry.origin)
+    }
+
     #[inline]
     pub fn originated(&self) -> u32 {
         self.originated

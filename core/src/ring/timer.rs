@@ -1,6 +1,6 @@
 //! A one-shot timer. Each part of the ring owns its timers and reports the earliest.
 
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 
 /// A deadline. A stopped timer sorts after all others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,6 +39,24 @@ impl Timer {
     /// Stops the timer and returns true if it is due at `now`.
     pub fn expire(&mut self, now: Instant) -> bool {
         self.0 <= now && std::mem::take(self).is_running()
+    }
+}
+
+/// Pseudo-random delays for timers (xorshift).
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Jitter(u64);
+
+impl Jitter {
+    pub fn new(seed: u64) -> Jitter {
+        Jitter(seed ^ 0x9e37_79b9_7f4a_7c15)
+    }
+
+    /// The next delay; zero if `limit` is.
+    pub fn below(&mut self, limit: Span) -> Span {
+        self.0 ^= self.0 << 13;
+        self.0 ^= self.0 >> 7;
+        self.0 ^= self.0 << 17;
+        Span(self.0 % limit.0.max(1))
     }
 }
 

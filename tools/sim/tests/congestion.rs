@@ -125,6 +125,22 @@ fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
     }
 }
 
+/// The sender's statuses wait behind its visit, and the others count their promises from its frames.
+#[test]
+fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_stall_limit() {
+    for (mbit, knet, token, stays) in
+        [(4, false, 3000, true), (1, false, 3000, true), (2, true, 3000, true), (1, false, 1000, false)]
+    {
+        let mut options = slowing_down(1, Reshape { host: Some(0), ..all_links(Side::Uplink, mbit, DEEP_KB) });
+        (options.totem.token, options.totem.token_coefficient) = (Some(token), Some(0));
+        (options.totem.failure_timeout, options.steady) = (Some(1000), stays);
+        let options = if knet { over_knet(options, KnetOptions::new(1)) } else { options };
+        let scenario = Scenario::loaded(options, u64::from(token) * 22 / 10 + 500);
+        assert_eq!(scenario.world.checker.most_removals() == 0, stays, "{mbit} Mbit/s");
+        assert_eq!(scenario.members(1).len(), if stays { 3 } else { 2 }, "{mbit} Mbit/s");
+    }
+}
+
 #[test]
 fn a_queue_that_outlasts_the_lease_breaks_the_ring_safely() {
     for side in [Side::Uplink, Side::Port] {

@@ -143,10 +143,15 @@ fn a_lasting_fault_stalls_the_ring_for_the_stall_limit_and_five_tokens_in_ten_mi
     }
 }
 
-/// Seeds in which a healthy node lost a conflict with the bad one.
 #[test]
 fn seeds_that_once_failed() {
-    for seed in [212, 234, 257, 277, 1038, 1087, 1121] {
+    // A healthy node lost a conflict with the bad one.
+    let conflicts = [212, 234, 257, 277, 1038, 1087, 1121];
+    // A tie-breaker kept a single node of three from stepping down.
+    let ties = [7474, 7671, 9694];
+    // Periodic loss hit no status; a node with a long round trip was admitted.
+    let stalls = [2934, 5351, 8115, 10_368, 5849, 5990, 7360, 9603];
+    for seed in conflicts.into_iter().chain(ties).chain(stalls) {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
     }
 }

@@ -112,6 +112,10 @@ impl StallBudget {
             None => stall.excused.0 += since.0,
         }
         stall.charged = outliers(peers, 2, |node| stall.misses.get(&node).copied().unwrap_or(0));
+        // The start and the end of a long visit look like a stall.
+        if stall.excused >= stall.duration() {
+            stall.charged.clear();
+        }
         let window = Span(token.0.saturating_mul(WINDOW_TOKENS));
         self.past.retain(|stall| now.since(stall.sampled) <= window);
         let ended = self.current.take_if(|stall| stall.end.is_some())?;

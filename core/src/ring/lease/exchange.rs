@@ -1,14 +1,19 @@
 //! Stamps and their echoes, which prove two-way contact without a common clock.
 //!
-//! A stamp is the sender's clock plus a random offset. A status is fresh if it echoes a recent stamp of its addressee and
-//! is newer than every fresh one before. Only fresh frames are signs of life, so a replayed or forged one is none.
+//! A stamp is the sender's clock plus a random offset. A status is fresh if it is newer than every fresh one before, and
+//! echoes a stamp of its addressee that is recent or whose promise still holds. Only fresh frames are signs of life, so a
+//! replayed or forged one is none.
 
 use std::collections::BTreeMap;
 
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
+use super::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::wire::status::{Incarnation, Status};
+
+/// An echo is accepted for the failure timeout, and at least this long.
+const ECHO_AGE_MIN: Span = Span::from_millis(2000);
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +25,14 @@ pub enum Receipt {
     Duplicate,
 }
 
+/// The stamp to echo.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Echo {
+    pub stamp: u64,
+    pub incarnation: Incarnation,
+    pub arrived: Instant,
+}
+
 /// The exchange with one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Contact {
@@ -27,10 +40,8 @@ pub struct Contact {
     incarnation: Incarnation,
     newest: u64,
     pub heard: Option<Instant>,
-    /// The stamp to echo, and the promise that this node made at its arrival.
-    pub echo: u64,
-    pub promise: Span,
-    /// When this node sent the latest stamp that came back, and how long that took.
+    pub echo: Echo,
+    /// When this node sent the latest stamp that came back, and how long the last reply took.
     pub answered: Instant,
     pub round_trip: Span,
     pub sent: Option<Instant>,
@@ -38,9 +49,13 @@ pub struct Contact {
 
 impl Contact {
     /// Whether each side still has a stamp of the other that it can echo.
-    pub fn is_current(&self, max_age: Span, now: Instant) -> bool {
-        self.heard.is_some() && now.since(self.answered).0 <= max_age.0 / 2
+    pub fn is_current(&self, terms: Option<Terms>, now: Instant) -> bool {
+        self.heard.is_some() && now.since(self.answered).0 <= echo_age(terms).0 / 2
     }
+}
+
+fn echo_age(terms: Option<Terms>) -> Span {
+    terms.map_or(ECHO_AGE_MIN, |terms| terms.timeout.max(ECHO_AGE_MIN))
 }
 
 /// The exchanges with all nodes.
@@ -84,32 +99,40 @@ impl Exchange {
         self.last_stamp
     }
 
-    /// Takes a status, whose echo may be `max_age` old.
-    pub fn receive(&mut self, from: NodeId, run: Incarnation, status: &Status, max_age: Span, now: Instant) -> Receipt {
+    /// Takes a status under the `terms` of the watched ring.
+    pub fn receive(
+        &mut self,
+        from: NodeId,
+        run: Incarnation,
+        status: &Status,
+        terms: Option<Terms>,
+        now: Instant,
+    ) -> Receipt {
+        let (max_age, longest_promise) = (echo_age(terms), terms.map_or(Span(0), |terms| terms.stall_limit));
         let sent = (self.offset..=self.last_stamp).contains(&status.echo).then(|| Instant(status.echo - self.offset));
         let contact = self.entry(from);
         let same_run = contact.heard.is_some() && contact.incarnation == run;
-        if status.stamp == contact.echo || same_run && status.stamp <= contact.newest {
+        if status.stamp == contact.echo.stamp || same_run && status.stamp <= contact.newest {
             return Receipt::Duplicate;
         }
+        let echo = Echo { stamp: status.stamp, incarnation: run, arrived: now };
+        let age = max_age.max(Span::from_millis(status.promise_ms.into()).min(longest_promise));
         // An earlier run cannot have seen a later stamp than its successor.
-        let Some(sent) = sent.filter(|sent| now.since(*sent) <= max_age && (same_run || *sent > contact.answered))
-        else {
-            if !contact.is_current(max_age, now) {
-                (contact.echo, contact.promise) = (status.stamp, Span(0));
+        let Some(sent) = sent.filter(|sent| now.since(*sent) <= age && (same_run || *sent > contact.answered)) else {
+            if !contact.is_current(terms, now) {
+                contact.echo = echo;
             }
             return Receipt::Unproven;
         };
         if sent > contact.answered {
-            (contact.answered, contact.round_trip) = (sent, now.since(sent));
+            contact.answered = sent;
+            // A request has an odd count, and its echo has waited.
+            if status.replies.is_multiple_of(2) {
+                contact.round_trip = now.since(sent);
+            }
         }
         (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
-        (contact.echo, contact.promise) = (status.stamp, Span(0));
+        contact.echo = echo;
         Receipt::Fresh(sent.min(now))
-    }
-
-    /// This node has answered the last fresh status with a promise.
-    pub fn promise(&mut self, to: NodeId, lasts: Span) {
-        self.entry(to).promise = lasts;
     }
 }

@@ -11,6 +11,7 @@ use super::position::Phase;
 use super::table::{Leases, Member};
 use super::terms::Terms;
 use super::Demand;
+use crate::config::MAX_MESSAGES;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Env, Outputs};
 use crate::ring::mutation::Mutation;
@@ -27,6 +28,14 @@ const JITTER: Span = Span::from_millis(50);
 const LIMIT_MARGIN: Span = Span::from_millis(1000);
 /// Larger rings ask less often, since every member asks every other.
 const MEMBERS_PER_TICK: u64 = 64;
+
+/// The members to ask for their status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Poll {
+    None,
+    Due,
+    All,
+}
 
 /// What the service synchronization of this node waits for.
 #[derive(Clone, Debug, Default)]
@@ -45,8 +54,8 @@ pub struct Scene<'a> {
     pub rule: &'a QuorumRule,
     pub exchange: &'a Exchange,
     pub phase: Phase,
-    /// The highest sequence number of the ring.
-    pub high: Seq,
+    /// The highest sequence number of the ring, and its sender.
+    pub high: (Seq, NodeId),
     /// Running nodes on probation.
     pub kept_out: usize,
 }
@@ -58,10 +67,14 @@ pub struct Monitor {
     pub budget: StallBudget,
     pub pacer: Pacer,
     pub sync: SyncWait,
+    pub gather_began: Instant,
     /// The ring's highest sequence number at the last check, and when it was seen to grow.
     high: (Seq, Instant),
     /// The last round of status requests.
     polled: Instant,
+    /// When a large visit last called for a round, and whether that is still to be sent.
+    stamped: Instant,
+    stamps_due: bool,
     /// Frames of a long visit are still arriving here.
     receiving: bool,
     /// Since when all members answer although the token is late.
@@ -71,20 +84,31 @@ pub struct Monitor {
 }
 
 impl Monitor {
-    /// Starts over with the promises of earlier rings.
-    pub fn keeping(leases: Leases) -> Monitor {
-        Monitor { leases, ..Monitor::default() }
+    pub fn new(seed: u64) -> Monitor {
+        Monitor { pacer: Pacer::new(seed), ..Monitor::default() }
     }
 
-    /// A token visit. `progress`: the ring delivers.
+    /// Forgets everything but the promises of earlier rings.
+    pub fn start_over(&mut self) {
+        let Monitor { leases, mut pacer, .. } = std::mem::take(self);
+        pacer.stop();
+        *self = Monitor { leases, pacer, ..Monitor::default() };
+    }
+
+    /// A token visit that has `sent` frames. `progress`: the ring delivers.
     #[inline]
-    pub fn on_visit(&mut self, terms: Terms, progress: bool, now: Instant) {
+    pub fn on_visit(&mut self, terms: Terms, progress: bool, sent: u32, now: Instant) {
         self.leases.on_visit(now);
         if progress {
             self.budget.on_progress(now);
         }
         (self.all_answer, self.receiving) = (None, false);
         self.pacer.check_at(self.quiet_until(terms));
+        // If this node's link slows down, the members can count their promises only from a stamp that has left before.
+        if sent > MAX_MESSAGES && terms.is_shortened() && now.since(self.stamped).0 > terms.stall_limit.0 / 8 {
+            (self.stamped, self.stamps_due) = (now, true);
+            self.pacer.set_deadline(Some(now));
+        }
     }
 
     /// Until when no status requests are needed.
@@ -149,23 +173,23 @@ impl Monitor {
         self.budget.skip_sample(now);
     }
 
-    /// Applies the rules. Returns whether a round of status requests is due, and what else must happen.
-    pub fn check(&mut self, scene: &mut Scene<'_>) -> (bool, Option<Demand>) {
+    /// Applies the rules. Returns the status requests that are due, and what else must happen.
+    pub fn check(&mut self, scene: &mut Scene<'_>) -> (Poll, Option<Demand>) {
         let now = scene.env.now;
         let Some(terms) = self.leases.terms else {
-            self.pacer = Pacer::default();
-            return (false, None);
+            self.pacer.stop();
+            return (Poll::None, None);
         };
         self.leases.update();
         if now < self.quiet_until(terms) && !self.leases.has_rejected() && self.reports().next().is_none() {
             self.pacer.check_at(self.quiet_until(terms));
             self.pacer.set_deadline(None);
-            return (false, None);
+            return (if std::mem::take(&mut self.stamps_due) { Poll::All } else { Poll::None }, None);
         }
         let interval = terms.ticks(1 + self.leases.all().count() as u64 / MEMBERS_PER_TICK);
-        let poll = self.pacer.take_poll(interval, now);
+        let poll = if self.pacer.take_poll(interval, now) { Poll::Due } else { Poll::None };
         self.pacer.check_at(now);
-        if poll {
+        if poll == Poll::Due {
             self.observe(terms, scene);
         }
         if let Some(until) = self.pacer.grace(now) {
@@ -175,7 +199,7 @@ impl Monitor {
         let demand = self.step_down(terms, scene).or_else(|| {
             self.reject_silent(terms, scene);
             self.resolve_conflicts(terms, scene);
-            poll.then(|| self.enforce_budget(terms, scene)).flatten()
+            (poll == Poll::Due).then(|| self.enforce_budget(terms, scene)).flatten()
         });
         self.pacer.set_deadline(self.next_expiry(terms, scene));
         (poll, demand)
@@ -193,14 +217,22 @@ impl Monitor {
     fn observe(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
         let previous = std::mem::replace(&mut self.polled, now);
-        for (node, member) in self.leases.all_mut().filter(|(_, member)| member.since <= previous) {
-            let missed = scene.exchange.contact(node).answered < previous;
+        // A member also holds up the ring if its joins are lost. While one is being removed, joins wait for that.
+        let gathering = scene.phase == Phase::Gather && !self.leases.has_rejected() && self.reports().next().is_none();
+        let joins_due = Some(self.gather_began).filter(|began| gathering && now.since(*began) > STALL);
+        for (node, member) in self.leases.all_mut() {
+            let Some(asked) = member.awaited.take() else { continue };
+            let missed =
+                scene.exchange.contact(node).answered < asked || joins_due.is_some_and(|at| member.joined_at < at);
             member.unanswered.record(missed);
             member.missed_at = if missed { now } else { member.missed_at };
         }
-        let grew = std::mem::replace(&mut self.high.0, scene.high) != scene.high;
-        if grew {
+        let (high, origin) = scene.high;
+        if std::mem::replace(&mut self.high.0, high) != high {
             self.high.1 = now;
+            if previous > self.leases.visit() {
+                self.leases.on_frames(origin, now);
+            }
         }
         // Frames that came with the last token do not count.
         let is_late = |at: Instant| at.since(self.leases.visit()) > terms.ticks(LATE_TICKS + 1).max(STALL);
@@ -224,9 +256,9 @@ impl Monitor {
             let contact = scene.exchange.contact(*node);
             let patience = Span(contact.round_trip.min(LIMIT_MARGIN).0 + terms.ticks(1).0 + JITTER.0);
             // Steady loss can hold up the token although no silence lasts that long.
-            let is_lossy = |member: &Member| member.missed_at > previous && member.unanswered.is_evident();
-            contact.answered < previous && now.since(contact.answered) > patience
-                || contact.round_trip < terms.ticks(1) && self.leases.get(*node).is_some_and(is_lossy)
+            let is_lossy = |member: &Member| contact.round_trip < terms.ticks(1) && member.unanswered.is_evident();
+            let is_silent = contact.answered < previous && now.since(contact.answered) > patience;
+            self.leases.get(*node).is_some_and(|member| member.missed_at > previous && (is_silent || is_lossy(member)))
         };
         let missed = (!excused).then(|| peers.iter().copied().filter(has_missed).collect());
         let Some(stall) = self.budget.sample(&peers, missed, token, now).filter(|it| !it.misses.is_empty()) else {
@@ -297,7 +329,8 @@ impl Monitor {
         let silent = self.leases.late(Span(terms.lease().0 / 2), now);
         let confirmed = self.reports().filter(|(by, _, node)| silent.contains(node) && !silent.contains(by));
         for node in confirmed.map(|(.., node)| node).collect::<Vec<_>>() {
-            let cause = self.leases.get(node).map_or(Cause::Omitted, |member| Leases::silence(member, now));
+            let cause =
+                self.leases.get(node).map_or(Cause::Omitted, |member| Cause::Silent(now.since(member.answered)));
             self.reject(node, cause, now, scene.outputs);
         }
         let pairs = || self.reports().filter(|(by, ..)| !silent.contains(by));
@@ -351,6 +384,8 @@ impl Monitor {
                 return None
             }
             Phase::Gather if self.all_answer.is_none() || self.reports().next().is_some() => return None,
+            // The other members' verdicts come first, since an open gather would readmit the node that they name.
+            Phase::Gather if waited.0 < terms.stall_limit.0 + 2 * LIMIT_MARGIN.0 => return None,
             Phase::Gather => Demand::Open,
             _ => Demand::Gather,
         };

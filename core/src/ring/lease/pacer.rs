@@ -1,6 +1,6 @@
 //! When leases need attention, and whether this node has been paused.
 
-use crate::ring::timer::Timer;
+use crate::ring::timer::{Jitter, Timer};
 use crate::time::{Instant, Span};
 
 /// The timers of the lease protocol.
@@ -13,9 +13,19 @@ pub struct Pacer {
     deadline: Timer,
     /// After a pause, nothing expires until the members have had time to answer.
     grace: Option<Instant>,
+    jitter: Jitter,
 }
 
 impl Pacer {
+    pub fn new(seed: u64) -> Pacer {
+        Pacer { jitter: Jitter::new(seed), ..Pacer::default() }
+    }
+
+    /// Stops the timers.
+    pub fn stop(&mut self) {
+        *self = Pacer { jitter: self.jitter, ..Pacer::default() };
+    }
+
     /// Plans a check, no earlier than the next round of status requests.
     #[inline]
     pub fn check_at(&mut self, at: Instant) {
@@ -29,11 +39,12 @@ impl Pacer {
         }
     }
 
-    /// Whether a round of status requests is due, which the next follows after `interval`.
+    /// Whether a round of status requests is due, which the next follows within `interval`. At fixed intervals, loss
+    /// of every other packet could hit each retransmission of the token and no status.
     pub fn take_poll(&mut self, interval: Span, now: Instant) -> bool {
         let due = self.next_poll <= now;
         if due {
-            self.postpone_poll(now.after(interval));
+            self.next_poll = now.after(Span(interval.0 - self.jitter.below(Span(interval.0 / 3)).0));
         }
         due
     }

@@ -11,10 +11,14 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::cause::Cause;
 use super::conflict::Unanswered;
+use super::exchange::Echo;
 use super::terms::{Agreement, Terms};
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
+
+/// The longest time by which a status request is postponed. It is below the shortest interval of the default tick.
+const REST_MAX: Span = Span::from_millis(125);
 
 /// Another member of the watched ring, or of the one before until the new ring has its quorum verdict.
 #[derive(Debug, Default)]
@@ -24,9 +28,14 @@ pub struct Member {
     pub since: Instant,
     /// It has received something that this node sent at this time.
     pub answered: Instant,
-    /// The rounds of status requests that it has missed, and when the last was noticed.
+    /// The last status request, and the same until its answer is judged.
+    asked: Instant,
+    pub awaited: Option<Instant>,
+    /// The requests that it has missed, and when the last was noticed.
     pub unanswered: Unanswered,
     pub missed_at: Instant,
+    /// The arrival of its last join.
+    pub joined_at: Instant,
     /// Until when this node relies on its promises.
     lease_until: Instant,
     promised_at: Instant,
@@ -174,21 +183,51 @@ impl Leases {
         self.nodes(|member| member.rejected.is_none() && now.since(member.answered.max(self.renewed())) > time)
     }
 
-    /// Makes a promise to an active member, and returns how long it lasts.
-    pub fn promise(&mut self, node: NodeId, at: Instant) -> Option<Span> {
-        let (terms, member) = (self.terms?, self.members.get_mut(&node).filter(|member| member.rejected.is_none())?);
+    /// The running members to ask for their status now. Unless `all` are wanted, a short tick does not hurry a member
+    /// that has just answered, nor a stalled daemon, which must read every request when it resumes.
+    pub fn ask(&mut self, all: bool, now: Instant) -> Vec<NodeId> {
+        let rest = self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX);
+        let is_due = |member: &Member| match member.stalled_at.filter(|at| now.since(*at) < REST_MAX) {
+            Some(_) => now.since(member.asked) >= REST_MAX,
+            None => now.since(member.answered) >= rest,
+        };
+        let runs = |member: &Member| !matches!(member.rejected, Some(Cause::Ended | Cause::Left));
+        let asked = self.all_mut().filter(|(_, member)| runs(member) && (all || is_due(member)));
+        let record = |(node, member): (NodeId, &mut Member)| {
+            (member.asked, member.awaited) = (now, member.awaited.or(Some(now)));
+            node
+        };
+        asked.map(record).collect()
+    }
+
+    /// Makes a promise to an active member.
+    pub fn promise(&mut self, node: NodeId, at: Instant) {
+        let member = self.members.get_mut(&node).filter(|member| member.rejected.is_none());
+        let (Some(terms), Some(member)) = (self.terms, member) else { return };
         member.promised_at = member.promised_at.max(at);
         let until = at.after(terms.timeout).max(self.promises.get(&node).map_or(at, |promise| promise.until));
         self.promises.insert(node, Promise { until, incarnation: member.incarnation, ring_seq: self.ring.seq });
-        Some(terms.timeout)
     }
 
-    /// A member has received what this node sent at `sent`, and made a promise for `timeout` then.
+    /// New frames of a member's long visit have arrived. Its statuses wait behind them, so they earn a promise, which
+    /// ends no later than the stall limit after its last answer.
+    pub fn on_frames(&mut self, node: NodeId, now: Instant) {
+        let (Some(terms), Some(member)) = (self.terms, self.get(node)) else { return };
+        self.promise(node, now.min(member.answered.after(Span(terms.stall_limit.0.saturating_sub(terms.timeout.0)))));
+    }
+
+    /// How long the promise to an active member lasts, from the arrival of its stamp.
+    pub fn promise_since(&self, node: NodeId, echo: Echo) -> Span {
+        let promise = self.promises.get(&node).filter(|it| it.incarnation == echo.incarnation && self.is_active(node));
+        promise.map_or(Span(0), |promise| promise.until.since(echo.arrived))
+    }
+
+    /// A member has received what this node sent at `sent`, and its promise lasts for `timeout` from then.
     pub fn on_answer(&mut self, node: NodeId, sent: Instant, timeout: Span) {
         let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
         member.answered = member.answered.max(sent);
         if timeout.0 > 0 {
-            let lease = Terms { timeout: timeout.min(terms.timeout), ..terms }.lease();
+            let lease = Terms { timeout: timeout.min(terms.stall_limit), ..terms }.lease();
             member.lease_until = member.lease_until.max(sent.after(lease));
         }
     }

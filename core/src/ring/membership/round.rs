@@ -14,7 +14,7 @@ use super::Call;
 use crate::ring::env::{send, Env, Outputs, ALL};
 use crate::ring::lease::Supervisor;
 use crate::ring::mutation::Mutation;
-use crate::ring::timer::Timer;
+use crate::ring::timer::{Jitter, Timer};
 use crate::time::{Instant, Span};
 use crate::wire::hearing::Hearing;
 use crate::wire::join::Join;
@@ -52,12 +52,12 @@ pub struct Round {
     join_sent: Instant,
     join: Timer,
     consensus: Timer,
-    random: u64,
+    jitter: Jitter,
 }
 
 impl Round {
     pub fn new(seed: u64) -> Round {
-        Round { random: seed ^ 0x9e37_79b9_7f4a_7c15, ..Round::default() }
+        Round { jitter: Jitter::new(seed), ..Round::default() }
     }
 
     pub fn is_closed(&self) -> bool {
@@ -81,12 +81,9 @@ impl Round {
     pub fn announce(&mut self, supervisor: &mut Supervisor, call: &mut Call<'_>) {
         let env = call.env;
         self.update(supervisor, call);
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        match self.random % env.config.send_join.0.max(1) {
-            0 => self.send_join(supervisor, call),
-            delay => self.join.set(env.now.after(Span(delay))),
+        match self.jitter.below(env.config.send_join) {
+            Span(0) => self.send_join(supervisor, call),
+            delay => self.join.set(env.now.after(delay)),
         }
     }
 
