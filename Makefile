@@ -22,7 +22,7 @@ SOAK_SECONDS ?= 14400
 # nodes:depth:depth without interrupted synchronization
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
-VERIFY = deny loom mutations quorum-search fuzz test-slow test-upgrade test-packages
+VERIFY = deny loom mutations sim-failover quorum-search fuzz test-slow test-upgrade test-packages
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1

@@ -83,7 +83,7 @@ impl Control {
     fn send(&mut self, message: Outgoing, shared: &mut Shared) {
         if !shared.ring.is_changing() {
             Control::queue(message, shared);
-        } else if shared.ring.members().len() == 1 {
+        } else if shared.ring.members().len() == 1 && !shared.ring.is_installing() {
             // A single node synchronizes without sending.
             self.deliver_own(&message, shared);
         } else {

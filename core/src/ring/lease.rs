@@ -491,8 +491,7 @@ impl Supervisor {
                 demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
             }
             Receipt::Fresh(sent) => {
-                // With a longer round trip it would stall every rotation.
-                let answers = sent > answered && now.since(sent) < budget::STALL;
+                let answers = sent > answered && self.monitor.tolerates(now.since(sent), &self.exchange);
                 demand = self.on_foreign_status(from, run, status, answers, call).or(demand)
             }
         }

@@ -463,7 +463,7 @@ impl<M> Ring<M> {
             complete: token.seq.is_up_to(stable) && !repairs,
             stalled: self.detector.is_stalled(),
             may_rest: may_rest && self.ordering.is_settled(&token),
-            undisturbed: self.policy.is_only_sender(env.now) && self.has_spare_share(),
+            undisturbed: self.policy.is_only_sender(env.now) && self.policy.has_spare_share(&self.outbox, &self.env),
             contended: self.policy.is_contended(env.now),
         };
         let token = self.hold.keep(token, visit, self.membership.view(), env);
@@ -503,7 +503,8 @@ impl<M> Ring<M> {
         if sent > 0 {
             self.ordering.update_aru(&mut token, &self.env);
         }
-        let may_rest = may_continue && self.has_spare_share() && !self.ordering.awaits_safe();
+        let may_rest =
+            may_continue && self.policy.has_spare_share(&self.outbox, &self.env) && !self.ordering.awaits_safe();
         let token = self.hold.keep_resting(token, may_rest, self.env.now);
         self.end_visit(token, outputs);
     }
@@ -532,10 +533,6 @@ impl<M> Ring<M> {
 
     fn activity(&self) -> Activity {
         Activity::of(self.hold.is_idle(), self.policy.is_loaded())
-    }
-
-    fn has_spare_share(&self) -> bool {
-        self.outbox.regular.is_empty() && self.policy.sent().frames < self.policy.share(&self.env)
     }
 
     fn sends_regular(&self) -> bool {
@@ -677,6 +674,11 @@ impl<M> Ring<M> {
     /// Whether services are synchronizing after a membership change.
     pub fn is_changing(&self) -> bool {
         self.outbox.syncing
+    }
+
+    /// Whether the last configuration, and what precedes it, has yet to be delivered.
+    pub fn is_installing(&self) -> bool {
+        self.ordering.is_installing()
     }
 
     /// Whether the ring takes client messages at all: not during synchronization.

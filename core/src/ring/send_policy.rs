@@ -8,6 +8,7 @@ use super::frame_size::FrameSize;
 use super::lease::Terms;
 use super::mutation::Mutation;
 use super::ordering::{Sent, WINDOW};
+use super::outbox::Outbox;
 use crate::config::{ADAPTIVE_MAX, MAX_MESSAGES};
 use crate::seq::Seq;
 use crate::stats::WindowStats;
@@ -149,6 +150,11 @@ impl SendPolicy {
             return env.config.adaptive_max.1;
         }
         self.controller.share(self.load.competitors + 1, &self.bounds)
+    }
+
+    /// Whether the latest visit has emptied the queue with less than its share.
+    pub fn has_spare_share(&self, outbox: &Outbox, env: &Env) -> bool {
+        outbox.regular.is_empty() && self.sent.frames < self.share(env)
     }
 
     /// Frames to which a visit may be extended if this empties the queue. Only the delay target yields.

@@ -144,6 +144,25 @@ fn a_lasting_fault_stalls_the_ring_for_the_stall_limit_and_five_tokens_in_ten_mi
 }
 
 #[test]
+fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
+    for (setting, one_way_ms) in [(None, 350), (Some(1500), 200)] {
+        let mut scenario = Scenario::with(Case { nodes: 5, setting, bad: 0 }.options());
+        scenario.wait_for_one_ring(3000);
+        for host in 0..4 {
+            scenario.world.network.link_mut(host, 4).delay = one_way_ms * MILLI;
+            scenario.world.network.link_mut(4, host).delay = one_way_ms * MILLI;
+        }
+        for host in [1, 4] {
+            scenario.run(3000);
+            scenario.kill(host);
+            scenario.wait_for_one_ring(30_000);
+            scenario.start(host);
+            scenario.wait_for_one_ring(30_000);
+        }
+    }
+}
+
+#[test]
 fn seeds_that_once_failed() {
     // A healthy node lost a conflict with the bad one.
     let conflicts = [212, 234, 257, 277, 1038, 1087, 1121];

@@ -165,6 +165,12 @@ impl Monitor {
             && self.all_answer.is_none_or(|since| env.now.since(since).0 < env.config.token.0 / 2)
     }
 
+    /// Whether a node with this `round_trip` could keep its lease. If a member is as far away, the fault may be that one's.
+    pub fn tolerates(&self, round_trip: Span, exchange: &Exchange) -> bool {
+        let limit = self.leases.terms.map_or(Span(u64::MAX), |terms| Span(terms.timeout.0 / 2));
+        round_trip < limit || self.leases.active().any(|(node, _)| exchange.contact(node).round_trip >= limit)
+    }
+
     /// Gives the members time to answer if this node has not run for a while.
     pub fn notice_pause(&mut self, exchange: &Exchange, now: Instant) {
         let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };

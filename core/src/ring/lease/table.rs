@@ -227,7 +227,7 @@ impl Leases {
         let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
         member.answered = member.answered.max(sent);
         if timeout.0 > 0 {
-            let lease = Terms { timeout: timeout.min(terms.stall_limit), ..terms }.lease();
+            let lease = terms.lease_of(timeout.min(terms.stall_limit));
             member.lease_until = member.lease_until.max(sent.after(lease));
         }
     }

@@ -42,9 +42,14 @@ impl Terms {
         self.ticks(1).max(MARGIN_MIN)
     }
 
-    /// How long the holder of a promise relies on it. Clock rates may differ by 1 %.
+    /// How long the holder of a whole promise relies on it.
     pub fn lease(self) -> Span {
-        Span(self.timeout.0.saturating_sub(self.margin().0 + self.timeout.0 / 100))
+        self.lease_of(self.timeout)
+    }
+
+    /// The same for a promise of any length. Clock rates may differ by 1 %.
+    pub fn lease_of(self, promise: Span) -> Span {
+        Span(promise.0.saturating_sub(self.margin().0 + promise.0 / 100))
     }
 }
 
@@ -126,5 +131,17 @@ impl Negotiation {
             }
             _ => self.renew.stop(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rest_of_a_promise_keeps_the_whole_margin() {
+        let terms = Terms { timeout: Span::from_millis(8000), stall_limit: Span::from_millis(8000) };
+        let leases = [8000, 1000, 150].map(|ms| terms.lease_of(Span::from_millis(ms)));
+        assert_eq!(leases, [7720, 790, 0].map(Span::from_millis));
     }
 }

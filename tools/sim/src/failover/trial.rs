@@ -3,7 +3,7 @@
 use evensong_proto::ids::NodeId;
 use evensong_proto::{Guarantee, Request};
 
-use super::{NodeFault, Plan, Replays};
+use super::{Direction, NodeFault, Plan, Replays};
 use crate::check::membership::{Containment, Service, Timeouts};
 use crate::host::NEVER;
 use crate::payload::NUMBERED;
@@ -63,16 +63,10 @@ impl<'a> Trial<'a> {
         // The removal of a second node can leave the bad one with a single broken path.
         let is_ambiguous = matches!(plan.fault, NodeFault::Partial { .. }) && plan.second.is_some();
         if is_contained && !is_ambiguous {
-            let stalls = plan.second.is_none().then(|| stall_bounds(&plan, &timeouts, world.options.load.safe > 0));
+            let is_bounded = plan.second.is_none() && !is_long_path(plan.fault, &timeouts);
+            let stalls = is_bounded.then(|| stall_bounds(&plan, &timeouts, world.options.load.safe > 0));
             world.membership.containment = Some(Containment::new(&world.checker, healthy.clone(), stalls));
-            let mut service = Service::new(&healthy, 20 * timeouts.token);
-            if let NodeFault::Latency(most, _) = plan.fault {
-                // A long path is no stall. A message waits for the token and for the frames that it has overtaken.
-                // Behind a safe message it waits three more rotations, until the aru has risen and is confirmed.
-                let rotations = if world.options.load.safe > 0 { 5 } else { 2 };
-                service.prompt = service.prompt.max(rotations * (2 * most).min(Service::STALL));
-            }
-            world.membership.service = Some(service);
+            world.membership.service = Some(Service::new(&healthy, 20 * timeouts.token));
         }
         if is_survived(&plan, &timeouts, outvotes_the_rest(world, plan.bad)) {
             world.membership.forbid_removals(&world.checker);
@@ -170,6 +164,14 @@ impl<'a> Trial<'a> {
         world.put(client as usize, NUMBERED as u32, world.clients[client as usize].groups, false, request);
         world.checker.messages.len() > before
     }
+}
+
+/// Whether the fault is a delay that the ring tolerates, as corosync does. Every rotation then takes that long, and a
+/// membership change about twenty rotations.
+fn is_long_path(fault: NodeFault, timeouts: &Timeouts) -> bool {
+    let NodeFault::Latency(most, direction) = fault else { return false };
+    let shortest_round_trip = if direction == Direction::Both { most } else { most / 2 };
+    shortest_round_trip <= (1050 * MILLI + timeouts.tick).min(timeouts.failure / 2)
 }
 
 /// Whether a host has more votes than all others together.

@@ -44,10 +44,10 @@ impl Containment {
         }
         let (Some(service), Some((longest, total))) = (service, self.stalls) else { return Ok(()) };
         let stall = service.stall(now);
-        if stall > longest.max(service.prompt) {
+        if stall > longest.max(Service::STALL) {
             return fail(format!("delivery has stalled for more than {} ms", longest / MILLI));
         }
-        if stall > service.prompt && service.recent_stalls(now) > total {
+        if stall > Service::STALL && service.recent_stalls(now) > total {
             return fail(format!("recent stalls total more than {} ms", total / MILLI));
         }
         Ok(())

@@ -10,8 +10,6 @@ use crate::payload::Content;
 pub struct Service {
     /// The client.
     pub sender: u32,
-    /// A longer latency is a stall.
-    pub prompt: u64,
     /// The time over which [`Service::recent_stalls`] sums.
     window: u64,
     /// The healthy hosts, and how many messages each has delivered.
@@ -20,26 +18,18 @@ pub struct Service {
     offered: Vec<u64>,
     /// From then until the last healthy host delivered it, in nanoseconds.
     pub latencies: Vec<u64>,
-    /// The disjoint times in which a message was under way that was not prompt.
+    /// The disjoint times in which a message was under way that took longer than [`Service::STALL`].
     pub stalls: Vec<Range<u64>>,
 }
 
 impl Service {
-    /// The longest rotation that is no stall.
+    /// A longer latency is a stall.
     pub const STALL: u64 = 600_000_000;
 
     /// Nothing was sent yet.
     pub fn new(healthy: &[usize], window: u64) -> Service {
         let delivered = healthy.iter().map(|host| (*host, 0)).collect();
-        Service {
-            sender: u32::MAX,
-            prompt: Service::STALL,
-            window,
-            delivered,
-            offered: Vec::new(),
-            latencies: Vec::new(),
-            stalls: Vec::new(),
-        }
+        Service { sender: u32::MAX, window, delivered, offered: Vec::new(), latencies: Vec::new(), stalls: Vec::new() }
     }
 
     /// The client wants to send its next message.
@@ -63,7 +53,7 @@ impl Service {
         let offered = self.offered[self.latencies.len()];
         self.latencies.push(now - offered);
         match self.stalls.last_mut() {
-            _ if now - offered <= self.prompt => {}
+            _ if now - offered <= Service::STALL => {}
             Some(last) if offered <= last.end => last.end = now,
             _ => self.stalls.push(offered..now),
         }
