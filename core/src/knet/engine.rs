@@ -134,7 +134,7 @@ impl Engine {
         let (packets, bytes) = batch.size(self.local.settings.overhead);
         let mut ping = urgent;
         for host in self.hosts.iter_mut().filter(|host| broadcast || host.node == to) {
-            let route = if status { host.addressed() } else { host.route(self.local.settings.policy, urgent) };
+            let route = if status { host.status_route() } else { host.route(self.local.settings.policy, urgent) };
             let known = paths.len();
             for link in host.links.iter_mut().filter(|link| route.has(link)) {
                 link.on_data_sent(packets, bytes, &mut self.local);

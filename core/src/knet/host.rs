@@ -176,7 +176,8 @@ impl Host {
     }
 
     /// A suspect link is backed up at once: waiting for its timeout would use up most of the token's. If all links are
-    /// impaired, passive mode uses two, which masks loss and leaves no choice to waver over.
+    /// impaired, passive mode uses two, which masks loss and leaves no choice to waver over. A lossy link also stays in use
+    /// beside a much slower good one, since the first copy counts.
     fn choose(&self, policy: Policy, now: Instant) -> LinkSet {
         if !self.is_reachable() {
             return LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link) && self.is_in_grace(link, now)));
@@ -188,7 +189,10 @@ impl Host {
             Policy::Passive => {
                 let backup = healthy.chain(answering).take(1);
                 match usable.clone().find(|link| !link.quality.is_impaired()) {
-                    Some(best) => LinkSet::of(backup.chain([best])),
+                    Some(best) => {
+                        let faster = usable.take(1).filter(|link| link.quality.is_much_faster(&best.quality));
+                        LinkSet::of(backup.chain(faster).chain([best]))
+                    }
                     None => LinkSet::of(backup.chain(usable.take(2))),
                 }
             }
@@ -203,6 +207,18 @@ impl Host {
     /// All links that can be sent on, up or down.
     pub fn addressed(&self) -> LinkSet {
         LinkSet::of(self.links.iter().filter(|link| link.address.is_some()))
+    }
+
+    /// The links for a status frame. It takes a failing one only if there is no other, since copies would hide from
+    /// the ring the loss that stops its data.
+    pub fn status_route(&self) -> LinkSet {
+        let addressed = self.links.iter().filter(|link| link.address.is_some());
+        let sound = LinkSet::of(addressed.clone().filter(|link| !link.heartbeat.is_failing()));
+        if sound.len() > 0 {
+            sound
+        } else {
+            LinkSet::of(addressed.take(1))
+        }
     }
 
     /// The links for the next batch; all of them if it is `urgent`.

@@ -14,6 +14,8 @@ const QUEUE_MIN: Span = Span::from_millis(100);
 /// A link's best round trip counts as at most this much above that of the peer's fastest link. A link that was
 /// congested from the start has never shown its own.
 const SKEW_MAX: Span = Span::from_millis(100);
+/// A link is much slower than another if its round trip exceeds twice the other's by this.
+const DETOUR_MIN: Span = Span::from_millis(5);
 /// Slow pongs must keep arriving for this long. Those that a paused peer owes arrive all at once.
 const SLOW_FOR: Span = Span::from_millis(2000);
 /// They must also be this many, and a quarter as many restart the proof.
@@ -73,6 +75,12 @@ impl Quality {
 
     pub fn best(&self) -> Option<Span> {
         self.best
+    }
+
+    /// Whether the link has no queue, and the `other` is much slower at its best.
+    pub fn is_much_faster(&self, other: &Quality) -> bool {
+        let slower = |(own, other): (Span, Span)| other.0 > 2 * own.0 + DETOUR_MIN.0;
+        self.slow.is_none() && self.best.zip(other.best).is_some_and(slower)
     }
 
     /// `fastest` is the best round trip of any link to the peer.

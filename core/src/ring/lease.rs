@@ -741,6 +741,11 @@ impl Supervisor {
         self.negotiation.terms
     }
 
+    /// The quorum rule of the last synchronized ring.
+    pub fn rule(&self) -> &QuorumRule {
+        &self.rule
+    }
+
     /// Whether a token timeout is left to the leases.
     pub fn excuses_token(&self, env: &Env) -> bool {
         self.is_closed() && self.monitor.excuses_token(env)

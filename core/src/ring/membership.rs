@@ -601,6 +601,12 @@ impl Membership {
                 *started = true;
                 Some(Transition::CreateToken)
             }
+            // The representative has started over, and its join has overtaken the token that it abandoned.
+            State::Commit(members) | State::Recovery { members, .. }
+                if *members == token.addrs && token.ring.seq > self.ring.seq =>
+            {
+                Some(self.enter_gather(call))
+            }
             _ => None,
         }
     }
@@ -721,8 +727,8 @@ impl Membership {
         let is_leased = self.supervisor.is_closed();
         self.loss.on_progress(is_leased.then_some(call.env.now).or(call.progress));
         let gathering = self.state == State::Gather && !self.round.is_closed();
-        let ring =
-            Situation { members: &self.members, named: self.round.open.named(), ring_seq: self.ring.seq, gathering };
+        let (members, named, rule) = (&self.members, self.round.open.named(), self.supervisor.rule());
+        let ring = Situation { members, named, rule, ring_seq: self.ring.seq, gathering };
         match self.loss.poll(ring, call.env, call.outputs) {
             Some(Action::Withdraw) => Some(self.withdraw(call)),
             Some(Action::Listen) => Some(self.enter_open_gather(call, |_| {})),

@@ -619,14 +619,12 @@ impl<M> Ring<M> {
     /// The next event, in order.
     #[inline]
     pub fn poll_event(&mut self) -> Option<Event<M>> {
-        if self.ordering.has_pending() {
-            if let Some(event) = self.ordering.poll_pending() {
-                if matches!(event, Event::Config(_)) && self.members().len() == 1 {
-                    // This ring synchronizes at once, so messages of an earlier one would pass for client messages.
-                    self.outbox.sync.clear();
-                }
-                return Some(event);
+        if let Some(event) = self.ordering.has_pending().then(|| self.ordering.poll_pending()).flatten() {
+            if matches!(event, Event::Config(_)) && self.members().len() == 1 {
+                // This ring synchronizes at once, so messages of an earlier one would pass for client messages.
+                self.outbox.sync.clear();
             }
+            return Some(event);
         }
         if !self.is_operational() {
             return None;

@@ -165,12 +165,13 @@ fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
 #[test]
 fn seeds_that_once_failed() {
     // A healthy node lost a conflict with the bad one.
-    let conflicts = [212, 234, 257, 277, 1038, 1087, 1121];
+    let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238];
     // A tie-breaker kept a single node of three from stepping down.
     let ties = [7474, 7671, 9694];
     // Periodic loss hit no status; a node with a long round trip was admitted.
     let stalls = [2934, 5351, 8115, 10_368, 5849, 5990, 7360, 9603];
-    for seed in conflicts.into_iter().chain(ties).chain(stalls) {
+    // A join overtook a commit token.
+    for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([12_770]) {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
     }
 }

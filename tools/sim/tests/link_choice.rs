@@ -82,6 +82,17 @@ fn case_f04_data_leaves_a_congested_or_lossy_link_once_and_returns_once() {
     }
 }
 
+#[test]
+fn slight_loss_does_not_leave_the_ring_to_a_much_slower_link() {
+    let mut options = options(Policy::Passive);
+    options.knet.as_mut().expect("knet").links[1].delay = 75 * MILLI;
+    let mut scenario = Scenario::loaded(options, 1000);
+    *lane(&mut scenario, 0, 2, 0) = Lane { loss: 100_000, loss_until: NEVER, ..Lane::default() };
+    scenario.run(30_000);
+    assert_eq!(counters(&mut scenario, 0)[2].impaired_count, 1);
+    assert_eq!(routes(&mut scenario, 10), [[true, true]]);
+}
+
 /// Without the growing proof, data would move twice in each of the 12 periods.
 #[test]
 fn recurring_congestion_moves_data_a_bounded_number_of_times() {

@@ -22,6 +22,7 @@ use crate::ring::is_overdue;
 use crate::ring::mutation::Mutation;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
+use crate::votes::QuorumRule;
 use crate::wire::probe::Probe;
 
 const PROBES_PER_TOKEN: u64 = 50;
@@ -29,11 +30,8 @@ const PROBES_PER_TOKEN: u64 = 50;
 const INTERVAL_PER_NODE: Span = Span::from_millis(2);
 /// Join intervals for which agreement is withheld, to measure the nodes that send no probes.
 const JOINS_MEASURED: u64 = 20;
-/// Token timeouts after which a withdrawn node that receives no probes returns. They double for repeated withdrawals.
-const UNMEASURED_FIRST: u64 = 4;
-const UNMEASURED_LONGEST: u64 = 16;
-/// A withdrawal this many token timeouts after the last return is a new fault.
-const FORGET_AFTER: u64 = 60;
+/// Token timeouts after which a withdrawn node that receives no probes returns.
+const UNMEASURED: u64 = 4;
 const ADVICE: &str = "Check its cables, bonds and switch ports";
 
 /// The membership protocol at one instant.
@@ -43,6 +41,7 @@ pub(super) struct Situation<'a> {
     pub members: &'a [NodeId],
     /// The nodes that gather or commit involves; empty on an installed ring.
     pub named: &'a [NodeId],
+    pub rule: &'a QuorumRule,
     /// Of the ring that this node is on or has committed to.
     pub ring_seq: u64,
     pub gathering: bool,
@@ -70,9 +69,8 @@ pub(super) struct LossMonitor {
     listens_until: Instant,
     /// This node's id, while it has withdrawn.
     withdrawn: Option<NodeId>,
-    /// When this node returns if no probe arrives, and the token timeouts by which a probe postpones that.
+    /// When this node returns if no probe arrives.
     returns_at: Instant,
-    absence: u64,
 }
 
 impl LossMonitor {
@@ -97,7 +95,8 @@ impl LossMonitor {
     /// Takes a join that arrives during gather.
     pub fn on_join(&mut self, from: NodeId, interval: Span, env: &Env) {
         if self.stalled && from != env.me {
-            self.links.on_join(from, interval, env.now);
+            // corosync delays each join by up to `send_join`.
+            self.links.on_join(from, Span(interval.0 + env.config.send_join.0), env.now);
         }
     }
 
@@ -111,7 +110,7 @@ impl LossMonitor {
             self.timer.hasten(env.now.after(interval(env)));
         }
         if self.is_withdrawn() && !probe.withdrawn {
-            self.returns_at = env.now.after(tokens(self.absence, env));
+            self.returns_at = env.now.after(tokens(UNMEASURED, env));
         }
         let has_withdrawn = probe.withdrawn && probe.ring_seq > installed;
         if has_withdrawn && !was_withdrawn {
@@ -140,7 +139,7 @@ impl LossMonitor {
         self.links.expire(recovery_time(config), ring.gathering, *now);
         self.stalled = is_overdue(self.progress_at, config, *now);
         if self.is_withdrawn() && self.may_return(*now) {
-            (self.withdrawn, self.returns_at) = (None, *now);
+            self.withdrawn = None;
             log(outputs, LogLevel::Notice, "Rejoining the other nodes after packet loss".to_owned());
         }
         let nodes = if ring.named.is_empty() { ring.members } else { ring.named };
@@ -156,7 +155,8 @@ impl LossMonitor {
     fn judge(&mut self, ring: Situation<'_>, env: &Env, outputs: &mut Outputs) -> Option<Action> {
         let Env { me, now, config, .. } = env;
         // Without this node the others must still be a majority, or they would lose quorum too.
-        if !self.is_withdrawn() && 2 * self.links.peers() > env.nodes.max(3) && self.links.blame(*me) {
+        let is_spare = self.links.peers().count() >= 2 && ring.rule.is_majority(self.links.peers());
+        if !self.is_withdrawn() && is_spare && self.links.blame(*me) {
             self.withdraw(env, outputs);
             return Some(Action::Withdraw);
         }
@@ -170,9 +170,7 @@ impl LossMonitor {
     }
 
     fn withdraw(&mut self, env: &Env, outputs: &mut Outputs) {
-        let is_repeated = env.now < self.returns_at.after(tokens(FORGET_AFTER, env));
-        self.absence = (if is_repeated { 2 * self.absence } else { 0 }).clamp(UNMEASURED_FIRST, UNMEASURED_LONGEST);
-        (self.withdrawn, self.returns_at) = (Some(env.me), env.now.after(tokens(self.absence, env)));
+        (self.withdrawn, self.returns_at) = (Some(env.me), env.now.after(tokens(UNMEASURED, env)));
         let text = format!(
             "Node {} (this node) loses many packets, and the ring has stalled for {} ms; \
              leaving it until the loss ends. {ADVICE}",
@@ -199,7 +197,7 @@ impl LossMonitor {
                 ring_seq: ring.ring_seq,
                 asks,
                 withdrawn: self.is_withdrawn(),
-                majority: 2 * ring.members.len() > env.nodes,
+                majority: ring.rule.is_majority(ring.members.iter().copied()),
                 recovered,
                 reception: self.links.reception(),
                 weakest,

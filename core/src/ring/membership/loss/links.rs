@@ -20,7 +20,7 @@ const CLEAN_SAMPLES: u32 = 8;
 const SAMPLES_PER_GAP: u32 = 12;
 /// The samples that prove a recovery, and the gaps allowed among them.
 const PROOF: u32 = 48;
-const PROOF_GAPS: u32 = 3;
+const PROOF_GAPS: u32 = 8;
 /// A counter this far behind belongs to a duplicate or overtaken probe, and one further behind to a restarted daemon.
 const REORDERING: u32 = 16;
 
@@ -119,9 +119,9 @@ impl Links {
         present.map(|(node, link)| (*node, link))
     }
 
-    /// How many of them have been measured.
-    pub fn peers(&self) -> usize {
-        self.present().filter(|(_, link)| link.samples > 0).count()
+    /// Those of them that have been measured.
+    pub fn peers(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.present().filter(|(_, link)| link.samples > 0).map(|(node, _)| node)
     }
 
     /// Their latest probes.
@@ -156,7 +156,8 @@ impl Links {
         let (accusers, content) = (count(Reception::LossyFrom(me)), count(Reception::Good));
         accusers + content == self.reports().count()
             && match self.reception() {
-                Reception::Poor => true,
+                // Without a report, all nodes may have the same loss.
+                Reception::Poor => accusers + content > 0,
                 // Both ends of a single lossy link would leave.
                 Reception::LossyFrom(_) => false,
                 Reception::Good | Reception::Unknown => accusers > content,
@@ -240,6 +241,15 @@ mod tests {
         ] {
             assert_eq!(measured(peers).blame(ME), blamed, "{peers:?}");
         }
+    }
+
+    #[test]
+    fn loss_without_a_witness_blames_nobody() {
+        let mut links = Links::default();
+        for (at, node) in (0..20).flat_map(|at| [(at, 2), (at, 3)]) {
+            links.on_join(NodeId(node), Span(100), Instant(200 * at));
+        }
+        assert_eq!((links.reception(), links.blame(ME)), (Reception::Poor, false));
     }
 
     #[test]
