@@ -155,12 +155,15 @@ impl LossMonitor {
     fn judge(&mut self, ring: Situation<'_>, env: &Env, outputs: &mut Outputs) -> Option<Action> {
         let Env { me, now, config, .. } = env;
         // Without this node the others must still be a majority, or they would lose quorum too.
-        let is_spare = self.links.peers().count() >= 2 && ring.rule.is_majority(self.links.peers());
-        if !self.is_withdrawn() && is_spare && self.links.blame(*me) {
+        let peers = ring.members.iter().copied().filter(|node| node != me);
+        let is_spare = |others: Vec<NodeId>| others.len() >= 2 && ring.rule.is_majority(others);
+        let is_blamed = self.links.blame(*me) && is_spare(self.links.peers().collect())
+            || self.links.misses_what_others_hear(*me, peers.clone(), config.token, *now)
+                && is_spare(peers.clone().collect());
+        if !self.is_withdrawn() && is_blamed {
             self.withdraw(env, outputs);
             return Some(Action::Withdraw);
         }
-        let peers = ring.members.iter().copied().filter(|node| node != me);
         let may_listen = !ring.gathering && ring.members.len() > 2 && *now >= self.listens_until.after(config.token);
         (may_listen && self.links.need_joins(peers.clone())).then(|| {
             self.links.expect_joins(peers, *now);

@@ -61,6 +61,10 @@ impl Link {
         self.samples >= CLEAN_SAMPLES && self.gaps_in(RECENT) * SAMPLES_PER_GAP <= self.samples.min(RECENT)
     }
 
+    fn is_steady(&self, within: Span, now: Instant) -> bool {
+        self.samples >= 2 && self.gaps_in(2) == 0 && now.since(self.heard) < within
+    }
+
     fn has_recovered(&self) -> bool {
         self.samples >= PROOF && self.gaps_in(PROOF) <= PROOF_GAPS
     }
@@ -164,6 +168,27 @@ impl Links {
             }
     }
 
+    /// Whether this node receives steadily from none of the `peers`, while a report over a lossy link has just said that
+    /// all of them arrive steadily elsewhere. Under heavy loss, too few joins arrive for [`Links::blame`].
+    pub fn misses_what_others_hear(
+        &self,
+        me: NodeId,
+        mut peers: impl Iterator<Item = NodeId>,
+        token: Span,
+        now: Instant,
+    ) -> bool {
+        let hears_all = |probe: Probe| {
+            probe.asks
+                && [Reception::Good, Reception::LossyFrom(me)].contains(&probe.reception)
+                && probe.weakest.is_none_or(|node| node == me)
+        };
+        let is_witness =
+            |link: &Link| link.probe.is_some() && link.is_lossy() && now.since(link.heard).0 < token.0 / 16;
+        self.present().any(|(_, link)| is_witness(link))
+            && self.reports().all(|(_, probe)| hears_all(probe))
+            && !peers.any(|node| self.0.get(&node).is_some_and(|link| link.is_steady(Span(token.0 / 2), now)))
+    }
+
     /// Whether a peer that sends probes, and so can withdraw, may be the cause of this node's loss.
     pub fn may_blame_peer(&self) -> bool {
         self.reception() != Reception::Poor && self.present().any(|(_, link)| link.probe.is_some() && link.is_lossy())
@@ -184,7 +209,7 @@ impl Links {
 
     /// See [`Probe::weakest`]. Unlike [`Links::reception`], this needs no packet from a node with almost total loss.
     pub fn weakest(&self, me: NodeId, members: &[NodeId], within: Span, now: Instant) -> Option<NodeId> {
-        let is_steady = |link: &Link| link.samples >= 2 && link.gaps_in(2) == 0 && now.since(link.heard) < within;
+        let is_steady = |link: &Link| link.is_steady(within, now);
         let peers: BTreeSet<&NodeId> = members.iter().chain(self.0.keys()).filter(|node| **node != me).collect();
         let weak: Vec<_> = peers.iter().filter(|node| !self.0.get(node).is_some_and(is_steady)).collect();
         match weak[..] {
