@@ -103,7 +103,9 @@ pub struct Host {
     pub clock: Clock,
     /// Until when the daemon does nothing.
     pub busy_until: u64,
-    /// When the last pause of the daemon ends, or ended.
+    /// When the last pause of the daemon began.
+    pub paused_at: u64,
+    /// When it ends, or ended.
     pub paused_until: Option<u64>,
     /// Until when the sentinel does nothing either.
     pub frozen_until: u64,
@@ -175,6 +177,7 @@ impl Host {
             votes: 0,
             clock,
             busy_until: 0,
+            paused_at: 0,
             paused_until: None,
             frozen_until: 0,
             ended_at: None,

@@ -27,6 +27,7 @@ impl Sentinel {
         let ran = host.paused_until.is_none_or(|until| until <= now);
         (host.busy_until, host.paused_until) = (until, Some(until));
         if ran {
+            host.paused_at = now;
             Sentinel::plan(world, at, STALL_TICKS);
         }
     }

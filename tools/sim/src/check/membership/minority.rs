@@ -6,7 +6,7 @@
 //! 1. `two_node` or `master_wins` is set, or *R* has no node of the majority (docs/QUORUM.md).
 //! 2. *R* or a later ring of the node has a member without fast membership.
 //! 3. A daemon of the majority ended within the failure timeout, and its promises with it.
-//! 4. The node's daemon is paused, or resumed less than a tick and a guard time ago.
+//! 4. The node's daemon is paused, or resumed less than a tick, a guard time and a sixteenth of the pause ago.
 //! 5. The node has installed a later ring, and waits for its quorum device.
 
 use evensong_core::service::votequorum::settings::Settings;
@@ -101,7 +101,9 @@ impl MinorityFirst {
         if ring.ring.seq >= majority.ring.seq
             || !ring.members.iter().any(|node| majority.members.contains(node))
             || checker.configs[earlier..].iter().any(is_classic)
-            || host.paused_until.is_some_and(|until| now < until + self.timeouts.tick + self.timeouts.guard)
+            || host.paused_until.is_some_and(|until| {
+                now < until + self.timeouts.tick + self.timeouts.guard + (until - host.paused_at) / 16
+            })
         {
             return Ok(());
         }
