@@ -168,9 +168,9 @@ pub struct SentinelOrders {
     pub peers: Vec<NodeId>,
     /// The frame to send a few times after the daemon has exited.
     pub ended: Bytes,
-    /// The frame to send every `tick` once the event loop has not advanced for three ticks.
+    /// The frame to send every `tick` once the event loop has not advanced for eight ticks.
     pub stalled: Bytes,
-    /// While there are peers, the node has an input or a deadline at least every three ticks.
+    /// The tick of the ring's leases.
     pub tick: Span,
 }
 

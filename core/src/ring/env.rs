@@ -70,8 +70,8 @@ impl Env {
     pub fn set_terms(&mut self, terms: Option<Terms>) -> bool {
         let config = self.configured;
         self.config = terms.map_or(config, |terms| TotemConfig {
-            hold: config.hold.min(terms.ticks(1)),
-            token_retransmit: config.token_retransmit.min(terms.ticks(2)),
+            hold: config.hold.min(terms.hold()),
+            token_retransmit: config.token_retransmit.min(Span(terms.hold().0 + terms.ticks(1).0)),
             heartbeat: None,
             ..config
         });

@@ -65,7 +65,7 @@ impl Sentinel {
 
     /// How long the event loop may sleep without being taken for stalled.
     pub fn longest_sleep(&self) -> Option<Duration> {
-        let watched = (!self.orders.peers.is_empty()).then(|| 2 * Duration::from_nanos(self.orders.tick.0));
+        let watched = (!self.orders.peers.is_empty()).then(|| 4 * Duration::from_nanos(self.orders.tick.0));
         self.hung_up.then_some(REAP_POLL).or(watched)
     }
 

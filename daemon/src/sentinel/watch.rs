@@ -26,8 +26,8 @@ use crate::net::Route;
 use crate::sys::process::close_inherited;
 use crate::sys::resident::lock_program;
 
-/// Ticks without an iteration of the event loop that make a stall.
-const STALL_TICKS: u32 = 3;
+/// Ticks without an iteration of the event loop that make a stall. The members wait for 25 or more.
+const STALL_TICKS: u32 = 8;
 /// The pauses before each copy of "ended". systemd starts the next daemon only after the last.
 const ENDED_PAUSES_MS: [u64; 4] = [0, 2, 6, 12];
 /// Without a pidfd: how often, and how long after the hangup, the daemon's exit is polled for.

@@ -9,7 +9,7 @@ use crate::world::World;
 /// When the copies of "ended" leave, in nanoseconds after the exit.
 const ENDED_AFTER: [u64; 4] = [1_000_000, 3_000_000, 9_000_000, 21_000_000];
 /// Ticks without an iteration of the event loop after which the daemon counts as stalled.
-const STALL_TICKS: u64 = 3;
+const STALL_TICKS: u64 = 8;
 
 /// The state of one sentinel.
 #[derive(Debug, Default)]

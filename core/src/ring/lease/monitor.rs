@@ -20,8 +20,6 @@ use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::flag;
 
-/// A lease of this age in ticks is renewed by status.
-pub const LATE_TICKS: u64 = 3;
 /// An answer may take this much longer than the last one.
 const JITTER: Span = Span::from_millis(50);
 /// The stall limit is counted from the last progress, which precedes a member's last frame.
@@ -114,7 +112,7 @@ impl Monitor {
     /// Until when no status requests are needed.
     #[inline]
     fn quiet_until(&self, terms: Terms) -> Instant {
-        self.leases.renewed().after(terms.ticks(LATE_TICKS)).min(self.budget.due())
+        self.leases.renewed().after(terms.late()).min(self.budget.due())
     }
 
     /// The flags that describe this node's side of a stall.
@@ -241,13 +239,13 @@ impl Monitor {
             }
         }
         // Frames that came with the last token do not count.
-        let is_late = |at: Instant| at.since(self.leases.visit()) > terms.ticks(LATE_TICKS + 1).max(STALL);
+        let is_late = |at: Instant| at.since(self.leases.visit()) > Span(terms.late().0 + terms.ticks(1).0).max(STALL);
         self.receiving = is_late(self.high.1) && now.since(self.high.1) <= STALL;
         let (receiving, device) = (self.anyone_says(flag::RECEIVING, scene), self.anyone_says(flag::DEVICE, scene));
         if device {
             self.budget.restart_wait(now);
         }
-        let is_explained = receiving || !self.leases.late(terms.ticks(LATE_TICKS), now).is_empty();
+        let is_explained = receiving || !self.leases.late(terms.late(), now).is_empty();
         self.all_answer = (!is_explained).then(|| self.all_answer.unwrap_or(now));
         if let Some(previous) = self.budget.sample_due(now) {
             self.sample(previous, receiving || device, terms, scene);
@@ -296,8 +294,7 @@ impl Monitor {
     fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
-        let lapsing =
-            |(_, member): &(NodeId, &Member)| Leases::lapses_at(member, terms) <= now.after(terms.ticks(LATE_TICKS));
+        let lapsing = |(_, member): &(NodeId, &Member)| Leases::lapses_at(member, terms) <= now.after(terms.late());
         let silent: Vec<_> =
             self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.answered))).collect();
         for (node, time) in silent {

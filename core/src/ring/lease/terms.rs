@@ -15,6 +15,8 @@ use crate::wire::commit::{CommitToken, LeaseOffer};
 use crate::wire::status::{Body, Incarnation, StatusFrame};
 
 const TICK_MAX: Span = Span::from_millis(200);
+/// With a shorter hold, an idle daemon would use more CPU time than corosync.
+const HOLD_MIN: Span = Span::from_millis(80);
 const MARGIN_MIN: Span = Span::from_millis(100);
 /// The other nodes get this long to reload a lower timeout too, so that one new ring applies it.
 const RELOAD_SPREAD: Span = Span::from_millis(2000);
@@ -30,6 +32,16 @@ pub struct Terms {
 impl Terms {
     pub fn ticks(self, count: u64) -> Span {
         Span(count * (self.timeout.0 / 25).min(TICK_MAX.0))
+    }
+
+    /// The longest hold of an idle token.
+    pub fn hold(self) -> Span {
+        self.ticks(2).min(HOLD_MIN).max(self.ticks(1))
+    }
+
+    /// A lease of this age is renewed by status. The token of an idle ring renews it from the visit before the last.
+    pub fn late(self) -> Span {
+        Span(2 * self.hold().0 + self.ticks(1).0)
     }
 
     /// Whether the setting is below the default.

@@ -42,7 +42,8 @@ impl Timeouts {
 
     /// *D*, on a clock that gains 0.5 %.
     pub fn survived_silence(&self) -> u64 {
-        (self.failure - self.guard - 4 * self.tick) / 201 * 200
+        let hold = (2 * self.tick).min(80 * MILLI).max(self.tick);
+        (self.failure - self.guard - 2 * hold - 2 * self.tick) / 201 * 200
     }
 
     /// *S*, on that clock.
