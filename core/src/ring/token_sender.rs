@@ -5,7 +5,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
 use super::env::{send, successor, Env, Outputs};
-use super::timer::Timer;
+use super::timer::{Jitter, Timer};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
@@ -53,13 +53,15 @@ pub struct TokenSender {
     /// Retransmissions of the last token, and of all.
     retries: u32,
     total: u64,
+    jitter: Jitter,
 }
 
 impl TokenSender {
     /// Starts a ring. Unless it is a ring of one, its rotations will take about as long as before.
     pub fn reset(&mut self, singleton: bool, env: &Env) {
         let rotation = if singleton { Span(0) } else { self.rotation };
-        *self = TokenSender { token_seq: env.rules.start().previous(), rotation, total: self.total, ..Self::default() };
+        let (token_seq, jitter) = (env.rules.start().previous(), Jitter::new(env.now.0));
+        *self = TokenSender { token_seq, rotation, jitter, total: self.total, ..Self::default() };
     }
 
     pub fn is_duplicate(&self, token_seq: Seq) -> bool {
@@ -113,7 +115,12 @@ impl TokenSender {
 
     fn transmit(&mut self, activity: Activity, env: &Env, outputs: &mut Outputs) {
         if let Some((to, token)) = self.last.clone() {
-            self.timer.set(env.now.after(self.timeout(activity, env.config.token_retransmit)));
+            let mut timeout = self.timeout(activity, env.config.token_retransmit);
+            // A fixed interval could hit every outage of a flapping link, while the statuses that pass keep its node in.
+            if self.retries > 0 && timeout == env.config.token_retransmit && env.terms.is_some() {
+                timeout.0 -= self.jitter.below(Span(timeout.0 / 3)).0;
+            }
+            self.timer.set(env.now.after(timeout));
             send(outputs, to, token);
         }
     }

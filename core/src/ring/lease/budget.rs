@@ -18,6 +18,8 @@ const SAMPLE: Span = Span::from_millis(200);
 const STALLS: u32 = 3;
 const TOKENS: u64 = 3;
 const WINDOW_TOKENS: u64 = 20;
+/// A member that answers now and then has not paused, so this many of its misses count as a further stall.
+const SPORADIC_PER_STALL: u32 = 5;
 const REMEMBERED: usize = 256;
 
 /// One period without progress.
@@ -31,6 +33,8 @@ pub struct Stall {
     excused: Span,
     pub samples: u32,
     pub misses: BTreeMap<NodeId, u32>,
+    /// Those of the misses that followed an answer within the time of a stall.
+    sporadic: BTreeMap<NodeId, u32>,
     pub charged: Vec<NodeId>,
 }
 
@@ -93,12 +97,12 @@ impl StallBudget {
         self.current.as_ref().map(|stall| stall.sampled).filter(|sampled| now.since(*sampled) >= SAMPLE)
     }
 
-    /// Records which of the `peers` have `missed` a request; `None` if the delay has an excuse. Returns the stall if it
-    /// has ended.
+    /// Records which of the `peers` have `missed` a request, and for how long each has not answered; `None` if the delay
+    /// has an excuse. Returns the stall if it has ended.
     pub fn sample(
         &mut self,
         peers: &[NodeId],
-        missed: Option<Vec<NodeId>>,
+        missed: Option<Vec<(NodeId, Span)>>,
         token: Span,
         now: Instant,
     ) -> Option<&Stall> {
@@ -107,7 +111,10 @@ impl StallBudget {
         match missed {
             Some(missed) => {
                 stall.samples += 1;
-                missed.into_iter().for_each(|node| *stall.misses.entry(node).or_default() += 1);
+                for (node, silence) in missed {
+                    *stall.misses.entry(node).or_default() += 1;
+                    *stall.sporadic.entry(node).or_default() += u32::from(silence < STALL);
+                }
             }
             None => stall.excused.0 += since.0,
         }
@@ -139,7 +146,8 @@ impl StallBudget {
     pub fn charges(&self, node: NodeId, token: Span, now: Instant) -> (u32, Span) {
         let recent = |stall: &&Stall| now.since(stall.sampled).0 <= token.0.saturating_mul(WINDOW_TOKENS);
         let charged = self.stalls().filter(recent).filter(|stall| stall.charged.contains(&node));
-        charged.fold((0, Span(0)), |(count, total), stall| (count + 1, Span(total.0 + stall.duration().0)))
+        let weight = |stall: &Stall| 1 + stall.sporadic.get(&node).map_or(0, |misses| misses / SPORADIC_PER_STALL);
+        charged.fold((0, Span(0)), |(count, total), stall| (count + weight(stall), Span(total.0 + stall.duration().0)))
     }
 
     /// A member that is charged with the latest stall and has exhausted its budget. `at_limit`: that stall is too long
@@ -159,6 +167,7 @@ impl StallBudget {
     pub fn forget(&mut self, node: NodeId) {
         for stall in self.past.iter_mut().chain(&mut self.current) {
             stall.misses.remove(&node);
+            stall.sporadic.remove(&node);
             stall.charged.retain(|charged| *charged != node);
         }
     }
@@ -195,7 +204,7 @@ mod tests {
                     budget.on_progress(at(ms));
                 }
                 if budget.sample_due(at(ms)).is_some() {
-                    budget.sample(&PEERS, Some(silent.to_vec()), TOKEN, at(ms));
+                    budget.sample(&PEERS, Some(silent.iter().map(|node| (*node, STALL)).collect()), TOKEN, at(ms));
                 }
                 if let Some((node, _)) = budget.exhausted(&PEERS, false, TOKEN, at(ms)) {
                     return Some((ms, node));

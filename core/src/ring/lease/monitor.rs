@@ -264,7 +264,8 @@ impl Monitor {
             let is_silent = contact.answered < previous && now.since(contact.answered) > patience;
             self.leases.get(*node).is_some_and(|member| member.missed_at > previous && (is_silent || is_lossy(member)))
         };
-        let missed = (!excused).then(|| peers.iter().copied().filter(has_missed).collect());
+        let silence = |node| (node, now.since(scene.exchange.contact(node).answered));
+        let missed = (!excused).then(|| peers.iter().copied().filter(has_missed).map(silence).collect());
         let Some(stall) = self.budget.sample(&peers, missed, token, now).filter(|it| !it.misses.is_empty()) else {
             return;
         };
