@@ -18,12 +18,12 @@ fn config(transport: &str) -> Config {
 fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) {
     let Some(mut cluster) = Cluster::form(engines, config(transport)) else { return };
     let cpu = |node: &Node| node.processor_time().as_secs_f64();
-    let failures = |node: &Node| node.log().matches("FAILED TO RECEIVE").count();
+    let failures = |node: &Node| node.log().matches("FAILED TO ").count();
     cluster.lab.single();
     victims.iter().for_each(|node| cluster.lab.drop_above(*node, mtu));
     let (began, before) = (Instant::now(), cluster.lab.nodes().iter().map(cpu).collect::<Vec<_>>());
     cluster.group.talk(&[0], 20, 10_000);
-    cluster.wait_until("a node to leave", |cluster| cluster.logs().contains("FAILED TO RECEIVE"));
+    cluster.wait_until("a node to leave", |cluster| cluster.logs().contains("FAILED TO "));
     std::thread::sleep(WATCH);
 
     let logs = cluster.logs();

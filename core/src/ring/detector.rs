@@ -31,6 +31,8 @@ pub enum Suspicion {
     FailedToReceive {
         rotations: u32,
     },
+    /// No member has received a frame of this node, and they would all soon leave.
+    FailedToSend,
     /// This member has missed one frame for longer than loss explains. Reported once per stall.
     Stalled(NodeId),
 }
@@ -125,6 +127,15 @@ impl FailureDetector {
         self.unpaced.get_or_insert(Span(lasted.0 / u64::from(rotations - 1)));
         let overdue = about_to_leave || lasted >= CONFIRM_AFTER.min(Span(config.fail_recv_time.0 / 2));
         (overdue && self.confirmed.replace(member).is_none()).then_some(Suspicion::Stalled(member))
+    }
+
+    /// Whether the member that lags has used up three quarters of both limits for its failure to receive.
+    #[inline]
+    pub fn is_near_failure(&self, env: &Env) -> bool {
+        let Some(rotation) = self.unpaced else { return false };
+        let rotations = env.now.since(self.lagging_since).0 / rotation.0.max(1);
+        rotations.max(self.aru_count.into()) > u64::from(env.config.fail_recv_const / 4 * 3)
+            && env.now.since(self.progress_at).0 > env.config.fail_recv_time.0 / 4 * 3
     }
 
     /// The token's aru has advanced, or the ring was installed.

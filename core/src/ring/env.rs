@@ -113,6 +113,12 @@ pub fn log(outputs: &mut Outputs, level: LogLevel, text: String) {
     outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem: "TOTEM", text })));
 }
 
+/// Logs a line, if there is one.
+#[inline]
+pub fn log_any(outputs: &mut Outputs, level: LogLevel, line: Option<String>) {
+    line.into_iter().for_each(|text| log(outputs, level, text));
+}
+
 pub fn send(outputs: &mut Outputs, to: NodeId, frames: impl Into<Run>) {
     outputs.push_back(Output::Send { to, frames: Box::new(frames.into()) });
 }

@@ -81,7 +81,7 @@ pub struct Supervisor {
     negotiation: Negotiation,
     monitor: Monitor,
     admission: Admission,
-    rule: QuorumRule,
+    pub(super) rule: QuorumRule,
     position: Position,
     /// When the proposal will be permitted.
     permit: Timer,
@@ -741,9 +741,10 @@ impl Supervisor {
         self.negotiation.terms
     }
 
-    /// The quorum rule of the last synchronized ring.
-    pub fn rule(&self) -> &QuorumRule {
-        &self.rule
+    /// Whether at least two other members of a leased ring have a majority without this node.
+    pub fn is_spare(&self, me: NodeId) -> bool {
+        let others = self.position.members.iter().copied().filter(|node| *node != me);
+        self.is_closed() && self.position.members.len() > 2 && self.rule.is_majority(others)
     }
 
     /// Whether a token timeout is left to the leases.

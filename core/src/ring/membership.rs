@@ -232,7 +232,12 @@ impl Membership {
             Suspicion::TokenTimeout => "token timeout",
             Suspicion::HeartbeatTimeout => "heartbeat timeout",
             Suspicion::FailedToReceive { .. } if self.loss.excuses_failure_to_receive(call.env) => "packet loss",
-            Suspicion::FailedToReceive { rotations } => return Some(self.on_failure_to_receive(rotations, call)),
+            Suspicion::FailedToReceive { rotations } => {
+                return Some(
+                    self.resign(notices::failed_to_receive(self.ring, call.entry.aru.next(), rotations), call),
+                );
+            }
+            Suspicion::FailedToSend => return Some(self.resign(notices::FAILED_TO_SEND.to_owned(), call)),
             // That member removes itself.
             Suspicion::Stalled(_) => return None,
         };
@@ -281,13 +286,7 @@ impl Membership {
     }
 
     /// Declares this node failed and continues alone.
-    fn on_failure_to_receive(&mut self, rotations: u32, call: &mut Call<'_>) -> Transition {
-        let (RingId { rep, seq }, frame) = (self.ring, call.entry.aru.next());
-        let text = format!(
-            "FAILED TO RECEIVE: frame {} of ring {:x}.{seq:x} is still missing after {rotations} token rotations; \
-             leaving the ring",
-            frame.0, rep.0
-        );
+    fn resign(&mut self, text: String, call: &mut Call<'_>) -> Transition {
         log(call.outputs, LogLevel::Error, text);
         if self.supervisor.resign(call) {
             return self.enter_gather(call);
@@ -727,7 +726,7 @@ impl Membership {
         let is_leased = self.supervisor.is_closed();
         self.loss.on_progress(is_leased.then_some(call.env.now).or(call.progress));
         let gathering = self.state == State::Gather && !self.round.is_closed();
-        let (members, named, rule) = (&self.members, self.round.open.named(), self.supervisor.rule());
+        let (members, named, rule) = (&self.members, self.round.open.named(), &self.supervisor.rule);
         let ring = Situation { members, named, rule, ring_seq: self.ring.seq, gathering };
         match self.loss.poll(ring, call.env, call.outputs) {
             Some(Action::Withdraw) => Some(self.withdraw(call)),

@@ -40,7 +40,7 @@ use evensong_proto::ids::{NodeId, RingId};
 use self::congestion::Rotation;
 pub use self::detector::is_overdue;
 use self::detector::{FailureDetector, Suspicion};
-use self::env::{log, Env, Outputs};
+use self::env::{log_any, Env, Outputs};
 use self::hold::{TokenHold, Visit};
 pub use self::lease::{Supervisor, SyncWait};
 use self::membership::{Call, Membership, Transition};
@@ -253,6 +253,7 @@ impl<M> Ring<M> {
             // Another member has answered a retransmit request before it got here.
             if mcast.ring == view.ring {
                 self.policy.on_lost(mcast.seq);
+                self.ordering.on_relayed(mcast.seq);
             }
         } else if ![ORDINARY, RECOVERY].contains(&header.encapsulated) {
             return None;
@@ -392,13 +393,9 @@ impl<M> Ring<M> {
     /// Tells each part about the rotation that has just ended.
     fn observe_rotation(&mut self, token: &mut Token, outputs: &mut Outputs) {
         let env = &self.env;
-        if let Some(line) = self.retransmit_log.line(&token.rtr, env.now) {
-            log(outputs, LogLevel::Notice, line);
-        }
+        log_any(outputs, LogLevel::Notice, self.retransmit_log.line(&token.rtr, env.now));
         let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), env.now);
-        if let Some(line) = took.and_then(|took| notices::late_token(took, &env.config)) {
-            log(outputs, LogLevel::Warning, line);
-        }
+        log_any(outputs, LogLevel::Warning, took.and_then(|took| notices::late_token(took, &env.config)));
         let (new, quiet) = self.hold.on_token(token.seq);
         self.membership.set_idle(new == 0, env);
         self.policy.correct(token, new, quiet);
@@ -437,12 +434,12 @@ impl<M> Ring<M> {
         self.hold.on_sent(sent, token.seq, env.now);
         self.ordering.update_aru(&mut token, env);
         let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
-        match self.detector.on_visit(lagging, env) {
+        let suspicion = self.detector.on_visit(lagging, env);
+        let is_unheard = self.detector.is_near_failure(env) && self.membership.supervisor.is_spare(env.me);
+        match suspicion.or((is_unheard && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
             Some(Suspicion::Stalled(member)) => {
                 let evidence = self.ordering.evidence(token.aru.next(), member, env.me);
-                if let Some(line) = evidence.diagnosis(self.outbox.full_frame()) {
-                    log(outputs, LogLevel::Warning, line);
-                }
+                log_any(outputs, LogLevel::Warning, evidence.diagnosis(self.outbox.full_frame()));
             }
             Some(suspicion) => return self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call)),
             None => {}

@@ -39,6 +39,18 @@ pub fn unreachable(node: NodeId) -> String {
     format!("No two-way connectivity with node {}; forming a ring without it. Check firewall and routing", node.0)
 }
 
+/// The line of a node that leaves because it misses a frame.
+pub fn failed_to_receive(RingId { rep, seq }: RingId, frame: Seq, rotations: u32) -> String {
+    format!(
+        "FAILED TO RECEIVE: frame {} of ring {:x}.{seq:x} is still missing after {rotations} token rotations; \
+         leaving the ring",
+        frame.0, rep.0
+    )
+}
+
+/// The line of a node that leaves because all others miss its frame.
+pub const FAILED_TO_SEND: &str = "FAILED TO SEND: no member receives a frame of this node; leaving the ring";
+
 /// The line for a rotation that exceeds `token_warning`.
 pub fn late_token(took: Span, config: &TotemConfig) -> Option<String> {
     let percent = u64::from(config.token_warning.min(100));

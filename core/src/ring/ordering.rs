@@ -78,6 +78,8 @@ pub struct Ordering<M> {
     missing: Vec<(Seq, u32)>,
     /// Frames that the last visit retransmitted.
     retransmitted: Vec<Seq>,
+    /// The first frame that a member missed, if it is this node's and another member has retransmitted it.
+    relayed: Option<Seq>,
     /// Frames that this node has originated on any ring.
     originated: u32,
     pending: VecDeque<Pending<M>>,
@@ -93,6 +95,7 @@ impl<M> Ordering<M> {
             last_aru: env.rules.start(),
             missing: Vec::new(),
             retransmitted: Vec::new(),
+            relayed: None,
             originated: 0,
             pending: VecDeque::new(),
             reassembler: Reassembler::default(),
@@ -292,6 +295,19 @@ impl<M> Ordering<M> {
         self.window.awaits_others()
     }
 
+    /// Another member has retransmitted a frame of this node.
+    pub fn on_relayed(&mut self, seq: Seq) {
+        self.relayed = Some(seq).filter(|seq| *seq == self.last_aru.next()).or(self.relayed);
+    }
+
+    /// Whether the first frame that a member misses is this node's, and no other member seems to have it.
+    pub fn is_only_holder(&self, me: NodeId) -> bool {
+        let missing = self.last_aru.next();
+        let entry = self.live().entries().take_while(|entry| entry.first.is_up_to(missing)).last();
+        self.relayed != Some(missing)
+            && entry.is_some_and(|it| it.origin == me && missing.distance_from(it.first) < it.frames)
+    }
+
     /// The sizes of the frames from `missing` on, which is the first that `member` lacks.
     pub fn evidence(&self, missing: Seq, member: NodeId, me: NodeId) -> Evidence {
         let window = self.live();
@@ -337,7 +353,7 @@ impl<M> Ordering<M> {
 
     /// The token has stopped. An incomplete recovery is abandoned.
     pub fn stop(&mut self, env: &Env) {
-        (self.recovery, self.last_aru) = (None, env.rules.start());
+        (self.recovery, self.relayed, self.last_aru) = (None, None, env.rules.start());
         self.missing.clear();
         self.retransmitted.clear();
     }

@@ -5,6 +5,7 @@ use evensong_sim::failover::{options, Direction, NodeFault, Plan, Trial};
 use evensong_sim::options::{Options, Profile};
 use evensong_sim::run::{run, Outcome};
 use evensong_sim::scenario::Scenario;
+use evensong_sim::workload::Spec;
 use evensong_sim::world::World;
 
 const MILLI: u64 = 1_000_000;
@@ -144,6 +145,22 @@ fn a_lasting_fault_stalls_the_ring_for_the_stall_limit_and_five_tokens_in_ten_mi
 }
 
 #[test]
+fn a_node_whose_large_frames_reach_nobody_is_the_only_one_to_go() {
+    for case in Case::all().filter(|case| case.nodes == 3) {
+        let mut options = case.options();
+        (options.programs, options.steady) = (vec![Spec::sender(case.bad, 1, 5, 1000)], false);
+        let mut scenario = Scenario::loaded(options, 500);
+        let (rings, others) = (scenario.rings(2), if case.bad == 0 { [2, 3] } else { [1, 3] });
+        // The auditor of the programs excuses stalls only during a cut, and this one drops nothing.
+        scenario.world.network.set_cut(0, 0, true);
+        (0..3).for_each(|host| scenario.world.network.link_mut(case.bad, host).long_late = Some((500, u64::MAX / 4)));
+        scenario.wait_for_members(2, &others, 4000);
+        scenario.run(20_000);
+        assert_eq!((scenario.members(2), scenario.rings(2)), (others.to_vec(), rings + 1), "{case:?}");
+    }
+}
+
+#[test]
 fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
     for (setting, one_way_ms) in [(None, 350), (Some(1500), 200)] {
         let mut scenario = Scenario::with(Case { nodes: 5, setting, bad: 0 }.options());
@@ -165,11 +182,11 @@ fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
 #[test]
 fn seeds_that_once_failed() {
     // A healthy node lost a conflict with the bad one.
-    let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238];
+    let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 29_822];
     // A tie-breaker kept a single node of three from stepping down.
     let ties = [7474, 7671, 9694];
-    // Periodic loss hit no status; a node with a long round trip was admitted.
-    let stalls = [2934, 5351, 8115, 10_368, 5849, 5990, 7360, 9603];
+    // Periodic faults hit no status; loss passed for two pauses; a node with a long round trip was admitted.
+    let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 5849, 5990, 7360, 9603];
     // A join overtook a commit token.
     for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([12_770]) {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
