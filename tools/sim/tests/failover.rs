@@ -186,7 +186,7 @@ fn seeds_that_once_failed() {
     // A tie-breaker kept a single node of three from stepping down.
     let ties = [7474, 7671, 9694];
     // Periodic faults hit no status; loss passed for two pauses; a node with a long round trip was admitted.
-    let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 5849, 5990, 7360, 9603];
+    let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 48_275, 5849, 5990, 7360, 9603];
     // A join overtook a commit token.
     for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([12_770]) {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");

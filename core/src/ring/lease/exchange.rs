@@ -41,8 +41,10 @@ pub struct Contact {
     newest: u64,
     pub heard: Option<Instant>,
     pub echo: Echo,
-    /// When this node sent the latest stamp that came back, and how long the last reply took.
+    /// When this node sent the latest stamp that came back.
     pub answered: Instant,
+    /// The same for one that came back in a reply, and how long that took.
+    pub replied: Instant,
     pub round_trip: Span,
     pub sent: Option<Instant>,
 }
@@ -126,10 +128,10 @@ impl Exchange {
         };
         if sent > contact.answered {
             contact.answered = sent;
-            // A request has an odd count, and its echo has waited.
-            if status.replies.is_multiple_of(2) {
-                contact.round_trip = now.since(sent);
-            }
+        }
+        // A request has an odd count, and its echo has waited.
+        if sent > contact.replied && status.replies.is_multiple_of(2) {
+            (contact.replied, contact.round_trip) = (sent, now.since(sent));
         }
         (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
         contact.echo = echo;

@@ -227,7 +227,7 @@ impl Monitor {
         for (node, member) in self.leases.all_mut() {
             let Some(asked) = member.awaited.take() else { continue };
             let missed =
-                scene.exchange.contact(node).answered < asked || joins_due.is_some_and(|at| member.joined_at < at);
+                scene.exchange.contact(node).replied < asked || joins_due.is_some_and(|at| member.joined_at < at);
             member.unanswered.record(missed);
             member.missed_at = if missed { now } else { member.missed_at };
         }

@@ -30,8 +30,6 @@ pub struct Trial<'a> {
     /// Messages that the sender's node has not accepted yet.
     unsent: u64,
     next_replay: u64,
-    /// The probation that the fault may have caused without a removal.
-    probation: u64,
 }
 
 impl<'a> Trial<'a> {
@@ -48,7 +46,7 @@ impl<'a> Trial<'a> {
         let next_replay = if plan.replay_every > 0 { 0 } else { NEVER };
         let healthy: Vec<usize> = (0..world.hosts.len()).filter(|host| plan.is_healthy(*host)).collect();
         let sender = healthy.first().copied().unwrap_or(plan.bad);
-        let mut trial = Trial { world, plan, sender, next_message: NEVER, unsent: 0, next_replay, probation: 0 };
+        let mut trial = Trial { world, plan, sender, next_message: NEVER, unsent: 0, next_replay };
         trial.run_for(MILLI);
         trial.wait_for_ring()?;
         if let Some(host) = plan.restarted {
@@ -101,8 +99,6 @@ impl<'a> Trial<'a> {
         }
         self.world.calm_down();
         let latency = if let NodeFault::Latency(most, _) = self.plan.fault { most } else { 0 };
-        // Merges with a slow node are abandoned, which raises its probation but leaves no configuration.
-        self.probation = Timeouts::of(&self.world.totem).filter(|_| latency > 0).map_or(0, |it| it.probation(4));
         self.run_for(latency + CHANGE);
         self.wait_for_ring()?;
         self.world.membership.service = None;
@@ -125,11 +121,20 @@ impl<'a> Trial<'a> {
             let Some(text) = world.missing_ring().or(waits.then(|| "a message is not delivered".to_owned())) else {
                 return Ok(());
             };
-            if world.now > start + run::bound(world).0 + self.probation {
+            if world.now > start + run::bound(world).0 + self.probation() {
                 return Err(Outcome::Stuck(text));
             }
             self.run_for(POLL);
         }
+    }
+
+    /// The probation beyond that for removals. An abandoned merge raises it too, and re-forms the ring without the node.
+    fn probation(&self) -> u64 {
+        let World { checker, hosts, totem, .. } = &*self.world;
+        let (healthy, bad) = (hosts[self.sender].id, hosts[self.plan.bad].id);
+        let rings = checker.configs.iter().filter(|it| !it.transitional && it.members.len() > 1);
+        let without = rings.filter(|it| it.members.contains(&healthy) && !it.members.contains(&bad)).count();
+        Timeouts::of(totem).map_or(0, |it| it.probation(without).saturating_sub(it.probation(checker.most_removals())))
     }
 
     /// Lets time pass, with messages and replays.
