@@ -129,13 +129,13 @@ impl FailureDetector {
         (overdue && self.confirmed.replace(member).is_none()).then_some(Suspicion::Stalled(member))
     }
 
-    /// Whether the member that lags has used up three quarters of both limits for its failure to receive.
+    /// Whether the member that lags has used up 15/16 of both limits for its failure to receive.
     #[inline]
     pub fn is_near_failure(&self, env: &Env) -> bool {
         let Some(rotation) = self.unpaced else { return false };
         let rotations = env.now.since(self.lagging_since).0 / rotation.0.max(1);
-        rotations.max(self.aru_count.into()) > u64::from(env.config.fail_recv_const / 4 * 3)
-            && env.now.since(self.progress_at).0 > env.config.fail_recv_time.0 / 4 * 3
+        rotations.max(self.aru_count.into()) > u64::from(env.config.fail_recv_const) * 15 / 16
+            && env.now.since(self.progress_at).0 > env.config.fail_recv_time.0 / 16 * 15
     }
 
     /// The token's aru has advanced, or the ring was installed.

@@ -161,6 +161,25 @@ fn a_node_whose_large_frames_reach_nobody_is_the_only_one_to_go() {
 }
 
 #[test]
+fn two_pauses_in_quick_succession_remove_neither_that_node_nor_a_distant_one() {
+    for (setting, one_way_ms) in [(None, 90), (Some(1000), 0), (Some(1000), 17)] {
+        let mut scenario = Scenario::with(options(5, setting));
+        scenario.wait_for_one_ring(3000);
+        for host in 0..4 {
+            scenario.world.network.link_mut(host, 4).delay += one_way_ms * MILLI;
+            scenario.world.network.link_mut(4, host).delay += one_way_ms * MILLI;
+        }
+        let rings = scenario.rings(0);
+        for _ in 0..2 {
+            scenario.pause(1, 5000);
+            scenario.run(5300);
+        }
+        scenario.run(3000);
+        assert_eq!(scenario.rings(0), rings, "{setting:?}, {one_way_ms} ms");
+    }
+}
+
+#[test]
 fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
     for (setting, one_way_ms) in [(None, 350), (Some(1500), 200)] {
         let mut scenario = Scenario::with(Case { nodes: 5, setting, bad: 0 }.options());

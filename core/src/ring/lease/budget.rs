@@ -33,7 +33,7 @@ pub struct Stall {
     excused: Span,
     pub samples: u32,
     pub misses: BTreeMap<NodeId, u32>,
-    /// Those of the misses that followed an answer within the time of a stall.
+    /// Those of the misses at which every member had answered within the time of a stall.
     sporadic: BTreeMap<NodeId, u32>,
     pub charged: Vec<NodeId>,
 }
@@ -111,9 +111,11 @@ impl StallBudget {
         match missed {
             Some(missed) => {
                 stall.samples += 1;
-                for (node, silence) in missed {
+                // A silent member explains the stall, whatever the others miss.
+                let is_sporadic = missed.iter().all(|(_, silence)| *silence < STALL);
+                for (node, _) in missed {
                     *stall.misses.entry(node).or_default() += 1;
-                    *stall.sporadic.entry(node).or_default() += u32::from(silence < STALL);
+                    *stall.sporadic.entry(node).or_default() += u32::from(is_sporadic);
                 }
             }
             None => stall.excused.0 += since.0,

@@ -24,6 +24,9 @@ use crate::wire::status::flag;
 const JITTER: Span = Span::from_millis(50);
 /// The stall limit is counted from the last progress, which precedes a member's last frame.
 const LIMIT_MARGIN: Span = Span::from_millis(1000);
+/// A busy host reads queued frames at least this much faster than they arrived.
+const READING_SPEEDUP: u64 = 16;
+const READING_MAX: Span = Span::from_millis(1000);
 /// Larger rings ask less often, since every member asks every other.
 const MEMBERS_PER_TICK: u64 = 64;
 
@@ -102,6 +105,9 @@ impl Monitor {
         }
         (self.all_answer, self.receiving) = (None, false);
         self.pacer.check_at(self.quiet_until(terms));
+        if now < self.quiet_until(terms) {
+            self.pacer.end_grace();
+        }
         // If this node's link slows down, the members can count their promises only from a stamp that has left before.
         if sent > MAX_MESSAGES && terms.is_shortened() && now.since(self.stamped).0 > terms.stall_limit.0 / 8 {
             (self.stamped, self.stamps_due) = (now, true);
@@ -173,7 +179,11 @@ impl Monitor {
     pub fn notice_pause(&mut self, exchange: &Exchange, now: Instant) {
         let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };
         let round_trip = self.leases.all().map(|(node, _)| exchange.contact(node).round_trip).min().unwrap_or_default();
-        self.pacer.resume(Span(terms.margin().0 + 2 * round_trip.min(terms.margin()).0), now);
+        // Frames have queued up meanwhile. Only a lease that has ended anyway leaves time to read them.
+        self.leases.update();
+        let lapsed = self.leases.all().map(|(_, member)| now.since(Leases::lapses_at(member, terms))).min();
+        let reading = Span(lapsed.unwrap_or_default().0 / READING_SPEEDUP).min(READING_MAX);
+        self.pacer.resume(Span(terms.margin().0 + 2 * round_trip.min(terms.margin()).0 + reading.0), now);
         self.budget.skip_sample(now);
     }
 
@@ -260,7 +270,8 @@ impl Monitor {
             let contact = scene.exchange.contact(*node);
             let patience = Span(contact.round_trip.min(LIMIT_MARGIN).0 + terms.ticks(1).0 + JITTER.0);
             // Steady loss can hold up the token although no silence lasts that long.
-            let is_lossy = |member: &Member| contact.round_trip < terms.ticks(1) && member.unanswered.is_evident();
+            let is_lossy =
+                |member: &Member| 2 * contact.round_trip.0 < terms.ticks(1).0 && member.unanswered.is_evident();
             let is_silent = contact.answered < previous && now.since(contact.answered) > patience;
             self.leases.get(*node).is_some_and(|member| member.missed_at > previous && (is_silent || is_lossy(member)))
         };

@@ -3,10 +3,6 @@
 use crate::ring::timer::{Jitter, Timer};
 use crate::time::{Instant, Span};
 
-/// A busy host reads queued frames at least this much faster than they arrived.
-const READING_SPEEDUP: u64 = 16;
-const READING_MAX: Span = Span::from_millis(1000);
-
 /// The timers of the lease protocol.
 #[derive(Debug, Default)]
 pub struct Pacer {
@@ -62,14 +58,18 @@ impl Pacer {
         self.next_timer().deadline().is_some_and(|due| now.since(due) > margin)
     }
 
-    /// Starts a grace period, unless the pause has interrupted one: an overloaded node must still step down. It
-    /// exceeds `grace` by the time to read what has arrived during the pause.
+    /// Starts a grace period, unless the pause has interrupted one: an overloaded node must still step down.
     pub fn resume(&mut self, grace: Span, now: Instant) {
         let paused_by = self.next_timer().deadline().unwrap_or(now);
-        let reading = Span(now.since(paused_by).0 / READING_SPEEDUP).min(READING_MAX);
-        self.grace = self.grace.filter(|until| *until >= paused_by).or(Some(now.after(grace).after(reading)));
+        self.grace = self.grace.filter(|until| *until >= paused_by).or(Some(now.after(grace)));
         self.deadline.stop();
         self.check.set(now);
+    }
+
+    /// The token has renewed the lease, so the next pause gets a grace period of its own.
+    #[inline]
+    pub fn end_grace(&mut self) {
+        self.grace = None;
     }
 
     /// The end of the grace period, while it lasts.
@@ -100,7 +100,7 @@ mod tests {
         // The token returned at once, so the grace period was never seen to end.
         pacer.check_at(Instant(900));
         pacer.resume(grace, Instant(7000));
-        assert_eq!(pacer.grace(Instant(7000)), Some(Instant(7100 + 6100 / 16)));
+        assert_eq!(pacer.grace(Instant(7000)), Some(Instant(7100)));
         pacer.check_at(Instant(7040));
         pacer.resume(grace, Instant(9000));
         assert_eq!(pacer.grace(Instant(9000)), None);

@@ -173,14 +173,16 @@ impl Links {
     pub fn misses_what_others_hear(
         &self,
         me: NodeId,
-        mut peers: impl Iterator<Item = NodeId>,
+        mut peers: impl Iterator<Item = NodeId> + Clone,
         token: Span,
         now: Instant,
     ) -> bool {
+        // With more peers, a report also names no weakest one if several are weak.
+        let is_unambiguous = peers.clone().count() == 2;
         let hears_all = |probe: Probe| {
             probe.asks
                 && [Reception::Good, Reception::LossyFrom(me)].contains(&probe.reception)
-                && probe.weakest.is_none_or(|node| node == me)
+                && probe.weakest.map_or(is_unambiguous, |node| node == me)
         };
         let is_witness =
             |link: &Link| link.probe.is_some() && link.is_lossy() && now.since(link.heard).0 < token.0 / 16;
@@ -275,6 +277,18 @@ mod tests {
             links.on_join(NodeId(node), Span(100), Instant(200 * at));
         }
         assert_eq!((links.reception(), links.blame(ME)), (Reception::Poor, false));
+    }
+
+    #[test]
+    fn a_report_without_a_weakest_peer_vouches_only_for_one_other() {
+        let mut links = Links::default();
+        for counter in (0..100).step_by(5) {
+            let probe = Probe { counter, asks: true, reception: Reception::Good, ..Probe::default() };
+            links.on_probe(NodeId(2), probe, Instant(0));
+        }
+        let blamed =
+            [3, 4].map(|last| links.misses_what_others_hear(ME, (2..=last).map(NodeId), Span(1000), Instant(0)));
+        assert_eq!(blamed, [true, false]);
     }
 
     #[test]
