@@ -27,7 +27,9 @@ int main(int argc, char **argv)
 	for (int at = 2; at < argc; at++) {
 		struct iovec part = {calloc(1, atol(argv[at])), atol(argv[at])};
 
-		while ((error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1)) == CS_ERR_TRY_AGAIN)
+		/* A member that is disconnected between two fragments interrupts the message. */
+		while ((error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1)) == CS_ERR_TRY_AGAIN ||
+		       error == CS_ERR_INTERRUPT)
 			usleep(1000);
 		assert(error == CS_OK);
 		for (delivered = 0; delivered != part.iov_len;)

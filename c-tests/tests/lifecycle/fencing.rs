@@ -98,6 +98,10 @@ fn case_a15_fatal_signals_leave_a_blackbox() {
     let sent = [SIGABRT, SIGSEGV, SIGBUS, SIGILL, SIGFPE].map(|signal| ("", signal));
     for (fault, signal) in sent.into_iter().chain([("abort", SIGABRT), ("null", SIGSEGV), ("overflow", SIGSEGV)]) {
         let mut daemon = faulty(fault).start();
+        // A fault within one of the last log calls of the start would keep the lock that the report needs.
+        logged(&daemon, "Ready for clients");
+        let state = format!("/proc/{}/stat", daemon.pid());
+        until("the event loop sleeps", TIMEOUT, || fs::read_to_string(&state).is_ok_and(|stat| stat.contains(") S ")));
         daemon.signal(if fault.is_empty() { signal } else { SIGWINCH });
         assert_eq!(daemon.wait().signal(), Some(signal as i32), "{fault}");
         let shown = Program::new(stage::usr().join("bin/corosync-blackbox")).arg(daemon.dir().join("fdata")).run();
