@@ -29,7 +29,8 @@ impl Bench<'_> {
                 self.session.interrupt.check()?;
                 self.session.screen.now(&format!("{} membership changes, run {run}", side.name));
                 let last = side.lab.node(NODES);
-                killed[n].push(until(side, &[1, 2], || last.kill())?);
+                killed[n].push(until(side, &[1, 2], || last.signal(Signal::SIGKILL))?);
+                last.kill();
                 started[n].push(until(side, &[1, 2, 3], || last.launch(side.engine))?);
                 last.ready();
                 stopped[n].push(until(side, &[1, 2], || last.signal(Signal::SIGTERM))?);
