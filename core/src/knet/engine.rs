@@ -61,7 +61,7 @@ impl Engine {
         let (controls, events) = (VecDeque::new(), VecDeque::new());
         let (seq, carried) = ((nonce >> 48) as u16, [0; LINKS_MAX]);
         let mut engine = Engine {
-            local: Local { node, nonce, seq, carried, settings: Settings::default(), controls, events },
+            local: Local { node, nonce, seq, carried, busy_peers: 0, settings: Settings::default(), controls, events },
             hosts: Vec::new(),
             deadline: None,
             data_mtu: settings.overhead.data_mtu(576, false),
@@ -311,6 +311,8 @@ impl Engine {
     /// Updates the values that depend on all links.
     fn summarize(&mut self, now: Instant) {
         self.excuse_pause(now);
+        let is_busy = |host: &&Host| host.links.iter().any(|link| link.heartbeat.is_busy());
+        self.local.busy_peers = self.hosts.iter().filter(is_busy).count() as u64;
         let all = &self.local.settings;
         self.deadline = self.all_links().map(|link| link.deadline(all).max(now)).min();
         let in_use = || self.hosts.iter().flat_map(Host::links_in_use);

@@ -120,6 +120,8 @@ pub(super) struct Local {
     pub seq: u16,
     /// Data bytes sent to and received from all peers, by link number.
     pub carried: [u64; LINKS_MAX],
+    /// The number of peers that get extra pings.
+    pub busy_peers: u64,
     pub settings: Settings,
     pub controls: VecDeque<Control>,
     pub events: VecDeque<Event>,

@@ -11,6 +11,9 @@ const SPACING: Span = Span::from_millis(10);
 const OVERDUE_MIN: Span = Span::from_millis(50);
 /// A link under observation is pinged this many times per ping interval, but at most once in [`OVERDUE_MIN`].
 const WATCH_RATE: u64 = 32;
+/// Peers that can get extra pings at the full rate. Beyond that the interval grows with the square of their number: when
+/// all pongs are late because the nodes or the network are overloaded, more pings would keep them so.
+const FULL_RATE_PEERS: u64 = 16;
 /// A series of lost pings counts as at most this many, so that a clean outage does not look like a lossy link.
 const GAP_MAX: u32 = 12;
 /// Each lost ping adds one to a link's debt and each pong repays this much, so it grows above a loss of two thirds.
@@ -63,6 +66,8 @@ pub(super) struct Heartbeat {
     /// The link is down because it loses most pings.
     failing: bool,
     watched: bool,
+    /// The number of peers that get extra pings.
+    busy_peers: u64,
 }
 
 impl Heartbeat {
@@ -82,8 +87,13 @@ impl Heartbeat {
     }
 
     /// Sets whether pings are wanted at a high rate, to measure the link.
-    pub fn watch(&mut self, watched: bool) {
-        self.watched = watched;
+    pub fn watch(&mut self, watched: bool, busy_peers: u64) {
+        (self.watched, self.busy_peers) = (watched, busy_peers);
+    }
+
+    /// Whether the link is pinged more often than configured.
+    pub fn is_busy(&self) -> bool {
+        self.watched || self.overdue
     }
 
     /// Whether the next ping is only one of those.
@@ -125,12 +135,13 @@ impl Heartbeat {
 
     pub fn next_ping(&self, settings: &LinkSettings) -> Instant {
         let mut interval = if self.hurried { SPACING } else { settings.ping_interval };
+        let shortest = Span(OVERDUE_MIN.0 * self.busy_peers.max(FULL_RATE_PEERS).pow(2) / FULL_RATE_PEERS.pow(2));
         if self.overdue {
             // Repeated pings keep moderate loss from taking the link down.
-            interval = interval.min(self.allowance());
+            interval = interval.min(self.allowance().max(shortest));
         }
         if self.watched || (self.failing && self.pongs > 0) {
-            interval = interval.min(OVERDUE_MIN.max(Span(settings.ping_interval.0 / WATCH_RATE)));
+            interval = interval.min(shortest.max(Span(settings.ping_interval.0 / WATCH_RATE)));
         }
         self.last_ping.map_or(Instant(0), |last| last.after(interval.max(SPACING)))
     }

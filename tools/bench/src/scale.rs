@@ -5,6 +5,7 @@
 use std::time::{Duration, Instant};
 
 use evensong_lab::lab::{Config, Lab, Node};
+use nix::sys::signal::Signal;
 
 use crate::knet::ENCRYPTED;
 use crate::plan::{Extent, Goal};
@@ -110,8 +111,10 @@ impl Run<'_> {
         self.idle(lab)?;
 
         let start = Instant::now();
-        lab.node(nodes).kill();
+        // Only the daemon: `kill` would end its sentinel too.
+        lab.node(nodes).signal(Signal::SIGKILL);
         self.time_ring(lab, nodes - 1, start)?;
+        lab.node(nodes).kill();
         lab.reload(config(COEFFICIENT_MS));
         target.launch_node(lab.node(nodes));
         self.wait_for_ring(lab, nodes)?;

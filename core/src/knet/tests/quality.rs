@@ -301,3 +301,37 @@ fn data_renews_the_grace_but_joins_do_not() {
         }
     }
 }
+
+/// Pings per second in the second after all `peers` have stopped answering.
+fn pings_to_silent_peers(peers: u8) -> usize {
+    let host = |number: u8| IpAddr::from([10, 0, 0, number]);
+    let engine = |node: u8, others: std::ops::RangeInclusive<u8>| {
+        let peer = |other| PeerSettings { node: NodeId(u32::from(other)), addresses: [Some(host(other)); LINKS_MAX] };
+        let links = vec![LinkSettings::new(LinkId(0), Span::from_millis(5000))];
+        let settings = Settings { links, peers: others.map(peer).collect(), ..Settings::default() };
+        Engine::new(NodeId(node.into()), settings, 0, Instant(0))
+    };
+    let (mut hub, mut pings) = (engine(1, 2..=peers + 1), 0);
+    let mut others: Vec<Engine> = (2..=peers + 1).map(|node| engine(node, 1..=1)).collect();
+    for ms in 0..2400 {
+        let now = Instant(ms * MS);
+        hub.tick(now);
+        while let Some(Control { path, kind, packet }) = hub.poll_control() {
+            pings += usize::from(ms >= 1400 && kind == Kind::Ping);
+            let other = &mut others[path.node.0 as usize - 2];
+            other.receive(path.link, host(1), &packet, now).expect("valid");
+            while let Some(answer) = other.poll_control() {
+                if ms < 1000 {
+                    hub.receive(path.link, host(path.node.0 as u8), &answer.packet, now).expect("valid");
+                }
+            }
+        }
+    }
+    pings
+}
+
+#[test]
+fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
+    assert_eq!([1, 16].map(pings_to_silent_peers), [20, 320]);
+    assert!((63..=126).contains(&pings_to_silent_peers(63)));
+}

@@ -26,8 +26,10 @@ use crate::votes::QuorumRule;
 use crate::wire::probe::Probe;
 
 const PROBES_PER_TOKEN: u64 = 50;
-/// Limits a node of a large ring to 500 probes per second.
+/// Limits a node to 500 probes per second.
 const INTERVAL_PER_NODE: Span = Span::from_millis(2);
+/// Limits all nodes together to 8000, so that the probes do not keep a large, overloaded ring from forming.
+const INTERVAL_PER_PAIR: Span = Span(125_000);
 /// Join intervals for which agreement is withheld, to measure the nodes that send no probes.
 const JOINS_MEASURED: u64 = 20;
 /// Token timeouts after which a withdrawn node that receives no probes returns.
@@ -234,7 +236,12 @@ impl LossMonitor {
 }
 
 fn interval(env: &Env) -> Span {
-    Span((env.config.token.0 / PROBES_PER_TOKEN).max(INTERVAL_PER_NODE.0 * env.nodes.max(1) as u64))
+    let nodes = env.nodes.max(1) as u64;
+    Span(
+        (env.config.token.0 / PROBES_PER_TOKEN)
+            .max(INTERVAL_PER_NODE.0 * nodes)
+            .max(INTERVAL_PER_PAIR.0 * nodes * nodes),
+    )
 }
 
 fn tokens(count: u64, env: &Env) -> Span {
