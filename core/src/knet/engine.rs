@@ -7,6 +7,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::batch::{advance, Batch};
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
+use super::heartbeat::Restraint;
 use super::host::{Arrival, Host};
 use super::link::Link;
 use super::settings::Settings;
@@ -61,7 +62,16 @@ impl Engine {
         let (controls, events) = (VecDeque::new(), VecDeque::new());
         let (seq, carried) = ((nonce >> 48) as u16, [0; LINKS_MAX]);
         let mut engine = Engine {
-            local: Local { node, nonce, seq, carried, busy_peers: 0, settings: Settings::default(), controls, events },
+            local: Local {
+                node,
+                nonce,
+                seq,
+                carried,
+                restraint: Restraint::default(),
+                settings: Settings::default(),
+                controls,
+                events,
+            },
             hosts: Vec::new(),
             deadline: None,
             data_mtu: settings.overhead.data_mtu(576, false),
@@ -312,7 +322,7 @@ impl Engine {
     fn summarize(&mut self, now: Instant) {
         self.excuse_pause(now);
         let is_busy = |host: &&Host| host.links.iter().any(|link| link.heartbeat.is_busy());
-        self.local.busy_peers = self.hosts.iter().filter(is_busy).count() as u64;
+        self.local.restraint = Restraint::new(self.hosts.len(), self.hosts.iter().filter(is_busy).count());
         let all = &self.local.settings;
         self.deadline = self.all_links().map(|link| link.deadline(all).max(now)).min();
         let in_use = || self.hosts.iter().flat_map(Host::links_in_use);

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use evensong_proto::ids::{LinkId, NodeId};
 
+use super::heartbeat::Restraint;
 use super::settings::Settings;
 use super::LINKS_MAX;
 use crate::stats::knet::LinkQuality;
@@ -120,8 +121,7 @@ pub(super) struct Local {
     pub seq: u16,
     /// Data bytes sent to and received from all peers, by link number.
     pub carried: [u64; LINKS_MAX],
-    /// The number of peers that get extra pings.
-    pub busy_peers: u64,
+    pub restraint: Restraint,
     pub settings: Settings,
     pub controls: VecDeque<Control>,
     pub events: VecDeque<Event>,

@@ -11,8 +11,7 @@ const SPACING: Span = Span::from_millis(10);
 const OVERDUE_MIN: Span = Span::from_millis(50);
 /// A link under observation is pinged this many times per ping interval, but at most once in [`OVERDUE_MIN`].
 const WATCH_RATE: u64 = 32;
-/// Peers that can get extra pings at the full rate. Beyond that the interval grows with the square of their number: when
-/// all pongs are late because the nodes or the network are overloaded, more pings would keep them so.
+/// Peers that can get extra pings at the full rate.
 const FULL_RATE_PEERS: u64 = 16;
 /// A series of lost pings counts as at most this many, so that a clean outage does not look like a lossy link.
 const GAP_MAX: u32 = 12;
@@ -20,6 +19,25 @@ const GAP_MAX: u32 = 12;
 const REPAYMENT: u32 = 2;
 /// The debt that takes a link down until all of it is repaid. It takes three series of losses.
 const DEBT_MAX: u32 = 2 * GAP_MAX;
+
+/// Limits on extra pings, which grow with the square of the peers. When all pongs are late because the nodes or the
+/// network are overloaded, more pings would keep them so.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Restraint {
+    /// Added to the shortest interval of repeated pings.
+    repeated: Span,
+    /// The least time between two early pings on a link that is up.
+    early: Span,
+}
+
+impl Restraint {
+    /// For a node with this many `peers`, of which it pings the `busy` ones more often than configured.
+    pub fn new(peers: usize, busy: usize) -> Restraint {
+        let full = FULL_RATE_PEERS.pow(2);
+        let excess = |count: usize| OVERDUE_MIN.0 * (count as u64).pow(2).saturating_sub(full) / full;
+        Restraint { repeated: Span(excess(busy)), early: Span(2 * excess(peers)) }
+    }
+}
 
 /// Identifies a ping.
 #[derive(Clone, Copy, Debug)]
@@ -66,8 +84,9 @@ pub(super) struct Heartbeat {
     /// The link is down because it loses most pings.
     failing: bool,
     watched: bool,
-    /// The number of peers that get extra pings.
-    busy_peers: u64,
+    restraint: Restraint,
+    /// Until then, a link that is up gets no further early ping.
+    restrained_until: Instant,
 }
 
 impl Heartbeat {
@@ -87,8 +106,8 @@ impl Heartbeat {
     }
 
     /// Sets whether pings are wanted at a high rate, to measure the link.
-    pub fn watch(&mut self, watched: bool, busy_peers: u64) {
-        (self.watched, self.busy_peers) = (watched, busy_peers);
+    pub fn watch(&mut self, watched: bool, restraint: Restraint) {
+        (self.watched, self.restraint) = (watched, restraint);
     }
 
     /// Whether the link is pinged more often than configured.
@@ -134,8 +153,13 @@ impl Heartbeat {
     }
 
     pub fn next_ping(&self, settings: &LinkSettings) -> Instant {
-        let mut interval = if self.hurried { SPACING } else { settings.ping_interval };
-        let shortest = Span(OVERDUE_MIN.0 * self.busy_peers.max(FULL_RATE_PEERS).pow(2) / FULL_RATE_PEERS.pow(2));
+        let Some(last) = self.last_ping else { return Instant(0) };
+        let mut interval = match self.hurried {
+            true if self.up => self.restrained_until.since(last).min(settings.ping_interval),
+            true => SPACING,
+            false => settings.ping_interval,
+        };
+        let shortest = Span(OVERDUE_MIN.0 + self.restraint.repeated.0);
         if self.overdue {
             // Repeated pings keep moderate loss from taking the link down.
             interval = interval.min(self.allowance().max(shortest));
@@ -143,10 +167,13 @@ impl Heartbeat {
         if self.watched || (self.failing && self.pongs > 0) {
             interval = interval.min(shortest.max(Span(settings.ping_interval.0 / WATCH_RATE)));
         }
-        self.last_ping.map_or(Instant(0), |last| last.after(interval.max(SPACING)))
+        last.after(interval.max(SPACING))
     }
 
     pub fn on_ping_sent(&mut self, now: Instant) -> Stamp {
+        if self.hurried && self.up {
+            self.restrained_until = now.after(self.restraint.early);
+        }
         (self.last_ping, self.hurried) = (Some(now), false);
         self.waiting.get_or_insert(now);
         self.last_number += 1;

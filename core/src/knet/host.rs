@@ -129,7 +129,7 @@ impl Host {
             }
             // During the grace, only frequent pings tell a lossy link from a long queue in time.
             let in_grace = unreachable && self.chosen.has(link);
-            link.heartbeat.watch(in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()), local.busy_peers);
+            link.heartbeat.watch(in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()), local.restraint);
         }
         let seq = if self.sent_data { local.seq } else { 0 };
         self.links.iter_mut().for_each(|link| link.advance(seq, local, now));

@@ -767,7 +767,7 @@ impl Supervisor {
 
     /// The members that do not answer, or whose promise this node waits out.
     pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
-        let mut nodes = self.monitor.leases.late(budget::STALL, now);
+        let mut nodes = self.monitor.leases.late(Span(budget::STALL.0 + self.monitor.leases.slack().0), now);
         nodes.extend(self.monitor.leases.nodes(|member| member.rejected.is_some() && !member.released));
         nodes.sort_unstable();
         nodes

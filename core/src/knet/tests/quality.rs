@@ -302,8 +302,8 @@ fn data_renews_the_grace_but_joins_do_not() {
     }
 }
 
-/// Pings per second in the second after all `peers` have stopped answering.
-fn pings_to_silent_peers(peers: u8) -> usize {
+/// Pings per second to `peers` that have stopped answering, or else while a token is retransmitted every 10 ms.
+fn pings_per_second(peers: u8, silent: bool) -> usize {
     let host = |number: u8| IpAddr::from([10, 0, 0, number]);
     let engine = |node: u8, others: std::ops::RangeInclusive<u8>| {
         let peer = |other| PeerSettings { node: NodeId(u32::from(other)), addresses: [Some(host(other)); LINKS_MAX] };
@@ -315,13 +315,16 @@ fn pings_to_silent_peers(peers: u8) -> usize {
     let mut others: Vec<Engine> = (2..=peers + 1).map(|node| engine(node, 1..=1)).collect();
     for ms in 0..2400 {
         let now = Instant(ms * MS);
+        if !silent && ms >= 1400 && ms % 10 == 0 {
+            hub.send(NodeId(2), Bytes::from_static(b"token").into(), 0, now, &mut Vec::new());
+        }
         hub.tick(now);
         while let Some(Control { path, kind, packet }) = hub.poll_control() {
             pings += usize::from(ms >= 1400 && kind == Kind::Ping);
             let other = &mut others[path.node.0 as usize - 2];
             other.receive(path.link, host(1), &packet, now).expect("valid");
             while let Some(answer) = other.poll_control() {
-                if ms < 1000 {
+                if ms < 1000 || !silent {
                     hub.receive(path.link, host(path.node.0 as u8), &answer.packet, now).expect("valid");
                 }
             }
@@ -332,6 +335,9 @@ fn pings_to_silent_peers(peers: u8) -> usize {
 
 #[test]
 fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
-    assert_eq!([1, 16].map(pings_to_silent_peers), [20, 320]);
-    assert!((63..=126).contains(&pings_to_silent_peers(63)));
+    assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [20, 320]);
+    assert!(pings_per_second(16, false) >= 1500);
+    for silent in [true, false] {
+        assert!((63..=126).contains(&pings_per_second(63, silent)), "silent: {silent}");
+    }
 }

@@ -27,8 +27,6 @@ const LIMIT_MARGIN: Span = Span::from_millis(1000);
 /// A busy host reads queued frames at least this much faster than they arrived.
 const READING_SPEEDUP: u64 = 16;
 const READING_MAX: Span = Span::from_millis(1000);
-/// Larger rings ask less often, since every member asks every other.
-const MEMBERS_PER_TICK: u64 = 64;
 
 /// The members to ask for their status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -200,7 +198,7 @@ impl Monitor {
             self.pacer.set_deadline(None);
             return (if std::mem::take(&mut self.stamps_due) { Poll::All } else { Poll::None }, None);
         }
-        let interval = terms.ticks(1 + self.leases.all().count() as u64 / MEMBERS_PER_TICK);
+        let interval = Span(terms.ticks(1).0 + self.leases.slack().0);
         let poll = if self.pacer.take_poll(interval, now) { Poll::Due } else { Poll::None };
         self.pacer.check_at(now);
         if poll == Poll::Due {
@@ -222,7 +220,8 @@ impl Monitor {
     /// Whether this node, or a member that has answered lately, has a flag.
     fn anyone_says(&self, flag: u16, scene: &Scene<'_>) -> bool {
         // On a slow link, a recent status echoes an old request.
-        let is_recent = |node| scene.exchange.contact(node).heard.is_some_and(|at| scene.env.now.since(at) <= STALL);
+        let limit = Span(STALL.0 + self.leases.slack().0);
+        let is_recent = |node| scene.exchange.contact(node).heard.is_some_and(|at| scene.env.now.since(at) <= limit);
         self.flags(scene.phase, scene.env.now) & flag != 0
             || self.leases.active().any(|(node, member)| member.flags & flag != 0 && is_recent(node))
     }
@@ -255,7 +254,7 @@ impl Monitor {
         if device {
             self.budget.restart_wait(now);
         }
-        let is_explained = receiving || !self.leases.late(terms.late(), now).is_empty();
+        let is_explained = receiving || !self.leases.late(Span(terms.late().0 + self.leases.slack().0), now).is_empty();
         self.all_answer = (!is_explained).then(|| self.all_answer.unwrap_or(now));
         if let Some(previous) = self.budget.sample_due(now) {
             self.sample(previous, receiving || device, terms, scene);

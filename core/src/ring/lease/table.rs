@@ -19,6 +19,8 @@ use crate::wire::status::Incarnation;
 
 /// The longest time by which a status request is postponed. It is below the shortest interval of the default tick.
 const REST_MAX: Span = Span::from_millis(125);
+/// Members that can be asked at every tick.
+const FULL_RATE_MEMBERS: u64 = 16;
 
 /// Another member of the watched ring, or of the one before until the new ring has its quorum verdict.
 #[derive(Debug, Default)]
@@ -275,6 +277,14 @@ impl Leases {
     /// The cause for a member that is silent at `now`.
     pub fn silence(member: &Member, now: Instant) -> Cause {
         Cause::Silent(now.since(member.promised_at))
+    }
+
+    /// What a large ring adds to the interval of status requests. Every member asks every other, which would keep an
+    /// overloaded ring stalled, so the total rate stays constant as long as five requests fit into the timeout.
+    pub fn slack(&self) -> Span {
+        let ticks = (self.members.len() as u64).pow(2) / FULL_RATE_MEMBERS.pow(2);
+        let slack = |terms: Terms| terms.ticks(ticks.max(1)).0.min(terms.timeout.0 / 5) - terms.ticks(1).0;
+        Span(self.terms.map_or(0, slack))
     }
 
     /// When this node stops expecting a promise of the member. A new member has a whole lease to make its first.
