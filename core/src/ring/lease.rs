@@ -515,13 +515,13 @@ impl Supervisor {
         let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
         // Every member had committed to the watched ring before its token came here.
         let applies = ring == leases.ring || sent >= leases.since;
+        let was_late = leases.is_late(leases.get(from)?, budget::STALL, sent);
         let member = leases.get_mut(from)?;
         if member.incarnation != run {
             let (old, is_successor) = (member.incarnation, sent >= member.since);
             return is_successor.then(|| self.release(from, old, u64::MAX, Cause::Ended, call)).flatten();
         }
-        let (was_late, is_active) = (sent.since(member.answered) > budget::STALL, member.rejected.is_none());
-        let is_news = applies && status.rejected != member.rejects;
+        let (is_active, is_news) = (member.rejected.is_none(), applies && status.rejected != member.rejects);
         if is_news {
             member.rejects_since = if member.rejects.is_empty() { now } else { member.rejects_since };
             member.rejects.clone_from(&status.rejected);
@@ -650,7 +650,8 @@ impl Supervisor {
 
     /// Asks the members whose status is due, or `all` that run.
     fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
-        self.monitor.leases.ask(all, call.env.now).into_iter().for_each(|node| self.request_status(node, call));
+        let asked = self.monitor.leases.ask(all, self.monitor.budget.is_stalled(call.env.now), call.env.now);
+        asked.into_iter().for_each(|node| self.request_status(node, call));
     }
 
     /// Follows up on members that were given up.
@@ -767,7 +768,7 @@ impl Supervisor {
 
     /// The members that do not answer, or whose promise this node waits out.
     pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
-        let mut nodes = self.monitor.leases.late(Span(budget::STALL.0 + self.monitor.leases.slack().0), now);
+        let mut nodes = self.monitor.leases.late(budget::STALL, now);
         nodes.extend(self.monitor.leases.nodes(|member| member.rejected.is_some() && !member.released));
         nodes.sort_unstable();
         nodes

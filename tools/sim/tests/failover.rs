@@ -122,6 +122,57 @@ fn service_continues_while_a_node_flaps() {
     Case::all().for_each(|case| case.assert_service(FLAP, if case.setting.is_some() { 90 } else { 70 }));
 }
 
+/// A ring that pauses between its rounds of status requests.
+const LARGE: Case = Case { nodes: 64, setting: None, bad: 1 };
+
+#[test]
+fn a_large_ring_removes_a_node_that_flaps() {
+    let mut options = LARGE.options();
+    options.totem.token_coefficient = Some(0);
+    options.totem.failure_timeout = Some(30_000);
+    let mut scenario = Scenario::with(options);
+    scenario.wait_for_one_ring(10_000);
+    let is_member = |scenario: &Scenario| scenario.members(0).len() == LARGE.nodes;
+    let (rings, mut flaps) = (scenario.rings(0), 0);
+    while is_member(&scenario) {
+        // The token timeout passes in each outage, but the silent node explains that.
+        assert!(flaps < 4 && scenario.rings(0) == rings, "after {flaps} outages");
+        scenario.part(&[&[LARGE.bad]]);
+        scenario.run(4000);
+        scenario.heal();
+        scenario.run(if is_member(&scenario) { 4000 } else { 0 });
+        flaps += 1;
+    }
+    assert_eq!(scenario.members(0).len(), LARGE.nodes - 1);
+}
+
+#[test]
+fn a_large_ring_survives_the_longest_documented_outage() {
+    let hosts = Vec::from_iter(0..LARGE.nodes);
+    for (setting, outage) in [(1000, 650), (6000, 4940)] {
+        let mut scenario = Scenario::with(Case { setting: Some(setting), ..LARGE }.options());
+        scenario.wait_for_one_ring(10_000);
+        scenario.run(2000);
+        let rings = scenario.rings(0);
+        for parts in [vec![&hosts[1..2]], hosts.chunks(32).collect(), hosts.chunks(1).collect()] {
+            // A third outage would exhaust the stall budget of the lone node.
+            for phase in [0, 53] {
+                scenario.part(&parts);
+                scenario.run(outage);
+                scenario.heal();
+                scenario.run(2000 + phase);
+                assert_eq!(scenario.rings(0), rings, "{setting} ms, {} parts, phase {phase}", parts.len());
+            }
+        }
+    }
+}
+
+#[test]
+fn a_large_ring_removes_a_node_that_loses_30_percent() {
+    let (percent, _, removed) = LARGE.suffer(NodeFault::Loss(30, Direction::In), 60_000);
+    assert!(percent >= 75, "{percent} %, removed: {removed}");
+}
+
 #[test]
 fn service_continues_while_a_node_loses_30_percent() {
     Case::all().for_each(|case| case.assert_service(NodeFault::Loss(30, Direction::In), 95));

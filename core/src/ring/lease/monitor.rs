@@ -198,8 +198,7 @@ impl Monitor {
             self.pacer.set_deadline(None);
             return (if std::mem::take(&mut self.stamps_due) { Poll::All } else { Poll::None }, None);
         }
-        let interval = Span(terms.ticks(1).0 + self.leases.slack().0);
-        let poll = if self.pacer.take_poll(interval, now) { Poll::Due } else { Poll::None };
+        let poll = if self.pacer.take_poll(terms.ticks(1), now) { Poll::Due } else { Poll::None };
         self.pacer.check_at(now);
         if poll == Poll::Due {
             self.observe(terms, scene);
@@ -214,7 +213,13 @@ impl Monitor {
             (poll == Poll::Due).then(|| self.enforce_budget(terms, scene)).flatten()
         });
         self.pacer.set_deadline(self.next_expiry(terms, scene));
-        (poll, demand)
+        (if poll == Poll::Due && self.needs_round(terms, scene) { Poll::All } else { poll }, demand)
+    }
+
+    /// Whether a large ring must not pause between rounds, because this node's lease is about to expire.
+    fn needs_round(&self, terms: Terms, scene: &Scene<'_>) -> bool {
+        let is_near = |expiry: Instant| scene.env.now < expiry && expiry <= scene.env.now.after(terms.late());
+        self.leases.slack().0 > 0 && self.leases.expiry(scene.env.me, scene.rule).is_some_and(is_near)
     }
 
     /// Whether this node, or a member that has answered lately, has a flag.
@@ -254,7 +259,7 @@ impl Monitor {
         if device {
             self.budget.restart_wait(now);
         }
-        let is_explained = receiving || !self.leases.late(Span(terms.late().0 + self.leases.slack().0), now).is_empty();
+        let is_explained = receiving || self.leases.awaits_round() || !self.leases.late(terms.late(), now).is_empty();
         self.all_answer = (!is_explained).then(|| self.all_answer.unwrap_or(now));
         if let Some(previous) = self.budget.sample_due(now) {
             self.sample(previous, receiving || device, terms, scene);
@@ -264,15 +269,27 @@ impl Monitor {
     fn sample(&mut self, previous: Instant, excused: bool, terms: Terms, scene: &mut Scene<'_>) {
         let (now, token, peers) =
             (scene.env.now, scene.env.base_token(), self.leases.nodes(|it| it.rejected.is_none()));
+        let asks_all = self.leases.slack().0 == 0;
         let has_missed = |node: &NodeId| {
             // On a long path the answer to the previous request may still be on its way.
             let contact = scene.exchange.contact(*node);
-            let patience = Span(contact.round_trip.min(LIMIT_MARGIN).0 + terms.ticks(1).0 + JITTER.0);
+            let transit = Span(contact.round_trip.min(LIMIT_MARGIN).0 + JITTER.0);
+            let is_silent = |member: &Member| match asks_all {
+                true => {
+                    member.missed_at > previous
+                        && contact.answered < previous
+                        && now.since(contact.answered).0 > transit.0 + terms.ticks(1).0
+                }
+                // Otherwise the few that happen to be asked again would be charged with a shared outage.
+                false => member.is_overdue(transit, now),
+            };
             // Steady loss can hold up the token although no silence lasts that long.
-            let is_lossy =
-                |member: &Member| 2 * contact.round_trip.0 < terms.ticks(1).0 && member.unanswered.is_evident();
-            let is_silent = contact.answered < previous && now.since(contact.answered) > patience;
-            self.leases.get(*node).is_some_and(|member| member.missed_at > previous && (is_silent || is_lossy(member)))
+            let is_lossy = |member: &Member| {
+                member.missed_at > previous
+                    && 2 * contact.round_trip.0 < terms.ticks(1).0
+                    && member.unanswered.is_evident()
+            };
+            self.leases.get(*node).is_some_and(|member| is_silent(member) || is_lossy(member))
         };
         let silence = |node| (node, now.since(scene.exchange.contact(node).answered));
         let missed = (!excused).then(|| peers.iter().copied().filter(has_missed).map(silence).collect());

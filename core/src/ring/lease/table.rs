@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use evensong_proto::ids::{NodeId, RingId};
 
+use super::budget::STALL;
 use super::cause::Cause;
 use super::conflict::Unanswered;
 use super::exchange::Echo;
@@ -21,6 +22,8 @@ use crate::wire::status::Incarnation;
 const REST_MAX: Span = Span::from_millis(125);
 /// Members that can be asked at every tick.
 const FULL_RATE_MEMBERS: u64 = 16;
+/// Members that a larger ring asks again at each tick between its rounds, if they have not answered.
+const FOLLOW_UPS: usize = 2;
 
 /// Another member of the watched ring, or of the one before until the new ring has its quorum verdict.
 #[derive(Debug, Default)]
@@ -33,6 +36,8 @@ pub struct Member {
     /// The last status request, and the same until its answer is judged.
     asked: Instant,
     pub awaited: Option<Instant>,
+    /// The first request after its last answer.
+    first_asked: Instant,
     /// The requests that it has missed, and when the last was noticed.
     pub unanswered: Unanswered,
     pub missed_at: Instant,
@@ -49,6 +54,18 @@ pub struct Member {
     pub flags: u16,
     pub rejects: Vec<NodeId>,
     pub rejects_since: Instant,
+}
+
+impl Member {
+    /// Whether it has missed a request and not answered that or a later one.
+    fn is_missing(&self) -> bool {
+        self.answered < self.first_asked && self.first_asked < self.missed_at
+    }
+
+    /// Whether that request is older than `time`.
+    pub fn is_overdue(&self, time: Span, now: Instant) -> bool {
+        self.is_missing() && now.since(self.first_asked) > time
+    }
 }
 
 /// The latest promise to a node. It outlives the ring.
@@ -72,6 +89,8 @@ pub struct Leases {
     visit: Option<Instant>,
     renewed: Option<Instant>,
     outdated: bool,
+    /// When all members that were due were last asked.
+    round: Option<Instant>,
 }
 
 impl Leases {
@@ -180,26 +199,48 @@ impl Leases {
         self.all().filter(|(_, member)| selected(member)).map(|(node, _)| node).collect()
     }
 
-    /// The active members that have not answered for `time`.
+    /// Whether a member has not answered for `time`, apart from the pause in which a large ring has not asked it.
+    pub fn is_late(&self, member: &Member, time: Span, now: Instant) -> bool {
+        now.since(member.answered).0 > time.0 + if member.is_missing() { 0 } else { self.slack().0 }
+    }
+
+    /// The active members that are late by `time`.
     pub fn late(&self, time: Span, now: Instant) -> Vec<NodeId> {
-        self.nodes(|member| member.rejected.is_none() && now.since(member.answered.max(self.renewed())) > time)
+        let is_late = |member: &Member| now.since(self.renewed()) > time && self.is_late(member, time, now);
+        self.nodes(|member| member.rejected.is_none() && is_late(member))
+    }
+
+    /// Whether a large ring has yet to ask its members why the token is late.
+    pub fn awaits_round(&self) -> bool {
+        self.slack().0 > 0 && self.round.is_none_or(|round| round < self.visit())
     }
 
     /// The running members to ask for their status now. Unless `all` are wanted, a short tick does not hurry a member
     /// that has just answered, nor a stalled daemon, which must read every request when it resumes.
-    pub fn ask(&mut self, all: bool, now: Instant) -> Vec<NodeId> {
-        let rest = self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX);
+    ///
+    /// Between its rounds, a large ring asks only a few members that have missed requests. If rounds are rare, one
+    /// waits until the ring has `stalled`, so that it tells the members of that.
+    pub fn ask(&mut self, all: bool, stalled: bool, now: Instant) -> Vec<NodeId> {
+        let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
+        let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);
         let is_due = |member: &Member| match member.stalled_at.filter(|at| now.since(*at) < REST_MAX) {
             Some(_) => now.since(member.asked) >= REST_MAX,
             None => now.since(member.answered) >= rest,
         };
         let runs = |member: &Member| !matches!(member.rejected, Some(Cause::Ended | Cause::Left));
-        let asked = self.all_mut().filter(|(_, member)| runs(member) && (all || is_due(member)));
+        self.round = if is_round { Some(now) } else { self.round };
+        let mut asked: Vec<_> = self.all_mut().filter(|(_, member)| runs(member) && (all || is_due(member))).collect();
+        if !is_round {
+            asked.retain(|(_, member)| member.is_missing() || now.since(member.missed_at) < slack);
+            asked.sort_by_key(|(_, member)| (!member.is_missing(), member.asked));
+            asked.truncate(FOLLOW_UPS);
+        }
         let record = |(node, member): (NodeId, &mut Member)| {
             (member.asked, member.awaited) = (now, member.awaited.or(Some(now)));
+            member.first_asked = if member.first_asked > member.answered { member.first_asked } else { now };
             node
         };
-        asked.map(record).collect()
+        asked.into_iter().map(record).collect()
     }
 
     /// Makes a promise to an active member.
@@ -279,7 +320,7 @@ impl Leases {
         Cause::Silent(now.since(member.promised_at))
     }
 
-    /// What a large ring adds to the interval of status requests. Every member asks every other, which would keep an
+    /// The pause of a large ring between rounds of status requests. Every member asks every other, which would keep an
     /// overloaded ring stalled, so the total rate stays constant as long as five requests fit into the timeout.
     pub fn slack(&self) -> Span {
         let ticks = (self.members.len() as u64).pow(2) / FULL_RATE_MEMBERS.pow(2);
