@@ -30,6 +30,8 @@ const PROBES_PER_TOKEN: u64 = 50;
 const INTERVAL_PER_NODE: Span = Span::from_millis(2);
 /// Limits all nodes together to 8000, so that the probes do not keep a large, overloaded ring from forming.
 const INTERVAL_PER_PAIR: Span = Span(125_000);
+/// That limit leaves this many, since a link must be heard within a quarter of the token timeout.
+const PROBES_PER_TOKEN_MIN: u64 = 6;
 /// Join intervals for which agreement is withheld, to measure the nodes that send no probes.
 const JOINS_MEASURED: u64 = 20;
 /// Token timeouts after which a withdrawn node that receives no probes returns.
@@ -237,11 +239,8 @@ impl LossMonitor {
 
 fn interval(env: &Env) -> Span {
     let nodes = env.nodes.max(1) as u64;
-    Span(
-        (env.config.token.0 / PROBES_PER_TOKEN)
-            .max(INTERVAL_PER_NODE.0 * nodes)
-            .max(INTERVAL_PER_PAIR.0 * nodes * nodes),
-    )
+    let of_pairs = (INTERVAL_PER_PAIR.0 * nodes * nodes).min(env.config.token.0 / PROBES_PER_TOKEN_MIN);
+    Span((env.config.token.0 / PROBES_PER_TOKEN).max(INTERVAL_PER_NODE.0 * nodes).max(of_pairs))
 }
 
 fn tokens(count: u64, env: &Env) -> Span {
