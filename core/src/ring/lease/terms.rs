@@ -87,6 +87,8 @@ impl Agreement {
 #[derive(Debug, Default)]
 pub struct Negotiation {
     offered: Option<FailureConfig>,
+    /// The settings of a reload since then.
+    reloaded: Option<FailureConfig>,
     /// The terms of the last ring that reached recovery.
     pub terms: Option<Terms>,
     /// That ring, until its regular token arrives.
@@ -100,7 +102,7 @@ pub struct Negotiation {
 impl Negotiation {
     /// Adds this node, the member at index `at`, to the offer of a commit token's first rotation.
     pub fn sign(&mut self, token: &mut CommitToken, at: usize, own: Option<FailureConfig>, incarnation: Incarnation) {
-        (self.offered, self.renew, self.agreement) = (own, Timer::default(), None);
+        (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
         if at == 0 {
             let incarnations = vec![Incarnation::default(); token.addrs.len()];
             token.lease = Some(LeaseOffer { timeout_ms: 0, stall_limit_ms: 0, incarnations });
@@ -124,6 +126,12 @@ impl Negotiation {
         });
         self.terms = self.agreement.as_ref().map(|agreement| agreement.terms);
         self.trusted &= self.terms.is_some();
+        // Another member has offered what this node loaded after it had signed.
+        let is_met =
+            |own: &FailureConfig| self.terms == Some(Terms { timeout: own.timeout, stall_limit: own.stall_limit });
+        if self.reloaded.as_ref().is_some_and(is_met) {
+            self.renew.stop();
+        }
     }
 
     /// This node is alone.
@@ -135,6 +143,7 @@ impl Negotiation {
     pub fn reconfigure(&mut self, own: Option<FailureConfig>, now: Instant) {
         let exceeds =
             |own: FailureConfig, terms: Terms| own.timeout > terms.timeout || own.stall_limit > terms.stall_limit;
+        self.reloaded = own;
         match (self.offered, own, self.terms) {
             (None, Some(_), _) | (Some(_), None, Some(_)) => self.renew.set(now),
             (_, Some(own), Some(terms)) if exceeds(own, terms) => self.renew.set(now),
@@ -149,6 +158,23 @@ impl Negotiation {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_reload_during_the_commit_needs_another_ring_only_for_other_terms() {
+        let config =
+            |ms| FailureConfig { timeout: Span::from_millis(ms), stall_limit: Span::from_millis(ms), token: Span(1) };
+        for (agreed, renews) in [(6600, false), (2200, true)] {
+            let lease = Some(LeaseOffer { timeout_ms: agreed, stall_limit_ms: agreed, incarnations: Vec::new() });
+            let (ring, addrs, entries) = Default::default();
+            let token =
+                CommitToken { token_seq: Default::default(), ring, retrans: 0, memb_index: 0, addrs, entries, lease };
+            let terms = Some(Terms { timeout: config(2200).timeout, stall_limit: config(2200).stall_limit });
+            let mut negotiation = Negotiation { offered: Some(config(2200)), terms, ..Negotiation::default() };
+            negotiation.reconfigure(Some(config(6600)), Instant(1));
+            negotiation.conclude(&token);
+            assert_eq!(negotiation.renew.is_running(), renews);
+        }
+    }
 
     #[test]
     fn the_rest_of_a_promise_keeps_the_whole_margin() {
