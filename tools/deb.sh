@@ -9,7 +9,7 @@ export EVENSONG_TREE="$PWD"
 umask 022
 
 # The commit time makes apt treat a later commit as an upgrade.
-release=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
+release=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | tr - '~')
 snapshot=$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=+git%cd.%h 2>/dev/null) || snapshot=
 date=$(git log -1 --format=%cD 2>/dev/null) || date=$(date -R)
 

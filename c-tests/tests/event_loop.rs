@@ -137,7 +137,10 @@ fn case_f12_unrelated_interfaces_start_no_mtu_search() {
     // The counter includes the replies to the peer's probes.
     let mtus = || [node.stat("stats.knet.node2.link0.mtu"), lab.node(2).stat("stats.knet.node1.link0.mtu")];
     lab.wait_until("both searches have ended", || mtus().iter().all(|mtu| *mtu > 1400));
-    // The next ping after the large frames of synchronization comes with a probe.
+    // The next ping after the large frames of synchronization and of the health summaries comes with a probe.
+    let record = |(at, of)| lab.node(at).tool(&format!("corosync-cmapctl -m stats -g stats.health.nodes.{of}"));
+    let has_summary = |pair| record(pair).contains(r#""version":""#);
+    lab.wait_until("the summaries have arrived", || [(1, 2), (2, 1)].into_iter().all(has_summary));
     let pings =
         || [(1, 2), (2, 1)].map(|(at, to)| lab.node(at).stat(&format!("stats.knet.node{to}.link0.tx_ping_packets")));
     let before = pings();

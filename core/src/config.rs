@@ -1,10 +1,12 @@
 //! The core's own configuration: checked values, no text. The daemon's reader fills it.
 
+mod data_path;
 mod failure;
 mod faults;
 pub mod quorum;
 mod readers;
 
+pub use data_path::DataPath;
 pub use failure::{FailureConfig, FAILURE_TIMEOUT_MS};
 pub use faults::{faults, Bound, Fault};
 pub use readers::ReaderLimits;
@@ -30,6 +32,8 @@ pub struct NodeConfig {
     pub last_ring_seq: u64,
     /// Bytes of a datagram as configured (`totem.netmtu`): a recovery copy of a frame fills it.
     pub frame_size: u32,
+    /// How data travels.
+    pub data_path: DataPath,
     /// Whether `safe` is honoured; false treats it as agreed, as the original does.
     pub honour_safe: bool,
     /// Build frames although no peer needs them: packing, fragmenting and reassembly then
@@ -253,6 +257,7 @@ impl Default for NodeConfig {
             discovery: false,
             last_ring_seq: 0,
             frame_size: 1500,
+            data_path: DataPath::default(),
             honour_safe: true,
             always_frame: false,
             config_version: 0,

@@ -74,6 +74,8 @@ pub enum Input {
     DatagramPayload(u32),
     /// This node has reached a phase of a key rotation, which the other members must learn.
     Crypto(CryptoPhase),
+    /// This node's health summary, for the other members of the current ring.
+    Summary(Vec<u8>),
     /// The answer to `Output::Reload`: what the configuration says now; none: it has errors, which
     /// are in the log, and nothing changes.
     Reloaded(Option<Box<Reload>>),

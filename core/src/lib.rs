@@ -15,6 +15,7 @@ pub mod knet;
 pub mod links;
 pub mod map;
 pub mod node;
+pub mod observation;
 pub mod output;
 pub mod pack;
 pub mod ring;

@@ -24,6 +24,7 @@ use std::sync::Arc;
 use evensong_proto::control::ControlRequest;
 use evensong_proto::cursor::{DecodeError, Order};
 use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::votequorum::Info;
 use evensong_proto::{cmap, Payload, Request, Service, TotemConfchg};
 
 use self::control::Control;
@@ -36,13 +37,15 @@ use self::statistics::Statistics;
 use crate::config::NodeConfig;
 use crate::flow::wire::FlowMessage;
 use crate::flow::{self, Flow, ReaderState};
-use crate::health::Standing;
+use crate::health::{Report, Standing};
 use crate::input::Input;
 use crate::map::Map;
+use crate::observation::Observation;
 use crate::output::Output;
 use crate::ring::{Delivery, Event, SyncWait};
 use crate::run::Run;
 use crate::service::context::ControlService;
+use crate::service::summary::Summaries;
 use crate::service::votequorum::{self, Votequorum};
 use crate::service::{capability, cpg, evs, registry, Message};
 use crate::stats::{self, RingCounters, Stats};
@@ -161,6 +164,10 @@ impl Node {
             Input::SocketBuffers { receive, send } => shared.ring.set_socket_buffers(receive, send),
             Input::DatagramPayload(bytes) => shared.ring.set_datagram_payload(bytes),
             Input::Crypto(phase) => control.call_each(shared, |service, context| service.on_crypto(phase, context)),
+            Input::Summary(summary) => {
+                control
+                    .call(shared, |registry, context| registry.instance_mut::<Summaries>().publish(summary, context));
+            }
             Input::Reloaded(reload) => {
                 let reload = reload.filter(|reload| control.reconfigure(reload.config.clone(), shared));
                 control.call_each(shared, |service, context| service.reloaded(reload.as_deref(), context));
@@ -330,7 +337,7 @@ impl Node {
     fn monitor(&mut self) -> Monitor<'_> {
         Monitor {
             state: &mut self.health,
-            config: &self.shared.config.totem,
+            config: &self.shared.config,
             ring: &self.shared.ring,
             sync: &self.sync,
             awaits_device: self.sync.current().is_some_and(|service| !self.control.registry.is_through(service)),
@@ -447,6 +454,9 @@ impl Node {
             self.sync.abort();
         } else {
             self.shared.negotiation.start(change.ring, &change.members);
+            let (ring, members, joined) = (change.ring, change.members.clone(), change.joined.clone());
+            let interruption = self.monitor().since_progress();
+            self.shared.outputs.push_back(Observation::Ring { ring, members, joined, interruption }.into());
         }
         self.control.call_each(&mut self.shared, |service, context| service.on_config(change, context));
         if !change.transitional {
@@ -598,6 +608,27 @@ impl Node {
     pub fn standings(&self) -> Vec<Standing> {
         let token = self.shared.config.totem.failure.map_or(Span(0), |failure| failure.token);
         self.shared.ring.membership().supervisor.standings(token, self.shared.now)
+    }
+
+    /// Whether the ring delivers, and why not. The caller drains the outputs afterwards.
+    pub fn health(&mut self, now: Instant) -> Report {
+        self.begin_call(now);
+        self.monitor().report()
+    }
+
+    /// The votes and the quorum device of a member; `None` without votequorum.
+    pub fn votes_of(&self, node: NodeId) -> Option<Info> {
+        self.control.registry.instance::<Votequorum>().info(node)
+    }
+
+    /// The active configuration.
+    pub fn config(&self) -> &NodeConfig {
+        &self.shared.config
+    }
+
+    /// The addresses and states of all links.
+    pub fn links(&self) -> &[crate::links::Link] {
+        &self.control.links
     }
 
     /// What was dropped.

@@ -7,6 +7,7 @@ use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
 
+use crate::observation::Observation;
 use crate::run::Run;
 use crate::time::Span;
 
@@ -157,8 +158,16 @@ pub enum Output {
     Recover(Recovery),
     /// Something worth a log line.
     Log(Box<LogEvent>),
+    /// A fact for the diagnosis and the history.
+    Observed(Box<Observation>),
     /// Replace the sentinel's orders.
     Sentinel(Box<SentinelOrders>),
+}
+
+impl From<Observation> for Output {
+    fn from(observation: Observation) -> Output {
+        Output::Observed(Box::new(observation))
+    }
 }
 
 /// What the sentinel process sends when the daemon cannot.

@@ -63,14 +63,14 @@ pub enum Command {
 }
 
 /// Reads a command line, program name first.
-pub fn parse<I>(line: I) -> Command
+pub fn parse<I>(line: I, version: &str) -> Command
 where
     I: IntoIterator,
     I::Item: Into<OsString> + Clone,
 {
     let line: Vec<OsString> = line.into_iter().map(Into::into).collect();
     match Args::try_parse_from(&line) {
-        Ok(args) if args.version => Command::Show(version_text()),
+        Ok(args) if args.version => Command::Show(version_text(version)),
         Ok(Args { completions: Some(shell), .. }) => Command::Show(completions(shell, Path::new(&line[0]))),
         Ok(args) => Command::Run(args),
         Err(error) if error.kind() == ErrorKind::DisplayHelp => Command::Show(error.to_string()),
@@ -87,11 +87,10 @@ fn completions(shell: Shell, program: &Path) -> String {
 
 /// What `-v` prints. The first line has the form that tools look for (a version after the word
 /// `version`); the second says what really runs.
-pub fn version_text() -> String {
+fn version_text(version: &str) -> String {
     format!(
         "Corosync Cluster Engine, version '{FOLLOWS}'\n\
-         Provided by evensong {}, which follows the version above\n",
-        env!("CARGO_PKG_VERSION")
+         Provided by evensong {version}, which follows the version above\n"
     )
 }
 
@@ -100,7 +99,7 @@ mod tests {
     use super::*;
 
     fn args(line: &[&str]) -> Command {
-        parse([&["evensongd"], line].concat())
+        parse([&["evensongd"], line].concat(), "9.9")
     }
 
     #[test]
@@ -123,7 +122,7 @@ mod tests {
     fn version_and_help_go_to_standard_output() {
         let Command::Show(text) = args(&["-f", "-v"]) else { panic!("must show") };
         assert!(text.starts_with("Corosync Cluster Engine, version '3.1.7'\n"));
-        assert!(text.contains("evensong 0."));
+        assert!(text.contains("evensong 9.9,"));
         let Command::Show(text) = args(&["--help"]) else { panic!("must show") };
         assert!(text.contains("-c") && text.contains("FILE"));
     }

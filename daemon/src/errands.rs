@@ -30,8 +30,8 @@ pub enum Errand {
 /// What came of it.
 #[derive(Debug)]
 pub enum Done {
-    /// The configuration, or nothing: its errors are in the log.
-    Read(Option<Box<DaemonConfig>>),
+    /// The configuration, or the first of its errors, which are all in the log.
+    Read(Result<Box<DaemonConfig>, String>),
     /// Whether the files are open.
     LogsReopened(u64, bool),
     /// The flight recorder is in this file, or the log says why not.
@@ -70,7 +70,7 @@ impl Errands {
         if let Err(error) = thread.spawn(move || tell_later(run(work))) {
             log::error!(Subsystem::Main, "Cannot start a thread for a background task: {error}");
             tell(match errand {
-                Errand::Read(..) => Done::Read(None),
+                Errand::Read(..) => Done::Read(Err(format!("cannot start a thread: {error}"))),
                 Errand::ReopenLogs(ticket) => Done::LogsReopened(ticket, false),
                 Errand::Dump(ticket, _) => Done::Dumped(ticket, None),
             });
@@ -117,7 +117,7 @@ fn dump(dir: &Path) -> Option<PathBuf> {
     }
 }
 
-fn read(source: Source, before: &Keys) -> Option<DaemonConfig> {
+fn read(source: Source, before: &Keys) -> Result<DaemonConfig, String> {
     let outcome = config::reload(source, before);
     let tell = |problem: &Problem| log::log(problem.severity.into(), Subsystem::Config, problem.for_log());
     outcome
@@ -125,15 +125,14 @@ fn read(source: Source, before: &Keys) -> Option<DaemonConfig> {
         .iter()
         .filter(|problem| matches!(problem.severity, Severity::Warning | Severity::Flaw))
         .for_each(tell);
-    match outcome.for_start() {
-        Ok(config) => return Some(config),
-        Err(config::Rejected(problems)) => problems.iter().for_each(tell),
-    }
-    log::error!(
-        Subsystem::Config,
-        "Reload failed: the configuration has errors; the previous configuration remains active"
-    );
-    None
+    outcome.for_start().map_err(|rejected| {
+        rejected.0.iter().for_each(tell);
+        log::error!(
+            Subsystem::Config,
+            "Reload failed: the configuration has errors; the previous configuration remains active"
+        );
+        rejected.first()
+    })
 }
 
 #[cfg(test)]
@@ -147,6 +146,6 @@ mod tests {
         errands.begin(Errand::Read(Source::File("/no/such/file".into()), Keys::new()));
         let mut fds = [PollFd::new(errands.as_fd(), PollFlags::POLLIN)];
         assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "it ends");
-        assert!(matches!(errands.take()[..], [Done::Read(None)]));
+        assert!(matches!(errands.take()[..], [Done::Read(Err(_))]));
     }
 }

@@ -49,6 +49,8 @@ use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
 use crate::errands::Errands;
+use crate::health::Health;
+use crate::history::{event, Record};
 use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
 use crate::net::Transport;
 use crate::sentinel::Sentinel;
@@ -158,6 +160,7 @@ impl<S: Surroundings> EventLoop<S> {
         listeners: Vec<Listener>,
         signals: SignalFd,
         net: Option<Box<dyn Transport>>,
+        health: Health,
         around: S,
     ) -> io::Result<EventLoop<S>> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
@@ -188,7 +191,7 @@ impl<S: Surroundings> EventLoop<S> {
             leaving: Vec::new(),
             network: net.map(Network::new),
             requests: Requests::default(),
-            outputs: Outputs::default(),
+            outputs: Outputs::new(health),
             errands,
             reading: Reading::default(),
             delays: Delays::default(),
@@ -302,11 +305,17 @@ impl<S: Surroundings> EventLoop<S> {
         }
         if let Some((reason, status)) = effects.shutdown.take() {
             self.around.log(LogLevel::Notice, "MAIN", &format!("Shutting down: {reason}"));
-            self.stop = Some(status);
+            self.shut_down(status, format!("Stopping: {reason}"));
         }
         self.begin_errands();
         if self.outputs.effects.sentinel.is_some() {
             self.tend_sentinel();
+        }
+    }
+
+    fn shut_down(&mut self, status: u8, text: String) {
+        if self.stop.replace(status).is_none() {
+            self.outputs.health.history.add(Record::new(event::STOP, text));
         }
     }
 
@@ -331,6 +340,12 @@ impl<S: Surroundings> EventLoop<S> {
             self.ipc.clients.flush();
         }
         self.close_marked();
+        if self.outputs.health.is_due(now.system) {
+            let now = self.now();
+            self.outputs.router(&mut self.network).review(&mut self.node, &self.ipc, (now.system, now.core));
+            self.route();
+            self.settle();
+        }
         // The clients before `first` have not been served since the network was.
         worked || first > 0 || self.resume_at.is_some()
     }
@@ -465,6 +480,7 @@ impl<S: Surroundings> EventLoop<S> {
             retry.then_some(RETRY),
             (!self.outputs.effects.outbox.is_empty()).then_some(STORE_POLL),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
+            self.outputs.health.deadline().map(|due| due.saturating_duration_since(now.system)),
         ];
         self.look(waits.into_iter().chain(timers).flatten().min())?;
         self.learn_from_sleep(now.system.elapsed());
@@ -526,7 +542,7 @@ impl<S: Surroundings> EventLoop<S> {
                     let name = other.map_or("signal", Signal::as_str);
                     let text = format!("Node was shut down by a signal ({name})");
                     self.around.log(LogLevel::Notice, "MAIN", &text);
-                    self.stop = Some(0);
+                    self.shut_down(0, format!("Stopping on {name}"));
                 }
             }
         }

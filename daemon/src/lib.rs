@@ -3,7 +3,7 @@
 //! `args` is the command line, `config` the file, `log` where messages go, `process` what
 //! concerns the process, `ipc` the local clients, `net` the other nodes, `event_loop` drives the
 //! core with all of them. `sentinel` is the child process that reports a crash or stall.
-//! `compare` shows a tool what a file would change.
+//! `health` diagnoses faults, and `history` records them. `compare` shows a tool what a file would change.
 
 mod args;
 pub mod compare;
@@ -12,6 +12,8 @@ mod effects;
 mod errands;
 mod error;
 mod event_loop;
+pub mod health;
+pub mod history;
 mod ipc;
 mod log;
 pub mod net;
@@ -21,6 +23,7 @@ mod sentinel;
 mod start;
 mod stats;
 mod sys;
+mod version;
 mod watchdog;
 
 use std::io::Write;
@@ -28,12 +31,13 @@ use std::process::ExitCode;
 
 pub use config::upgrade;
 pub use sentinel::main as sentinel_main;
+pub use stats::HEALTH_PROBLEMS;
 
-/// The program: its exit status.
-pub fn main() -> ExitCode {
-    match args::parse(std::env::args_os()) {
+/// The program: its exit status. `version` identifies the build.
+pub fn main(version: &str) -> ExitCode {
+    match args::parse(std::env::args_os(), version) {
         args::Command::Run(args) if args.test => start::test(&args),
-        args::Command::Run(args) => match start::run(&args) {
+        args::Command::Run(args) => match start::run(&args, version) {
             Ok(status) => ExitCode::from(status),
             Err(error) => {
                 log::last_words(&start::ident(), &error.to_string());

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    evensong_daemon::main()
+    evensong_daemon::main(&evensong_daemon::version!())
 }

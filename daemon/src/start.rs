@@ -18,6 +18,8 @@ use crate::args::{Args, FOLLOWS};
 use crate::config::{self, DaemonConfig, Severity, Source};
 use crate::error::{exit, Error};
 use crate::event_loop::{EventLoop, Surroundings};
+use crate::health::{Health, Setup};
+use crate::history::{event, History, Record};
 use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, tell, Level, Subsystem};
 use crate::net;
@@ -34,7 +36,12 @@ const SIGNALS: [Signal; 6] =
 
 /// Tests the configuration: prints every problem, and whether the file would do.
 pub fn test(args: &Args) -> ExitCode {
-    let (problems, passes) = config::verify(Source::locate(args.config.as_deref()), &ident()).for_test(args.strict);
+    let source = match Source::locate(args.config.as_deref()) {
+        // The unit runs the daemon by this name, and needs the file.
+        Source::BuiltIn if ident() == "corosync" => Source::File(config::DEFAULT_FILE.into()),
+        source => source,
+    };
+    let (problems, passes) = config::verify(source, &ident()).for_test(args.strict);
     for problem in &problems {
         tell(&format!("{problem}\n"));
     }
@@ -47,7 +54,7 @@ pub fn test(args: &Args) -> ExitCode {
 }
 
 /// Runs the daemon until something stops it; returns what it ends with.
-pub fn run(args: &Args) -> Result<u8, Error> {
+pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     crate::sys::memory::limit_arenas();
     // While there is one thread only: those that look names up for the configuration may last longer than it takes.
     let background = if args.foreground { None } else { Some(process::into_background()?) };
@@ -66,11 +73,7 @@ pub fn run(args: &Args) -> Result<u8, Error> {
     config.net.as_ref().map_or(Ok(()), process::check_endpoint)?;
     log::abort_on_panic();
     let _logger = log::init(&config.log)?;
-    log::notice!(
-        Subsystem::Main,
-        "Evensong {} (in place of Corosync {FOLLOWS}) starting up",
-        env!("CARGO_PKG_VERSION")
-    );
+    log::notice!(Subsystem::Main, "Evensong {version} (in place of Corosync {FOLLOWS}) starting up");
     if let Source::File(path) = &source {
         log::notice!(Subsystem::Config, "Using configuration file {}", path.display());
     }
@@ -86,9 +89,11 @@ pub fn run(args: &Args) -> Result<u8, Error> {
     let state = state_in(&config.system.state_dir);
     let previous = config.system.previous_state_dir.as_deref().map(state_in);
     (config.node.last_ring_seq, config.node.quorum.tracked_votes) = process::restore(&state, previous.as_ref());
-    let result = serve(config, &dir, signals, background, state);
+    let (state_dir, node) = (config.system.state_dir.clone(), config.node.node.0);
+    let result = serve(config, &dir, signals, background, state, version);
     if let Err(error) = &result {
         log::error!(Subsystem::Main, "{error}");
+        History::open(&state_dir, node).add(Record::new(event::STOP, format!("Failed: {error}")));
     }
     log::notice!(Subsystem::Main, "Evensong exiting");
     result
@@ -111,7 +116,9 @@ fn serve(
     signals: SignalFd,
     background: Option<Background>,
     state: State,
+    version: &str,
 ) -> Result<u8, Error> {
+    let health = Health::start(Setup::new(&config), version);
     let path = dir.join(SOCKET_NAME);
     let mut listeners = vec![native::listen(&path, config.socket_mode).map_err(system("listen for clients"))?];
     listeners.extend(config.foreign_ipc.listen(dir));
@@ -129,7 +136,7 @@ fn serve(
     let mut edits = config::edits(node.map(), &config.keys);
     edits.extend(unusual_file(&config.source));
     node.handle(Input::Map(edits), Instant(0));
-    EventLoop::new(node, ipc, listeners, signals, net, around)
+    EventLoop::new(node, ipc, listeners, signals, net, health, around)
         .and_then(|mut event_loop| event_loop.run())
         .map_err(system("run the event loop"))
 }

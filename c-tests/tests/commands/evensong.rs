@@ -48,7 +48,7 @@ fn says_how_the_cluster_is() {
     assert!(shown["clients"][0]["events_per_second"].as_f64().is_some_and(|rate| rate > 20.0), "{shown}");
     drop(group);
     lab.node(3).kill();
-    status(&lab, 3, "! node3 is offline\n   Check its daemon, `ping 10.88.0.3`");
+    status(&lab, 3, "! node3 is offline: ");
     lab.node(2).kill();
     status(&lab, 2, "\n!! No quorum: 1 of 3 votes, 2 needed");
     lab.node(1).kill();
@@ -68,7 +68,7 @@ fn knet_links_and_encryption_are_shown() {
         link["mtu"] == 1397 && link["latency_us"].as_u64() > Some(0)
     });
     lab.cut_link(2, 2);
-    let shown = status(&lab, 3, "! Link 2 to node2 is down; traffic uses the remaining links").stdout;
+    let shown = status(&lab, 3, "! Link 2 between node1 and node2 is down; traffic uses another link").stdout;
     assert!(shown.starts_with("Cluster lab: degraded; 2 of 2 nodes online\n"), "{shown}");
 }
 
@@ -212,7 +212,7 @@ fn says_what_keeps_an_instance_from_reaching_others() {
     lab.node(1).write("/run/second.conf", config.token(2000).text(1));
     let second = |program: Program| program.env("EVENSONG_RUN_DIR", "/run/second");
     let none = second(evensong(&lab, "status")).run();
-    assert!(none.stderr.contains("EVENSONG_RUN_DIR=/run/second evensongd -f"), "{none:?}");
+    assert!(none.stderr.contains("EVENSONG_RUN_DIR=/run/second evensongd -f -c FILE"), "{none:?}");
     assert!(!none.stderr.contains("systemctl"), "{none:?}");
     let daemon = second(lab.node(1).program(stage::daemon())).args(["-f", "-c", "/run/second.conf"]).spawn();
     let deadline = Instant::now() + Duration::from_secs(10);
@@ -247,7 +247,10 @@ fn case_f19_packets_that_are_too_long_for_the_way_to_a_node_are_named() {
         status(&lab, 0, "");
         lab.node(1).shell(route);
         let shown = status(&lab, 3, "").stdout;
-        assert!(shown.contains("! Path MTU to node2 is 1400 bytes, below the packet size of 1500\n"), "{shown}");
+        assert!(
+            shown.contains("! Path MTU between node1 and node2 is 1400 bytes, below the packet size of 1500\n"),
+            "{shown}"
+        );
         assert!(shown.contains(&format!("set totem {{ netmtu: {fits} }} on all nodes\n")), "{shown}");
         (1..=2).for_each(|number| lab.node(number).kill());
         lab.configure(config.totem(&format!("netmtu: {fits}")));
@@ -270,7 +273,7 @@ fn case_f13_a_node_that_speaks_something_else_is_told_from_one_that_is_off() {
     lab.node(2).start(Engine::Corosync);
     lab.node(1).wait_for_log("Node 2 (10.88.0.2) speaks knet");
     let shown = status(&lab, 2, "").stdout;
-    assert!(shown.contains("! node2 is running but uses knet; this node uses udpu"), "{shown}");
+    assert!(shown.contains("! node2 is running but using knet, and node1 uses udpu"), "{shown}");
     assert_eq!(lab.node(1).log().matches("speaks knet").count(), 1);
 }
 

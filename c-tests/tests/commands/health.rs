@@ -1,16 +1,13 @@
-//! Every fault that the lab can inject shows in `evensong status` and in the log, and ends there when it is repaired.
+//! Stalls show in `evensong status` and in the log, and end there when they are repaired. `diagnosis` has the other faults.
 
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use c_tests::compile::source;
 use c_tests::lab::Engine::{Corosync, Evensong};
-use c_tests::lab::{Config, Group, Lab, DEEP_QUEUE};
+use c_tests::lab::{Config, Group, Lab};
 use c_tests::{compile, stage, Against, Finished};
 
 const TIMEOUT: Duration = Duration::from_secs(40);
-/// Labs that run at once. They mostly wait for timeouts.
-const PARALLEL: usize = 6;
 
 fn config(transport: &str) -> Config {
     let config = Config::default().totem("token_coefficient: 0");
@@ -53,185 +50,33 @@ fn await_recovery(lab: &Lab) {
     });
 }
 
-/// A fault in a ring of three, as node 1 must report it.
-struct Scenario {
-    name: &'static str,
-    transport: &'static str,
-    fast_membership: &'static str,
-    inject: fn(&Lab),
-    repair: fn(&Lab),
-    status: &'static str,
-    log: &'static str,
-}
-
-/// What most faults come to.
-const NODE_LOST: Scenario = Scenario {
-    name: "partition",
-    transport: "udpu",
-    fast_membership: "yes",
-    inject: |lab| lab.split(&[&[1, 2], &[3]]),
-    repair: |lab| {
-        lab.heal();
-        lab.loss(3, 0);
-    },
-    status: "node3 is offline",
-    log: "leave message. failed: 3",
-};
-
-const SCENARIOS: [Scenario; 16] = [
-    Scenario {
-        name: "crash loop",
-        inject: |lab| {
-            for _ in 0..3 {
-                lab.node(3).kill();
-                lab.node(3).restart();
-                lab.wait_for_ring(&[1, 2, 3]);
-            }
-        },
-        status: "Membership is unstable",
-        log: "Membership is unstable",
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "MTU black hole",
-        inject: |lab| lab.drop_above(3, 1000),
-        status: "Node 3 receives the token but not the data",
-        log: "totem.netmtu",
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "multicast without unicast",
-        transport: "udp",
-        inject: |lab| lab.rules(3, "add rule netdev lab loss ip daddr 10.88.0.3 drop\n"),
-        status: "two-way connectivity",
-        log: "No two-way connectivity with node 3",
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "multicast without unicast, classic membership",
-        transport: "udp",
-        fast_membership: "no",
-        inject: |lab| lab.rules(3, "add rule netdev lab loss ip daddr 10.88.0.3 drop\n"),
-        status: "Cluster lab: stalled",
-        log: "Message delivery stalled",
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "unicast without multicast",
-        transport: "udp",
-        inject: |lab| lab.rules(3, "add rule netdev lab loss ip daddr 224.0.0.0/4 drop\n"),
-        status: "check that multicast works",
-        log: "check that multicast works",
-        ..NODE_LOST
-    },
-    NODE_LOST,
-    Scenario { name: "crash", inject: |lab| lab.node(3).kill(), repair: |lab| lab.node(3).restart(), ..NODE_LOST },
-    Scenario {
-        name: "shutdown",
-        inject: |lab| _ = lab.node(3).stop(),
-        repair: |lab| lab.node(3).restart(),
-        log: "left: 3",
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "frozen peer",
-        inject: |lab| lab.node(3).pause(),
-        repair: |lab| lab.node(3).resume(),
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "local pause",
-        inject: |lab| {
-            lab.node(1).pause();
-            lab.wait_for_ring(&[2, 3]);
-            lab.node(1).resume();
-        },
-        status: "was not scheduled",
-        log: "was not scheduled",
-        ..NODE_LOST
-    },
-    Scenario { name: "cut between peers", inject: |lab| lab.cut(2, 3), status: "two-way connectivity", ..NODE_LOST },
-    Scenario {
-        name: "one-way cut",
-        inject: |lab| lab.cut_one_way(3, 1),
-        status: "two-way connectivity",
-        log: "No two-way connectivity with node 3",
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "interface down",
-        inject: |lab| lab.unplug(1),
-        repair: |lab| lab.plug(1),
-        status: "This node is isolated",
-        log: "interface is down",
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "packet loss",
-        inject: |lab| lab.loss(3, 15),
-        status: "the network is dropping packets",
-        log: "Retransmit List",
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "congested link",
-        inject: |lab| {
-            lab.switch_port(3).shape(1, DEEP_QUEUE);
-            lab.node(2).within(|| {
-                let socket = std::net::UdpSocket::bind("10.88.0.2:0").expect("a socket");
-                (0..1000).for_each(|_| _ = socket.send_to(&[0; 1000], "10.88.0.3:9").expect("a route"));
-            });
-        },
-        repair: |lab| lab.switch_port(3).unshape(),
-        ..NODE_LOST
-    },
-    Scenario {
-        name: "knet link cut",
-        transport: "knet",
-        inject: |lab| lab.cut_link(3, 1),
-        status: "Link 1 to node3 is down",
-        log: "host: 3 link: 1 is down",
-        ..NODE_LOST
-    },
-];
-
-impl Scenario {
-    fn run(&self) {
-        let Some(lab) = Lab::new(3) else { return };
-        let membership = format!("evensong {{\nfast_membership: {}\n}}", self.fast_membership);
-        // A member that misses data stays, so that only the lack of delivery reveals it.
-        lab.configure(config(self.transport).totem("fail_recv_const: 10000000").section(&membership));
-        lab.single();
-        lab.form(&[Evensong; 3]);
-        let mut group = Group::join(&lab, "talk", &[1, 2]);
-        group.talk(&[0], 50, 3000);
-        await_recovery(&lab);
-        (self.inject)(&lab);
-        await_problem(&lab, 1, self.status);
-        lab.node(1).wait_for_log(self.log);
-        (self.repair)(&lab);
-        await_recovery(&lab);
-        let delivered = group.stream(1).count();
-        group.wait_for_messages(&[1], delivered + 5);
-    }
+/// With classic membership, no ring forms beside such a node.
+#[test]
+fn a_stall_shows_in_the_status_and_the_log() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config("udp").section("evensong {\nfast_membership: no\n}"));
+    lab.form(&[Evensong; 3]);
+    lab.rules(3, "add rule netdev lab loss ip daddr 10.88.0.3 drop\n");
+    await_problem(&lab, 1, "Cluster lab: stalled");
+    lab.node(1).wait_for_log("Message delivery stalled");
+    lab.loss(3, 0);
+    await_recovery(&lab);
 }
 
 #[test]
-fn every_fault_shows_in_the_status_and_the_log() {
-    let (queue, failed) = (Mutex::new(SCENARIOS.iter()), Mutex::new(Vec::new()));
-    let next = || queue.lock().expect("not poisoned").next();
-    std::thread::scope(|scope| {
-        for _ in 0..PARALLEL {
-            scope.spawn(|| {
-                while let Some(scenario) = next() {
-                    if std::panic::catch_unwind(|| scenario.run()).is_err() {
-                        failed.lock().expect("not poisoned").push(scenario.name);
-                    }
-                }
-            });
-        }
-    });
-    assert_eq!(failed.into_inner().expect("not poisoned"), [""; 0]);
+fn a_member_that_gets_only_the_token_is_named() {
+    let Some(lab) = Lab::new(3) else { return };
+    // It stays, so that only the lack of delivery reveals it.
+    lab.configure(config("udpu").totem("fail_recv_const: 10000000"));
+    lab.single();
+    lab.form(&[Evensong; 3]);
+    let mut group = Group::join(&lab, "talk", &[1, 2]);
+    group.talk(&[0], 50, 3000);
+    lab.drop_above(3, 1000);
+    await_problem(&lab, 1, "Node 3 receives the token but not the data");
+    lab.node(1).wait_for_log("totem.netmtu");
+    lab.loss(3, 0);
+    await_recovery(&lab);
 }
 
 #[test]

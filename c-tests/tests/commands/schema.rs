@@ -10,7 +10,8 @@ use serde_json::{json, Value};
 pub struct Schema(Value);
 
 /// Definitions, and commands that print such a thing.
-const COMMANDS: [(&str, &str); 19] = [
+const COMMANDS: [(&str, &str); 20] = [
+    ("history", "evensong history"),
     ("status", "evensong status"),
     ("report", "evensong report"),
     ("keys", "corosync-cmapctl"),

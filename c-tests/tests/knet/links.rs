@@ -210,7 +210,9 @@ pub fn case_f04_data_leaves_a_congested_link() {
         let shown = cluster
             .node(1)
             .shell(&format!("{}/bin/evensong status; echo exit status $?", c_tests::stage::usr().display()));
-        for words in ["! Link 0 to node2 is slow", "; traffic uses a better link", " SLOW ", "exit status 3"] {
+        for words in
+            ["! Link 0 between node1 and node2 is slow", "; traffic uses another link", " SLOW ", "exit status 3"]
+        {
             assert!(shown.contains(words), "{shown}");
         }
         let sent = |cluster: &Cluster| [0, 1].map(|link| link_stat(cluster.node(1), 2, link, "tx_data_bytes"));

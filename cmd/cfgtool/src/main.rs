@@ -1,6 +1,7 @@
 //! `corosync-cfgtool`: links, nodes, reading the configuration again, stopping. Options, text and exit
 //! statuses are those of corosync 3.1.7; `--json` is new, and `-i` does what the manual says.
 
+mod reload;
 mod state;
 
 use std::process::ExitCode;
@@ -83,7 +84,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
             state::State::read()?.show_links(only, arguments.brief, json)?;
         }
         Arguments { nodes: true, .. } => state::State::read()?.show_nodes(json)?,
-        Arguments { reload: true, .. } => return reload(json),
+        Arguments { reload: true, .. } => return reload::run(json),
         Arguments { reopen: true, .. } => return reopen(json),
         Arguments { kill: Some(node), .. } => kill(*node, json)?,
         Arguments { address: Some(node), .. } => addresses(*node, json)?,
@@ -108,33 +109,16 @@ fn ask(session: &Session, request: Request) -> Result<Answer, Status> {
     }
 }
 
-fn tell(json: bool, text: &str, result: Result<(), Status>) -> Result<(), Failure> {
+fn tell(json: bool, result: Result<(), Status>) -> Result<(), Failure> {
     if json {
-        return print_json(&Outcome { done: result.is_ok(), error: result.err().map(code_name) });
+        return print_json(&Outcome::new(result.err()));
     }
-    print(text);
     Ok(())
-}
-
-fn reload(json: bool) -> Result<u8, Failure> {
-    if !json {
-        print("Reloading corosync.conf...\n");
-    }
-    let result = connect(true)?.ask(Request::Reload).map(|_| ());
-    tell(json, if result.is_ok() { "Done\n" } else { "" }, result)?;
-    Ok(result.map_or_else(
-        |error| {
-            complain(&format!("Could not reload configuration. Error {}", code_name(error)));
-            complain("The active configuration is unchanged; see the daemon's log for the cause");
-            error as u8
-        },
-        |()| 0,
-    ))
 }
 
 fn reopen(json: bool) -> Result<u8, Failure> {
     let result = connect(true)?.ask(Request::ReopenLogs).map(|_| ());
-    tell(json, "", result)?;
+    tell(json, result)?;
     Ok(result.map_or_else(
         |error| {
             complain(&format!("Could not reopen corosync logging files. Error {}", code_name(error)));
@@ -150,7 +134,7 @@ fn kill(node: u32, json: bool) -> Result<(), Failure> {
     }
     let reason = REASON.as_bytes().to_vec();
     let result = connect(false)?.ask(Request::Kill { node: NodeId(node), reason }).map(|_| ());
-    tell(json, "", result)?;
+    tell(json, result)?;
     result.map_err(|error| Failure::new(format!("Could not kill node (error = {})", code_name(error))))
 }
 
@@ -181,7 +165,7 @@ fn shutdown(force: bool, json: bool) -> Result<(), Failure> {
         }
         std::thread::sleep(Duration::from_secs(1));
     }
-    tell(json, "", result)?;
+    tell(json, result)?;
     if let Err(error) = result {
         complain(&format!("Could not shutdown (error = {})", error.code()));
     }

@@ -5,6 +5,9 @@ use std::process::ExitCode;
 use clap::{Command, Parser};
 use clap_complete::Shell;
 
+/// Completes the keys of the running daemon, which a generated script cannot list.
+const ZSH_KEYS: &str = "{compadd -- $(corosync-cmapctl -m ${opt_args[-m]:-icmap} 2>/dev/null | sed -n \"s/ (.*//p\")}";
+
 /// Print a shell completion script
 #[derive(Parser)]
 pub struct Request {
@@ -15,7 +18,15 @@ pub struct Request {
 /// Prints the script for `command`.
 pub fn run(request: Request, mut command: Command) -> ExitCode {
     let (name, mut script) = (command.get_name().to_owned(), Vec::new());
-    clap_complete::generate(request.completions, &mut command, name, &mut script);
-    crate::print(&String::from_utf8_lossy(&script));
+    clap_complete::generate(request.completions, &mut command, &name, &mut script);
+    let mut script = String::from_utf8_lossy(&script).into_owned();
+    match request.completions {
+        _ if name != "corosync-cmapctl" => {}
+        Shell::Bash => script += include_str!("completions/keys.bash"),
+        Shell::Fish => script += include_str!("completions/keys.fish"),
+        Shell::Zsh => script = script.replace("type and value:_default", &format!("type and value:{ZSH_KEYS}")),
+        _ => {}
+    }
+    crate::print(&script);
     ExitCode::SUCCESS
 }

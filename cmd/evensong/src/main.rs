@@ -4,10 +4,13 @@
 //! `report` adds the configuration and what is counted, for those who have to find out more.
 //!
 //! `source` asks the daemon, through the interfaces that every program has, and makes a `Picture` of the
-//! answers; `judge` says what is wrong in it; `table` lays it out; `report`, `support` and `top` show it.
+//! answers, with the problems that the daemon has diagnosed; `table` lays it out; `report`, `support` and `top` show it.
 
 mod config;
-mod judge;
+mod earlier;
+#[cfg(test)]
+mod examples;
+mod history;
 mod metrics;
 mod report;
 mod source;
@@ -34,7 +37,7 @@ const TROUBLED: u8 = 3;
 
 /// Show the cluster status as seen from this node
 #[derive(Parser)]
-#[command(name = "evensong", version, arg_required_else_help = true)]
+#[command(name = "evensong", version = evensong_daemon::version!(), arg_required_else_help = true)]
 struct Arguments {
     #[command(subcommand)]
     what: What,
@@ -48,7 +51,7 @@ enum What {
         #[arg(long)]
         json: bool,
     },
-    /// Print a diagnostic report: status, active configuration, differences from the file, statistics
+    /// Print a diagnostic report: status, active configuration, differences from the file, history, statistics
     Report {
         /// Compare with this configuration file instead of the daemon's
         #[arg(short, value_name = "FILE")]
@@ -57,6 +60,8 @@ enum What {
         #[arg(long)]
         json: bool,
     },
+    /// Print what happened: stalls, link failures, reloads, and changes of membership and quorum
+    History(history::Options),
     /// Print Prometheus metrics, or serve them over HTTP
     Metrics(metrics::Options),
     /// Work with configuration files
@@ -85,6 +90,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     match arguments.what {
         What::Status { json } => status(json),
         What::Report { config, json } => support::run(config.as_deref(), json),
+        What::History(options) => history::run(options),
         What::Metrics(options) => metrics::run(&options).map(|()| 0),
         What::Config(command) => config::run(command),
         What::Schema => print_json(&output::schema()).map(|()| 0),

@@ -100,8 +100,10 @@ fn put(text: &mut String, table: &Table, all: usize, what: &str, colours: Colour
 
 #[cfg(test)]
 mod tests {
+    use evensong_command::output::record::Daemon;
+
     use super::*;
-    use crate::judge::tests::{alone, healthy, link_down};
+    use crate::examples::{alone, healthy, link_down};
 
     #[test]
     fn a_screen_says_it_all() {
@@ -111,6 +113,7 @@ Cluster lab: healthy; 3 of 3 nodes online
 
 Quorum    yes: 3 of 3 votes, 2 needed
 Ring      1.1c, udpu, token timeout 1650 ms, window 75 kB
+Version   evensong 0.3.0+1a
 Messages  1200/s sent, 3600/s delivered
 Packets   400/s sent, 800/s received, 0/s retransmits
 
@@ -134,8 +137,8 @@ attrd        3  node1 node2 node3
     fn knet_links_and_encryption_are_shown() {
         let shown = text(&link_down(), Colours::No);
         for expected in [
-            "Cluster lab: degraded; 3 of 3 nodes online\n ! Link 2 to node2, node3 is down; traffic uses the remaining",
-            "on the route to 198.51.100.2\n",
+            "Cluster lab: degraded; 3 of 3 nodes online\n ! Link 2 to node1 is down; traffic uses another link",
+            "the route to 198.51.100.1\n",
             "\nCrypto    encrypted (aes256), authenticated (sha256)\n",
             "  192.0.2.2  198.51.100.2 DOWN\n",
             "\n   2  node3  198.51.100.3  DOWN\n   0  node2  192.0.2.2     up     0.25 ms  1397\n",
@@ -153,6 +156,15 @@ attrd        3  node1 node2 node3
         let shown = text(&picture, Colours::No);
         let expected = "\nFailover  failure timeout 1000 ms, sentinel running\nStalls    2 by node2 (1500 ms)\n";
         assert!(shown.contains(expected) && shown.contains(" 3  node3  on probation "), "{shown}");
+    }
+
+    #[test]
+    fn case_u08_a_mixed_ring_shows_what_each_member_runs() {
+        let mut picture = healthy();
+        picture.nodes[2].daemon = Some(Daemon { implementation: "corosync".to_owned(), ..Daemon::default() });
+        let expected = "\nVersion   corosync on node3\n          evensong 0.3.0+1a on node1, node2\n\
+                        Unknown   settings, reloads, clients and next start on node3\n";
+        assert!(text(&picture, Colours::No).contains(expected), "{}", text(&picture, Colours::No));
     }
 
     #[test]

@@ -3,23 +3,26 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use evensong_command::groups::{self, escaped};
+use evensong_command::output::record::{self, NodeRecord};
 use evensong_command::output::status::{
-    Client, Counters, Device, Group, HeldUp, Impairment, Link, Node, Picture, Problem, Process, Quorum, Ring, Severity,
+    Client, Counters, Device, Group, Impairment, Link, Node, Picture, Process, Quorum, Ring,
 };
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, corosync_is_running, instance, Failure, Maps, Service, Session};
 use evensong_core::stats::{health, membership};
+use evensong_daemon::health::IPV6_EXTRA;
 use evensong_daemon::net::way::longest_packet;
+use evensong_daemon::HEALTH_PROBLEMS;
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::votequorum::Info;
 use evensong_proto::{quorum, IterationKind, Status, Value};
 
-use crate::judge::{self, V6_MORE};
+use crate::earlier;
 
 /// Transport when none is set.
 const DEFAULT_TRANSPORT: &str = "knet";
@@ -72,9 +75,9 @@ impl Source {
             if error == Status::Library {
                 failure.text += &match instance() {
                     None if corosync_is_running() => "\nTo query corosync, use its own corosync-quorumtool".to_owned(),
-                    None => "\nTo start it: systemctl start corosync. Its log: journalctl -u corosync".to_owned(),
+                    None => "\nTo start it: systemctl start corosync. What happened: evensong history, journalctl -u corosync".to_owned(),
                     Some(folder) => format!(
-                        "\nEVENSONG_RUN_DIR selects this instance. To start it: EVENSONG_RUN_DIR={} evensongd -f",
+                        "\nEVENSONG_RUN_DIR selects this instance. To start it: EVENSONG_RUN_DIR={} evensongd -f -c FILE",
                         folder.display()
                     ),
                 };
@@ -146,7 +149,7 @@ impl Source {
             0 | 1 => ALONE.to_owned(),
             _ => text("totem.transport")?.unwrap_or_else(|| DEFAULT_TRANSPORT.to_owned()),
         };
-        let longer = if nodes.iter().any(Node::is_v6) { V6_MORE } else { 0 };
+        let longer = if nodes.iter().any(Node::is_v6) { IPV6_EXTRA.into() } else { 0 };
         let secauth = text("totem.secauth")?.is_some_and(|value| value == "on");
         let algorithm = |key, implied: &str| {
             let name = text(key)?.or_else(|| secauth.then(|| implied.to_owned()));
@@ -175,17 +178,17 @@ impl Source {
             groups: self.groups()?,
             clients: clients(&figures, std::process::id()),
             counters: counters(&figures, &sent),
-            observed: observed(&figures),
-            undecryptable: number(&figures, "stats.network.dropped.crypto"),
-            held_up: held_up(&figures),
-            deaf: number(&figures, "stats.srp.firewall_enabled_or_nic_failure") != 0,
-            cut_off: figures.get("stats.network.trouble").and_then(Value::as_text).map(str::to_owned),
             ..Picture::default()
         };
         if let Some(before) = &self.before {
             picture.compare(before);
         }
-        picture.problems = judge::problems(&picture);
+        let records: BTreeMap<u32, NodeRecord> = record::parse(&figures, record::PREFIX).collect();
+        picture.problems = match records.is_empty() {
+            true => earlier::problems(&picture, &figures, &self.cluster, text("quorum.device.model")?.is_some()),
+            false => record::parse(&figures, HEALTH_PROBLEMS).map(|(_, problem)| problem).collect(),
+        };
+        add_records(&mut picture.nodes, records);
         self.before = Some(picture.clone());
         Ok((picture, figures))
     }
@@ -344,21 +347,15 @@ fn counters(figures: &Keys, sent: &Keys) -> Counters {
     }
 }
 
-fn observed(figures: &Keys) -> Vec<Problem> {
-    let text = |key: &str| figures.get(key).and_then(Value::as_text).unwrap_or_default().to_owned();
-    let problem = |subject| {
-        let [what, advice] = health::diagnosis_keys(subject).map(|key| text(&key));
-        let stalled = subject == "ring" && text(health::DELIVERY) == "stalled";
-        Problem { severity: if stalled { Severity::Critical } else { Severity::Warning }, what, advice }
-    };
-    health::SUBJECTS.into_iter().map(problem).filter(|problem| !problem.what.is_empty()).collect()
-}
-
-fn held_up(figures: &Keys) -> Option<HeldUp> {
-    let at = figures.get("stats.schedmiss.0.timestamp")?.as_u64()?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-    let Some(Value::Float(bits)) = figures.get("stats.schedmiss.0.delay") else { return None };
-    Some(HeldUp { ago_seconds: now.saturating_sub(at) / 1000, milliseconds: f32::from_bits(*bits) as u64 })
+/// Adds the daemon's record of each node.
+fn add_records(nodes: &mut [Node], mut records: BTreeMap<u32, NodeRecord>) {
+    for node in nodes {
+        let NodeRecord { daemon, departure, links, .. } = records.remove(&node.node).unwrap_or_default();
+        (node.daemon, node.departure) = (daemon, departure);
+        for link in &mut node.links {
+            link.evidence = links.iter().find(|evidence| evidence.link == link.link).cloned();
+        }
+    }
 }
 
 /// Programs with what all their connections did; `except` is this one.

@@ -11,13 +11,16 @@ use evensong_command::{print, print_json, printable, value, Failure};
 use evensong_core::input::MapEdit;
 use evensong_core::map::{Map, SECRET_KEY as SECRET};
 use evensong_daemon::compare::{compare, Comparison, FILE_FIGURE};
+use evensong_daemon::history::{directory, Record, Timeline};
 use evensong_proto::Value;
 
 use crate::source::Source;
-use crate::{exit_status, report, SAMPLE};
+use crate::{exit_status, history, report, SAMPLE};
 
 /// What a report shows in place of the cluster's secret key.
 const MASK: &str = "(hidden)";
+/// The latest events that a report includes.
+const EVENTS: usize = 500;
 
 /// Asks and prints; the exit status is that of `status`.
 pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
@@ -30,15 +33,18 @@ pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
     let in_force = figures.iter().find(|(key, _)| key == FILE_FIGURE).and_then(|(_, value)| value.as_text());
     let mut compared = compare(file.or(in_force.map(Path::new)), &map);
     hide_secret(&mut config, &mut map, compared.as_mut().map_or(&mut [], |compared| &mut compared.changes));
+    let events = Timeline::read(&[directory(in_force.map(Path::new))]).map(|timeline| timeline.records);
+    let events = events.as_deref().map(|all| &all[all.len().saturating_sub(EVENTS)..]).map_err(String::as_str);
     if as_json {
         print_json(&Report {
             status: &picture,
             file: compared.as_ref().map(|compared| as_object(compared, &map)),
+            history: history::events(events.unwrap_or_default()),
             configuration: list(&config),
             figures: list(&figures),
         })?;
     } else {
-        print(&text(&picture, compared.as_ref(), &map, &figures));
+        print(&text(&picture, compared.as_ref(), events, &map, &figures));
     }
     Ok(exit_status(&picture))
 }
@@ -84,13 +90,22 @@ fn as_object<'a>(compared: &'a Comparison, map: &'a Map) -> File<'a> {
     File { path: &compared.file, good: compared.good, problems: &compared.problems, differences: differences.collect() }
 }
 
-fn text(picture: &Picture, compared: Option<&Comparison>, map: &Map, figures: &[(String, Value)]) -> String {
+fn text(
+    picture: &Picture,
+    compared: Option<&Comparison>,
+    events: Result<&[Record], &str>,
+    map: &Map,
+    figures: &[(String, Value)],
+) -> String {
     let mut text = report::text(picture, report::Colours::No);
     text += "\nCONFIGURATION FILE\n";
+    let key_differs = picture.problems.iter().any(|it| it.kind == "key_changed" && it.nodes.contains(&picture.node));
     match compared {
-        Some(compared) => file(compared, map, &mut text),
+        Some(compared) => file(compared, key_differs, map, &mut text),
         None => text += "none: using built-in defaults\n",
     }
+    text += "\nHISTORY\n";
+    text += &events.map_or_else(|error| printable(error) + "\n", |events| history::text(events, None));
     text += "\nACTIVE CONFIGURATION\n";
     put(map.iter(""), &mut text);
     text += "\nSTATISTICS\n";
@@ -104,11 +119,13 @@ fn put<'a>(keys: impl Iterator<Item = (&'a str, &'a Value)>, text: &mut String) 
     }
 }
 
-fn file(compared: &Comparison, map: &Map, text: &mut String) {
+fn file(compared: &Comparison, key_differs: bool, map: &Map, text: &mut String) {
     let path = printable(compared.file.as_os_str().as_encoded_bytes());
     let differences: Vec<_> = compared.changes.iter().filter_map(|change| difference(change, map)).collect();
     *text += &match (compared.good, differences.len()) {
         (false, _) => format!("{path} has errors: the daemon would reject it\n"),
+        (true, 0) if key_differs => format!("{path} matches the active configuration, but the key file does not\n"),
+        (true, 1) => format!("{path} differs in 1 key: reload it with corosync-cfgtool -R\n"),
         (true, 0) => format!("{path} matches the active configuration\n"),
         (true, count) => format!("{path} differs in {count} keys: reload it with corosync-cfgtool -R\n"),
     };
@@ -126,7 +143,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::judge::tests::healthy;
+    use crate::examples::healthy;
 
     #[test]
     fn the_secret_key_is_hidden_everywhere() {
@@ -136,7 +153,7 @@ mod tests {
         hide_secret(&mut config, &mut map, &mut changes);
         let compared = Comparison { file: "c.conf".into(), problems: Vec::new(), good: true, changes };
         let json = json!([as_object(&compared, &map), list(&config)]).to_string();
-        for shown in [text(&healthy(), Some(&compared), &map, &[]), json] {
+        for shown in [text(&healthy(), Some(&compared), Ok(&[]), &map, &[]), json] {
             assert!(shown.matches(MASK).count() == 3 && !shown.contains("s3cret"), "{shown}");
         }
     }
@@ -152,7 +169,7 @@ mod tests {
         ];
         let compared =
             Comparison { file: "c.conf".into(), problems: vec!["c.conf:3: warning".to_owned()], good: true, changes };
-        let shown = text(&healthy(), Some(&compared), &map, &[("stats.a".to_owned(), Value::U64(7))]);
+        let shown = text(&healthy(), Some(&compared), Ok(&[]), &map, &[("stats.a".to_owned(), Value::U64(7))]);
         let expected = "\nc.conf differs in 2 keys: reload it with corosync-cfgtool -R\n\
                         totem.token: 1000 active, 3000 in the file\nquorum.two_node: 1 active, unset in the file\n\
                         c.conf:3: warning\n";

@@ -1,8 +1,14 @@
 //! The tables that both commands show: what stands in them, and how wide.
 
+use std::collections::BTreeMap;
+
 use evensong_command::output::quorum::ring_text;
+use evensong_command::output::record::Daemon;
 use evensong_command::output::status::{Client, Group, Link, Node, Picture};
 use evensong_command::printable;
+
+/// Nodes that a line of the summary names one by one.
+const NAMED: usize = 4;
 
 /// How a row looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +131,23 @@ fn without_nul(name: &str) -> &str {
     name.strip_suffix(r"\x00").filter(|rest| !rest.is_empty()).filter(is_complete).unwrap_or(name)
 }
 
+/// A sentence in lines of at most `width` characters.
+pub fn folded(text: &str, width: usize) -> std::vec::IntoIter<String> {
+    let mut lines = vec![String::new()];
+    for word in text.split(' ') {
+        let last = lines.last_mut().expect("there is always one");
+        if last.is_empty() {
+            last.push_str(word);
+        } else if last.chars().count() + 1 + word.chars().count() <= width {
+            last.push(' ');
+            last.push_str(word);
+        } else {
+            lines.push(word.to_owned());
+        }
+    }
+    lines.into_iter()
+}
+
 /// A number of things in a second, short.
 pub fn rate(rate: f64) -> String {
     match rate {
@@ -134,6 +157,34 @@ pub fn rate(rate: f64) -> String {
         ..999_500.0 => format!("{:.0}k", rate / 1000.0),
         _ => format!("{:.1}M", rate / 1_000_000.0),
     }
+}
+
+/// What the members run, and of which ones the health is only partly known.
+fn versions(picture: &Picture) -> Vec<(&'static str, String)> {
+    if picture.nodes.iter().any(|node| node.local && node.daemon.is_none()) {
+        return vec![(
+            "Version",
+            "the local daemon is older than this command; restart it for the full diagnosis".to_owned(),
+        )];
+    }
+    let (mut running, mut unchecked) = (BTreeMap::<String, Vec<String>>::new(), Vec::new());
+    for node in picture.nodes.iter().filter(|node| node.member) {
+        let name =
+            |daemon: &Daemon| format!("{} {}", daemon.implementation, daemon.version.as_deref().unwrap_or_default());
+        running.entry(node.daemon.as_ref().map_or("unknown".to_owned(), name)).or_default().push(node.title());
+        unchecked.extend(node.daemon.as_ref().is_some_and(|daemon| !daemon.reports).then(|| node.title()));
+    }
+    let list = |names: &[String]| match names.len().checked_sub(NAMED + 1) {
+        None => names.join(", "),
+        Some(more) => format!("{} and {} more", names[..NAMED].join(", "), more + 1),
+    };
+    let line = |(daemon, names): (&String, &Vec<String>)| match running.len() {
+        1 => daemon.trim_end().to_owned(),
+        _ => format!("{} on {}", daemon.trim_end(), list(names)),
+    };
+    let unknown = (!unchecked.is_empty())
+        .then(|| ("Unknown", format!("settings, reloads, clients and next start on {}", list(&unchecked))));
+    ["Version"].into_iter().chain(std::iter::repeat("")).zip(running.iter().map(line)).chain(unknown).collect()
 }
 
 /// What is going on between the nodes, as pairs of a name and text.
@@ -168,6 +219,7 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
             ),
         },
     ));
+    lines.extend(versions(picture));
     if let Some(ms) = ring.failure_timeout_ms {
         let sentinel = if ring.sentinel == Some(true) { "sentinel running" } else { "NO sentinel" };
         lines.push(("Failover", format!("failure timeout {ms} ms, {sentinel}")));

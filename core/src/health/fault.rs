@@ -2,6 +2,7 @@
 
 use evensong_proto::ids::NodeId;
 
+use crate::config::DataPath;
 use crate::time::Span;
 
 /// Most nodes that a message lists.
@@ -40,8 +41,10 @@ pub enum Fault {
         /// The members that were lost last, if any were.
         last_lost: Vec<NodeId>,
     },
-    /// These nodes run, but lack two-way connectivity with a member.
+    /// These nodes run, but lack two-way connectivity with this one.
     PartialConnectivity(Vec<NodeId>),
+    /// These nodes run, but lack two-way connectivity with some member.
+    NotAdmitted(Vec<NodeId>),
     /// A ring with these nodes stalled, so merging is postponed.
     MergeBackoff(Vec<NodeId>),
     /// These nodes have left the ring because their links lose packets.
@@ -58,8 +61,10 @@ pub enum Fault {
 }
 
 /// A fault as text for operators.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnosis {
+    /// The fault.
+    pub fault: Fault,
     /// The observation.
     pub what: String,
     /// The likely cause and remedy.
@@ -67,11 +72,26 @@ pub struct Diagnosis {
 }
 
 impl Fault {
+    /// The nodes that it names as the cause.
+    pub fn nodes(&self) -> &[NodeId] {
+        match self {
+            Fault::TokenLate | Fault::QuorumDevice | Fault::NotInstalled(_) => &[],
+            Fault::NotReceiving(node) | Fault::Blocked { node, .. } => std::slice::from_ref(node),
+            Fault::Unresponsive(nodes)
+            | Fault::Probation { nodes, .. }
+            | Fault::NoConsensus(nodes)
+            | Fault::Synchronizing(nodes)
+            | Fault::Unstable { last_lost: nodes, .. }
+            | Fault::PartialConnectivity(nodes)
+            | Fault::NotAdmitted(nodes)
+            | Fault::MergeBackoff(nodes)
+            | Fault::PacketLoss(nodes) => nodes,
+        }
+    }
+
     /// Puts it into words.
-    pub fn diagnosis(&self) -> Diagnosis {
-        const DATA_PATH: &str =
-            "Check the path MTU (totem.netmtu) and packet loss. With transport udp, also check that multicast works";
-        let (what, advice) = match self {
+    pub fn diagnosis(self, path: DataPath) -> Diagnosis {
+        let (what, advice) = match &self {
             Fault::TokenLate => (
                 "The token is overdue".to_owned(),
                 "A member has failed, is paused or is unreachable, or the network is congested",
@@ -84,7 +104,7 @@ impl Fault {
                 format!("Probation of {} needs {} s more of unbroken contact", nodes(waiting), remaining.0.div_ceil(1_000_000_000)),
                 "Check for packet loss, a flapping link or overload there; restarting its daemon ends the probation",
             ),
-            Fault::NotReceiving(node) => (format!("Node {} receives the token but not the data", node.0), DATA_PATH),
+            Fault::NotReceiving(node) => (format!("Node {} receives the token but not the data", node.0), path.remedy()),
             Fault::NoConsensus(awaited) => (
                 format!("A new ring is forming, waiting for {}", nodes(awaited)),
                 "If this persists, check the daemons there, firewalls, and that all nodes have the same nodelist",
@@ -110,12 +130,12 @@ impl Fault {
                     "Check for packet loss, a flapping link, and overloaded or crashing nodes, or raise totem.token",
                 )
             }
-            Fault::PartialConnectivity(excluded) => (
+            Fault::PartialConnectivity(excluded) | Fault::NotAdmitted(excluded) => (
                 format!("The ring formed without {} for lack of two-way connectivity", nodes(excluded)),
                 "Check firewalls and routes between every pair of nodes, and that all have the same nodelist",
             ),
             Fault::MergeBackoff(peers) => {
-                (format!("The last ring with {} carried the token but not the data", nodes(peers)), DATA_PATH)
+                (format!("The last ring with {} carried the token but not the data", nodes(peers)), path.remedy())
             }
             Fault::PacketLoss(lossy) => (
                 format!("Packet loss keeps {} out of the ring", nodes(lossy)),
@@ -129,7 +149,7 @@ impl Fault {
                 )
             }
         };
-        Diagnosis { what, advice }
+        Diagnosis { fault: self, what, advice }
     }
 }
 

@@ -3,9 +3,10 @@
 use std::collections::VecDeque;
 
 use super::service_sync::ServiceSync;
-use crate::config::TotemConfig;
+use crate::config::NodeConfig;
 use crate::flow::Flow;
 use crate::health::{recovery_time, Alarm, Delivery, Diagnosis, Fault, Notice, Report};
+use crate::observation::Observation;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::{is_overdue, Ring};
 use crate::service::cpg::Cpg;
@@ -17,6 +18,8 @@ use crate::time::{Instant, Span};
 pub struct MonitorState {
     /// When the ring last proved that it delivers; at first, the time of the first check.
     progress: Option<Instant>,
+    /// No membership change has begun since then.
+    same_ring: bool,
     interrupted: Alarm,
     unstable: Alarm,
     blocked: Alarm,
@@ -25,7 +28,7 @@ pub struct MonitorState {
 /// The observed parts of a node at one instant.
 pub struct Monitor<'a> {
     pub state: &'a mut MonitorState,
-    pub config: &'a TotemConfig,
+    pub config: &'a NodeConfig,
     pub ring: &'a Ring<Message>,
     pub sync: &'a ServiceSync,
     /// Whether a local service delays synchronization. Only votequorum does, for its device.
@@ -40,12 +43,18 @@ impl Monitor<'_> {
     /// Logs faults that last, and their end.
     #[inline]
     pub fn check(&mut self) {
-        let (now, grace, progress) = (self.now, recovery_time(self.config), self.ring.progress(self.now));
-        let interrupted = progress.is_none_or(|visit| is_overdue(visit, self.config, now));
+        let (now, grace, progress) = (self.now, recovery_time(&self.config.totem), self.ring.progress(self.now));
+        let interrupted = progress.is_none_or(|visit| is_overdue(visit, &self.config.totem, now));
         if let Some(notice) = self.state.interrupted.update(interrupted, grace, now) {
             let ended = format!("Message delivery resumed after {} ms", self.since_progress().0 / 1_000_000);
             self.log(notice, self.interruption(), &ended);
         }
+        if let Some((before, visit)) = self.state.progress.zip(progress) {
+            if self.state.same_ring && is_overdue(before, &self.config.totem, visit) {
+                self.report_stall(visit.since(before));
+            }
+        }
+        self.state.same_ring = progress.is_some();
         self.state.progress = progress.or(self.state.progress).or(Some(now));
         if let Some(notice) =
             self.state.unstable.update(self.ring.membership().disruptions().is_unstable(now), Span(0), now)
@@ -69,12 +78,21 @@ impl Monitor<'_> {
             since_progress: self.since_progress(),
             ring: self.interruption(),
             membership: self.instability(),
-            exclusion: self.ring.membership().exclusion(self.now).map(|fault| fault.diagnosis()),
+            exclusion: self.ring.membership().exclusion(self.config.data_path, self.now).map(|it| self.diagnose(it)),
             group: self.blocked_group(),
         }
     }
 
-    fn since_progress(&self) -> Span {
+    /// A leased ring reports its stalls itself, with the members to charge.
+    #[cold]
+    fn report_stall(&mut self, duration: Span) {
+        if self.ring.members().len() > 1 && self.ring.membership().supervisor.terms().is_none() {
+            self.outputs.push_back(Observation::Stall { duration, charged: Vec::new() }.into());
+        }
+    }
+
+    /// Time since the ring last delivered.
+    pub fn since_progress(&self) -> Span {
         self.now.since(self.state.progress.unwrap_or(self.now))
     }
 
@@ -82,25 +100,29 @@ impl Monitor<'_> {
         self.state.interrupted.holds().then(|| {
             let sync =
                 || if self.awaits_device { Fault::QuorumDevice } else { Fault::Synchronizing(self.sync.missing()) };
-            let Diagnosis { what, advice } = self.ring.fault(self.now).unwrap_or_else(sync).diagnosis();
+            let cause = self.diagnose(self.ring.fault(self.now).unwrap_or_else(sync));
             let state = if self.state.interrupted.is_raised() { "stalled" } else { "interrupted" };
             let ms = self.since_progress().0 / 1_000_000;
-            Diagnosis { what: format!("Message delivery {state} for {ms} ms. {what}"), advice }
+            Diagnosis { what: format!("Message delivery {state} for {ms} ms. {}", cause.what), ..cause }
         })
     }
 
     fn instability(&self) -> Option<Diagnosis> {
-        self.state.unstable.holds().then(|| self.ring.membership().disruptions().fault(self.now).diagnosis())
+        self.state.unstable.holds().then(|| self.diagnose(self.ring.membership().disruptions().fault(self.now)))
     }
 
     fn blocked_group(&self) -> Option<Diagnosis> {
-        self.flow.fault(self.cpg.names()).map(|fault| fault.diagnosis())
+        self.flow.fault(self.cpg.names()).map(|fault| self.diagnose(fault))
+    }
+
+    fn diagnose(&self, fault: Fault) -> Diagnosis {
+        fault.diagnosis(self.config.data_path)
     }
 
     #[cold]
     fn log(&mut self, notice: Notice, diagnosis: Option<Diagnosis>, ended: &str) {
         let (level, text) = match (notice, diagnosis) {
-            (Notice::Raised, Some(Diagnosis { what, advice })) => (LogLevel::Warning, format!("{what}. {advice}")),
+            (Notice::Raised, Some(Diagnosis { what, advice, .. })) => (LogLevel::Warning, format!("{what}. {advice}")),
             _ => (LogLevel::Notice, ended.to_owned()),
         };
         self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem: "MAIN", text })));

@@ -55,7 +55,7 @@ pub(crate) struct Bench {
     pub logs: Vec<String>,
 }
 
-/// An output with the bytes it names; log lines and payload places are taken out.
+/// An output with the bytes it names; log lines, observations and payload places are taken out.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Seen(pub Output, pub Vec<u8>);
 
@@ -98,6 +98,7 @@ impl Bench {
                     self.logs.push(std::mem::take(&mut event.text));
                     continue;
                 }
+                Output::Observed(_) => continue,
                 Output::CpgDeliver { payload, .. }
                 | Output::CpgPartialDeliver { payload, .. }
                 | Output::EvsDeliver { payload, .. } => {

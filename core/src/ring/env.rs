@@ -6,7 +6,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::lease::Terms;
 use super::mutation::Rules;
-use crate::config::{NodeConfig, TotemConfig};
+use crate::config::{DataPath, NodeConfig, TotemConfig};
 use crate::features::RingFeatures;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::run::Run;
@@ -32,6 +32,7 @@ pub struct Env {
     pub(super) listed: Option<Vec<NodeId>>,
     /// Whether other nodes are configured.
     pub has_peers: bool,
+    pub data_path: DataPath,
     pub honour_safe: bool,
     pub always_frame: bool,
     pub features: RingFeatures,
@@ -50,6 +51,7 @@ impl Env {
             nodes: config.nodes.len(),
             listed: (!config.discovery).then(|| config.nodes.clone()),
             has_peers: config.has_peers(),
+            data_path: config.data_path,
             honour_safe: config.honour_safe,
             always_frame: config.always_frame,
             features: RingFeatures::default(),

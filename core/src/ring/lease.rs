@@ -43,7 +43,7 @@ use super::membership::Call;
 use super::mutation::Mutation;
 use super::notices;
 use super::timer::Timer;
-use crate::config::NodeConfig;
+use crate::config::{DataPath, NodeConfig};
 use crate::health::{Fault, Standing};
 use crate::output::{LogLevel, Output};
 use crate::time::{Instant, Span};
@@ -556,7 +556,7 @@ impl Supervisor {
         let is_apart =
             !status.members.is_empty() && !status.members.iter().any(|node| self.position.members.contains(node));
         let is_host = status.flags & flag::PROTECTED != 0;
-        self.admission.compare_config(&status, env.config_version);
+        call.outputs.extend(self.admission.compare_config(from, &status, env.config_version));
         let raised = self.admission.on_status(from, run, status, answers, now);
         if is_host || self.role(now) != 0 {
             self.admission.poll(from, None, now);
@@ -781,8 +781,8 @@ impl Supervisor {
     }
 
     /// Why running nodes are not admitted.
-    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
-        self.admission.exclusion(self.position.protected, now)
+    pub fn exclusion(&self, path: DataPath, now: Instant) -> Option<Fault> {
+        self.admission.exclusion(self.position.protected, path, now)
     }
 
     /// The nodes with recent stalls or on probation.

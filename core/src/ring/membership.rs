@@ -28,7 +28,7 @@ use super::mutation::Mutation;
 use super::notices::{self, Leaves};
 use super::number;
 use super::timer::Timer;
-use crate::config::NodeConfig;
+use crate::config::{DataPath, NodeConfig};
 use crate::health::{Disruptions, Fault};
 use crate::output::{LogLevel, Output};
 use crate::seq::Seq;
@@ -398,7 +398,7 @@ impl Membership {
             return None;
         }
         if join.leaves && join.ring_seq >= self.installed.seq && self.members.contains(&join.from) {
-            self.leaves.record(join.from);
+            call.outputs.push_back(self.leaves.record(join.from).into());
         }
         let mark = frame.get(join.size()..).and_then(Mark::decode);
         let demand = join.leaves.then(|| self.supervisor.on_leave(&join, call)).flatten();
@@ -759,11 +759,11 @@ impl Membership {
     }
 
     /// Why running nodes are kept out of the ring.
-    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
+    pub fn exclusion(&self, path: DataPath, now: Instant) -> Option<Fault> {
         let any = |nodes: Vec<_>| Some(nodes).filter(|nodes| !nodes.is_empty());
         let backoff = any(self.backoff.excluded(now)).map(Fault::MergeBackoff);
-        let classic = backoff.or_else(|| any(self.exclusions.nodes(now)).map(Fault::PartialConnectivity));
-        self.loss.fault().or(classic).or_else(|| self.supervisor.exclusion(now))
+        let classic = backoff.or_else(|| any(self.exclusions.nodes(now)).map(Fault::NotAdmitted));
+        self.loss.fault().or(classic).or_else(|| self.supervisor.exclusion(path, now))
     }
 
     #[inline]

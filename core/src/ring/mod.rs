@@ -439,7 +439,7 @@ impl<M> Ring<M> {
         match suspicion.or((is_unheard && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
             Some(Suspicion::Stalled(member)) => {
                 let evidence = self.ordering.evidence(token.aru.next(), member, env.me);
-                log_any(outputs, LogLevel::Warning, evidence.diagnosis(self.outbox.full_frame()));
+                log_any(outputs, LogLevel::Warning, evidence.diagnosis(self.outbox.full_frame(), env.data_path));
             }
             Some(suspicion) => return self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call)),
             None => {}

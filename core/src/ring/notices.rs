@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use evensong_proto::ids::{NodeId, RingId};
 
-use crate::config::TotemConfig;
+use crate::config::{DataPath, TotemConfig};
+use crate::observation::{Departure, Observation};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
@@ -90,8 +91,13 @@ pub struct Leaves(BTreeSet<NodeId>);
 
 impl Leaves {
     /// Records a member's leave message.
-    pub fn record(&mut self, member: NodeId) {
+    pub fn record(&mut self, member: NodeId) -> Observation {
         self.0.insert(member);
+        Observation::Departure {
+            node: member,
+            reason: Departure::Stopped,
+            detail: "it has sent its leave message".into(),
+        }
     }
 
     /// Ends the ring. Returns the line that names the members of `left` that sent no leave message, if any.
@@ -113,21 +119,19 @@ pub enum Evidence {
 
 impl Evidence {
     /// The log line, unless the evidence rules out packet size. `full` is the size of a full frame.
-    pub fn diagnosis(self, full: usize) -> Option<String> {
-        const REMEDY: &str = "Check the path MTU, or lower totem.netmtu on all nodes";
-        // The token is always unicast, so it proves nothing about multicast.
-        const MULTICAST: &str = "With transport udp, also check that multicast works";
+    pub fn diagnosis(self, full: usize, path: DataPath) -> Option<String> {
+        let remedy = path.remedy();
         match self {
             Evidence::Undelivered(NodeId(node), size) if size > ALWAYS_FITS => Some(format!(
                 "Small packets arrive at node {node} but large ones do not: it receives the token, but no \
-                 retransmission of a {size}-byte frame. {REMEDY}. {MULTICAST}"
+                 retransmission of a {size}-byte frame. {remedy}"
             )),
             Evidence::Received(Some(size)) if size < full => Some(format!(
                 "Small packets arrive but large ones do not: the largest recent frame had {size} bytes, \
-                 and a full one has {full}. {REMEDY}"
+                 and a full one has {full}. {remedy}"
             )),
             Evidence::Received(None) => Some(format!(
-                "Small packets (the token) arrive but data frames do not; they may be too large. {REMEDY}. {MULTICAST}"
+                "Small packets (the token) arrive but data frames do not; they may be too large. {remedy}"
             )),
             _ => None,
         }
@@ -140,7 +144,9 @@ mod tests {
 
     #[test]
     fn netmtu_is_named_only_if_size_can_be_the_cause() {
-        let named = |evidence: Evidence| evidence.diagnosis(1450).is_some_and(|line| line.contains("totem.netmtu"));
+        let named = |evidence: Evidence| {
+            evidence.diagnosis(1450, DataPath::Unicast).is_some_and(|line| line.contains("totem.netmtu"))
+        };
         assert_eq!([1450, 200].map(|size| named(Evidence::Undelivered(NodeId(2), size))), [true, false]);
         assert_eq!([Some(200), None, Some(1450)].map(|size| named(Evidence::Received(size))), [true, true, false]);
     }

@@ -36,6 +36,8 @@ pub const ANNOUNCE: u32 = 1;
 pub const CONGESTION_CONTROL: u64 = 1 << 8;
 /// The node decodes [compact](super::cpg::compact) cpg messages.
 pub const COMPACT_CPG: u64 = 1 << 3;
+/// Flag: the node exchanges [health summaries](super::summary).
+pub const SUMMARY: u64 = 1 << 9;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

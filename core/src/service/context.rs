@@ -18,6 +18,7 @@ use crate::config::NodeConfig;
 use crate::input::{MapEdit, Reload};
 use crate::links::Link;
 use crate::map::{Change, Map};
+use crate::observation::Observation;
 use crate::output::{CryptoPhase, LogEvent, LogLevel, Output};
 use crate::time::Instant;
 use crate::wire::service::{self as wire, Incoming};
@@ -114,6 +115,11 @@ impl Context<'_> {
     /// Answers a request for which [`Outcome::Later`] was returned.
     pub fn answer(&mut self, client: ClientId, answer: Result<Option<ControlAnswer>, Status>) {
         self.outputs.push_back(Output::Reply { client, reply: Box::new(Reply::from(answer.map(ReplyBody::from))) });
+    }
+
+    /// Reports a fact to the daemon.
+    pub fn observe(&mut self, observation: Observation) {
+        self.outputs.push_back(observation.into());
     }
 
     /// A line for the log.

@@ -14,7 +14,7 @@ use evensong_proto::{Service, Status};
 use super::cmap::Cmap;
 use super::context::{Context, ControlService, Demand, Outcome, Outgoing};
 use super::saf::Saf;
-use super::{cfg, pload, quorum, resources, votequorum};
+use super::{cfg, pload, quorum, resources, summary, votequorum};
 use crate::config::NodeConfig;
 use crate::output::LogLevel;
 use crate::time::Instant;
@@ -72,6 +72,12 @@ pub const ENTRIES: &[Entry] = &[
     // Function 1 is the capability announcement; function 4 belongs to flow control.
     Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
     Entry { name: None, ..Entry::new("saf", Service::Saf, 0..1, |config| Box::new(Saf::new(config))) },
+    Entry {
+        name: None,
+        wire_id: Service::Evs as u32,
+        create: Some(|_| Box::<summary::Summaries>::default()),
+        ..Entry::without_instance("summary", 22, summary::FUNCTION..summary::FUNCTION + 1)
+    },
     #[cfg(test)]
     Entry::new("counter", Service::Counter, 0..2, |_| Box::<super::counter::Counter>::default()),
 ];

@@ -4,7 +4,8 @@ use evensong_proto::Value;
 
 use crate::health::{Delivery, Diagnosis, Report};
 
-const PREFIX: &str = "stats.health.";
+/// What all these keys begin with.
+pub const PREFIX: &str = "stats.health.";
 /// `running`, `interrupted` or `stalled`.
 pub const DELIVERY: &str = "stats.health.delivery";
 /// Milliseconds since the ring last proved that it delivers.
@@ -34,7 +35,7 @@ pub fn keys(report: Report) -> Vec<(String, Value)> {
         (SINCE_PROGRESS.to_owned(), Value::U64(report.since_progress.0 / 1_000_000)),
     ];
     for (subject, diagnosis) in SUBJECTS.iter().zip([report.ring, report.membership, report.exclusion, report.group]) {
-        let Diagnosis { what, advice } = diagnosis.unwrap_or_default();
+        let (what, advice) = diagnosis.map(|Diagnosis { what, advice, .. }| (what, advice)).unwrap_or_default();
         keys.extend(diagnosis_keys(subject).into_iter().zip([Value::text(what), Value::text(advice)]));
     }
     keys

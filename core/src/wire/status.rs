@@ -100,6 +100,15 @@ pub fn is_status(frame: &[u8]) -> bool {
         && frame.get(HOLD_CANCEL..).is_some_and(|rest| rest.starts_with(&MAGIC))
 }
 
+/// What a sentinel's frame says; `None` for any other frame.
+pub fn sentinel_report(frame: &[u8]) -> Option<Body> {
+    match frame.get(HOLD_CANCEL + MAGIC.len()).filter(|_| is_status(frame))? {
+        2 => Some(Body::Ended),
+        3 => Some(Body::Stalled),
+        _ => None,
+    }
+}
+
 impl StatusFrame {
     /// The whole frame.
     pub fn encode(&self, order: Order) -> Vec<u8> {

@@ -14,7 +14,7 @@ use crate::net::TransportKind;
 
 /// The key file unless `keyfile` or `key` is set.
 pub const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
-const KEYGEN_HINT: &str = "generate a key file with corosync-keygen and copy it to all nodes";
+const KEYGEN_HINT: &str = "copy the key from a member of the cluster; only for a new cluster, run corosync-keygen";
 
 /// Where the key comes from, and whether it is used.
 pub struct KeySource<'a> {

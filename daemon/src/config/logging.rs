@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use evensong_core::map::Map;
 
@@ -10,6 +10,7 @@ use super::check::{check, check_value};
 use super::keys::{kind, FACILITIES};
 use super::parse::{Entry, Section, Tree};
 use super::problem::{Place, Problem, Problems, Severity};
+use super::settings::from_start;
 use crate::log::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
 
 /// Builds the settings; wrong words have been reported by the key check and count as absent.
@@ -130,7 +131,7 @@ fn set(target: &mut Target, section: &str, entry: &Entry, problems: &mut Problem
             old_name("to_logfile", problems);
             target.to_logfile = on.unwrap_or(target.to_logfile);
         }
-        "logfile" if !word.is_empty() => target.logfile = Some(logfile(word)),
+        "logfile" if !word.is_empty() => target.logfile = Some(from_start(word)),
         "logfile_priority" => target.logfile_priority = Level::from_word(word).unwrap_or(target.logfile_priority),
         "syslog_priority" => target.syslog_priority = Level::from_word(word).unwrap_or(target.syslog_priority),
         "syslog_level" => {
@@ -147,13 +148,6 @@ fn set(target: &mut Target, section: &str, entry: &Entry, problems: &mut Problem
         }
         _ => {}
     }
-}
-
-/// A relative name starts in the directory that the daemon was started in, also when the file is
-/// read again.
-fn logfile(word: &str) -> PathBuf {
-    static START: OnceLock<PathBuf> = OnceLock::new();
-    START.get_or_init(|| std::env::current_dir().unwrap_or_default()).join(word)
 }
 
 /// The number of a facility (`syslog.h`).
@@ -187,7 +181,7 @@ pub fn check_files(root: &Section, config: &LogConfig, problems: &mut Problems) 
     let mut unchecked: BTreeSet<&PathBuf> = targets.filter_map(|target| target.logfile.as_ref()).collect();
     let entries = sections.into_iter().flat_map(|section| section.entries.iter().map(move |entry| (section, entry)));
     for (section, entry) in entries.filter(|(_, entry)| entry.key == "logfile" && !entry.value.is_empty()) {
-        let path = logfile(&entry.value);
+        let path = from_start(&entry.value);
         if !unchecked.remove(&path) {
             continue;
         }

@@ -40,11 +40,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use evensong_core::config::quorum::QuorumOptions;
-use evensong_core::config::{NodeConfig, ReaderLimits, TotemConfig};
+use evensong_core::config::{DataPath, NodeConfig, ReaderLimits, TotemConfig};
 use evensong_proto::ids::NodeId;
 use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
 use zeroize::Zeroizing;
 
+pub use crypto::DEFAULT_KEY_FILE;
 pub use host::Host;
 pub use links::standalone_links;
 pub use logging::from_map as log;
@@ -181,6 +182,16 @@ pub fn verify(source: Source, ident: &str) -> Outcome {
 /// Reads a source again for a daemon that runs; `before` is what [`in_force`] says.
 pub fn reload(source: Source, before: &Keys) -> Outcome {
     load_for(source, "", &Host::this(), Some(before))
+}
+
+/// The state directory that a source names, whatever else is wrong with it.
+pub fn state_dir(source: &Source) -> PathBuf {
+    let (Source::File(path), mut ignored) = (source, Problems::default()) else {
+        return SystemConfig::default().state_dir;
+    };
+    let (file, text) = (Arc::from(path.as_path()), read(path).unwrap_or_default());
+    let text = encoding::normalize(&text, &Place { file: Arc::clone(&file), line: 0 }, &mut ignored);
+    settings::system(&parse::parse(text.as_deref().map_or(&[], |text| text), &file, &mut ignored).root).state_dir
 }
 
 fn load_for(source: Source, ident: &str, host: &Host, before: Option<&Keys>) -> Outcome {
@@ -454,6 +465,14 @@ fn node_config(
         discovery: legacy::applies(root),
         last_ring_seq: 0,
         frame_size: frame_size(root, transport, &mut Problems::default()),
+        data_path: match transport {
+            TransportKind::Udpu => DataPath::Unicast,
+            TransportKind::Udp => DataPath::Multicast,
+            TransportKind::Knet if root.last("totem", "knet_mtu").is_some_and(|entry| entry.value != "0") => {
+                DataPath::FixedMtu
+            }
+            TransportKind::Knet => DataPath::Probed,
+        },
         honour_safe: own.safe_delivery,
         always_frame: own.always_frame,
         config_version: version.unwrap_or(0),

@@ -129,6 +129,11 @@ impl Rejected {
         Rejected(problems)
     }
 
+    /// The first error, for a summary.
+    pub fn first(&self) -> String {
+        self.0.first().map(Problem::for_log).unwrap_or_default()
+    }
+
     /// Whether all errors are in the `logging` section, which has its own exit status.
     pub fn only_logging(&self) -> bool {
         !self.0.is_empty() && self.0.iter().all(Problem::is_about_logging)

@@ -175,6 +175,10 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
         let text = format!("a reload cannot change the local nodeid from {own} to {}", id.0);
         problems.add(Severity::Error, at, "nodelist.node.nodeid", text).hint("restart the daemon to change it");
     }
+    let hint = match before.get("totem.transport").and_then(Value::as_text) {
+        None | Some("knet") => "add the new addresses as another link and reload, then remove the old link and reload",
+        Some(_) => "stop that node, remove it and reload; then add it with the new address, reload and start it",
+    };
     for (node, id) in nodes.iter().zip(ids) {
         let same = |key: &&String| key.ends_with(".nodeid") && before.get(*key) == Some(&Value::U32(id.0));
         let Some(old) = before.keys().find(same).and_then(|key| key.strip_suffix(".nodeid")) else { continue };
@@ -183,9 +187,7 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
             let Some(old) = before.get(&format!("{old}.ring{link}_addr")).and_then(Value::as_text) else { continue };
             if old != new && !is_same_host(old, new, host) {
                 let text = format!("a reload cannot change the address of {} from {old} to {new}", node.label());
-                problems
-                    .error(line, &format!("nodelist.node.ring{link}_addr"), text)
-                    .hint("remove the node and reload, then add it with the new address and reload again");
+                problems.error(line, &format!("nodelist.node.ring{link}_addr"), text).hint(hint);
             }
         }
     }

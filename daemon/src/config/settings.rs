@@ -1,6 +1,7 @@
 //! The sections `system` and `evensong`, and what of `totem` the core takes.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use evensong_core::config::{ReaderLimits, SafConfig};
@@ -109,6 +110,12 @@ impl Default for Own {
     }
 }
 
+/// A relative path starts in the directory that the daemon was started in, even after it has left that.
+pub(super) fn from_start(path: impl AsRef<Path>) -> PathBuf {
+    static START: OnceLock<PathBuf> = OnceLock::new();
+    START.get_or_init(|| std::env::current_dir().unwrap_or_default()).join(path)
+}
+
 /// Reads `system` and the keys of `evensong` that concern the process.
 pub fn system(root: &Section) -> SystemConfig {
     let defaults = SystemConfig::default();
@@ -122,7 +129,7 @@ pub fn system(root: &Section) -> SystemConfig {
             Some("no") => RootCgroup::No,
             _ => RootCgroup::Auto,
         },
-        state_dir: text("state_dir").map_or(defaults.state_dir, PathBuf::from),
+        state_dir: from_start(text("state_dir").map_or(defaults.state_dir, PathBuf::from)),
         previous_state_dir: defaults.previous_state_dir.filter(|_| text("state_dir").is_none()),
     }
 }
@@ -140,7 +147,7 @@ pub fn check_system(root: &Section, system: &SystemConfig, problems: &mut Proble
     }
     let Some(entry) = root.last("system", "state_dir").filter(|entry| !entry.value.is_empty()) else { return };
     let dir = &system.state_dir;
-    if dir.is_relative() {
+    if Path::new(&entry.value).is_relative() {
         problems.warning(&entry.at, "system.state_dir", "a relative path depends on the working directory");
     } else if let Some(file) = dir.ancestors().find(|path| path.exists()).filter(|path| !path.is_dir()) {
         let text = format!("{} is not a directory, so no state can be stored", file.display());

@@ -10,6 +10,7 @@ use super::network::Network;
 use super::{EventLoop, Surroundings, TOKEN_NET};
 use crate::config::{self, DaemonConfig};
 use crate::errands::{Done, Errand};
+use crate::health::Setup;
 use crate::ipc::Router;
 use crate::net;
 use crate::{readings, watchdog};
@@ -57,8 +58,12 @@ impl<S: Surroundings> EventLoop<S> {
         }
         self.outputs.router(&mut self.network).apply_clear();
         for key in std::mem::take(&mut self.outputs.effects.figures) {
-            let update = self.outputs.router(&mut self.network).refresh_stats(&key, &mut self.ipc);
+            let now = self.now().core;
+            let update = self.outputs.router(&mut self.network).refresh_stats(&key, &mut self.node, &mut self.ipc, now);
             self.input(update);
+        }
+        if let Some(summary) = self.outputs.health.outgoing.take() {
+            self.input(Input::Summary(summary));
         }
         for reading in std::mem::take(&mut self.outputs.effects.readings) {
             self.input(Input::Map(readings::measure(reading)));
@@ -83,6 +88,7 @@ impl<S: Surroundings> EventLoop<S> {
         match self.reading {
             Reading::None => {
                 self.set_reading(Reading::Once);
+                self.outputs.health.on_reading();
                 self.errands.begin(Errand::Read(self.around.source(), config::in_force(self.node.map())));
             }
             Reading::Once | Reading::Again => self.reading = Reading::Again,
@@ -111,7 +117,12 @@ impl<S: Surroundings> EventLoop<S> {
                 }
                 Done::Read(config) => {
                     self.set_reading(Reading::None);
-                    let reload = config.and_then(|config| self.take_on(*config));
+                    let result = config.and_then(|config| Ok((Setup::new(&config), self.take_on(*config)?)));
+                    let (setup, reload) = match result {
+                        Ok((setup, reload)) => (Ok(setup), Some(reload)),
+                        Err(error) => (Err(error), None),
+                    };
+                    self.outputs.health.on_reloaded(setup, Instant::now());
                     self.input(Input::Reloaded(reload));
                 }
                 Done::Dumped(ticket, path) => {
@@ -124,9 +135,9 @@ impl<S: Surroundings> EventLoop<S> {
         self.ipc.clients.flush();
     }
 
-    /// Has the network go over to a configuration that was read; what is left for the node. None:
-    /// that failed, and nothing changes.
-    fn take_on(&mut self, config: DaemonConfig) -> Option<Box<Reload>> {
+    /// Has the network go over to a configuration that was read; what is left for the node. After an
+    /// error nothing changes.
+    fn take_on(&mut self, config: DaemonConfig) -> Result<Box<Reload>, String> {
         if config.net.is_none() {
             self.network = None;
             self.input(Input::Links(config::standalone_links(&config)));
@@ -143,18 +154,15 @@ impl<S: Surroundings> EventLoop<S> {
                 }),
             };
             if let Err(error) = done {
-                self.around.log(
-                    LogLevel::Error,
-                    "TOTEM",
-                    &format!("Reload failed: cannot reconfigure the transport: {error}"),
-                );
-                return None;
+                let error = format!("cannot reconfigure the transport: {error}");
+                self.around.log(LogLevel::Error, "TOTEM", &format!("Reload failed: {error}"));
+                return Err(error);
             }
             if is_new {
                 self.start_sentinel();
             }
         }
         let edits = config::edits(self.node.map(), &config.keys);
-        Some(Box::new(Reload { config: config.node, edits }))
+        Ok(Box::new(Reload { config: config.node, edits }))
     }
 }

@@ -7,6 +7,7 @@ use evensong_core::output::LogLevel;
 use evensong_proto::ids::ClientId;
 
 use super::{EventLoop, Surroundings};
+use crate::history::{event, Record};
 
 /// How long the requests of a client that has hung up may wait without any being taken. It outlasts the default
 /// `reader_timeout_ms`, so that a stalled reader does not cost the other members these messages.
@@ -77,7 +78,10 @@ impl<S: Surroundings> EventLoop<S> {
             if let Some(client) = self.ipc.clients.get(id) {
                 client.connection.mark_closed();
                 let text = format!("Connection of process {} closed: {reason}", client.peer_pid);
-                self.disconnects.offer(&text, Instant::now(), |line| self.around.log(LogLevel::Warning, "IPC", line));
+                self.disconnects.offer(&text, Instant::now(), |line| {
+                    self.around.log(LogLevel::Warning, "IPC", line);
+                    self.outputs.health.history.add(Record::new(event::CLIENT, line));
+                });
             }
             self.forget(id);
         }

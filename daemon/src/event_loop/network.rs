@@ -8,6 +8,7 @@ use evensong_core::run::Run;
 
 use super::{ship, EventLoop, Surroundings};
 use crate::effects::Effects;
+use crate::health::Sign;
 use crate::ipc::{Now, Submitted};
 use crate::log::flight::{Traffic, Way};
 use crate::net::{Event, OffloadGuard, Outbox, Transport};
@@ -95,6 +96,9 @@ impl<S: Surroundings> EventLoop<S> {
                 if let Some(network) = &mut self.network {
                     run.frames().for_each(|frame| network.arrived.note(Way::In, frame));
                 }
+                if let Some((node, sign)) = Sign::of(run.frame(0)) {
+                    self.outputs.health.on_sign(node, sign, now.system);
+                }
                 if ends_with_token(&run) {
                     self.fill_up(now);
                 }
@@ -172,6 +176,7 @@ impl<S: Surroundings> EventLoop<S> {
                             [buffers.receive, buffers.send].map(|bytes| u32::try_from(bytes).unwrap_or(u32::MAX));
                         self.input(Input::SocketBuffers { receive, send });
                     }
+                    self.outputs.health.on_links(&links, Instant::now());
                     self.input(Input::Links(links));
                 }
             }

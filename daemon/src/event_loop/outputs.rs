@@ -1,20 +1,24 @@
 //! Routes the node's outputs: replies and events to the IPC server, everything else into [`Effects`].
 
+use std::time::Instant;
+
 use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::output::Output;
 use evensong_core::stats::refresh_knet;
+use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::Payload;
 use evensong_shm::Body;
 
 use super::iteration::IterationTimer;
 use super::network::Network;
 use crate::effects::Effects;
+use crate::health::Health;
 use crate::ipc::{Burst, Event, Fault, Fragment, Router, Server, Submitted};
-use crate::stats::{longest_iteration, IpcKeys};
+use crate::stats::{longest_iteration, HealthKeys, IpcKeys};
 
 /// The destination of all outputs.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Outputs {
     /// Work that the event loop has yet to do.
     pub effects: Effects,
@@ -22,9 +26,18 @@ pub struct Outputs {
     pub ipc_keys: IpcKeys,
     /// The source of the loop's own statistic.
     pub iterations: IterationTimer,
+    /// Takes the node's observations.
+    pub health: Health,
+    health_keys: HealthKeys,
 }
 
 impl Outputs {
+    /// Nothing is pending.
+    pub fn new(health: Health) -> Outputs {
+        let (effects, ipc_keys, iterations, health_keys) = Default::default();
+        Outputs { effects, ipc_keys, iterations, health, health_keys }
+    }
+
     /// Drains the node. `send` is called for pending frames before a message is copied to a client, because other
     /// nodes wait for the token among them.
     #[inline]
@@ -71,6 +84,7 @@ impl Outputs {
                 Output::ControlEvent { to, event } => server.deliver(to, &Event::Control(&event)),
                 Output::Reply { client, reply } => server.reply(client, &reply),
                 Output::Disconnect { client, reason } => server.clients.close(client, Fault::slow(reason)),
+                Output::Observed(observation) => self.health.observe(*observation, Instant::now()),
                 Output::Log(event) => effects.log.push(*event),
                 Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
                 Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),
@@ -83,6 +97,7 @@ impl Outputs {
                     effects.forget_delays |= cleared.schedmiss;
                     if cleared.schedmiss {
                         self.iterations.clear();
+                        self.health.forget_pause();
                     }
                     effects.clear_knet |= cleared.knet;
                     if cleared.ipc {
@@ -118,6 +133,12 @@ pub struct RequestRouter<'a> {
 }
 
 impl RequestRouter<'_> {
+    /// Updates the diagnosis.
+    pub fn review(&mut self, node: &mut Node, server: &Server, now: (Instant, CoreInstant)) {
+        let net = self.network.as_mut().map(|network| &mut *network.net as _);
+        self.outputs.health.review(node, net, server, now);
+    }
+
     /// Resets knet's counters if a client has asked for that.
     pub fn apply_clear(&mut self) {
         if let (true, Some(network)) = (std::mem::take(&mut self.outputs.effects.clear_knet), &mut self.network) {
@@ -132,12 +153,19 @@ impl Router for RequestRouter<'_> {
         self.outputs.route(node, server, submitted);
     }
 
-    fn refresh_stats(&mut self, prefix: &str, server: &mut Server) -> Input {
+    fn refresh_stats(&mut self, prefix: &str, node: &mut Node, server: &mut Server, now: CoreInstant) -> Input {
         // The clear may be in the same batch of requests.
         self.apply_clear();
         let mut edits = self.outputs.ipc_keys.refresh(prefix, server);
         edits.extend(refresh_knet(prefix, || self.network.as_ref()?.net.knet_stats()));
         edits.extend(longest_iteration(prefix, self.outputs.iterations.longest()));
+        if HealthKeys::overlap(prefix) {
+            let system = Instant::now();
+            if self.outputs.health.on_query(system) {
+                self.review(node, server, (system, now));
+            }
+            edits.extend(self.outputs.health_keys.refresh(&self.outputs.health, system));
+        }
         Input::Map(edits)
     }
 }

@@ -27,6 +27,7 @@ impl<S: Surroundings> EventLoop<S> {
                 &format!("Cannot start the sentinel: {error}. {CONSEQUENCE}"),
             ),
         }
+        self.outputs.health.lacks_sentinel = self.sentinel.is_none();
         self.node.handle(Input::Map(vec![stats::sentinel(self.sentinel.is_some())]), self.now().core);
     }
 
@@ -46,7 +47,7 @@ impl<S: Surroundings> EventLoop<S> {
         }
         sentinel.brief(self.network.as_ref().map(|network| &*network.net));
         if let Some(status) = sentinel.reap() {
-            self.sentinel = None;
+            (self.sentinel, self.outputs.health.lacks_sentinel) = (None, true);
             let text = format!("The sentinel has ended ({status}). {CONSEQUENCE}; restart the daemon to replace it");
             self.around.log(LogLevel::Warning, "MAIN", &text);
             self.input(Input::Map(vec![stats::sentinel(false)]));

@@ -53,7 +53,7 @@ pub trait Router {
     fn route(&mut self, node: &mut Node, server: &mut Server, submitted: Submitted<'_>);
 
     /// An input that updates the statistics whose keys start with `prefix`.
-    fn refresh_stats(&mut self, prefix: &str, server: &mut Server) -> Input;
+    fn refresh_stats(&mut self, prefix: &str, node: &mut Node, server: &mut Server, now: CoreInstant) -> Input;
 }
 
 /// Executes requests; holds the buffers that are reused for each.
@@ -170,7 +170,8 @@ impl Requests {
     ) -> Result<Option<Wait>, Fault> {
         let Incoming { request, buffer, at, .. } = incoming;
         if let Some(prefix) = node.reads_statistics(id, request) {
-            node.handle(router.refresh_stats(prefix, server), now);
+            let update = router.refresh_stats(prefix, node, server, now);
+            node.handle(update, now);
         }
         let (payload, origin) = (request.payload(), node.id());
         let body = payload.map_or(Body::of_slice(&[]), |payload| buffer.body(*at, payload.len()));

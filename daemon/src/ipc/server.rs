@@ -76,7 +76,7 @@ impl Server {
     }
 
     /// The setting that forbids another connection of `memory` bytes, if any.
-    pub(super) fn exhausted_limit(&self, memory: u64) -> Option<&'static str> {
+    pub fn exhausted_limit(&self, memory: u64) -> Option<&'static str> {
         if self.clients.stats.active >= self.limits.clients_max as u64 {
             return Some("ipc_clients_max");
         }

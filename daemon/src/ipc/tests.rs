@@ -140,7 +140,7 @@ impl Router for CpgOnly {
         }
     }
 
-    fn refresh_stats(&mut self, _: &str, _: &mut Server) -> Input {
+    fn refresh_stats(&mut self, _: &str, _: &mut Node, _: &mut Server, _: evensong_core::time::Instant) -> Input {
         unreachable!("cpg clients read no statistics")
     }
 }

@@ -20,6 +20,7 @@ mod reports;
 mod route;
 mod sender;
 mod stats;
+mod symptom;
 mod transport;
 mod udp;
 pub mod way;
@@ -33,6 +34,7 @@ pub use outbox::Outbox;
 pub use plan::{derived_group, IpVersion, KnetConfig, LinkConfig, LinkMode, NetConfig, Peer, TransportKind};
 pub use route::Route;
 pub use stats::Stats;
+pub use symptom::{Symptom, Symptoms};
 pub use transport::{Event, SocketBuffers, Transport};
 
 /// Starts the configured transport for the local node `node`.

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use evensong_core::output::LogLevel;
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{LinkId, NodeId};
 
-use crate::net::Event;
+use crate::net::{Event, Symptom, Symptoms};
 
 /// Rejected senders that are remembered.
 const REJECTED_MAX: usize = 32;
@@ -23,6 +23,8 @@ pub struct Reports {
     protocols_logged: BTreeSet<(NodeId, &'static str)>,
     rejected: BTreeSet<(IpAddr, Option<NodeId>)>,
     unlisted_logged: Option<Instant>,
+    /// Evidence for the diagnosis, until it is taken.
+    pub symptoms: Symptoms,
 }
 
 impl Reports {
@@ -44,6 +46,16 @@ impl Reports {
     /// Queues a log message.
     pub fn log(&mut self, level: LogLevel, text: String) {
         self.events.push_back(Event::Log { level, subsystem: "TOTEM", text });
+    }
+
+    /// Records a symptom of a listed peer, or of node 0.
+    pub fn note(&mut self, node: NodeId, link: LinkId, symptom: Symptom) {
+        self.symptoms.insert((node, link, symptom.rank()), symptom);
+    }
+
+    /// Why no socket is bound.
+    pub fn current_fault(&self) -> Option<&String> {
+        self.fault.as_ref()
     }
 
     /// Reports why no socket is bound, unless the reason is unchanged.

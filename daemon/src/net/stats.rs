@@ -27,6 +27,8 @@ pub struct Stats {
     pub lost_other: u64,
     /// Reads that failed.
     pub read_errors: u64,
+    /// Why the last frames were not sent, until the transport has taken note.
+    pub last_error: Option<Errno>,
 }
 
 impl Stats {
@@ -48,5 +50,6 @@ impl Stats {
             _ => &mut self.lost_other,
         };
         *counter += frames as u64;
+        self.last_error = Some(errno);
     }
 }

@@ -10,12 +10,13 @@ use evensong_core::map::Map;
 use evensong_core::output::{CryptoPhase, LogLevel};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{LinkId, NodeId};
 
 use super::outbox::Outbox;
 use super::plan::NetConfig;
 use super::route::Route;
 use super::stats::Stats;
+use super::symptom::Symptoms;
 
 /// Carries Totem frames between nodes, which are addressed by node id.
 ///
@@ -71,6 +72,12 @@ pub trait Transport: AsFd + Debug + Send {
     /// The smallest buffers granted to the sockets that carry frames; `None` while no socket is bound.
     /// They change only together with an [`Event`].
     fn socket_buffers(&self) -> Option<SocketBuffers>;
+
+    /// What it has noticed since the last call.
+    fn take_symptoms(&mut self) -> Symptoms;
+
+    /// The links that cannot work on this node, and why.
+    fn local_faults(&self) -> Vec<(LinkId, String)>;
 
     /// Counters since the transport started.
     fn stats(&self) -> &Stats;

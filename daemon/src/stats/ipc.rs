@@ -26,7 +26,7 @@ impl IpcKeys {
             let stats = client.stats();
             let prefix = prefix(id, &stats);
             if prefix.starts_with(wanted) || wanted.starts_with(&prefix) {
-                let name = self.process_names.entry(id).or_insert_with(|| process_name(stats.pid));
+                let name = self.process_names.entry(id).or_insert_with(|| crate::sys::process::name(stats.pid));
                 edits.extend(set(&prefix, values(&stats, name), wanted));
             }
         }
@@ -97,12 +97,6 @@ fn client_of(key: &str) -> Option<ClientId> {
     let mut parts = key.strip_prefix(SERVICE)?.split('.').skip(2);
     let (address, _counter) = (parts.next()?, parts.next()?);
     u32::from_str_radix(address.strip_prefix("0x")?, 16).ok()?.checked_sub(1).map(ClientId)
-}
-
-/// Empty if the process has exited.
-fn process_name(pid: i32) -> String {
-    // The kernel may truncate a name in the middle of a character.
-    String::from_utf8_lossy(&std::fs::read(format!("/proc/{pid}/comm")).unwrap_or_default()).trim_end().to_owned()
 }
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
 //! Maps the daemon's statistics to keys of the statistics map.
 
+mod health;
 mod ipc;
 mod network;
 mod process;
 
+pub use health::{HealthKeys, PROBLEMS as HEALTH_PROBLEMS};
 pub use ipc::IpcKeys;
 pub use network::{foreign_protocol, network_fault};
 pub use process::{longest_iteration, pauses, sentinel, Pause, CONFIG_FILE};

@@ -22,3 +22,9 @@ pub fn close_inherited() {
         let _unused = nix::unistd::close(fd);
     }
 }
+
+/// The name of a process; empty if it has exited.
+pub fn name(pid: i32) -> String {
+    // The kernel may truncate a name in the middle of a character.
+    String::from_utf8_lossy(&std::fs::read(format!("/proc/{pid}/comm")).unwrap_or_default()).trim_end().to_owned()
+}

@@ -58,6 +58,14 @@ groups:
           summary: "The daemon reports a fault: {{ $labels.subject }}"
           description: evensong status shows the diagnosis and a remedy.
 
+      - alert: EvensongProblem
+        expr: evensong_problem{severity="warning"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster is degraded: {{ $labels.kind }} {{ $labels.name }}"
+          description: evensong status shows the evidence and a remedy.
+
       - alert: EvensongTokenLosses
         expr: increase(evensong_token_losses_total[15m]) > 2
         labels: {severity: warning}

@@ -102,7 +102,7 @@ impl Trap {
             (Moment::BeforeStore | Moment::AfterStore, Output::StoreRingSeq { .. }) => true,
             (Moment::Config, Output::EvsConfchg { .. } | Output::CpgConfchg { .. }) => true,
             (Moment::Outputs(_), Output::Log(line)) => !UNCOUNTED.iter().any(|start| line.text.starts_with(start)),
-            (Moment::Outputs(_), output) => !matches!(output, Output::Sentinel(_)),
+            (Moment::Outputs(_), output) => !matches!(output, Output::Sentinel(_) | Output::Observed(_)),
             _ => false,
         };
         if !met {

@@ -4,7 +4,7 @@
 //! A daemon sends to the hosts of its list and takes nothing from others, as `udpu` does. Votes stay as
 //! they are: `expected_votes` would be set in the file.
 
-use evensong_core::config::{NodeConfig, TotemConfig, TotemOptions};
+use evensong_core::config::{DataPath, NodeConfig, TotemConfig, TotemOptions};
 use evensong_core::input::Input;
 use evensong_proto::ids::NodeId;
 
@@ -26,6 +26,7 @@ impl World {
         nodes.sort_unstable();
         let fast_membership = if host.is_capable() { self.options.totem.fast_membership } else { Some(false) };
         NodeConfig {
+            data_path: DataPath::default(),
             node: host.id,
             cluster_name: "sim".to_owned(),
             last_ring_seq: host.stored,

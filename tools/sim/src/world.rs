@@ -764,6 +764,7 @@ impl World {
                 Ok(())
             }
             Output::ControlEvent { .. }
+            | Output::Observed(_)
             | Output::Follow(_)
             | Output::ReadFigure { .. }
             | Output::ClearFigures(_)

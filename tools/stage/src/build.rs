@@ -12,6 +12,9 @@ pub const DAEMON: &str = "evensongd";
 /// The second binary of that package, which the daemon looks for beside its own.
 pub const SENTINEL: &str = "evensong-sentinel";
 
+/// The variable that passes the commit to the programs. A packager can set it for a tree without git.
+const COMMIT: &str = "EVENSONG_COMMIT";
+
 /// What cargo built: file name to path.
 pub type Built = BTreeMap<String, PathBuf>;
 
@@ -19,13 +22,26 @@ pub type Built = BTreeMap<String, PathBuf>;
 pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> Result<Built, String> {
     let packages = libraries.iter().map(|library| &*library.package);
     let packages = packages.chain(programs.iter().map(|program| &*program.name)).chain([DAEMON]);
-    let mut built = run(&mut cargo(root, "release", packages))?;
+    let mut built = run(cargo(root, "release", packages).env(COMMIT, commit(root)))?;
     for library in libraries.iter().filter(|library| library.archive.is_some()) {
         archive::prepare(library, &mut built)?;
     }
     // It is built with the daemon, whose line tables would be most of it.
     archive::strip(SENTINEL, &mut built)?;
     Ok(built)
+}
+
+/// The commit for the version, with `.dirty` if files differ from it; empty if `root` is no git checkout.
+fn commit(root: &Path) -> String {
+    let git = |arguments: &[&str]| {
+        let output = Command::new("git").arg("--no-optional-locks").args(arguments).current_dir(root).output().ok()?;
+        String::from_utf8(output.stdout).ok().filter(|_| output.status.success() && root.join(".git").exists())
+    };
+    let describe = || {
+        let is_clean = git(&["status", "--porcelain", "--untracked-files=no"])?.is_empty();
+        Some(format!("{}{}", git(&["rev-parse", "--short=12", "HEAD"])?.trim(), if is_clean { "" } else { ".dirty" }))
+    };
+    std::env::var(COMMIT).ok().or_else(describe).unwrap_or_default()
 }
 
 /// A `cargo build` command.

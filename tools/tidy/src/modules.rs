@@ -8,7 +8,7 @@ use crate::references::References;
 const CORE: &[&str] = &[
     "time+seq+run+flight",
     "wire",
-    "pack+map+config+links features votes",
+    "pack+map+config+links features votes observation",
     "input+output+frames+submit health",
     "stats",
     "ring sync service knet",
@@ -16,13 +16,13 @@ const CORE: &[&str] = &[
     "node",
 ];
 const DAEMON: &[&str] = &[
-    "sys",
+    "sys version",
     "log",
     "net ipc",
     "config",
     "error",
-    "process",
-    "args errands readings sentinel watchdog",
+    "process history",
+    "args errands readings sentinel watchdog health",
     "stats",
     "effects",
     "event_loop compare",

@@ -1,5 +1,6 @@
 //! Output of `corosync-cfgtool`.
 
+use evensong_proto::Status;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -80,4 +81,26 @@ pub struct Outcome {
     pub done: bool,
     /// Error name, such as `CS_ERR_BUSY`.
     pub error: Option<String>,
+    /// With `-R`: the members on which the reload failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed: Vec<MemberFailure>,
+    /// With `-R`: the members whose result is unknown, such as those that run corosync.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unknown: Vec<u32>,
+}
+
+impl Outcome {
+    /// An action with this error, if any.
+    pub fn new(error: Option<Status>) -> Outcome {
+        Outcome { done: error.is_none(), error: error.map(crate::code_name), failed: Vec::new(), unknown: Vec::new() }
+    }
+}
+
+/// A failure on one member.
+#[derive(Serialize, JsonSchema)]
+pub struct MemberFailure {
+    /// Node ID.
+    pub node: u32,
+    /// The first error there.
+    pub error: String,
 }

@@ -3,7 +3,9 @@
 
 pub mod cfg;
 pub mod cmap;
+pub mod history;
 pub mod quorum;
+pub mod record;
 pub mod report;
 mod schema;
 pub mod status;

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::cmap::Key;
+use super::history::Event;
 use super::status::Picture;
 
 /// A diagnostic report.
@@ -15,6 +16,8 @@ pub struct Report<'a> {
     pub status: &'a Picture,
     /// The configuration file; null if there is none.
     pub file: Option<File<'a>>,
+    /// The latest events of the local history; empty if it cannot be read.
+    pub history: Vec<Event>,
     /// The active configuration and runtime state.
     pub configuration: Vec<Key<'a>>,
     /// Statistics.

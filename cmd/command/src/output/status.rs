@@ -5,7 +5,9 @@ use std::net::IpAddr;
 use std::time::Instant;
 
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+
+use super::record::{Daemon, Evidence, Incident};
 
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
@@ -31,21 +33,6 @@ pub struct Picture {
     /// The counters that rates are computed from.
     #[serde(skip)]
     pub counters: Counters,
-    /// The daemon's latest scheduling pause.
-    #[serde(skip)]
-    pub held_up: Option<HeldUp>,
-    /// Whether the daemon reports that it receives no packets.
-    #[serde(skip)]
-    pub deaf: bool,
-    /// The faults that the daemon has diagnosed.
-    #[serde(skip)]
-    pub observed: Vec<Problem>,
-    /// Packets that failed authentication or decryption.
-    #[serde(skip)]
-    pub undecryptable: u64,
-    /// The network error that isolates this node.
-    #[serde(skip)]
-    pub cut_off: Option<String>,
 }
 
 /// A Totem ring.
@@ -144,6 +131,10 @@ pub struct Node {
     pub stalled_ms: u64,
     /// The uninterrupted contact that it still needs to be admitted; 0 unless it is on probation.
     pub probation_ms: u64,
+    /// What it runs; null if it has not been a member, or if the local daemon is older than 0.3.
+    pub daemon: Option<Daemon>,
+    /// Why it last left the local node's ring.
+    pub departure: Option<Incident>,
 }
 
 /// A link to another node.
@@ -161,6 +152,8 @@ pub struct Link {
     pub mtu: Option<u64>,
     /// Why data prefers other links; null unless the link is up and impaired.
     pub impairment: Option<Impairment>,
+    /// What the local node has seen on it; null if the local daemon is older than 0.3.
+    pub evidence: Option<Evidence>,
 }
 
 /// The state of a slow or lossy link.
@@ -233,10 +226,16 @@ pub struct Rates {
 }
 
 /// A diagnosed problem.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Problem {
     /// Its impact.
     pub severity: Severity,
+    /// Its cause, such as `wrong_key`. TROUBLESHOOTING.md lists the kinds; later releases may add some.
+    pub kind: String,
+    /// The nodes to look at; empty if none stands out.
+    pub nodes: Vec<u32>,
+    /// The link concerned.
+    pub link: Option<u8>,
     /// Description for operators; the wording may change.
     pub what: String,
     /// Suggested remedy.
@@ -244,7 +243,7 @@ pub struct Problem {
 }
 
 /// The impact of a problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
     /// Redundancy or performance is reduced.
@@ -278,15 +277,6 @@ impl Default for Counters {
             tokens: 0,
         }
     }
-}
-
-/// A scheduling pause.
-#[derive(Clone, Copy, Debug)]
-pub struct HeldUp {
-    /// Time since the pause.
-    pub ago_seconds: u64,
-    /// Its duration.
-    pub milliseconds: u64,
 }
 
 impl Node {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use evensong_command::output::status::{Client, Node, Picture, Quorum};
+use evensong_command::output::status::{Client, Node, Picture, Problem, Quorum, Severity};
 use evensong_command::printable;
 use evensong_core::stats::{self, health};
 use evensong_proto::Value;
@@ -19,6 +19,7 @@ pub fn down() -> String {
 pub fn up(status: &Picture, stats: &Keys) -> String {
     encode(true, |out| {
         cluster(out, status, stats);
+        problems(out, status);
         quorum(out, &status.quorum);
         // A single node has no token.
         if status.ring.transport != "none" {
@@ -27,6 +28,14 @@ pub fn up(status: &Picture, stats: &Keys) -> String {
         for node in &status.nodes {
             let out = out.label("node_id", node.node).label("name", node.title());
             out.flag("node_member", "Whether the node is a member of the local ring.", node.member);
+            if let Some(daemon) = node.daemon.as_ref().filter(|_| node.member) {
+                let out = out.label("implementation", &daemon.implementation);
+                out.label("version", daemon.version.as_deref().unwrap_or_default()).flag(
+                    "node_info",
+                    "What the member runs.",
+                    true,
+                );
+            }
             if status.ring.failure_timeout_ms.is_some() {
                 standing(&out, node);
             }
@@ -49,6 +58,11 @@ fn encode(up: bool, fill: impl FnOnce(&Samples)) -> String {
 fn cluster(out: &Samples, status: &Picture, stats: &Keys) {
     let info = out.label("cluster_name", &status.cluster).label("node_id", status.node);
     info.label("transport", &status.ring.transport).flag("info", "Identity of the local node.", true);
+    if let Some(version) =
+        status.nodes.iter().find(|node| node.local).and_then(|node| node.daemon.as_ref()?.version.as_ref())
+    {
+        out.label("version", version).flag("build_info", "Version and commit of the local daemon.", true);
+    }
     out.gauge("members", "Members of the local ring.", status.members() as f64);
     out.gauge("nodes", "Nodes of the cluster, including absent ones.", status.nodes.len() as f64);
     out.counter("cpg_messages_sent_total", "CPG messages sent.", status.counters.messages_sent);
@@ -61,6 +75,23 @@ fn cluster(out: &Samples, status: &Picture, stats: &Keys) {
         let [diagnosis, _advice] = health::diagnosis_keys(subject);
         let faulty = stats.get(&diagnosis).and_then(Value::as_text).is_some_and(|text| !text.is_empty());
         out.label("subject", subject).flag("fault", "Whether the daemon has diagnosed a fault.", faulty);
+    }
+}
+
+fn problems(out: &Samples, status: &Picture) {
+    out.gauge("problems", "Problems that evensong status lists.", status.problems.len() as f64);
+    for Problem { severity, kind, nodes, link, .. } in &status.problems {
+        let severity = if *severity == Severity::Critical { "critical" } else { "warning" };
+        let link = link.map(|link| link.to_string()).unwrap_or_default();
+        let out = out.label("kind", kind).label("severity", severity).label("link", link);
+        let nodes = nodes.iter().map(|node| (node.to_string(), status.title(*node)));
+        for (node, name) in nodes.clone().chain((nodes.len() == 0).then(Default::default)) {
+            out.label("node_id", node).label("name", name).flag(
+                "problem",
+                "A problem, for each node that it names.",
+                true,
+            );
+        }
     }
 }
 
@@ -177,7 +208,7 @@ impl Samples {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::tests::link_down;
+    use crate::examples::link_down;
 
     #[test]
     fn standings_are_exported_only_with_fast_membership() {
@@ -206,6 +237,10 @@ mod tests {
         for line in [
             "evensong_token_rotation_seconds 0.000042",
             "evensong_token_timeout_seconds 1.65",
+            "evensong_problems 1",
+            r#"evensong_problem{kind="link_down",link="2",name="node1",node_id="1",severity="warning"} 1"#,
+            r#"evensong_build_info{version="0.3.0+1a"} 1"#,
+            r#"evensong_node_info{implementation="evensong",name="node3",node_id="3",version="0.3.0+1a"} 1"#,
             r#"evensong_link_latency_seconds{link="0",name="node2",node_id="2"} 0.00025"#,
         ] {
             assert!(text.lines().any(|other| other == line), "{line}\n{text}");

@@ -12,7 +12,7 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Clear, Paragraph, Wrap};
 use ratatui::Frame;
 
-use crate::table::{self, Look, Table};
+use crate::table::{self, folded, Look, Table};
 
 /// Times between two looks that `+` and `-` go through.
 const INTERVALS: [u64; 7] = [200, 500, 1000, 2000, 5000, 10_000, 60_000];
@@ -159,8 +159,15 @@ impl Screen {
     pub fn draw(&mut self, frame: &mut Frame<'_>) {
         let area = frame.area();
         let problems = self.problems(usize::from(area.width));
+        let wrapped = |(name, text): (&'static str, String)| {
+            [name]
+                .into_iter()
+                .chain(std::iter::repeat(""))
+                .zip(folded(&text, usize::from(area.width).saturating_sub(10)))
+        };
         let summary: Vec<Line<'_>> = table::summary(&self.picture)
             .into_iter()
+            .flat_map(wrapped)
             .map(|(name, text)| Line::from(vec![Span::from(format!("{name:<10}")).bold(), Span::from(text)]))
             .collect();
         let (problem_lines, summary_lines) = (problems.len() as u16, summary.len() as u16);
@@ -245,7 +252,11 @@ impl Screen {
                 lines.push(Line::from(format!("   and {more} more: evensong status")).style(style(*severity)));
                 break;
             }
-            lines.push(Line::from(format!("! {what}")).style(style(*severity).bold()));
+            for (mark, line) in
+                ["!"].into_iter().chain(std::iter::repeat(" ")).zip(folded(what, width.saturating_sub(2)))
+            {
+                lines.push(Line::from(format!("{mark} {line}")).style(style(*severity).bold()));
+            }
             lines.extend(folded(advice, width.saturating_sub(2)).map(|line| Line::from(format!("  {line}"))));
         }
         lines
@@ -316,30 +327,13 @@ fn styled((look, row): (Look, String)) -> Line<'static> {
     }
 }
 
-/// A sentence in lines of at most `width` characters.
-fn folded(text: &str, width: usize) -> impl Iterator<Item = String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let last = lines.last_mut().expect("there is always one");
-        if last.is_empty() {
-            last.push_str(word);
-        } else if last.chars().count() + 1 + word.chars().count() <= width {
-            last.push(' ');
-            last.push_str(word);
-        } else {
-            lines.push(word.to_owned());
-        }
-    }
-    lines.into_iter()
-}
-
 #[cfg(test)]
 mod tests {
     use ratatui::backend::TestBackend;
     use ratatui::Terminal;
 
     use super::*;
-    use crate::judge::tests::{alone, healthy, link_down};
+    use crate::examples::{alone, healthy, link_down};
 
     fn shown(screen: &mut Screen, width: u16, height: u16) -> Vec<String> {
         let mut terminal = Terminal::new(TestBackend::new(width, height)).expect("memory");
@@ -361,9 +355,9 @@ mod tests {
         let lines = shown(&mut Screen::new(healthy(), SECOND), 80, 24);
         assert_eq!(lines[0], "lab   healthy   3 of 3 nodes  seen from node1  every 1 s");
         assert_eq!(lines[2], "Quorum    yes: 3 of 3 votes, 2 needed");
-        assert_eq!(lines[7], "ID  NODE   STATE      VOTES  LINKS");
-        assert_eq!(lines[12], " Clients 2  Groups 1   busiest first");
-        assert!(lines[14].starts_with("pacemaker-attrd   81        1200      3600  cpg"), "{lines:#?}");
+        assert_eq!(lines[8], "ID  NODE   STATE      VOTES  LINKS");
+        assert_eq!(lines[13], " Clients 2  Groups 1   busiest first");
+        assert!(lines[15].starts_with("pacemaker-attrd   81        1200      3600  cpg"), "{lines:#?}");
         assert!(lines[23].starts_with(" q quit"), "{lines:#?}");
     }
 
@@ -374,6 +368,13 @@ mod tests {
         assert_eq!(lines[1], "! No quorum: 1 of 3 votes, 2 needed. Activity blocked");
         assert!(lines.iter().any(|line| line.contains("node3  offline")), "{lines:#?}");
         assert!(lines.iter().any(|line| line.starts_with("pacemaker-based")), "{lines:#?}");
+    }
+
+    #[test]
+    fn case_u11_a_long_problem_keeps_the_node() {
+        let mut picture = alone();
+        picture.problems[0].what = format!("{}waiting for node 3", "Message delivery stalled. ".repeat(3));
+        assert!(shown(&mut Screen::new(picture, SECOND), 80, 24)[2].ends_with("waiting for node 3"));
     }
 
     #[test]
@@ -390,14 +391,14 @@ mod tests {
         picture.clients =
             (0..50).map(|pid| Client { pid, program: format!("p{}", 49 - pid), ..Client::default() }).collect();
         let mut screen = Screen::new(picture, SECOND);
-        assert!(shown(&mut screen, 80, 24)[14].starts_with("p49"));
+        assert!(shown(&mut screen, 80, 24)[15].starts_with("p49"));
         screen.key(KeyEvent::new(KeyCode::End, KeyModifiers::NONE));
         let lines = shown(&mut screen, 80, 24);
-        assert!(lines[12].ends_with("42 to 50") && lines[22].starts_with("p0 "), "{lines:#?}");
+        assert!(lines[13].ends_with("43 to 50") && lines[22].starts_with("p0 "), "{lines:#?}");
         press(&mut screen, "s");
-        assert!(shown(&mut screen, 80, 24)[14].starts_with("p0 "));
+        assert!(shown(&mut screen, 80, 24)[15].starts_with("p0 "));
         press(&mut screen, "g");
-        assert!(shown(&mut screen, 80, 24)[14].starts_with("attrd        3  node1 node2 node3"));
+        assert!(shown(&mut screen, 80, 24)[15].starts_with("attrd        3  node1 node2 node3"));
         assert_eq!(press(&mut screen, "+"), Some(Action::Interval(SECOND / 2)));
         assert_eq!(press(&mut screen, "?q"), None);
         assert_eq!(press(&mut screen, "q"), Some(Action::End));

@@ -10,7 +10,10 @@ use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::position::{Phase, Position};
 use super::probation::Probation;
+use crate::config::DataPath;
 use crate::health::Fault;
+use crate::observation::{Departure, Observation};
+use crate::output::Output;
 use crate::ring::env::Env;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
@@ -156,11 +159,15 @@ impl Admission {
         }
     }
 
-    /// As in corosync, a node with an older configuration must not join its first ring.
-    pub fn compare_config(&mut self, status: &Status, own: u64) {
+    /// As in corosync, a node with an older configuration must not join its first ring. Reports such a sender.
+    pub fn compare_config(&mut self, node: NodeId, status: &Status, own: u64) -> Option<Output> {
         if status.flags & flag::PROTECTED != 0 && !self.has_merged && (1..status.config_version).contains(&own) {
             self.newer_config = Some(status.config_version);
         }
+        (1..own).contains(&status.config_version).then(|| {
+            let detail = format!("its config_version is {}, not {own}", status.config_version);
+            Observation::Departure { node, reason: Departure::Outdated, detail }.into()
+        })
     }
 
     /// Takes a fresh status. `answers`: it echoes a later stamp than any before. Returns the flags that it has raised.
@@ -255,22 +262,31 @@ impl Admission {
         self.foreign.iter_mut().filter_map(|(node, foreign)| is_new(foreign).then_some(*node)).collect()
     }
 
-    /// The running nodes that lack contact with this one, or that stay outside although their probation is over.
+    /// The nodes in contact that stay outside although their probation is over.
     fn kept_apart(&self, now: Instant) -> Vec<NodeId> {
         let is_apart = |(node, foreign): &(&NodeId, &Foreign)| {
             let due = |since: Instant| since.after(self.probation.of(**node, foreign.incarnation)).after(PATIENCE);
-            foreign.is_unreachable(now) || foreign.contact_since(now).is_some_and(|since| due(since) < now)
+            foreign.contact_since(now).is_some_and(|since| due(since) < now)
         };
         self.foreign.iter().filter(is_apart).map(|(node, _)| *node).collect()
     }
 
     /// Why running nodes stay outside. Only a `protected` ring enforces probation.
-    pub fn exclusion(&self, protected: bool, now: Instant) -> Option<Fault> {
-        let (apart, waiting) = (self.kept_apart(now), self.on_probation(now));
+    pub fn exclusion(&self, protected: bool, path: DataPath, now: Instant) -> Option<Fault> {
+        let any = |nodes: Vec<NodeId>| Some(nodes).filter(|nodes| !nodes.is_empty());
+        // A path that has dropped data stays suspect until full-size status frames pass. They do not test multicast.
+        let is_unproven = |foreign: &Foreign| {
+            foreign.is_unreachable(now) || path == DataPath::Multicast && foreign.contact_since(now).is_some()
+        };
+        let suspect = self.nodes(is_unproven).into_iter().filter(|node| self.full_size.contains(node)).collect();
+        let unreachable = any(suspect)
+            .map(Fault::MergeBackoff)
+            .or_else(|| any(self.nodes(|foreign| foreign.is_unreachable(now))).map(Fault::PartialConnectivity));
+        let waiting = self.on_probation(now);
         let remaining = waiting.iter().map(|(_, time)| *time).max().filter(|_| protected);
         let probation =
             remaining.map(|remaining| Fault::Probation { nodes: waiting.iter().map(|it| it.0).collect(), remaining });
-        (!apart.is_empty()).then_some(Fault::PartialConnectivity(apart)).or(probation)
+        unreachable.or_else(|| any(self.kept_apart(now)).map(Fault::NotAdmitted)).or(probation)
     }
 
     /// Those of the `members` that a candidate in lasting contact with this node does not hear.

@@ -4,6 +4,7 @@ use std::fmt;
 
 use evensong_proto::ids::NodeId;
 
+use crate::observation::{Departure, Observation};
 use crate::time::Span;
 
 /// The evidence against a member.
@@ -36,6 +37,19 @@ impl Cause {
     /// Whether the member no longer relies on any promise of this node.
     pub fn releases(self) -> bool {
         matches!(self, Cause::Ended | Cause::Left | Cause::MovedOn | Cause::Reported(_))
+    }
+
+    /// What it shows about `node`; nothing if this node only follows the others or leaves itself.
+    pub fn observation(self, node: NodeId) -> Option<Observation> {
+        let reason = match self {
+            Cause::Ended => Departure::Exited,
+            Cause::Left => Departure::Stopped,
+            Cause::Silent(_) | Cause::Outvoted(_) => Departure::Silent,
+            Cause::MovedOn | Cause::RejectsThisNode | Cause::Conflict(_) => Departure::Separated,
+            Cause::Stalls { .. } => Departure::Stalls,
+            Cause::Reported(_) | Cause::Resigned | Cause::Omitted => return None,
+        };
+        Some(Observation::Departure { node, reason, detail: self.to_string() })
     }
 }
 

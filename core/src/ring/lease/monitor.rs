@@ -12,6 +12,7 @@ use super::table::{Leases, Member};
 use super::terms::Terms;
 use super::Demand;
 use crate::config::MAX_MESSAGES;
+use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Env, Outputs};
 use crate::ring::mutation::Mutation;
@@ -136,6 +137,7 @@ impl Monitor {
             return;
         }
         self.budget.restart_wait(now);
+        outputs.extend(cause.observation(node).map(Into::into));
         self.news = Some(self.news.unwrap_or(false) || !matches!(cause, Cause::Ended | Cause::Left));
         match cause {
             Cause::Left | Cause::Resigned | Cause::Omitted => {
@@ -293,9 +295,13 @@ impl Monitor {
         };
         let silence = |node| (node, now.since(scene.exchange.contact(node).answered));
         let missed = (!excused).then(|| peers.iter().copied().filter(has_missed).map(silence).collect());
-        let Some(stall) = self.budget.sample(&peers, missed, token, now).filter(|it| !it.misses.is_empty()) else {
+        let Some(stall) = self.budget.sample(&peers, missed, token, now) else { return };
+        scene
+            .outputs
+            .push_back(Observation::Stall { duration: stall.duration(), charged: stall.charged.clone() }.into());
+        if stall.misses.is_empty() {
             return;
-        };
+        }
         let (ms, samples, worst) = (stall.duration().0 / 1_000_000, stall.samples, stall.charged.first().copied());
         let text = match worst.map(|node| (node, stall.misses[&node])) {
             Some((node, misses)) => {

@@ -23,6 +23,7 @@ use super::clients::Clients;
 use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::input::Reload;
 use crate::map::{RELOADING, RELOAD_STATUS};
+use crate::observation::{Departure, Observation};
 use crate::output::{CryptoPhase, LogLevel, Output};
 use crate::time::{Instant, Span};
 use crate::wire::service::Incoming;
@@ -198,6 +199,7 @@ impl Cfg {
     /// All nodes read their configuration again; for this one `ticket` waits.
     fn reload(&mut self, from: NodeId, ticket: Option<u64>, context: &mut Context<'_>) {
         context.log(LogLevel::Notice, LOG, format!("Config reload requested by node {}", from.0));
+        context.observe(Observation::Reload(from));
         self.crypto_phases = Default::default();
         if self.reading.is_some() {
             self.next.get_or_insert_default().extend(ticket);
@@ -294,6 +296,8 @@ impl ControlService for Cfg {
             }
             CfgExec::Kill { node, .. } => {
                 context.log(LogLevel::Debug, LOG, format!("request to kill node {} (us={})", node.0, own.0));
+                let detail = format!("killed from node {}", origin.0);
+                context.observe(Observation::Departure { node: *node, reason: Departure::Killed, detail });
             }
             CfgExec::Shutdown => {
                 context.log(LogLevel::Notice, LOG, format!("Node {} was shut down by sysadmin", origin.0));

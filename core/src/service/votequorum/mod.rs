@@ -28,13 +28,14 @@ use std::sync::Arc;
 use evensong_proto::control::{ControlAnswer, ControlRequest};
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::votequorum::{Answer, Request};
+use evensong_proto::votequorum::{Answer, Info, Request};
 use evensong_proto::{Status, TotemConfchg, Value};
 
 use self::ballot::Ballot;
 use self::counter::Counter;
 use self::nodes::{flag, Presence, DEVICE_ID};
 use self::report::claim;
+pub use self::requests::info as info_flag;
 use self::state::{LocalState, Recount};
 use self::wire::Message;
 use super::context::{Context, ControlService, Outcome, Outgoing};
@@ -109,6 +110,11 @@ impl Votequorum {
             None => threshold.needed.min(unaided).saturating_sub(nodes.device_votes),
         };
         QuorumRule { votes, total: basis.saturating_sub(nodes.device_votes), with_help, unaided }
+    }
+
+    /// The votes and the quorum device of a member; `None` unless this is the quorum provider.
+    pub fn info(&self, node: NodeId) -> Option<Info> {
+        requests::describe(&self.state, node).ok().filter(|_| self.enabled)
     }
 
     /// The policy in charge. During synchronization it is not yet known whether all members report, so the counter is.

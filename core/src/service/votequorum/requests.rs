@@ -15,7 +15,8 @@ use crate::service::context::{Context, Outcome};
 use crate::service::track;
 
 /// `VOTEQUORUM_INFO_*`.
-mod info {
+#[allow(missing_docs, reason = "the names are those of `votequorum.h`")]
+pub mod info {
     pub const TWO_NODE: u32 = 1;
     pub const QUORATE: u32 = 2;
     pub const WAIT_FOR_ALL: u32 = 4;
@@ -36,7 +37,7 @@ pub fn handle(
 ) -> Result<Outcome<Answer>, Status> {
     let device_allowed = state.settings.device.may_vote;
     match request {
-        Request::Info { node } => return Ok(Outcome::Done(Some(Answer::Info { info: info(state, node)? }))),
+        Request::Info { node } => return Ok(Outcome::Done(Some(Answer::Info { info: describe(state, node)? }))),
         Request::TrackStart { context: cookie, flags, lists: nodelist } => {
             if track::starts_with_now(flags) {
                 if nodelist {
@@ -89,7 +90,7 @@ pub fn handle(
 }
 
 /// Node 0 is the local node here.
-fn info(state: &LocalState, node: NodeId) -> Result<Info, Status> {
+pub fn describe(state: &LocalState, node: NodeId) -> Result<Info, Status> {
     let voter = if node == NodeId(0) { state.nodes.me() } else { state.nodes.get(node).ok_or(Status::NotExist)? };
     let has = |flag: u32| voter.flags & flag != 0;
     let votes = state.nodes.votes(has(flag::DEVICE_VOTES));

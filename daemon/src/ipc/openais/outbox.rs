@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn partial_writes_keep_the_byte_order() {
-        let (mut outbox, mut pushed, mut written) = (Outbox::default(), Vec::new(), Vec::new());
+        let (mut outbox, mut pushed, mut written) = (Outbox::default(), Vec::<u8>::new(), Vec::<u8>::new());
         for (round, size) in (0..60).zip([1, BLOCK, 0, 5000, 3 * BLOCK].into_iter().cycle()) {
             let body: Vec<u8> = (0..size).map(|at| (at % 251) as u8).collect();
             outbox.push(&[round], &[Body::of_slice(&body)]);

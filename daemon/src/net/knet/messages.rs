@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::mem::{discriminant, Discriminant};
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use evensong_core::knet::{self, Path, Rejected};
@@ -10,7 +11,7 @@ use evensong_proto::ids::NodeId;
 
 use super::receive::{Cause, Rejection};
 use crate::net::reports::Reports;
-use crate::net::Event;
+use crate::net::{Event, Symptom};
 
 /// Shortest interval between lines about one sender and cause.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -62,6 +63,20 @@ pub fn describe(event: knet::Event) -> Event {
     line(level, text)
 }
 
+/// The node that a dropped packet is evidence about, or 0, and the evidence. `node` is the peer with the source address.
+fn symptom(node: Option<NodeId>, from: IpAddr, cause: &Cause) -> (NodeId, Symptom) {
+    match (node, cause) {
+        // The engine has found the claimed node in the nodelist.
+        (_, Cause::Protocol(Rejected::Address(claimed))) => {
+            (node.unwrap_or(*claimed), Symptom::Rejected(format!("{from} calls itself node {}", claimed.0)))
+        }
+        (None, _) => (NodeId(0), Symptom::unlisted(from)),
+        (Some(node), Cause::Crypto(_) | Cause::Protocol(Rejected::Format)) => (node, Symptom::Authentication),
+        (Some(node), Cause::Protocol(reason)) => (node, Symptom::Rejected(reason.to_string())),
+        (Some(node), Cause::Compression(error)) => (node, Symptom::Rejected(error.to_string())),
+    }
+}
+
 /// Logs dropped packets at a limited rate. Unlisted senders share one limit, which bounds this table too.
 #[derive(Debug, Default)]
 pub struct RejectionLog {
@@ -78,11 +93,16 @@ impl RejectionLog {
         if let Some(node) = node {
             // One match proves nothing, since a random IV can look like any header.
             match (self.protocols.insert(node, protocol) == Some(protocol), protocol) {
-                (true, Some(protocol)) => return reports.foreign(node, from.ip(), protocol),
+                (true, Some(protocol)) => {
+                    reports.note(node, origin.link, Symptom::Protocol(protocol));
+                    return reports.foreign(node, from.ip(), protocol);
+                }
                 (false, Some(_)) => return,
                 (_, None) => {}
             }
         }
+        let (suspect, symptom) = symptom(node, from.ip(), &cause);
+        reports.note(suspect, origin.link, symptom);
         let key = (node, discriminant(&cause));
         if self.logged.get(&key).is_some_and(|at| now.duration_since(*at) < INTERVAL) {
             return;

@@ -177,6 +177,11 @@ impl Sockets {
         faults.is_empty()
     }
 
+    /// The links that cannot work, and why.
+    pub fn faults(&self) -> Vec<(LinkId, String)> {
+        self.0.iter().filter_map(|link| Some((link.number, link.fault.clone()?))).collect()
+    }
+
     /// All host names, or only the unresolved ones.
     pub fn names(&self, all: bool) -> impl Iterator<Item = &str> {
         self.0.iter().flat_map(move |link| link.peers.names(all))

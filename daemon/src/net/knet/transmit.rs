@@ -30,6 +30,7 @@ pub struct Failure {
     pub kind: Kind,
     pub errors: u64,
     pub retries: u64,
+    pub errno: Option<Errno>,
 }
 
 /// The counters that sending and receiving update.
@@ -154,6 +155,7 @@ impl Egress {
             stats.lost(Errno::ENETDOWN, count(runs.iter().copied()));
         }
         let errors = stats.all_lost() - lost;
-        failures.extend((errors + retries > 0).then_some(Failure { path, kind, errors, retries }));
+        let errno = stats.last_error.filter(|_| errors > 0);
+        failures.extend((errors + retries > 0).then_some(Failure { path, kind, errors, retries, errno }));
     }
 }

@@ -17,7 +17,7 @@ use evensong_core::stats::knet::KnetStats;
 use evensong_core::time::{Instant as CoreInstant, Span};
 use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_core::wire::status::is_status;
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{LinkId, NodeId};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
 use super::compress::Compressor;
@@ -31,7 +31,7 @@ use crate::net::buffers::Buffers;
 use crate::net::interface::Interfaces;
 use crate::net::names::Names;
 use crate::net::reports::Reports;
-use crate::net::{Event, LinkConfig, NetConfig, Outbox, Route, SocketBuffers, Stats, Transport};
+use crate::net::{Event, LinkConfig, NetConfig, Outbox, Route, SocketBuffers, Stats, Symptom, Symptoms, Transport};
 
 const WATCH: u64 = SOCKET + 1;
 const NAMES: u64 = SOCKET + 2;
@@ -161,7 +161,10 @@ impl Knet {
                 _ => self.transmitter.send_control(control, &mut self.counters),
             }
         }
-        for Failure { path, kind, errors, retries } in self.counters.failures.drain(..) {
+        for Failure { path, kind, errors, retries, errno } in self.counters.failures.drain(..) {
+            if let Some(symptom) = errno.and_then(Symptom::of_send) {
+                self.reports.note(path.node, path.link, symptom);
+            }
             self.engine.count_failures(path, kind, errors, retries);
         }
         let mut changed = false;
@@ -404,6 +407,14 @@ impl Transport for Knet {
         let granted = self.sockets.ports().next()?.1.buffers().ok()?;
         // The copies of a frame for all peers share one send buffer.
         Some(SocketBuffers { send: granted.send / self.config.peers.len().max(1), ..granted })
+    }
+
+    fn take_symptoms(&mut self) -> Symptoms {
+        std::mem::take(&mut self.reports.symptoms)
+    }
+
+    fn local_faults(&self) -> Vec<(LinkId, String)> {
+        self.sockets.faults()
     }
 
     fn stats(&self) -> &Stats {

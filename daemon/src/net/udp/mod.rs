@@ -16,7 +16,7 @@ use evensong_core::map::Map;
 use evensong_core::output::LogLevel;
 use evensong_core::run::Run;
 use evensong_core::wire::status::is_status;
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{LinkId, NodeId};
 use evensong_proto::Value;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
@@ -33,7 +33,7 @@ use crate::net::plan::{NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Destination, SOCKET_BUFFER};
 use crate::net::reports::Reports;
 use crate::net::stats::Stats;
-use crate::net::{foreign, links, Event, Route, SocketBuffers, Transport};
+use crate::net::{foreign, links, Event, Route, SocketBuffers, Symptom, Symptoms, Transport};
 
 /// How often names that are not found are looked up again.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
@@ -246,7 +246,11 @@ impl Udp {
             }
         };
         let waited = sender.waits();
+        self.stats.last_error = None;
         sender.send(to, list, &mut self.stats);
+        if let Some(symptom) = self.stats.last_error.take().and_then(Symptom::of_send) {
+            self.reports.note(self.peers.get(node).map_or(NodeId(0), |peer| peer.node), LinkId(0), symptom);
+        }
         if sender.waits() && !waited {
             if let Err(error) = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, ROOM)) {
                 self.reports.log(LogLevel::Warning, format!("Cannot poll a socket with a full send buffer: {error}"));
@@ -424,9 +428,13 @@ impl Transport for Udp {
         }
         if let Some(from) = self.stranger.take() {
             self.reports.unlisted(from, self.stats.unlisted, now);
+            self.reports.note(NodeId(0), LinkId(0), Symptom::unlisted(from));
         }
         if let Some((from, node)) = self.identities.rejected.take() {
             self.reports.wrong_id(from, node, now);
+            let owner = self.peers.list().iter().find(|peer| peer.address == Some(from)).or(self.peers.get(node));
+            let symptom = Symptom::Rejected(format!("{from} calls itself node {}", node.0));
+            self.reports.note(owner.map_or(NodeId(0), |peer| peer.node), LinkId(0), symptom);
         }
         if let Some((from, node)) = self.discovery.as_mut().and_then(|discovery| discovery.conflict.take()) {
             self.reports.duplicate_id(from, node, now);
@@ -436,6 +444,7 @@ impl Transport for Udp {
                 self.reports.foreign_sender(from, protocol, now);
             } else if let Some(peer) = self.peers.list().iter().find(|peer| peer.address == Some(from)) {
                 self.reports.foreign(peer.node, from, protocol);
+                self.reports.note(peer.node, LinkId(0), Symptom::Protocol(protocol));
             }
         }
     }
@@ -541,6 +550,14 @@ impl Transport for Udp {
     fn socket_buffers(&self) -> Option<SocketBuffers> {
         // All sockets request the same sizes under the same limits.
         self.ports.as_ref()?.hearing().buffers().ok()
+    }
+
+    fn take_symptoms(&mut self) -> Symptoms {
+        std::mem::take(&mut self.reports.symptoms)
+    }
+
+    fn local_faults(&self) -> Vec<(LinkId, String)> {
+        self.reports.current_fault().map(|fault| (LinkId(0), fault.clone())).into_iter().collect()
     }
 
     fn stats(&self) -> &Stats {

@@ -23,7 +23,10 @@ fn logged(cluster: &Cluster, phrase: &str) -> usize {
 #[track_caller]
 fn expect(cluster: &mut Cluster, delivery: Delivery, phrase: &str) {
     let report = health(cluster);
-    assert!(report.delivery == delivery && report.ring.clone().unwrap_or_default().what.contains(phrase), "{report:?}");
+    assert!(
+        report.delivery == delivery && report.ring.as_ref().map_or("", |ring| &ring.what).contains(phrase),
+        "{report:?}"
+    );
 }
 
 #[test]

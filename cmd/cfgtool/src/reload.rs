@@ -1,0 +1,144 @@
+//! `-R`: reloads all members, and waits for their results.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use evensong_command::output::cfg::{MemberFailure, Outcome};
+use evensong_command::output::record::{self, NodeRecord};
+use evensong_command::{code_name, complain, print, print_json, printable, Failure, Maps};
+use evensong_proto::cfg::{Answer, Request};
+use evensong_proto::Status;
+
+use crate::{ask, connect};
+
+/// A member's reload may wait 15 s for a name server.
+const PATIENCE: Duration = Duration::from_secs(20);
+const POLL: Duration = Duration::from_millis(50);
+
+/// What became of a request on the members.
+#[derive(Debug, Default)]
+struct Results {
+    /// Node id, title and error.
+    failed: Vec<(u32, String, String)>,
+    /// Node id, title, and why its result is unknown.
+    unknown: Vec<(u32, String, &'static str)>,
+    /// Whether a member that could answer has not.
+    incomplete: bool,
+}
+
+impl Results {
+    /// The results of `request` on the nodes that were `members` after it.
+    fn of(request: [u64; 2], members: &[u32], records: &BTreeMap<u32, NodeRecord>) -> Results {
+        let mut results = Results::default();
+        // A node that the new file no longer lists cannot apply it.
+        for (node, record) in records.iter().filter(|(node, record)| members.contains(node) && record.listed) {
+            let (daemon, title) = (record.daemon.as_ref(), record.title.clone());
+            let why = match daemon.and_then(|daemon| daemon.reload.as_ref()).filter(|reload| reload.request >= request)
+            {
+                Some(reload) => {
+                    results.failed.extend(reload.error.clone().map(|error| (*node, title, error)));
+                    continue;
+                }
+                None if record.member_since.is_none_or(|ring| ring > request[0]) => "the membership has changed",
+                None if daemon.is_some_and(|daemon| daemon.implementation == "corosync") => "it runs corosync",
+                None if daemon.is_some_and(|daemon| !daemon.reports) => "it runs an earlier release",
+                None => {
+                    results.incomplete = true;
+                    "it has not answered"
+                }
+            };
+            results.unknown.push((*node, title, why));
+        }
+        results
+    }
+
+    /// Waits for the members. An earlier local daemon has no results.
+    fn collect(own: u32) -> Result<Results, Status> {
+        let (statistics, deadline) = (Maps::figures()?, Instant::now() + PATIENCE);
+        let mut records = record::read(&statistics)?;
+        let request = records.get(&own).and_then(|record| Some(record.daemon.as_ref()?.reload.as_ref()?.request));
+        let members: Vec<u32> =
+            records.iter().filter(|(_, it)| it.member_since.is_some()).map(|(node, _)| *node).collect();
+        loop {
+            let results = request.map(|request| Results::of(request, &members, &records)).unwrap_or_default();
+            if !results.incomplete || Instant::now() >= deadline {
+                return Ok(results);
+            }
+            std::thread::sleep(POLL);
+            records = record::read(&statistics)?;
+        }
+    }
+}
+
+pub fn run(json: bool) -> Result<u8, Failure> {
+    if !json {
+        print("Reloading corosync.conf...\n");
+    }
+    let session = connect(true)?;
+    let local = session.ask(Request::Reload).err();
+    let results = match (local, ask(&session, Request::LocalGet)) {
+        (None | Some(Status::InvalidParam), Ok(Answer::Node { node })) => Results::collect(node.0).ok(),
+        _ => None,
+    };
+    if results.is_none() && local.is_none() {
+        complain("Cannot ask for the results of the other members; see evensong status");
+    }
+    let Results { failed, unknown, incomplete } = results.unwrap_or_default();
+    let error =
+        local.or((!failed.is_empty()).then_some(Status::InvalidParam)).or(incomplete.then_some(Status::Timeout));
+    if json {
+        let failed =
+            failed.iter().map(|(node, _, error)| MemberFailure { node: *node, error: error.clone() }).collect();
+        print_json(&Outcome {
+            failed,
+            unknown: unknown.iter().map(|(node, ..)| *node).collect(),
+            ..Outcome::new(error)
+        })?;
+    } else if error.is_none() {
+        print("Done\n");
+    }
+    if let Some(error) = error {
+        complain(&format!("Could not reload configuration. Error {}", code_name(error)));
+    }
+    for (_, title, error) in &failed {
+        complain(&printable(format!("{title} keeps its previous configuration: {error}")));
+    }
+    if local.is_some() && failed.is_empty() {
+        complain("The active configuration is unchanged; see the daemon's log for the cause");
+    }
+    for (_, title, why) in &unknown {
+        complain(&printable(format!("The result on {title} is unknown: {why}; see its log")));
+    }
+    Ok(error.map_or(0, |error| error as u8))
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_command::output::record::{Daemon, Reload};
+
+    use super::*;
+
+    #[test]
+    fn only_a_member_that_can_answer_is_awaited() {
+        let record = |implementation: &str, reports, since, reload: Option<([u64; 2], Option<&str>)>| {
+            let reload = reload.map(|(request, error)| Reload { request, error: error.map(str::to_owned) });
+            let daemon = Some(Daemon { implementation: implementation.to_owned(), version: None, reports, reload });
+            NodeRecord { listed: true, member_since: since, daemon, ..NodeRecord::default() }
+        };
+        for (record, expected) in [
+            (record("evensong", true, Some(4), Some(([8, 2], None))), (0, 0, false)),
+            (record("evensong", true, None, Some(([12, 1], Some("error")))), (1, 0, false)),
+            (record("evensong", true, Some(8), Some(([8, 1], Some("earlier")))), (0, 1, true)),
+            (record("evensong", true, Some(12), None), (0, 1, false)),
+            (record("evensong", true, None, None), (0, 1, false)),
+            (record("corosync", false, Some(4), None), (0, 1, false)),
+            (
+                NodeRecord { listed: false, ..record("evensong", true, Some(4), Some(([8, 2], Some("error")))) },
+                (0, 0, false),
+            ),
+        ] {
+            let Results { failed, unknown, incomplete } = Results::of([8, 2], &[3], &[(3, record.clone())].into());
+            assert_eq!((failed.len(), unknown.len(), incomplete), expected, "{record:?}");
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! What the local daemon has on record about each node.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use evensong_proto::{Status, Value};
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::Maps;
+
+/// The prefix of the records in the statistics map. Daemons before 0.3 have none.
+pub const PREFIX: &str = "stats.health.nodes.";
+
+/// One node.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct NodeRecord {
+    /// Its name in messages.
+    pub title: String,
+    /// Whether it is in the nodelist.
+    pub listed: bool,
+    /// While it is a member: the sequence number of the ring that it joined.
+    pub member_since: Option<u64>,
+    /// What it runs.
+    pub daemon: Option<Daemon>,
+    /// Why it last left.
+    pub departure: Option<Incident>,
+    /// The links to it.
+    pub links: Vec<Evidence>,
+}
+
+/// A node's daemon, as of the last ring that the node shared with the local one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Daemon {
+    /// `evensong` or `corosync`.
+    pub implementation: String,
+    /// Version and commit; null for corosync, which does not announce it.
+    pub version: Option<String>,
+    /// Whether it reports its health. If not, its settings, reloads, clients and next start are unknown.
+    pub reports: bool,
+    /// Its latest reload, if it has reported one.
+    pub reload: Option<Reload>,
+}
+
+/// The result of a reload.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Reload {
+    /// The last request that it covers: a ring's sequence number, and the position on that ring.
+    pub request: [u64; 2],
+    /// Why it failed; null if it succeeded.
+    pub error: Option<String>,
+}
+
+/// Something that went wrong earlier.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct Incident {
+    /// The kind of problem.
+    pub kind: String,
+    /// Details; may be empty.
+    pub detail: String,
+    /// Time since.
+    pub ago_ms: u64,
+}
+
+/// What the local node has seen on a link.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct Evidence {
+    /// Link number.
+    pub link: u8,
+    /// The address in use; null while a name is unresolved.
+    pub address: Option<IpAddr>,
+    /// UDP port.
+    pub port: Option<u16>,
+    /// Time since a packet of the node arrived, to about a second.
+    pub received_ago_ms: Option<u64>,
+    /// Time since the node last proved that it receives the local node's packets.
+    pub answered_ago_ms: Option<u64>,
+    /// The share of recent pings that were lost; 0 without knet.
+    pub loss_percent: u64,
+    /// Times that the link went down since the daemon started.
+    pub failures: u64,
+    /// The last refused send, failed authentication and rejected packet.
+    pub errors: Vec<Incident>,
+}
+
+/// The JSON values below `prefix` among `keys`, with the rest of their names.
+pub fn parse<'a, T: DeserializeOwned>(
+    keys: impl IntoIterator<Item = (&'a String, &'a Value)> + 'a,
+    prefix: &'a str,
+) -> impl Iterator<Item = (u32, T)> + 'a {
+    keys.into_iter().filter_map(move |(key, value)| {
+        Some((key.strip_prefix(prefix)?.parse().ok()?, serde_json::from_str(value.as_text()?).ok()?))
+    })
+}
+
+/// The records by node id.
+pub fn read(statistics: &Maps) -> Result<BTreeMap<u32, NodeRecord>, Status> {
+    let keys = statistics.all(PREFIX)?;
+    Ok(parse(keys.iter().map(|(key, value)| (key, value)), PREFIX).collect())
+}

@@ -1,0 +1,31 @@
+//! What limits the size of data packets, for advice that fits the transport.
+
+/// How data reaches the other nodes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DataPath {
+    /// udpu.
+    #[default]
+    Unicast,
+    /// udp, whose token is unicast and so proves nothing about the data.
+    Multicast,
+    /// knet with path MTU discovery.
+    Probed,
+    /// knet with `knet_mtu`.
+    FixedMtu,
+}
+
+impl DataPath {
+    /// What to do if the token arrives but data does not.
+    pub fn remedy(self) -> &'static str {
+        match self {
+            DataPath::Unicast => "Repair the path MTU, or lower totem.netmtu on all nodes and restart them",
+            DataPath::Multicast => {
+                "First check that multicast works, then repair the path MTU or lower totem.netmtu on all nodes"
+            }
+            DataPath::Probed => "Check the links for packet loss, and the MTU of each interface and switch on the path",
+            DataPath::FixedMtu => {
+                "totem.knet_mtu may exceed the path MTU, and disables its discovery: remove or lower it and reload"
+            }
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Typed facts for the daemon's diagnosis and history. They never affect the protocol.
+
+use evensong_proto::ids::{NodeId, RingId};
+
+use crate::time::Span;
+
+/// Something that the node has seen happen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Observation {
+    /// The evidence for why a node is leaving the ring, or stays outside.
+    Departure {
+        /// The node.
+        node: NodeId,
+        /// The class of the evidence.
+        reason: Departure,
+        /// The evidence in words.
+        detail: String,
+    },
+    /// Delivery has resumed on the same ring.
+    Stall {
+        /// For how long it had stopped.
+        duration: Span,
+        /// The members that did not answer meanwhile, the worst first.
+        charged: Vec<NodeId>,
+    },
+    /// A regular configuration was delivered.
+    Ring {
+        /// Its id.
+        ring: RingId,
+        /// Its members.
+        members: Vec<NodeId>,
+        /// Those of them that do not come from this node's previous ring.
+        joined: Vec<NodeId>,
+        /// Time since the previous ring last delivered.
+        interruption: Span,
+    },
+    /// Services are synchronized. Lists the members that announced capabilities, with their flags.
+    Synchronized(Vec<(NodeId, u64)>),
+    /// The quorum provider has reached a verdict.
+    Quorum(bool),
+    /// The ring has delivered this node's request that all members reload.
+    Reload(NodeId),
+    /// The ring has delivered another member's summary.
+    Summary(NodeId, Vec<u8>),
+}
+
+/// Why a node left. A later value is the more specific explanation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Departure {
+    /// It no longer answered.
+    Silent,
+    /// It runs, and has formed or needs another ring.
+    Separated,
+    /// It exhausted its stall budget.
+    Stalls,
+    /// Its daemon ended without a leave message.
+    Exited,
+    /// It shut down in order.
+    Stopped,
+    /// An operator killed it from another node.
+    Killed,
+    /// It has an older `config_version`.
+    Outdated,
+}

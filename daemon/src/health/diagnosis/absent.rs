@@ -1,0 +1,215 @@
+//! Why configured nodes are not members: for each, the most specific evidence that any member has.
+
+use std::collections::BTreeMap;
+
+use super::links::{self, distinct, Reports, ONE_SIDED};
+use super::{Cluster, Problem};
+use crate::health::summary::{Finding, Kind};
+
+/// What the members have found about one absent node.
+#[derive(Debug, Default)]
+struct Evidence<'a>(Vec<(u32, &'a Finding)>);
+
+impl<'a> Evidence<'a> {
+    fn of(&self, kind: Kind) -> impl Iterator<Item = (u32, &'a Finding)> + '_ {
+        self.0.iter().copied().filter(move |(_, finding)| finding.kind == kind)
+    }
+
+    fn has(&self, kind: Kind) -> bool {
+        self.of(kind).next().is_some()
+    }
+
+    fn reporters(&self, kind: Kind) -> Vec<u32> {
+        distinct(self.of(kind).map(|(node, _)| node))
+    }
+
+    /// The members that cannot send to the node on any link, by a fault of their own.
+    fn is_unable(&self, cluster: &Cluster<'_>, kind: Kind, broken: &[(u32, Option<u8>)]) -> bool {
+        self.reporters(kind).into_iter().any(|reporter| {
+            let own = self.0.iter().filter(|(node, finding)| *node == reporter && ONE_SIDED.contains(&finding.kind));
+            let links =
+                own.map(|(_, finding)| finding.link).chain(broken.iter().filter(|it| it.0 == reporter).map(|it| it.1));
+            distinct(links).len() >= cluster.layout.ports.len()
+        })
+    }
+
+    /// The cause, and the members that show it, each with its finding if it has one.
+    fn judge(&self, cluster: &Cluster<'_>, broken: &[(u32, Option<u8>)]) -> (Kind, Vec<(u32, Option<&'a Finding>)>) {
+        let by =
+            |kind: Kind, shown: Kind| (kind, self.of(shown).map(|(node, finding)| (node, Some(finding))).collect());
+        let (heard, unreachable) = (self.reporters(Kind::Heard), self.reporters(Kind::Unreachable));
+        let is_decisive = |kind: &Kind| match kind {
+            // A running node is heard on one of its links, so these explain its absence if no link works.
+            Kind::Incompatible | Kind::WrongKey | Kind::Misaddressed => {
+                self.reporters(*kind).iter().any(|node| heard.binary_search(node).is_err())
+            }
+            Kind::Refused | Kind::Unresolved | Kind::MixedFamilies => self.is_unable(cluster, *kind, broken),
+            Kind::Frozen => self.has(*kind) && heard.is_empty(),
+            _ => self.has(*kind),
+        };
+        let specific =
+            ONE_SIDED.into_iter().chain([Kind::Frozen, Kind::Lossy, Kind::Slow, Kind::DataPath]).find(is_decisive);
+        let deaf: Vec<u32> =
+            cluster.reporters().map(|(node, _)| node).filter(|node| heard.binary_search(node).is_err()).collect();
+        let runs = !heard.is_empty() || !unreachable.is_empty() || self.has(Kind::Apart);
+        let one_way = self.reporters(Kind::OneWay);
+        let departures = [Kind::Outdated, Kind::Killed, Kind::Stopped, Kind::Crashed, Kind::Stalls, Kind::Silent];
+        // The core remembers a node for some seconds after its last frame.
+        let has_ended = heard.is_empty() && one_way.is_empty() && departures[..4].iter().any(|kind| self.has(*kind));
+        match specific {
+            Some(kind) => by(kind, kind),
+            None if !one_way.is_empty() && deaf.iter().all(|node| one_way.binary_search(node).is_ok()) => {
+                by(Kind::OneWay, Kind::OneWay)
+            }
+            None if (runs || !one_way.is_empty()) && !deaf.is_empty() && !has_ended => {
+                (Kind::PartialConnectivity, deaf.into_iter().map(|node| (node, None)).collect())
+            }
+            None if !heard.is_empty() && !unreachable.is_empty() => by(Kind::OneWay, Kind::Unreachable),
+            None if !heard.is_empty() && self.has(Kind::Probation) => by(Kind::Probation, Kind::Probation),
+            None if !heard.is_empty() => by(Kind::Apart, Kind::Heard),
+            None => departures
+                .into_iter()
+                .find(|kind| self.has(*kind))
+                .map_or((Kind::NeverSeen, Vec::new()), |kind| by(kind, kind)),
+        }
+    }
+}
+
+/// The absent nodes that share a cause.
+#[derive(Debug)]
+struct Group<'a> {
+    nodes: Vec<u32>,
+    reports: Reports<'a>,
+}
+
+/// One problem for each cause.
+pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
+    // Without a nodelist, a node is missed if any member remembers it.
+    let former = cluster.findings().filter(|_| cluster.layout.discovery).flat_map(|(_, finding)| &finding.peers);
+    let known = cluster.layout.nodes.keys().chain(former).filter(|node| !cluster.is_member(**node));
+    let mut absent: BTreeMap<u32, Evidence<'_>> = known.map(|node| (*node, Evidence::default())).collect();
+    for (reporter, finding) in cluster.findings() {
+        for peer in &finding.peers {
+            absent.get_mut(peer).into_iter().for_each(|evidence| evidence.0.push((reporter, finding)));
+        }
+    }
+    let (none, broken) = (Finding::default(), cluster.broken_links());
+    let mut groups: BTreeMap<(Kind, &str), Group<'_>> = BTreeMap::new();
+    for (node, evidence) in &absent {
+        let (kind, shown) = evidence.judge(cluster, &broken);
+        let first = shown.iter().find_map(|(_, finding)| *finding).unwrap_or(&none);
+        // The details of link faults are examples, but those of departures differ in meaning.
+        let detail = if ONE_SIDED.contains(&kind) { "" } else { &first.detail };
+        let group =
+            groups.entry((kind, detail)).or_insert_with(|| Group { nodes: Vec::new(), reports: Reports::new(first) });
+        group.nodes.push(*node);
+        shown.into_iter().for_each(|(reporter, finding)| group.reports.add(reporter, *node, finding.unwrap_or(&none)));
+    }
+    let is_cut_off = cluster.members.len() == 1 && groups.len() == 1 && absent.len() > 1;
+    let kind = |kind: Kind| if kind == Kind::Silent && is_cut_off { Kind::NoContact } else { kind };
+    let forget = if cluster.layout.discovery { ". If it is gone for good, run corosync-cfgtool -R" } else { "" };
+    let problems = groups.iter().map(|((cause, _), group)| describe(cluster, kind(*cause), group));
+    problems.map(|problem| Problem { advice: problem.advice.clone() + forget, ..problem }).collect()
+}
+
+fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<'_>) -> Problem {
+    let (layout, Finding { link, detail, .. }) = (cluster.layout, reports.first);
+    let (names, are, ports) = (layout.names(nodes), layout.subject(nodes, "is", "are"), layout.ports(None));
+    let members = cluster.ids();
+    let fewer = if members.len() < nodes.len() { &members } else { nodes };
+    let outside = |problem: Problem| Problem { what: format!("{are} not in the ring. {}", problem.what), ..problem };
+    let start = "systemctl start corosync";
+    let (blamed, what, advice) = match (kind, link) {
+        (Kind::Incompatible | Kind::WrongKey, Some(link)) => {
+            return Problem { link: None, ..links::one_sided(layout, *link, reports) }
+        }
+        (_, Some(link)) if ONE_SIDED.contains(&kind) => return outside(links::one_sided(layout, *link, reports)),
+        (Kind::Lossy | Kind::Slow | Kind::DataPath, Some(link)) => {
+            return outside(links::two_sided(cluster, *link, reports))
+        }
+        (Kind::OneWay, _) => return outside(links::one_way(layout, None, reports)),
+        (Kind::PartialConnectivity, _) => {
+            let (blamed, place) = links::locate(layout, &reports.pairs, 0);
+            let what = format!("{are} running, but there is no two-way connectivity {place}");
+            (
+                blamed,
+                what,
+                format!("Check the firewalls and routes on that path for {ports}, and that the nodelists are the same"),
+            )
+        }
+        (Kind::Lossy, _) => (
+            fewer.clone(),
+            format!("Packet loss keeps {} out of the ring", layout.names(fewer)),
+            "Check the cables, bonds and switch ports there; the node rejoins when the loss ends".to_owned(),
+        ),
+        (Kind::DataPath, _) => (
+            fewer.clone(),
+            format!(
+                "{are} not in the ring: at the last attempt, small packets passed to and from {}, but data did not",
+                layout.names(&reports.reporters())
+            ),
+            layout.data_path.remedy().to_owned(),
+        ),
+        (Kind::Frozen, _) => (
+            nodes.clone(),
+            format!("{are} offline: the daemon exists, but does not run"),
+            "It is stopped, starved of CPU or blocked on I/O: check the load, swapping and any debugger there"
+                .to_owned(),
+        ),
+        (Kind::Probation, _) => (
+            nodes.clone(),
+            format!("{are} on probation after a removal; admission needs {} s more of stable contact", reports.worst),
+            "evensong history shows the cause. Repair it; restarting the daemon there ends the probation".to_owned(),
+        ),
+        (Kind::Apart, _) => (
+            nodes.clone(),
+            format!("{are} running, but not in this ring"),
+            "This is normal for some seconds after a start or a fault. If it lasts, run evensong status there"
+                .to_owned(),
+        ),
+        (Kind::Outdated, _) => (
+            nodes.clone(),
+            format!("{are} offline with an outdated configuration: {detail}"),
+            format!("Copy corosync.conf from a member to {names}, then start the daemon there"),
+        ),
+        (Kind::Killed, _) => (
+            nodes.clone(),
+            format!("{are} offline: {detail} with corosync-cfgtool -k"),
+            format!("To bring it back, run there: {start}"),
+        ),
+        (Kind::Stopped, _) => (
+            nodes.clone(),
+            format!("{are} offline after a clean shutdown"),
+            format!("To bring it back, run there: {start}"),
+        ),
+        (Kind::Crashed, _) => (
+            nodes.clone(),
+            format!("{are} offline: the daemon crashed or was killed"),
+            format!("Read the log and evensong history there, then run: {start}"),
+        ),
+        (Kind::Stalls, _) => (
+            nodes.clone(),
+            format!("{are} offline: removed for stalling the ring repeatedly"),
+            "Check for packet loss, a flapping link or overload there".to_owned(),
+        ),
+        (Kind::NoContact, _) => (
+            members.clone(),
+            format!("{} has lost contact with all other nodes: {are} offline", layout.names(&members)),
+            format!("First check this node's cable, switch port and firewall ({ports}), then whether the others run"),
+        ),
+        _ => return offline(cluster, kind, nodes),
+    };
+    Problem::new(kind, &blamed, what, advice)
+}
+
+/// Nodes of which nothing arrives, for no known reason.
+fn offline(cluster: &Cluster<'_>, kind: Kind, nodes: &[u32]) -> Problem {
+    let layout = cluster.layout;
+    let (are, ports) = (layout.subject(nodes, "is", "are"), layout.ports(None));
+    let address = layout.host(nodes.first().copied().unwrap_or_default(), None);
+    let what = format!("{are} offline{}", if kind == Kind::Silent { ": contact was lost" } else { " (never seen)" });
+    let stranger = cluster.findings().find(|(_, finding)| finding.kind == Kind::Stranger);
+    let hint = stranger.map(|(_, finding)| format!(". It may use another address: {}", finding.detail));
+    let advice = format!("Check the host and its daemon, `ping {address}`, and that firewalls admit {ports}");
+    Problem::new(kind, nodes, what, advice + &hint.unwrap_or_default())
+}

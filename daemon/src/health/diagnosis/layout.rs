@@ -1,0 +1,81 @@
+//! The configured nodes and links, and how messages name them.
+
+use std::collections::BTreeMap;
+
+use evensong_core::config::DataPath;
+
+use crate::net::TransportKind;
+
+/// Nodes that a message names one by one.
+const NAMED: usize = 4;
+
+/// A node of the nodelist.
+#[derive(Clone, Debug, Default)]
+pub struct Listed {
+    /// Its name, or empty.
+    pub name: String,
+    /// Its address or host name on each link.
+    pub hosts: BTreeMap<u8, String>,
+}
+
+/// The shape of the cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Layout {
+    /// The transport.
+    pub transport: TransportKind,
+    /// What limits the size of its packets.
+    pub data_path: DataPath,
+    /// The UDP port of each link.
+    pub ports: BTreeMap<u8, u16>,
+    /// The nodelist, by id.
+    pub nodes: BTreeMap<u32, Listed>,
+    /// There is no nodelist, so any node may join.
+    pub discovery: bool,
+}
+
+impl Layout {
+    /// The value of `totem.transport`.
+    pub fn transport_name(&self) -> &'static str {
+        match self.transport {
+            TransportKind::Knet => "knet",
+            TransportKind::Udp => "udp",
+            TransportKind::Udpu => "udpu",
+        }
+    }
+
+    /// A node's name, or else its first address or its id.
+    pub fn title(&self, node: u32) -> String {
+        let names =
+            self.nodes.get(&node).into_iter().flat_map(|node| [&node.name].into_iter().chain(node.hosts.values()));
+        names.into_iter().find(|name| !name.is_empty()).cloned().unwrap_or_else(|| format!("node {node}"))
+    }
+
+    /// The titles of the first nodes, and how many follow.
+    pub fn names(&self, nodes: &[u32]) -> String {
+        let names = nodes.iter().take(NAMED).map(|node| self.title(*node)).collect::<Vec<_>>().join(", ");
+        match nodes.len().saturating_sub(NAMED) {
+            0 => names,
+            more => format!("{names} and {more} more"),
+        }
+    }
+
+    /// The names, followed by the form of a verb that fits their number.
+    pub(super) fn subject(&self, nodes: &[u32], singular: &str, plural: &str) -> String {
+        format!("{} {}", self.names(nodes), if nodes.len() == 1 { singular } else { plural })
+    }
+
+    /// A node's address on a link, or on the first one.
+    pub(super) fn host(&self, node: u32, link: Option<u8>) -> &str {
+        let hosts = self.nodes.get(&node).map(|node| &node.hosts);
+        let host = hosts.and_then(|hosts| link.and_then(|link| hosts.get(&link)).or(hosts.values().next()));
+        host.map_or("ADDRESS", String::as_str)
+    }
+
+    /// The port of a link, or those of all.
+    pub(super) fn ports(&self, link: Option<u8>) -> String {
+        let ports = self.ports.iter().filter(|(number, _)| link.is_none_or(|link| link == **number));
+        let ports: Vec<String> = ports.map(|(_, port)| port.to_string()).collect();
+        let multicast = if self.transport == TransportKind::Udp { " (unicast and multicast)" } else { "" };
+        format!("UDP {} {}{multicast}", if ports.len() == 1 { "port" } else { "ports" }, ports.join(", "))
+    }
+}

@@ -1,0 +1,213 @@
+//! Faults of links: between members, and the words that absent nodes share with them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Cluster, Layout, Problem};
+use crate::health::summary::{Finding, Kind};
+use crate::net::TransportKind;
+
+/// Pairs that a message names one by one.
+const PAIRS_NAMED: usize = 3;
+
+/// The faults that one end can diagnose alone. The other end sees only that the link is down.
+pub const ONE_SIDED: [Kind; 6] =
+    [Kind::Incompatible, Kind::WrongKey, Kind::Misaddressed, Kind::Refused, Kind::Unresolved, Kind::MixedFamilies];
+
+/// One kind of finding on one link, from all its reporters.
+#[derive(Debug)]
+pub struct Reports<'a> {
+    /// The first of them, for its detail.
+    pub first: &'a Finding,
+    /// Reporter and peer.
+    pub pairs: Vec<(u32, u32)>,
+    pub worst: u64,
+}
+
+impl<'a> Reports<'a> {
+    pub fn new(first: &'a Finding) -> Reports<'a> {
+        Reports { first, pairs: Vec::new(), worst: 0 }
+    }
+
+    pub fn add(&mut self, reporter: u32, peer: u32, finding: &Finding) {
+        self.pairs.push((reporter, peer));
+        self.worst = self.worst.max(finding.figure);
+    }
+
+    pub fn reporters(&self) -> Vec<u32> {
+        distinct(self.pairs.iter().map(|pair| pair.0))
+    }
+
+    pub fn peers(&self) -> Vec<u32> {
+        distinct(self.pairs.iter().map(|pair| pair.1))
+    }
+}
+
+pub fn distinct<T: Ord>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut items: Vec<T> = items.into_iter().collect();
+    items.sort_unstable();
+    items.dedup();
+    items
+}
+
+fn unordered((one, other): (u32, u32)) -> (u32, u32) {
+    (one.min(other), one.max(other))
+}
+
+/// One problem for each link and kind of fault. A pair appears only under the most specific kind.
+pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
+    let broken: BTreeSet<_> = cluster.broken_links().into_iter().collect();
+    let mut all: BTreeMap<(u8, Kind), Reports<'_>> = BTreeMap::new();
+    for (node, finding) in cluster.findings() {
+        let Some(link) = finding.link.or((finding.kind == Kind::PathMtu).then_some(0)) else { continue };
+        for peer in
+            finding.peers.iter().filter(|peer| cluster.is_member(**peer) && !broken.contains(&(**peer, Some(link))))
+        {
+            all.entry((link, finding.kind)).or_insert_with(|| Reports::new(finding)).add(node, *peer, finding);
+        }
+    }
+    let mut explained: BTreeMap<u8, Vec<(u32, u32)>> = BTreeMap::new();
+    for ((link, _), reports) in &mut all {
+        let known = explained.entry(*link).or_default();
+        reports.pairs.retain(|pair| known.binary_search(&unordered(*pair)).is_err());
+        *known = distinct(known.iter().copied().chain(reports.pairs.iter().copied().map(unordered)));
+    }
+    let problem = |((link, kind), reports): (&(u8, Kind), &Reports<'_>)| {
+        let is_spare = |pair: &(u32, u32)| {
+            let is_good = |other: &u8| {
+                explained.get(other).is_none_or(|pairs| pairs.binary_search(&unordered(*pair)).is_err())
+                    && [pair.0, pair.1].iter().all(|node| !broken.contains(&(*node, Some(*other))))
+            };
+            cluster.layout.ports.keys().any(is_good)
+        };
+        let effect = if reports.pairs.iter().all(is_spare) { "; traffic uses another link" } else { "" };
+        let problem = match kind {
+            _ if reports.pairs.is_empty() => return None,
+            Kind::PathMtu => path_mtu(cluster.layout, reports),
+            _ if ONE_SIDED.contains(kind) => one_sided(cluster.layout, *link, reports),
+            _ => two_sided(cluster, *link, reports),
+        };
+        Some(Problem { link: Some(*link), what: problem.what + effect, ..problem })
+    };
+    all.iter().filter_map(problem).collect()
+}
+
+/// The words for a fault in [`ONE_SIDED`]. Of the two sides, the smaller one is more likely wrong.
+pub fn one_sided(layout: &Layout, link: u8, reports: &Reports<'_>) -> Problem {
+    let (Finding { kind, detail, .. }, reporters, peers) = (reports.first, reports.reporters(), reports.peers());
+    // Of a ring without knet, only the representative is heard, so it may stand for all other nodes.
+    let is_ring = *kind == Kind::Incompatible && layout.transport == TransportKind::Knet;
+    let others = peers.len().max(if is_ring { layout.nodes.len().saturating_sub(reporters.len()) } else { 0 });
+    let (fewer, more) = if reporters.len() < others { (&reporters, &peers) } else { (&peers, &reporters) };
+    let (by, of, port) = (layout.names(&reporters), layout.names(&peers), layout.ports(Some(link)));
+    let (wrong, right) = (layout.names(fewer), layout.title(more.first().copied().unwrap_or_default()));
+    let both = distinct(reporters.iter().chain(&peers).copied());
+    let fewer = if reporters.len() == others { &both } else { fewer };
+    let (nodes, what, advice) = match kind {
+        Kind::Incompatible => (
+            fewer,
+            format!("{} running but using {detail}, and {} {}", layout.subject(&peers, "is", "are"), layout.subject(&reporters, "uses", "use"), layout.transport_name()),
+            format!("Give {wrong} the totem.transport of {right} and restart the daemon there; it must be corosync 3 or evensong"),
+        ),
+        Kind::WrongKey => (
+            fewer,
+            format!("{} running with another key, cipher or hash than {by}: packets fail authentication", layout.subject(&peers, "is", "are")),
+            format!("Copy the key and the crypto settings from {right} to {wrong}, and restart the daemon there. Do not generate a new key"),
+        ),
+        Kind::Misaddressed => (
+            fewer,
+            format!("{} packets of {of} on link {link}: {detail}", layout.subject(&reporters, "rejects", "reject")),
+            format!("Compare the nodelists on {wrong} and {right}: ids and addresses must be the same. Also check for NAT"),
+        ),
+        Kind::Refused => (
+            &reporters,
+            format!("{by} cannot send to {of} on link {link}: {detail}"),
+            format!("The local kernel refuses the packets: on {by}, check the routes and the outbound firewall for {port}"),
+        ),
+        Kind::Unresolved => (
+            &reporters,
+            format!("{by} cannot resolve {}, the address of {of} on link {link}", layout.host(peers.first().copied().unwrap_or_default(), Some(link))),
+            format!("Add the name to /etc/hosts or DNS on {by}; the daemon keeps trying"),
+        ),
+        _ => (
+            fewer,
+            format!("{by} cannot reach {of} on link {link}: {detail} mix IPv4 and IPv6"),
+            "Give all names an address of one family in /etc/hosts or DNS and reload, or set totem.ip_version and restart".to_owned(),
+        ),
+    };
+    let is_tie = reporters.len() == others && matches!(kind, Kind::Incompatible | Kind::WrongKey);
+    let advice =
+        if is_tie { format!("{advice}. If {right} is the one that has changed, do the reverse") } else { advice };
+    Problem { link: Some(link), ..Problem::new(*kind, nodes, what, advice) }
+}
+
+/// The words for packets that pass in one direction only: the reporters receive, and get no answer.
+pub fn one_way(layout: &Layout, link: Option<u8>, reports: &Reports<'_>) -> Problem {
+    let (senders, deaf, ports) = (reports.reporters(), reports.peers(), layout.ports(link));
+    let (from, to) = (layout.names(&senders), layout.names(&deaf));
+    let (nodes, advice) = match senders.len().cmp(&deaf.len()) {
+        std::cmp::Ordering::Less => {
+            (senders, format!("Check the outbound firewall and the routes on {from} for {ports}"))
+        }
+        std::cmp::Ordering::Greater => (deaf, format!("Check that the firewall on {to} admits {ports}")),
+        std::cmp::Ordering::Equal => (
+            distinct(senders.into_iter().chain(deaf)),
+            format!("Check the firewalls on both sides, and the route from {from} to {to}, for {ports}"),
+        ),
+    };
+    let on = link.map(|link| format!(" on link {link}")).unwrap_or_default();
+    let what = format!("Packets from {from} do not reach {to}{on}, although the other direction works");
+    Problem { link, ..Problem::new(Kind::OneWay, &nodes, what, advice) }
+}
+
+/// The nodes to look at for a fault between these pairs, and the words for where it is.
+pub fn locate(layout: &Layout, pairs: &[(u32, u32)], members: usize) -> (Vec<u32>, String) {
+    let pairs = distinct(pairs.iter().copied().map(unordered));
+    let is_shared = |node: &u32| pairs.len() > 1 && pairs.iter().all(|pair| pair.0 == *node || pair.1 == *node);
+    if let Some(node) = pairs.first().and_then(|first| [first.0, first.1].into_iter().find(is_shared)) {
+        return (vec![node], format!("to {}", layout.title(node)));
+    }
+    let nodes = distinct(pairs.iter().flat_map(|pair| [pair.0, pair.1]));
+    if members > 2 && pairs.len() == members * (members - 1) / 2 && nodes.len() == members {
+        return (nodes, "between all members".to_owned());
+    }
+    let name = |pair: &(u32, u32)| format!("{} and {}", layout.title(pair.0), layout.title(pair.1));
+    let mut names: Vec<String> = pairs.iter().take(PAIRS_NAMED).map(name).collect();
+    names.extend(pairs.get(PAIRS_NAMED).map(|_| format!("{} more pairs", pairs.len() - PAIRS_NAMED)));
+    (nodes, format!("between {}", names.join(", ")))
+}
+
+/// The words for a fault that both ends see.
+pub fn two_sided(cluster: &Cluster<'_>, link: u8, reports: &Reports<'_>) -> Problem {
+    let (layout, kind, worst) = (cluster.layout, reports.first.kind, reports.worst);
+    let (nodes, place) = locate(layout, &reports.pairs, cluster.members.len());
+    let route = format!("the route to {}", layout.host(nodes.last().copied().unwrap_or_default(), Some(link)));
+    let cabling = format!("Check cables, bonds and switch ports on {route}: ip -s link");
+    let (state, advice) = match kind {
+        Kind::OneWay => return one_way(layout, Some(link), reports),
+        Kind::Flapping => ("keeps failing".to_owned(), cabling),
+        Kind::Lossy => (format!("is lossy ({worst} % of pings lost)"), cabling),
+        Kind::Slow => (
+            format!("is slow (round trip {worst} ms)"),
+            format!("Look for other traffic, such as a backup or migration, on {route}"),
+        ),
+        Kind::Recovering => (
+            "was slow or lossy".to_owned(),
+            "No action is needed if it stays good: traffic returns within minutes".to_owned(),
+        ),
+        Kind::DataPath => (
+            "answers pings, but drops packets of the minimum MTU".to_owned(),
+            format!("Check the MTU of each interface and switch on {route}"),
+        ),
+        _ => (
+            "is down".to_owned(),
+            format!("Check cables and switches on {route}, and that firewalls admit {}", layout.ports(Some(link))),
+        ),
+    };
+    Problem { link: Some(link), ..Problem::new(kind, &nodes, format!("Link {link} {place} {state}"), advice) }
+}
+
+fn path_mtu(layout: &Layout, reports: &Reports<'_>) -> Problem {
+    let ((nodes, place), Finding { detail, figure, .. }) = (locate(layout, &reports.pairs, 0), reports.first);
+    let advice = format!("Firewalls may drop the IP fragments: set totem {{ netmtu: {figure} }} on all nodes");
+    Problem::new(Kind::PathMtu, &nodes, format!("Path MTU {place} is {detail}"), advice)
+}

@@ -1,0 +1,223 @@
+//! Faults of the members themselves: their configuration, quorum device, daemon and clients.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use evensong_core::service::votequorum::info_flag::{DEVICE, DEVICE_ALIVE, DEVICE_VOTES};
+
+use super::{Cluster, Layout, Problem};
+use crate::health::summary::{Finding, Kind};
+
+/// The settings that a reload does not change.
+const NEED_RESTART: [&str; 5] =
+    ["totem.cluster_name", "totem.netmtu", "totem.link_mode", "totem.interface", "quorum.provider"];
+
+pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
+    let mut problems: Vec<Problem> = own_findings(cluster).chain(config_version(cluster)).collect();
+    problems.extend(settings(cluster).into_iter().chain(device(cluster)).chain(unstable(cluster)));
+    problems
+}
+
+/// One problem for each finding that members have about themselves.
+fn own_findings<'a>(cluster: &'a Cluster<'_>) -> impl Iterator<Item = Problem> + 'a {
+    let mut groups: BTreeMap<_, (Vec<u32>, u64)> = BTreeMap::new();
+    for (node, Finding { kind, link, detail, figure, .. }) in cluster.findings().filter(|(_, it)| it.peers.is_empty()) {
+        let (nodes, worst) = groups.entry((*kind, *link, detail)).or_default();
+        nodes.push(node);
+        *worst = (*worst).max(*figure);
+    }
+    groups.into_iter().filter_map(|((kind, link, detail), (nodes, figure))| {
+        let finding = Finding { kind, link, detail: detail.clone(), figure, peers: Vec::new() };
+        let (what, advice) = match kind {
+            Kind::LocalLink => local_link(cluster, &nodes, &finding),
+            _ => describe(cluster.layout, &nodes, &finding)?,
+        };
+        Some(Problem { link, ..Problem::new(kind, &nodes, what, advice) })
+    })
+}
+
+fn local_link(cluster: &Cluster<'_>, nodes: &[u32], Finding { link, detail, .. }: &Finding) -> (String, String) {
+    let port = link.and_then(|link| cluster.layout.ports.get(&link)).copied().unwrap_or_default();
+    let advice = if detail.contains("in use") {
+        format!("Stop the process that holds the port (possibly corosync); find it with ss -ulnp sport = :{port}")
+    } else if detail.contains("resolve") {
+        "Correct the node's entry in /etc/hosts, or put an address that peers can reach in the nodelist".to_owned()
+    } else {
+        "Check that the interface is up and has the node's address from corosync.conf: ip address".to_owned()
+    };
+    match cluster.is_isolated() {
+        true => (format!("This node is isolated. {detail}"), advice),
+        false => (
+            format!("Link {} is unusable on {}. {detail}", link.unwrap_or_default(), cluster.layout.names(nodes)),
+            advice,
+        ),
+    }
+}
+
+fn describe(
+    layout: &Layout,
+    nodes: &[u32],
+    Finding { kind, detail, figure, .. }: &Finding,
+) -> Option<(String, String)> {
+    let names = layout.names(nodes);
+    let (what, advice) = match kind {
+        Kind::StartFails => (
+            format!("The next start on {names} would fail: {detail}"),
+            "Repair that before the next restart; corosync -t there lists all errors",
+        ),
+        Kind::ReloadFailed => (
+            format!("The last reload failed on {names}, so the previous configuration remains active: {detail}"),
+            "Repair the file there, then run corosync-cfgtool -R",
+        ),
+        Kind::KeyChanged => (
+            format!("The key, cipher or hash on disk on {names} is not the one in use, so a restart would isolate the node"),
+            "Restore it from another member, or put the new one on all nodes and run corosync-cfgtool -R",
+        ),
+        Kind::FileChanged => (
+            format!("The file on {names} differs from the active configuration in {detail}"),
+            "Restore it, or put the same file on all nodes and run corosync-cfgtool -R; evensong report there shows the changes",
+        ),
+        Kind::NameMoved => (
+            format!("On {names}, {detail}"),
+            "Correct /etc/hosts or DNS there: after a restart the link would use the new address",
+        ),
+        Kind::StateDir => (
+            format!("{names} cannot write to the state directory {detail}"),
+            "Free space or repair the permissions; until then ring ids and the history are not stored",
+        ),
+        Kind::Paused => (
+            format!("The daemon on {names} was not scheduled for {figure} ms within the last 10 minutes"),
+            "The host is overloaded, swapping or was paused. To clear this, run there: corosync-cmapctl -C schedmiss",
+        ),
+        Kind::NoSentinel => (
+            format!("The sentinel is not running on {names}: a crash there is noticed only after the failure timeout"),
+            "The log there says why. Restart that daemon to replace it",
+        ),
+        Kind::Retransmits => (
+            format!("{} {figure} % of the data frames again: the network is dropping packets", layout.subject(nodes, "must request", "must request")),
+            "Check for a congested switch port, an MTU mismatch or a faulty cable, also at the senders: ip -s link",
+        ),
+        Kind::ClientBlocked => (
+            format!("On {names}, {detail}"),
+            "A reader that stops reading is disconnected after evensong.reader_timeout_ms. A sender that is behind itself must dispatch",
+        ),
+        Kind::ClientBehind => (
+            format!("On {names}, {detail} is behind and not reading: {figure} events queued"),
+            "No action is needed if it catches up. Above evensong.reader_backlog_soft it blocks its groups' senders",
+        ),
+        Kind::ClientLimit => (
+            format!("{} new clients: evensong.{detail} is reached", layout.subject(nodes, "refuses", "refuse")),
+            "Look for a program that leaks connections (ss -xp), or raise the limit and restart that daemon",
+        ),
+        Kind::Other => (
+            format!("{} a problem that this release does not know: {detail}", layout.subject(nodes, "reports", "report")),
+            "Run evensong status there",
+        ),
+        _ => return None,
+    };
+    Some((what, advice.to_owned()))
+}
+
+fn config_version(cluster: &Cluster<'_>) -> Option<Problem> {
+    let newest = cluster.members.iter().min_by_key(|member| Reverse(member.config_version))?;
+    let older = cluster.members.iter().filter(|member| member.config_version != newest.config_version);
+    let older = Some(older.map(|member| member.node).collect::<Vec<u32>>()).filter(|older| !older.is_empty())?;
+    let (title, version) = (cluster.layout.title(newest.node), newest.config_version);
+    let what =
+        format!("Configurations differ: {title} has version {version}, {} an older one", cluster.layout.names(&older));
+    let advice = format!("Copy corosync.conf from {title} to all nodes, then run corosync-cfgtool -R");
+    Some(Problem::new(Kind::SettingsDiffer, &older, what, advice))
+}
+
+/// How the settings of some members differ from those of another.
+#[derive(Debug, Default)]
+struct Differences {
+    texts: Vec<String>,
+    needs_restart: bool,
+}
+
+/// One problem for each set of members whose settings differ from those of most.
+fn settings(cluster: &Cluster<'_>) -> Vec<Problem> {
+    let mut values: BTreeMap<&str, BTreeMap<&str, Vec<u32>>> = BTreeMap::new();
+    for (node, summary) in cluster.members.iter().filter_map(|member| Some((member.node, member.summary?))) {
+        for (name, value) in &summary.settings {
+            values.entry(name).or_default().entry(value).or_default().push(node);
+        }
+    }
+    let mut differences: BTreeMap<(&[u32], u32), Differences> = BTreeMap::new();
+    for (name, sides) in &values {
+        let Some((usual, most)) = sides.iter().min_by_key(|(_, nodes)| (Reverse(nodes.len()), nodes[0])) else {
+            continue;
+        };
+        for (value, nodes) in sides.iter().filter(|(value, _)| *value != usual) {
+            let Differences { texts, needs_restart } = differences.entry((nodes, most[0])).or_default();
+            texts.push(format!("{name} is {value} instead of {usual}"));
+            *needs_restart |= NEED_RESTART.contains(name);
+        }
+    }
+    let problem = |((nodes, model), Differences { texts, needs_restart }): ((&[u32], u32), Differences)| {
+        let (names, model) = (cluster.layout.names(nodes), cluster.layout.title(model));
+        let apply =
+            if needs_restart { "restart the daemons whose file has changed" } else { "run corosync-cfgtool -R" };
+        let what =
+            format!("Settings on {names} differ from those on {model}: {}", texts[..texts.len().min(6)].join("; "));
+        Problem::new(
+            Kind::SettingsDiffer,
+            nodes,
+            what,
+            format!("Put the same corosync.conf on all nodes, then {apply}"),
+        )
+    };
+    differences.into_iter().map(problem).collect()
+}
+
+/// votequorum knows the device of every member, also of those that run corosync.
+fn device(cluster: &Cluster<'_>) -> Vec<Problem> {
+    let flags = || cluster.members.iter().filter_map(|member| Some((member.node, member.flags?)));
+    if !cluster.has_device && flags().all(|(_, flags)| flags & DEVICE == 0) {
+        return Vec::new();
+    }
+    let states = [
+        (
+            0,
+            Kind::DeviceMissing,
+            "is not registered",
+            "Install and start corosync-qdevice there: systemctl enable --now corosync-qdevice",
+        ),
+        (
+            DEVICE,
+            Kind::DeviceSilent,
+            "is not responding",
+            "Check that corosync-qdevice is running there and can reach its server",
+        ),
+        (
+            DEVICE | DEVICE_ALIVE,
+            Kind::DeviceNotVoting,
+            "is not voting",
+            "It votes for another partition, or has lost its server: corosync-qdevice-tool -s",
+        ),
+    ];
+    let problem = |(state, kind, words, advice): (u32, Kind, &str, &str)| {
+        let nodes = flags().filter(|(_, flags)| flags & (DEVICE | DEVICE_ALIVE | DEVICE_VOTES) == state);
+        let nodes = Some(nodes.map(|(node, _)| node).collect::<Vec<u32>>()).filter(|nodes| !nodes.is_empty())?;
+        Some(Problem::new(
+            kind,
+            &nodes,
+            format!("The quorum device {words} on {}", cluster.layout.names(&nodes)),
+            advice,
+        ))
+    };
+    states.into_iter().filter_map(problem).collect()
+}
+
+/// A node that kept leaving has seen the others leave, so the view of most members counts.
+fn unstable(cluster: &Cluster<'_>) -> Option<Problem> {
+    let mut views: BTreeMap<&[u32], Vec<&Finding>> = BTreeMap::new();
+    for (_, finding) in cluster.findings().filter(|(_, finding)| finding.kind == Kind::Unstable) {
+        views.entry(&finding.peers).or_default().push(finding);
+    }
+    let (lost, findings) = views.into_iter().min_by_key(|(lost, findings)| (Reverse(findings.len()), lost.len()))?;
+    let advice =
+        "evensong history shows each change. Check for packet loss, a flapping link, and overloaded or crashing nodes";
+    Some(Problem::new(Kind::Unstable, lost, &findings[0].detail, advice))
+}

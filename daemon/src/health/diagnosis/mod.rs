@@ -1,0 +1,176 @@
+//! The diagnosis: a pure function from the members' summaries to problems.
+//!
+//! It does not know which member runs it, so all reach the same result. The exception is a ring that does not deliver,
+//! because that also stops the summaries.
+
+mod absent;
+mod layout;
+mod links;
+mod members;
+
+use evensong_core::health::Diagnosis;
+use evensong_core::service::votequorum::info_flag;
+use evensong_proto::text::printable;
+use evensong_proto::votequorum::Info;
+use serde::Serialize;
+
+pub use self::layout::{Layout, Listed};
+use super::summary::{Finding, Kind, Summary};
+
+/// Most problems that are reported.
+const PROBLEMS_MAX: usize = 64;
+
+/// A member of the ring.
+#[derive(Clone, Debug, Default)]
+pub struct Member<'a> {
+    /// Its id.
+    pub node: u32,
+    /// Its `totem.config_version`, or 0.
+    pub config_version: u64,
+    /// Its `VOTEQUORUM_INFO_*` flags, with votequorum.
+    pub flags: Option<u32>,
+    /// Its latest summary; `None` for corosync and earlier releases.
+    pub summary: Option<&'a Summary>,
+}
+
+/// All that the diagnosis depends on.
+#[derive(Clone, Debug)]
+pub struct Cluster<'a> {
+    /// The configured nodes and links.
+    pub layout: &'a Layout,
+    /// The ring's sequence number.
+    pub ring: u64,
+    /// Its members, by id.
+    pub members: Vec<Member<'a>>,
+    /// The ring's votes, with votequorum.
+    pub votes: Option<Info>,
+    /// Whether a quorum device is configured.
+    pub has_device: bool,
+    /// The problems that the core has observed.
+    pub observed: Vec<Problem>,
+}
+
+/// The impact of a problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// The ring has no quorum, or has stalled.
+    Critical,
+    /// Anything else.
+    Warning,
+}
+
+/// Something that is wrong.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Problem {
+    /// Its impact.
+    pub severity: Severity,
+    /// Its cause.
+    pub kind: Kind,
+    /// The nodes to look at.
+    pub nodes: Vec<u32>,
+    /// The link concerned.
+    pub link: Option<u8>,
+    /// The evidence.
+    pub what: String,
+    /// The remedy.
+    pub advice: String,
+}
+
+impl Problem {
+    /// A warning.
+    pub fn new(kind: Kind, nodes: &[u32], what: impl Into<String>, advice: impl Into<String>) -> Problem {
+        Problem {
+            severity: Severity::Warning,
+            kind,
+            nodes: nodes.to_vec(),
+            link: None,
+            what: what.into(),
+            advice: advice.into(),
+        }
+    }
+
+    /// A fault that the core has put into words.
+    pub fn of_core(kind: Kind, diagnosis: Diagnosis, is_critical: bool) -> Problem {
+        let nodes: Vec<u32> = diagnosis.fault.nodes().iter().map(|node| node.0).collect();
+        let severity = if is_critical { Severity::Critical } else { Severity::Warning };
+        Problem { severity, ..Problem::new(kind, &nodes, diagnosis.what, diagnosis.advice) }
+    }
+}
+
+impl Cluster<'_> {
+    fn ids(&self) -> Vec<u32> {
+        self.members.iter().map(|member| member.node).collect()
+    }
+
+    fn is_member(&self, node: u32) -> bool {
+        self.members.binary_search_by_key(&node, |member| member.node).is_ok()
+    }
+
+    /// The members whose summaries were made for this ring.
+    fn reporters(&self) -> impl Iterator<Item = (u32, &Summary)> {
+        let current = self.members.iter().filter_map(|member| Some((member.node, member.summary?)));
+        current.filter(|(_, summary)| summary.ring == self.ring)
+    }
+
+    /// Each finding with its reporter. Those about peers hold for one ring only.
+    fn findings(&self) -> impl Iterator<Item = (u32, &Finding)> {
+        let summaries = self.members.iter().filter_map(|member| Some((member.node, member.summary?)));
+        summaries.flat_map(move |(node, summary)| {
+            let holds = move |finding: &&Finding| finding.peers.is_empty() || summary.ring == self.ring;
+            summary.findings.iter().filter(holds).map(move |finding| (node, finding))
+        })
+    }
+
+    /// The links on which a member has a local fault.
+    fn broken_links(&self) -> Vec<(u32, Option<u8>)> {
+        let local = self.findings().filter(|(_, finding)| finding.kind == Kind::LocalLink);
+        local.map(|(node, finding)| (node, finding.link)).collect()
+    }
+
+    /// Whether the ring is one node without a usable link, which can say nothing about the others.
+    fn is_isolated(&self) -> bool {
+        self.members.len() == 1 && self.broken_links().len() >= self.layout.ports.len().max(1)
+    }
+}
+
+/// Everything that is wrong, the worst first.
+pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
+    let mut problems: Vec<Problem> = quorum(cluster).into_iter().chain(cluster.observed.iter().cloned()).collect();
+    if !cluster.is_isolated() {
+        problems.extend(absent::problems(cluster));
+    }
+    problems.extend(links::problems(cluster));
+    // Retransmits are only a symptom of any other fault of the network.
+    let is_explained = problems.iter().any(|problem| problem.link.is_some() || problem.kind == Kind::Delivery);
+    problems.extend(members::problems(cluster).into_iter().filter(|it| it.kind != Kind::Retransmits || !is_explained));
+    problems.sort_by_key(|problem| problem.severity);
+    problems.truncate(PROBLEMS_MAX);
+    for Problem { what, advice, .. } in &mut problems {
+        (*what, *advice) = (printable(&what), printable(&advice));
+    }
+    problems
+}
+
+fn quorum(cluster: &Cluster<'_>) -> Option<Problem> {
+    let Info { total, highest_expected: expected, quorum: needed, flags, .. } =
+        *cluster.votes.as_ref().filter(|votes| votes.flags & info_flag::QUORATE == 0)?;
+    let (what, advice) = if cluster.is_isolated() {
+        ("this node is isolated".to_owned(), "Repair the local network fault below")
+    } else if total >= needed && flags & info_flag::WAIT_FOR_ALL != 0 {
+        (
+            format!("waiting for all nodes (wait_for_all): {total} of {expected} votes"),
+            "Start the other nodes. If one is permanently powered off, remove it from the nodelist",
+        )
+    } else {
+        (
+            format!("{total} of {expected} votes, {needed} needed"),
+            "Bring nodes back online. Only if they are confirmed powered off: corosync-quorumtool -e VOTES",
+        )
+    };
+    let problem = Problem::new(Kind::NoQuorum, &[], format!("No quorum: {what}. Activity blocked"), advice);
+    Some(Problem { severity: Severity::Critical, ..problem })
+}
+
+#[cfg(test)]
+mod tests;

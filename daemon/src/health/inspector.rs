@@ -1,0 +1,224 @@
+//! Finds out what the next start would find, on a thread of its own: it reads files and resolves names.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{sync_channel, Receiver, RecvTimeoutError, SyncSender};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use nix::sys::statvfs::statvfs;
+use nix::unistd::{access, AccessFlags};
+
+use super::setup::Setup;
+use super::summary::{Finding, Kind};
+use crate::config::{self, Host, Source};
+use crate::log::{self, Subsystem};
+use crate::net::way::longest_packet;
+use crate::net::TransportKind;
+
+/// How often a node with peers looks for changed files. A node without peers looks only when asked.
+const POLL: Duration = Duration::from_secs(2);
+/// How often unchanged files are checked again, since names and directories change too.
+const RECHECK: Duration = Duration::from_secs(60);
+/// The same after a finding, since a repair may be in any file or name server.
+const RECHECK_FAULT: Duration = Duration::from_secs(10);
+const HOSTS: &str = "/etc/hosts";
+/// What `netmtu` does not count of an IPv6 packet.
+pub const IPV6_EXTRA: u32 = 3;
+
+/// The address in use for each node and link.
+pub type Addresses = BTreeMap<(u32, u8), IpAddr>;
+
+/// The running daemon, which the files are compared with.
+#[derive(Debug)]
+struct Baseline {
+    setup: Arc<Setup>,
+    addresses: Addresses,
+}
+
+#[derive(Clone, Debug)]
+struct Shared {
+    baseline: Arc<Baseline>,
+    findings: Vec<Finding>,
+}
+
+/// The thread, as the event loop sees it.
+#[derive(Debug)]
+pub struct Inspector {
+    shared: Arc<Mutex<Shared>>,
+    /// The loop's copy. It never waits for the lock, whose holder has no real-time priority.
+    own: Shared,
+    wake: SyncSender<()>,
+}
+
+fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Inspector {
+    pub fn start(setup: Arc<Setup>) -> Inspector {
+        let own = Shared { baseline: Arc::new(Baseline { setup, addresses: Addresses::new() }), findings: Vec::new() };
+        let (shared, (wake, woken)) = (Arc::new(Mutex::new(own.clone())), sync_channel(1));
+        let theirs = Arc::clone(&shared);
+        if let Err(error) = std::thread::Builder::new().name("inspector".to_owned()).spawn(move || run(&theirs, &woken))
+        {
+            log::warning!(Subsystem::Main, "Cannot start a thread to check the configuration file: {error}");
+        }
+        Inspector { shared, own, wake }
+    }
+
+    /// Sets what the files are compared with, and returns the latest findings about that configuration.
+    pub fn compare_with(&mut self, setup: &Arc<Setup>, addresses: Addresses) -> Vec<Finding> {
+        let is_reloaded = !Arc::ptr_eq(setup, &self.own.baseline.setup);
+        if is_reloaded {
+            self.own.findings.clear();
+        }
+        if is_reloaded || addresses != self.own.baseline.addresses {
+            self.own.baseline = Arc::new(Baseline { setup: Arc::clone(setup), addresses });
+        }
+        if let Ok(mut shared) = self.shared.try_lock() {
+            if Arc::ptr_eq(setup, &shared.baseline.setup) {
+                self.own.findings.clone_from(&shared.findings);
+            }
+            if !Arc::ptr_eq(&self.own.baseline, &shared.baseline) {
+                *shared = self.own.clone();
+                self.hurry();
+            }
+        }
+        self.own.findings.clone()
+    }
+
+    /// Asks for a look now.
+    pub fn hurry(&self) {
+        let _asked_already = self.wake.try_send(());
+    }
+}
+
+fn run(shared: &Mutex<Shared>, woken: &Receiver<()>) {
+    let (mut files, mut names) = (Check::default(), Check::default());
+    loop {
+        let has_peers = lock(shared).baseline.setup.has_peers;
+        let signal = if has_peers { woken.recv_timeout(POLL) } else { woken.recv().map_err(RecvTimeoutError::from) };
+        if signal == Err(RecvTimeoutError::Disconnected) {
+            return;
+        }
+        let baseline = Arc::clone(&lock(shared).baseline);
+        let setup = &baseline.setup;
+        files.renew(&baseline, &watched_files(setup), next_start);
+        let mut findings = files.findings.clone();
+        if setup.has_peers {
+            let error = state_dir(&setup.state_dir).err();
+            let detail = error.map(|error| format!("{}: {error}", setup.state_dir.display()));
+            findings.extend(detail.map(|detail| Finding::new(Kind::StateDir, detail)));
+            findings.extend(path_mtu(&baseline));
+        }
+        let publish = |names: &Check| {
+            let mut shared = lock(shared);
+            if Arc::ptr_eq(setup, &shared.baseline.setup) {
+                shared.findings = findings.iter().chain(&names.findings).cloned().collect();
+            }
+        };
+        // A slow name server must not hold the other findings back.
+        publish(&names);
+        names.renew(&baseline, &[HOSTS.into()], moved_name);
+        publish(&names);
+    }
+}
+
+/// Changes whenever a file is replaced, written or given other permissions.
+type Stamp = Option<(u64, u64, i64, i64)>;
+
+fn stamp(path: &Path) -> Stamp {
+    path.metadata().ok().map(|data| (data.ino(), data.size(), data.ctime(), data.ctime_nsec()))
+}
+
+/// The result of a costly check, and what it depends on.
+#[derive(Default)]
+struct Check {
+    made: Option<(Arc<Baseline>, Instant)>,
+    stamps: Vec<Stamp>,
+    findings: Vec<Finding>,
+}
+
+impl Check {
+    /// Repeats the check if it is old, or if the baseline or one of the `files` has changed.
+    fn renew(&mut self, baseline: &Arc<Baseline>, files: &[PathBuf], check: fn(&Baseline) -> Vec<Finding>) {
+        let stamps: Vec<Stamp> = files.iter().map(|path| stamp(path)).collect();
+        let age_max = if self.findings.is_empty() { RECHECK } else { RECHECK_FAULT };
+        let holds = self.made.as_ref().is_some_and(|(of, at)| Arc::ptr_eq(of, baseline) && at.elapsed() < age_max);
+        if !holds || stamps != self.stamps {
+            *self = Check { findings: check(baseline), made: Some((Arc::clone(baseline), Instant::now())), stamps };
+        }
+    }
+}
+
+fn watched_files(setup: &Setup) -> Vec<PathBuf> {
+    let Source::File(file) = &setup.source else { return Vec::new() };
+    vec![file.clone(), file.with_file_name("uidgid.d"), setup.key_file.clone(), HOSTS.into()]
+}
+
+/// Loads the configuration as a start would, and compares it with the running one.
+fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
+    let Source::File(_) = active.source else { return Vec::new() };
+    let next = match config::load(active.source.clone(), "").for_start() {
+        Ok(next) if active.has_peers => Setup::new(&next),
+        Ok(_) => return Vec::new(),
+        Err(rejected) => return vec![Finding::new(Kind::StartFails, rejected.first())],
+    };
+    let changed = active.essentials.iter().filter(|(name, value)| next.essentials.get(*name) != Some(value));
+    let changed: Vec<&str> = changed.map(|(name, _)| name.as_str()).collect();
+    let file = (!changed.is_empty()).then(|| Finding::new(Kind::FileChanged, changed.join(", ")));
+    let key = (next.crypto != active.crypto).then(|| Finding::new(Kind::KeyChanged, ""));
+    file.into_iter().chain(key).collect()
+}
+
+/// The first name that no longer resolves to the address in use.
+fn moved_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
+    let named = addresses.iter().filter(|_| setup.has_peers).filter_map(|((node, link), used)| {
+        let host = setup.layout.nodes.get(node)?.hosts.get(link).filter(|host| host.parse::<IpAddr>().is_err())?;
+        Some((host, link, used))
+    });
+    let names: Vec<String> = named.clone().map(|(host, ..)| host.clone()).collect();
+    let resolved = Host::this().resolve_needed(&names, |_| false);
+    let moved = named.filter_map(|(host, link, used)| {
+        let found = resolved.get(host).map_or(&[][..], Vec::as_slice);
+        let now = found.first().map_or("no longer resolves".to_owned(), |address| format!("now resolves to {address}"));
+        (!found.contains(used))
+            .then(|| Finding::new(Kind::NameMoved, format!("{host} {now}, but link {link} uses {used}")))
+    });
+    moved.take(1).collect()
+}
+
+/// Whether the ring id can be stored in this directory, which is created if necessary.
+fn state_dir(dir: &Path) -> Result<(), nix::Error> {
+    let existing = dir.ancestors().find(|path| path.exists()).unwrap_or(dir);
+    if !existing.is_dir() {
+        return Err(nix::Error::ENOTDIR);
+    }
+    access(existing, AccessFlags::W_OK | AccessFlags::X_OK)?;
+    let space = statvfs(existing)?;
+    let free = if nix::unistd::geteuid().is_root() { space.blocks_free() } else { space.blocks_available() };
+    // Some file systems report no sizes at all.
+    match (space.blocks() > 0 && free == 0) || (space.files() > 0 && space.files_free() == 0) {
+        true => Err(nix::Error::ENOSPC),
+        false => Ok(()),
+    }
+}
+
+/// The peers whose route fragments full packets. knet adapts by itself.
+fn path_mtu(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let is_measured = |node: u32| node != setup.node && setup.layout.transport != TransportKind::Knet;
+    for ((node, _), address) in addresses.iter().filter(|((node, _), _)| is_measured(*node)) {
+        let extra = if address.is_ipv6() { IPV6_EXTRA } else { 0 };
+        if let Some(mtu) = longest_packet(*address).filter(|mtu| *mtu < setup.frame_size + extra) {
+            let detail = format!("{mtu} bytes, below the packet size of {}", setup.frame_size + extra);
+            let finding =
+                Finding { peers: vec![*node], figure: (mtu - extra).into(), ..Finding::new(Kind::PathMtu, detail) };
+            finding.merge_into(&mut findings);
+        }
+    }
+    findings
+}

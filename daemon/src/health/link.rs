@@ -1,0 +1,146 @@
+//! The record of one link to one peer, and what it shows.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use evensong_core::stats::knet::{Condition, LinkCounters, LinkQuality};
+use serde_json::{json, Value};
+
+use super::summary::{Finding, Kind};
+use crate::net::Symptom;
+
+/// This many failures within [`FLAPPING_WINDOW`] make a link flapping.
+const FLAPPING: usize = 3;
+const FLAPPING_WINDOW: Duration = Duration::from_secs(60);
+/// Counters are read about once a second, so only what is seen this long after an event has happened after it.
+pub const SETTLING: Duration = Duration::from_millis(1500);
+/// A link that answers and yet is down has a small MTU, unless it loses this share of its pings.
+const LOSSY_PERCENT: u32 = 10;
+
+/// The evidence about one link.
+#[derive(Debug, Default)]
+pub struct LinkRecord {
+    pub address: Option<IpAddr>,
+    /// Since when knet has the link down. Other transports do not watch links.
+    down_since: Option<Instant>,
+    was_up: bool,
+    /// The last ping that arrived, and the last answer, which shows that this node's packets arrive.
+    pub received: Option<Instant>,
+    pub answered: Option<Instant>,
+    /// The pings and pongs counted so far.
+    counted: (u64, u64),
+    quality: LinkQuality,
+    failures: u64,
+    recent_failures: VecDeque<Instant>,
+    /// The latest symptom of each rank.
+    symptoms: BTreeMap<u8, (Symptom, Instant)>,
+}
+
+/// A change of a link that had been up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    Failed,
+    Returned(Duration),
+}
+
+impl LinkRecord {
+    pub fn is_up(&self) -> bool {
+        self.was_up && self.down_since.is_none()
+    }
+
+    /// Takes knet's verdict.
+    pub fn set_connected(&mut self, connected: bool, now: Instant) -> Option<Change> {
+        if connected {
+            let had_failed = std::mem::replace(&mut self.was_up, true);
+            return self.down_since.take().filter(|_| had_failed).map(|since| Change::Returned(now - since));
+        }
+        let failed = self.is_up();
+        self.down_since.get_or_insert(now);
+        failed.then(|| {
+            self.failures += 1;
+            self.recent_failures.push_front(now);
+            self.recent_failures.truncate(FLAPPING);
+            Change::Failed
+        })
+    }
+
+    /// The peer has joined, so earlier failures may have been its restarts.
+    pub fn forgive(&mut self) {
+        self.recent_failures.clear();
+    }
+
+    pub fn on_counters(&mut self, counters: &LinkCounters, now: Instant) {
+        let (pings, pongs) = (counters.ping.rx_packets, counters.pong.rx_packets);
+        let before = std::mem::replace(&mut self.counted, (pings, pongs));
+        // An operator may have cleared the counters.
+        let grew = |count: u64, before: u64| (count != before && count > 0).then_some(now);
+        self.answered = grew(pongs, before.1).or(self.answered);
+        self.received = grew(pings, before.0).max(self.answered).max(self.received);
+        self.quality = counters.quality;
+    }
+
+    pub fn on_symptom(&mut self, symptom: Symptom, now: Instant) {
+        self.symptoms.insert(symptom.rank(), (symptom, now));
+    }
+
+    /// What is wrong with the link, from the local address `own`. Evidence counts for the time `fresh`.
+    pub fn finding(&self, own: Option<IpAddr>, fresh: Duration, now: Instant) -> Option<Finding> {
+        let Some(address) = self.address else { return Some(Finding::new(Kind::Unresolved, "")) };
+        if let Some(own) = own.filter(|own| own.is_ipv4() != address.is_ipv4()) {
+            return Some(Finding::new(Kind::MixedFamilies, format!("{own} and {address}")));
+        }
+        let measured = |kind: Kind, figure: u32| Finding { figure: figure.into(), ..Finding::new(kind, "") };
+        let LinkQuality { condition, round_trip_us, loss_percent } = self.quality;
+        if self.is_up() {
+            let is_flapping = self.recent_failures.get(FLAPPING - 1).is_some_and(|at| now - *at < FLAPPING_WINDOW);
+            return match condition {
+                Condition::Slow => Some(measured(Kind::Slow, round_trip_us / 1000)),
+                Condition::Lossy => Some(measured(Kind::Lossy, loss_percent)),
+                _ if is_flapping => Some(Finding::new(Kind::Flapping, "")),
+                Condition::Recovering => Some(Finding::new(Kind::Recovering, "")),
+                Condition::Good => None,
+            };
+        }
+        let is_current = |at: &Instant| now - *at < fresh && self.answered.is_none_or(|answered| answered <= *at);
+        let symptom = self.symptoms.values().find(|(_, at)| is_current(at)).map(|(symptom, _)| describe(symptom));
+        let since_down = |at: Option<Instant>| {
+            at.zip(self.down_since).is_some_and(|(at, down)| at > down + SETTLING && now - at < fresh)
+        };
+        symptom.or(match (since_down(self.answered), since_down(self.received)) {
+            (true, _) if loss_percent >= LOSSY_PERCENT => Some(measured(Kind::Lossy, loss_percent)),
+            (true, _) => Some(Finding::new(Kind::DataPath, "")),
+            (false, true) => Some(Finding::new(Kind::OneWay, "")),
+            (false, false) => self.down_since.map(|_| Finding::new(Kind::LinkDown, "")),
+        })
+    }
+
+    /// The record for `evensong status`.
+    pub fn to_json(&self, link: u8, port: Option<u16>, now: Instant) -> Value {
+        let ago = |at: Option<Instant>| at.map(|at| (now - at).as_millis() as u64);
+        let error = |(symptom, at): &(Symptom, Instant)| {
+            let finding = describe(symptom);
+            json!({ "kind": finding.kind, "detail": finding.detail, "ago_ms": ago(Some(*at)) })
+        };
+        json!({
+            "link": link,
+            "address": self.address,
+            "port": port,
+            "received_ago_ms": ago(self.received),
+            "answered_ago_ms": ago(self.answered),
+            "loss_percent": self.quality.loss_percent,
+            "failures": self.failures,
+            "errors": self.symptoms.values().map(error).collect::<Vec<_>>(),
+        })
+    }
+}
+
+/// The finding that a symptom supports.
+pub fn describe(symptom: &Symptom) -> Finding {
+    match symptom {
+        Symptom::Protocol(name) => Finding::new(Kind::Incompatible, *name),
+        Symptom::Authentication => Finding::new(Kind::WrongKey, ""),
+        Symptom::Rejected(why) => Finding::new(Kind::Misaddressed, why),
+        Symptom::Refused(errno) => Finding::new(Kind::Refused, errno.desc()),
+    }
+}

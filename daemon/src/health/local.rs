@@ -1,0 +1,105 @@
+//! Evidence about this node that needs two looks: clients that make no progress, and the share of lost frames.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use evensong_core::health::Fault;
+use evensong_core::stats::Stats;
+use evensong_proto::ids::{ClientId, NodeId};
+
+use super::summary::{Finding, Kind};
+use crate::ipc::{ClientStats, Server};
+
+/// A client with a backlog, or under backpressure, is stuck if it makes no progress for this long. Under load both
+/// states come and go.
+const STUCK: Duration = Duration::from_millis(400);
+/// The period over which losses are counted, and the share and number that show a fault of the network.
+const LOSS_PERIOD: Duration = Duration::from_secs(3);
+const LOSS_PERCENT: u64 = 2;
+const LOSS_MIN: u64 = 15;
+
+/// Since when a counter of each connection has not moved.
+#[derive(Debug, Default)]
+struct Standstill(BTreeMap<ClientId, (i32, u64, Instant)>);
+
+impl Standstill {
+    /// Takes the waiting connections, and returns those whose `progress` is stuck.
+    fn update(
+        &mut self,
+        waiting: impl Iterator<Item = (ClientId, ClientStats)>,
+        progress: fn(&ClientStats) -> u64,
+        now: Instant,
+    ) -> Vec<ClientStats> {
+        let (before, mut stuck) = (std::mem::take(&mut self.0), Vec::new());
+        for (id, stats) in waiting {
+            let same = before.get(&id).filter(|(pid, count, _)| (*pid, *count) == (stats.pid, progress(&stats)));
+            let since = same.map_or(now, |(.., since)| *since);
+            self.0.insert(id, (stats.pid, progress(&stats), since));
+            stuck.extend((now - since >= STUCK).then_some(stats));
+        }
+        stuck
+    }
+}
+
+/// Watches the local clients.
+#[derive(Debug, Default)]
+pub struct ClientWatch {
+    readers: Standstill,
+    senders: Standstill,
+}
+
+impl ClientWatch {
+    /// The worst stuck client, and an exhausted limit. `block` is the oldest block of a group on the ring.
+    pub fn findings(&mut self, server: &Server, block: Option<&Fault>, me: NodeId, now: Instant) -> Vec<Finding> {
+        let all = || server.clients.iter().map(|(id, client)| (id, client.stats()));
+        let read = |stats: &ClientStats| stats.counters.events.wrapping_sub(stats.queued as u64);
+        let readers = self.readers.update(all().filter(|(_, it)| it.queued > 0), read, now);
+        let senders = self.senders.update(all().filter(|(_, it)| it.blocked), |it| it.counters.requests, now);
+        let backlog_of = |pid: i32| all().filter(|(_, it)| it.pid == pid).map(|(_, it)| it.queued).sum::<usize>();
+        let blocked = senders.first().map(|sender| {
+            let cause = match block {
+                Some(Fault::Blocked { node, .. }) if *node != me => "a reader on another node is behind".to_owned(),
+                Some(Fault::Blocked { pid, .. }) if *pid as i32 != sender.pid => {
+                    format!("{} is behind by {} events", title(*pid as i32), backlog_of(*pid as i32))
+                }
+                _ => format!("it is behind by {} events", backlog_of(sender.pid)),
+            };
+            Finding::new(Kind::ClientBlocked, format!("{} is blocked by flow control: {cause}", title(sender.pid)))
+        });
+        let behind = || {
+            let reader = readers.iter().max_by_key(|reader| reader.queued)?;
+            Some(Finding { figure: reader.queued as u64, ..Finding::new(Kind::ClientBehind, title(reader.pid)) })
+        };
+        let limit =
+            server.exhausted_limit(server.limits().ring_size.into()).map(|key| Finding::new(Kind::ClientLimit, key));
+        blocked.or_else(behind).into_iter().chain(limit).collect()
+    }
+}
+
+fn title(pid: i32) -> String {
+    format!("{} (process {pid})", crate::sys::process::name(pid))
+}
+
+/// Watches how many frames this node must request again.
+#[derive(Debug, Default)]
+pub struct LossWatch {
+    /// The start of the period, with the requests and the received frames by then.
+    start: Option<(Instant, u64, u64)>,
+    percent: Option<u64>,
+}
+
+impl LossWatch {
+    pub fn finding(&mut self, stats: &Stats, now: Instant) -> Option<Finding> {
+        let current = (now, stats.ring.asked, stats.received.mcast);
+        let (since, asked, received) = *self.start.get_or_insert(current);
+        if now - since >= LOSS_PERIOD {
+            let (asked, received) = (current.1.saturating_sub(asked), current.2.saturating_sub(received));
+            let percent = (100 * asked / received.max(1)).min(100);
+            *self = LossWatch {
+                start: Some(current),
+                percent: Some(percent).filter(|it| *it >= LOSS_PERCENT && asked >= LOSS_MIN),
+            };
+        }
+        self.percent.map(|figure| Finding { figure, ..Finding::new(Kind::Retransmits, "") })
+    }
+}

@@ -1,0 +1,427 @@
+//! Which node is at fault, and why: evidence, its exchange among the members, and one diagnosis.
+//!
+//! | part | job |
+//! |---|---|
+//! | `peers`, `peer`, `link` | the record of the other nodes |
+//! | `local`, `reloads`, `inspector` | evidence about this node, and about its next start |
+//! | `summary` | the findings that follow, which the ring carries to all members |
+//! | `diagnosis` | the problems that follow from all summaries; the same on each member |
+//! | `alarms` | those problems in the log and the history |
+
+mod alarms;
+pub mod diagnosis;
+mod inspector;
+mod link;
+mod local;
+mod peer;
+mod peers;
+mod reloads;
+mod setup;
+mod summary;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use evensong_core::health::{Delivery, Diagnosis, Fault, Report};
+use evensong_core::links::Link;
+use evensong_core::node::Node;
+use evensong_core::observation::{Departure, Observation};
+use evensong_core::time::{Instant as CoreInstant, Span};
+use evensong_proto::ids::NodeId;
+use evensong_proto::Value;
+use serde_json::json;
+
+use self::alarms::Alarms;
+use self::diagnosis::{diagnose, Cluster, Member, Problem};
+use self::inspector::Inspector;
+pub use self::inspector::IPV6_EXTRA;
+use self::local::{ClientWatch, LossWatch};
+pub use self::peer::Sign;
+use self::peer::Viewpoint;
+use self::peers::Peers;
+use self::reloads::Reloads;
+pub use self::setup::Setup;
+pub use self::summary::{Finding, Kind, Summary};
+use crate::history::{event, History, Record};
+use crate::ipc::Server;
+use crate::net::{Transport, TransportKind};
+
+/// The interval of reviews. They use the loop's other wake-ups, so an idle node without peers has none.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The delay of a review after an event, and the least time between two.
+const SOON: Duration = Duration::from_millis(100);
+/// A summary in which only measurements have changed is sent at most this often.
+const REFRESH: Duration = Duration::from_secs(5);
+/// How long a scheduling pause remains a problem.
+const PAUSE_MEMORY: Duration = Duration::from_secs(600);
+/// Shorter stalls remain of long token visits.
+const STALL_MIN: Duration = Duration::from_millis(500);
+/// The least time for which a packet counts as evidence.
+const FRESH_MIN: Duration = Duration::from_secs(3);
+
+fn duration(span: Span) -> Duration {
+    Duration::from_nanos(span.0)
+}
+
+fn ids(nodes: &[NodeId]) -> Vec<u32> {
+    nodes.iter().map(|node| node.0).collect()
+}
+
+/// The health of the cluster, as this node knows it.
+#[derive(Debug)]
+pub struct Health {
+    setup: Arc<Setup>,
+    peers: Peers,
+    clients: ClientWatch,
+    loss: LossWatch,
+    reloads: Reloads,
+    inspector: Inspector,
+    alarms: Alarms,
+    /// The file that events are appended to.
+    pub history: History,
+    /// The latest verdict and its time.
+    quorum: Option<(bool, Instant)>,
+    pause: Option<(Instant, Duration)>,
+    /// The daemon needs a sentinel and has none.
+    pub lacks_sentinel: bool,
+    synchronized: bool,
+    summary: Summary,
+    sent: Option<(Summary, Instant)>,
+    /// The summary that the event loop has yet to pass to the node.
+    pub outgoing: Option<Vec<u8>>,
+    problems: Vec<Problem>,
+    reviewed: Option<Instant>,
+    due: Instant,
+    /// Whether the loop must wake up for the next review.
+    urgent: bool,
+}
+
+impl Health {
+    /// Starts the threads, and records the start of the daemon with this `version`.
+    pub fn start(setup: Setup, version: &str) -> Health {
+        let (mut history, setup) = (History::open(&setup.state_dir, setup.node), Arc::new(setup));
+        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok().map(|id| id.trim().to_owned());
+        let text = format!("Started evensong {version} on {}", setup.layout.title(setup.node));
+        history.add(Record { boot, ..Record::new(event::START, text) });
+        Health {
+            peers: Peers::new(setup.node),
+            clients: ClientWatch::default(),
+            loss: LossWatch::default(),
+            reloads: Reloads::default(),
+            inspector: Inspector::start(Arc::clone(&setup)),
+            alarms: Alarms::default(),
+            history,
+            quorum: None,
+            pause: None,
+            lacks_sentinel: false,
+            synchronized: false,
+            summary: Summary { version: version.to_owned(), ..Summary::default() },
+            sent: None,
+            outgoing: None,
+            problems: Vec::new(),
+            reviewed: None,
+            due: Instant::now(),
+            urgent: false,
+            setup,
+        }
+    }
+
+    fn hurry(&mut self, now: Instant) {
+        (self.due, self.urgent) = (self.due.min(now + SOON), self.setup.has_peers);
+    }
+
+    /// Whether [`Health::review`] is due.
+    #[inline]
+    pub fn is_due(&self, now: Instant) -> bool {
+        now >= self.due
+    }
+
+    /// When the loop must wake up for it, if at all.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.urgent.then_some(self.due)
+    }
+
+    /// Takes what the node has seen.
+    #[cold]
+    pub fn observe(&mut self, observation: Observation, now: Instant) {
+        let layout = &self.setup.layout;
+        let record = match observation {
+            Observation::Departure { node, reason, detail } => {
+                self.peers.on_departure(node.0, reason, detail, layout, now)
+            }
+            Observation::Stall { duration: span, charged } => {
+                let (charged, mut text) = (ids(&charged), "Delivery resumed after a stall".to_owned());
+                if !charged.is_empty() {
+                    text += &format!(" in which {} did not answer", layout.names(&charged));
+                }
+                let cause = Some(if charged.is_empty() { Kind::Delivery } else { Kind::Silent }.name());
+                let record = Record { cause, charged, ..Record::new(event::STALL, text) };
+                (duration(span) >= STALL_MIN).then(|| record.lasting(duration(span)))
+            }
+            Observation::Ring { ring, members, joined, interruption } => {
+                (self.synchronized, self.loss) = (false, LossWatch::default());
+                Some(
+                    self.peers.on_ring(ring, ids(&members), &ids(&joined), layout, now).lasting(duration(interruption)),
+                )
+            }
+            Observation::Synchronized(announced) => {
+                self.synchronized = true;
+                self.peers.on_synchronized(&announced);
+                None
+            }
+            Observation::Quorum(quorate) => self.on_quorum(quorate, now),
+            Observation::Reload(by) => {
+                self.reloads.on_request(by.0, self.peers.ring.seq);
+                None
+            }
+            Observation::Summary(node, bytes) => {
+                self.peers.on_summary(node, &bytes);
+                None
+            }
+        };
+        record.into_iter().for_each(|record| self.history.add(record));
+        self.hurry(now);
+    }
+
+    fn on_quorum(&mut self, quorate: bool, now: Instant) -> Option<Record> {
+        let before = self.quorum;
+        if before.is_some_and(|(was, _)| was == quorate) {
+            return None;
+        }
+        self.quorum = Some((quorate, now));
+        let layout = &self.setup.layout;
+        let members = layout.names(&self.peers.members);
+        match before {
+            Some((_, since)) if quorate => {
+                Some(Record::new(event::QUORUM, format!("Quorate with {members}")).lasting(now - since))
+            }
+            None if quorate => Some(Record::new(event::QUORUM, format!("Quorate with {members}"))),
+            None => None,
+            Some(_) => {
+                let absent: Vec<u32> =
+                    layout.nodes.keys().copied().filter(|node| !self.peers.is_member(*node)).collect();
+                let text = format!("Quorum lost; the ring has only {members}");
+                Some(Record { cause: Some(Kind::NoQuorum.name()), charged: absent, ..Record::new(event::QUORUM, text) })
+            }
+        }
+    }
+
+    /// Takes the transport's list of links.
+    pub fn on_links(&mut self, links: &[Link], now: Instant) {
+        self.peers.on_links(links, &self.setup.layout, now).into_iter().for_each(|record| self.history.add(record));
+        self.hurry(now);
+    }
+
+    /// Takes what a membership frame shows of its sender.
+    pub fn on_sign(&mut self, node: NodeId, sign: Sign, now: Instant) {
+        self.peers.on_sign(node, sign, now);
+    }
+
+    /// The event loop has not run for this long.
+    pub fn on_pause(&mut self, length: Duration, now: Instant) {
+        self.pause = Some((now, length));
+        let record = Record::new(event::PAUSE, "The daemon was not scheduled").lasting(length);
+        self.history.add(Record { cause: Some(Kind::Paused.name()), charged: vec![self.setup.node], ..record });
+    }
+
+    /// An operator has cleared the statistics of pauses.
+    pub fn forget_pause(&mut self) {
+        self.pause = None;
+    }
+
+    /// The daemon begins to read its configuration.
+    pub fn on_reading(&mut self) {
+        self.reloads.begin();
+    }
+
+    /// The daemon has applied a configuration, or has failed to.
+    pub fn on_reloaded(&mut self, result: Result<Setup, String>, now: Instant) {
+        let requester = self.reloads.end(result.as_ref().err().cloned());
+        let by = requester.map_or("by a signal".to_owned(), |node| format!("from {}", self.setup.layout.title(node)));
+        self.history.add(match result {
+            Ok(setup) => {
+                self.peers.retain_listed(&setup.layout);
+                self.setup = Arc::new(setup);
+                Record::new(event::RELOAD, format!("Reloaded, as requested {by}"))
+            }
+            Err(error) => {
+                let record = Record::new(event::RELOAD, format!("The reload requested {by} failed: {error}"));
+                Record { cause: Some(Kind::ReloadFailed.name()), charged: vec![self.setup.node], ..record }
+            }
+        });
+        // A client may be waiting for the result.
+        self.reviewed = None;
+        self.hurry(now);
+    }
+
+    /// A client is about to read the result. Returns whether the last review is too old for that.
+    pub fn on_query(&mut self, now: Instant) -> bool {
+        let is_stale = self.reviewed.is_none_or(|at| now - at >= SOON);
+        if is_stale {
+            self.inspector.hurry();
+        }
+        is_stale
+    }
+
+    /// Updates the evidence and the diagnosis. The caller drains the node's outputs afterwards.
+    #[cold]
+    pub fn review(
+        &mut self,
+        node: &mut Node,
+        net: Option<&mut dyn Transport>,
+        server: &Server,
+        now: (Instant, CoreInstant),
+    ) {
+        let (report, now) = (node.health(now.1), now.0);
+        (self.reviewed, self.due, self.urgent) = (Some(now), now + INTERVAL, false);
+        let used = node.links().iter().filter_map(|link| Some(((link.node.0, link.number.0), link.address?)));
+        let mut findings = self.inspector.compare_with(&self.setup, used.collect());
+        self.recognize_outdated(node, now);
+        findings.extend(self.own_findings(node, &report, server, now));
+        findings.extend(net.map(|net| self.network_findings(node, net, &report, now)).unwrap_or_default());
+        let settings = setup::shared_settings(node.config(), &self.setup.layout, |key| node.map().get(key));
+        let (ring, version) = (self.peers.ring.seq, std::mem::take(&mut self.summary.version));
+        self.summary = Summary { ring, version, settings, reload: self.reloads.last.clone(), findings }.bounded();
+        self.problems = diagnose(&self.cluster(node, report));
+        self.alarms.update(&self.problems, &mut self.history, now);
+        self.publish(now);
+    }
+
+    /// With classic membership, a node with an older `config_version` joins, announces it and exits.
+    fn recognize_outdated(&mut self, node: &Node, now: Instant) {
+        let own = node.config().config_version;
+        for (id, peer) in self.peers.records.iter_mut().filter(|(_, peer)| peer.has_bounced()) {
+            let version = config_version(node, *id);
+            if (1..own).contains(&version) {
+                peer.on_departure(Departure::Outdated, format!("its config_version is {version}, not {own}"), now);
+            }
+        }
+    }
+
+    fn own_findings(&mut self, node: &Node, report: &Report, server: &Server, now: Instant) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        let error = self.reloads.last.as_ref().and_then(|reload| reload.error.as_ref());
+        findings.extend(error.map(|error| Finding::new(Kind::ReloadFailed, error)));
+        findings.extend(
+            self.lacks_sentinel
+                .then(|| Finding::new(Kind::NoSentinel, ""))
+                .filter(|_| node.failure_timeout().is_some()),
+        );
+        let pause = self.pause.filter(|(at, _)| now - *at < PAUSE_MEMORY);
+        findings.extend(
+            pause.map(|(_, length)| Finding { figure: length.as_millis() as u64, ..Finding::new(Kind::Paused, "") }),
+        );
+        let block = report.group.as_ref().map(|group| &group.fault);
+        findings.extend(self.clients.findings(server, block, node.id(), now));
+        findings.extend(self.loss.finding(&node.stats(), now));
+        findings.extend(report.membership.iter().chain(&report.exclusion).filter_map(finding_of));
+        findings
+    }
+
+    fn network_findings(
+        &mut self,
+        node: &Node,
+        net: &mut dyn Transport,
+        report: &Report,
+        now: Instant,
+    ) -> Vec<Finding> {
+        let progress = now.checked_sub(duration(report.since_progress));
+        self.peers.on_traffic(net.knet_stats().as_ref(), net.take_symptoms(), progress, now);
+        let faults: BTreeMap<u8, String> =
+            net.local_faults().into_iter().map(|(link, fault)| (link.0, fault)).collect();
+        let own = evensong_core::links::of(node.links(), node.id()).map(|link| (link.number.0, link.address));
+        let links = own.filter(|(number, _)| !faults.contains_key(number)).collect();
+        let watched = self.setup.layout.transport == TransportKind::Knet;
+        let view =
+            Viewpoint { links: &links, watched, fresh: (2 * self.setup.ping_interval + INTERVAL).max(FRESH_MIN), now };
+        let local = faults
+            .into_iter()
+            .map(|(link, fault)| Finding { link: Some(link), ..Finding::new(Kind::LocalLink, fault) });
+        local.chain(self.peers.findings(&view)).collect()
+    }
+
+    fn cluster(&self, node: &Node, report: Report) -> Cluster<'_> {
+        let member = |id: &u32| Member {
+            node: *id,
+            config_version: config_version(node, *id),
+            flags: node.votes_of(NodeId(*id)).map(|info| info.flags),
+            summary: match *id == self.setup.node {
+                true => Some(&self.summary),
+                false => self.peers.records.get(id).and_then(|peer| peer.summary.as_ref()),
+            },
+        };
+        let delivery =
+            report.ring.map(|ring| Problem::of_core(Kind::Delivery, ring, report.delivery == Delivery::Stalled));
+        let group = report.group.map(|group| Problem::of_core(Kind::BlockedGroup, group, false));
+        Cluster {
+            layout: &self.setup.layout,
+            ring: self.peers.ring.seq,
+            members: self.peers.members.iter().map(member).collect(),
+            votes: node.votes_of(node.id()),
+            has_device: node.config().quorum.device.is_some(),
+            observed: delivery.into_iter().chain(group).collect(),
+        }
+    }
+
+    /// Offers the summary to the other members if they lack it.
+    fn publish(&mut self, now: Instant) {
+        let is_news = |(sent, at): &(Summary, Instant)| {
+            !sent.is_like(&self.summary) || (*sent != self.summary && now - *at >= REFRESH)
+        };
+        if self.synchronized && self.setup.has_peers && self.sent.as_ref().is_none_or(is_news) {
+            (self.outgoing, self.sent) = (Some(self.summary.encode()), Some((self.summary.clone(), now)));
+        }
+    }
+
+    /// When the last review was.
+    pub fn reviewed(&self) -> Option<Instant> {
+        self.reviewed
+    }
+
+    /// The problems as of the last review, the worst first.
+    pub fn problems(&self) -> &[Problem] {
+        &self.problems
+    }
+
+    /// The record of each node, for `evensong status` and `corosync-cfgtool -R`.
+    pub fn records(&self, now: Instant) -> Vec<(u32, serde_json::Value)> {
+        let (layout, Summary { version, reload, .. }) = (&self.setup.layout, &self.summary);
+        let daemon = json!({ "implementation": "evensong", "version": version, "reports": true, "reload": reload });
+        let own = json!({ "title": layout.title(self.setup.node), "listed": true, "member_since": 0, "daemon": daemon, "links": [] });
+        let peers = self.peers.records.iter().map(|(node, peer)| {
+            let links =
+                peer.links.iter().map(|(link, record)| record.to_json(*link, layout.ports.get(link).copied(), now));
+            let record = json!({
+                "title": layout.title(*node),
+                "listed": layout.nodes.contains_key(node) || layout.discovery,
+                "member_since": peer.joined.map(|(_, ring)| ring).filter(|_| self.peers.is_member(*node)),
+                "daemon": peer.daemon_json(),
+                "departure": peer.departure_json(now),
+                "links": links.collect::<Vec<_>>(),
+            });
+            (*node, record)
+        });
+        peers.chain([(self.setup.node, own)]).collect()
+    }
+}
+
+fn config_version(node: &Node, of: u32) -> u64 {
+    node.map().get(&format!("runtime.members.{of}.config_version")).and_then(Value::as_u64).unwrap_or(0)
+}
+
+/// The finding for a fault of the membership that the core has observed.
+fn finding_of(Diagnosis { fault, what, .. }: &Diagnosis) -> Option<Finding> {
+    let finding = match fault {
+        Fault::Unstable { .. } => Finding::new(Kind::Unstable, what),
+        Fault::Probation { remaining, .. } => {
+            Finding { figure: remaining.0.div_ceil(1_000_000_000), ..Finding::new(Kind::Probation, "") }
+        }
+        Fault::PacketLoss(_) => Finding::new(Kind::Lossy, ""),
+        Fault::MergeBackoff(_) => Finding::new(Kind::DataPath, ""),
+        Fault::PartialConnectivity(_) => Finding::new(Kind::Unreachable, ""),
+        Fault::NotAdmitted(_) => Finding::new(Kind::Apart, ""),
+        _ => return None,
+    };
+    Some(Finding { peers: ids(fault.nodes()), ..finding })
+}

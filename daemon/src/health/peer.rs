@@ -1,0 +1,188 @@
+//! The record of one other node: its links, what it runs, and why it last left.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use evensong_core::observation::Departure;
+use evensong_core::service::capability::{COMPACT_CPG, SUMMARY};
+use evensong_core::wire::frame::{FrameHeader, FrameType};
+use evensong_core::wire::status::{sentinel_report, Body};
+use evensong_proto::ids::NodeId;
+use serde_json::{json, Value};
+
+use super::link::{LinkRecord, SETTLING};
+use super::summary::{Finding, Kind, Summary};
+
+/// A node that leaves this soon after joining has refused the cluster's `config_version`, if its own is older.
+const REFUSAL: Duration = Duration::from_secs(10);
+
+/// What a membership frame shows of its sender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sign {
+    /// Its daemon has sent the frame.
+    Running,
+    /// Its sentinel reports that the event loop does not run.
+    Frozen,
+    /// Its sentinel reports that the daemon has exited.
+    Ended,
+}
+
+impl Sign {
+    /// The sender of a frame and what that shows; `None` for data and tokens, which only members send.
+    #[inline]
+    pub fn of(frame: &[u8]) -> Option<(NodeId, Sign)> {
+        let header =
+            FrameHeader::decode(frame).ok().filter(|it| !matches!(it.kind, FrameType::Mcast | FrameType::Token))?;
+        let sign = match sentinel_report(frame) {
+            None => Sign::Running,
+            Some(Body::Stalled) => Sign::Frozen,
+            Some(_) => Sign::Ended,
+        };
+        Some((header.node, sign))
+    }
+}
+
+/// What a node runs, as far as its announcement shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Daemon {
+    Corosync,
+    /// evensong with these capability flags.
+    Evensong(u64),
+}
+
+/// The most specific evidence for why a node left.
+#[derive(Clone, Debug)]
+pub struct Left {
+    pub reason: Departure,
+    pub detail: String,
+    pub at: Instant,
+}
+
+impl Left {
+    pub fn kind(&self) -> Kind {
+        match self.reason {
+            Departure::Silent | Departure::Separated => Kind::Silent,
+            Departure::Stalls => Kind::Stalls,
+            Departure::Exited => Kind::Crashed,
+            Departure::Stopped => Kind::Stopped,
+            Departure::Killed => Kind::Killed,
+            Departure::Outdated => Kind::Outdated,
+        }
+    }
+}
+
+/// The local side of the links, and how long evidence counts.
+#[derive(Debug)]
+pub struct Viewpoint<'a> {
+    /// The local address of each link without a local fault.
+    pub links: &'a BTreeMap<u8, Option<IpAddr>>,
+    /// Whether the transport watches links.
+    pub watched: bool,
+    pub fresh: Duration,
+    pub now: Instant,
+}
+
+/// The evidence about one node.
+#[derive(Debug, Default)]
+pub struct Peer {
+    pub links: BTreeMap<u8, LinkRecord>,
+    pub sign: Option<(Sign, Instant)>,
+    pub daemon: Option<Daemon>,
+    pub summary: Option<Summary>,
+    /// When it last joined, and the sequence number of that ring.
+    pub joined: Option<(Instant, u64)>,
+    /// The evidence since it last joined, and the one before.
+    pub left: Option<Left>,
+    left_before: Option<Left>,
+}
+
+impl Peer {
+    /// Records evidence of a departure; true if it is more specific than before.
+    pub fn on_departure(&mut self, reason: Departure, detail: String, now: Instant) -> bool {
+        let is_new = self.left.as_ref().is_none_or(|left| left.reason < reason);
+        if is_new {
+            self.left = Some(Left { reason, detail, at: now });
+        }
+        is_new
+    }
+
+    /// It is a member of a new ring. If it has `joined`, it may be another daemon.
+    pub fn on_ring(&mut self, joined: bool, ring_seq: u64, now: Instant) {
+        let left = self.left.take();
+        if joined {
+            (self.joined, self.daemon, self.summary) = (Some((now, ring_seq)), None, None);
+            self.left_before = left.or(self.left_before.take());
+            self.links.values_mut().for_each(LinkRecord::forgive);
+        }
+    }
+
+    /// Whether it left right after it had joined, without being killed or known to be outdated.
+    pub fn has_bounced(&self) -> bool {
+        let is_early = |(left, (joined, _)): (&Left, (Instant, u64))| {
+            left.reason < Departure::Killed && left.at - joined < REFUSAL
+        };
+        self.left.as_ref().zip(self.joined).is_some_and(is_early)
+    }
+
+    /// Whether it sends summaries.
+    pub fn reports(&self) -> bool {
+        matches!(self.daemon, Some(Daemon::Evensong(flags)) if flags & SUMMARY != 0)
+    }
+
+    /// Adds the findings about this peer, which is `node`.
+    pub fn add_findings(&self, node: u32, is_member: bool, view: &Viewpoint<'_>, findings: &mut Vec<Finding>) {
+        let mut add = |finding: Finding| Finding { peers: vec![node], ..finding }.merge_into(findings);
+        // Its last packets are still being counted, and its links stay up for a while.
+        let is_news = |at: &Instant| {
+            view.now - *at < view.fresh && self.left.as_ref().is_none_or(|left| *at > left.at + SETTLING)
+        };
+        let sign = self.sign.filter(|(_, at)| is_news(at)).map(|(sign, _)| sign);
+        let has_pinged = self.links.values().filter_map(|link| link.received).any(|at| is_news(&at));
+        let runs = sign == Some(Sign::Running) || (sign.is_none() && view.watched && has_pinged);
+        for (number, link) in self.links.iter().filter(|_| view.watched || !is_member) {
+            let Some(own) = view.links.get(number) else { continue };
+            let counts = |finding: &Finding| match finding.kind {
+                _ if is_member => true,
+                Kind::OneWay | Kind::Lossy | Kind::Slow | Kind::DataPath => runs,
+                Kind::LinkDown | Kind::Flapping | Kind::Recovering => false,
+                _ => true,
+            };
+            if let Some(finding) = link.finding(*own, view.fresh, view.now).filter(counts) {
+                add(Finding { link: Some(*number), ..finding });
+            }
+        }
+        if is_member {
+            return;
+        }
+        if runs && (!view.watched || self.links.values().any(LinkRecord::is_up)) {
+            add(Finding::new(Kind::Heard, ""));
+        } else if sign == Some(Sign::Frozen) {
+            add(Finding::new(Kind::Frozen, ""));
+        }
+        if let Some(left) = &self.left {
+            // The other details are times, which differ among the nodes that left together.
+            add(Finding::new(left.kind(), if left.reason >= Departure::Killed { &left.detail } else { "" }));
+        }
+    }
+
+    /// What it runs, for `evensong status`. An earlier release is recognized by its capabilities.
+    pub fn daemon_json(&self) -> Value {
+        let (implementation, version) = match self.daemon {
+            None => return Value::Null,
+            Some(Daemon::Corosync) => ("corosync", None),
+            Some(_) if self.reports() => ("evensong", self.summary.as_ref().map(|summary| summary.version.as_str())),
+            Some(Daemon::Evensong(flags)) => {
+                ("evensong", Some(if flags & COMPACT_CPG == 0 { "0.1.0" } else { "0.2.0" }))
+            }
+        };
+        let reload = self.summary.as_ref().and_then(|summary| summary.reload.as_ref());
+        json!({ "implementation": implementation, "version": version, "reports": self.reports(), "reload": reload })
+    }
+
+    /// Why it last left, for `evensong status`.
+    pub fn departure_json(&self, now: Instant) -> Value {
+        let json = |left: &Left| json!({ "kind": left.kind(), "detail": left.detail, "ago_ms": (now - left.at).as_millis() as u64 });
+        self.left.as_ref().or(self.left_before.as_ref()).map_or(Value::Null, json)
+    }
+}

@@ -1,0 +1,142 @@
+//! The parts of a configuration that the diagnosis needs.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use evensong_core::config::NodeConfig;
+use evensong_proto::Value;
+
+use super::diagnosis::{Layout, Listed};
+use crate::config::{self, DaemonConfig, Source};
+use crate::net::knet::crypto::CryptoConfig;
+use crate::net::TransportKind;
+
+/// Keys that must agree, with their defaults.
+const KEYS: [(&str, &str); 5] = [
+    ("totem.token", "3000"),
+    ("totem.token_coefficient", "650"),
+    ("totem.consensus", "unset"),
+    ("totem.link_mode", "passive"),
+    ("evensong.failure_timeout_ms", "unset"),
+];
+
+/// A configuration as it was loaded.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    pub(super) source: Source,
+    pub(super) node: u32,
+    pub(super) layout: Layout,
+    pub(super) crypto: Option<CryptoConfig>,
+    pub(super) key_file: PathBuf,
+    pub(super) state_dir: PathBuf,
+    pub(super) has_peers: bool,
+    /// The longest of any link; zero without knet.
+    pub(super) ping_interval: Duration,
+    /// Bytes of a packet, as `netmtu` counts them.
+    pub(super) frame_size: u32,
+    /// The settings with which a restarted node would not fit in, if they differed from the active ones.
+    pub(super) essentials: BTreeMap<String, String>,
+}
+
+impl Setup {
+    /// Takes them from a checked configuration.
+    pub fn new(config: &DaemonConfig) -> Setup {
+        let text = |key: &str| config.keys.get(key).and_then(Value::as_text);
+        let ports = match &config.net {
+            Some(net) if net.transport == TransportKind::Knet => {
+                net.knet.links.iter().map(|link| (link.number, link.port)).collect()
+            }
+            net => net.iter().map(|net| (0, net.port)).collect(),
+        };
+        let mut nodes = BTreeMap::new();
+        for at in 0.. {
+            let Some(Value::U32(id)) = config.keys.get(&format!("nodelist.node.{at}.nodeid")) else { break };
+            let host = |link: u8| Some((link, text(&format!("nodelist.node.{at}.ring{link}_addr"))?.to_owned()));
+            let name = text(&format!("nodelist.node.{at}.name")).unwrap_or_default().to_owned();
+            nodes.insert(*id, Listed { name, hosts: (0..8).filter_map(host).collect() });
+        }
+        let crypto = config.net.as_ref().and_then(|net| net.knet.crypto.clone());
+        let NodeConfig { data_path, discovery, .. } = config.node;
+        let layout = Layout { transport: config.transport, data_path, ports, nodes, discovery };
+        let mut essentials = shared_settings(&config.node, &layout, |key| config.keys.get(key));
+        let hosts: Vec<_> = layout.nodes.iter().map(|(id, node)| (id, &node.hosts)).collect();
+        let group = config.net.as_ref().map(|net| (net.group, net.broadcast));
+        essentials.extend(
+            [
+                ("totem.transport", layout.transport_name().to_owned()),
+                ("totem.config_version", config.node.config_version.to_string()),
+                ("the local nodeid", config.node.node.0.to_string()),
+                ("the addresses", format!("{hosts:?} {group:?}")),
+            ]
+            .map(|(name, value)| (name.to_owned(), value)),
+        );
+        Setup {
+            source: config.source.clone(),
+            node: config.node.node.0,
+            layout,
+            crypto,
+            key_file: config.system.state_dir.join(text("totem.keyfile").unwrap_or(config::DEFAULT_KEY_FILE)),
+            state_dir: config.system.state_dir.clone(),
+            has_peers: config.net.is_some(),
+            ping_interval: config
+                .net
+                .iter()
+                .flat_map(|net| &net.knet.links)
+                .map(|link| link.ping_interval)
+                .max()
+                .unwrap_or_default(),
+            frame_size: config.node.frame_size,
+            essentials,
+        }
+    }
+}
+
+/// The settings that all members must share, by name. `get` reads a key of the configuration map.
+pub fn shared_settings<'a>(
+    config: &NodeConfig,
+    layout: &Layout,
+    get: impl Fn(&str) -> Option<&'a Value>,
+) -> BTreeMap<String, String> {
+    let (quorum, flag) = (&config.quorum, |set: bool| u8::from(set).to_string());
+    let number =
+        |number: Option<u32>| number.filter(|number| *number > 0).map_or("unset".to_owned(), |it| it.to_string());
+    let key = |(key, default): (&'static str, &str)| {
+        let shown = |value: &Value| match value.as_u64() {
+            // 0 selects the default, except in the coefficient.
+            Some(0) if key != "totem.token_coefficient" => None,
+            Some(number) => Some(number.to_string()),
+            None => value.as_text().map(str::to_owned),
+        };
+        (key, get(key).and_then(shown).unwrap_or_else(|| default.to_owned()))
+    };
+    let ports: Vec<String> = layout.ports.iter().map(|(link, port)| format!("link {link} on port {port}")).collect();
+    let tie_breaker = quorum.auto_tie_breaker.then(|| quorum.auto_tie_breaker_node.as_deref().unwrap_or("lowest"));
+    let device = quorum.device.as_ref().map(|device| format!("a device with votes {}", number(device.votes)));
+    let typed = [
+        ("totem.cluster_name", config.cluster_name.clone()),
+        ("totem.netmtu", config.frame_size.to_string()),
+        ("totem.interface", ports.join(" and ")),
+        ("evensong.fast_membership", if config.totem.failure.is_some() { "yes" } else { "no" }.to_owned()),
+        ("quorum.provider", if quorum.votequorum { "corosync_votequorum" } else { "none" }.to_owned()),
+        ("quorum.expected_votes", number(quorum.expected_votes)),
+        ("quorum.two_node", flag(quorum.two_node)),
+        ("quorum.wait_for_all", flag(quorum.wait_for_all.unwrap_or(quorum.two_node))),
+        ("quorum.last_man_standing", flag(quorum.last_man_standing)),
+        ("quorum.allow_downscale", flag(quorum.allow_downscale)),
+        ("quorum.auto_tie_breaker", tie_breaker.unwrap_or("0").to_owned()),
+        ("quorum.device", device.unwrap_or_else(|| "none".to_owned())),
+    ];
+    let nodelist = (!config.discovery).then(|| ("nodelist", nodelist_digest(config)));
+    KEYS.map(key).into_iter().chain(typed).chain(nodelist).map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// Covers ids and votes. Addresses may be spelled differently on each node, and a wrong one shows on its link.
+fn nodelist_digest(config: &NodeConfig) -> String {
+    let mut votes: BTreeMap<u32, u32> = config.nodes.iter().map(|node| (node.0, 1)).collect();
+    votes.extend(config.quorum.nodes.iter().map(|entry| (entry.node.0, entry.votes)));
+    let bytes: Vec<u8> =
+        votes.iter().flat_map(|(node, votes)| [node.to_be_bytes(), votes.to_be_bytes()]).flatten().collect();
+    let total: u64 = votes.values().copied().map(u64::from).sum();
+    format!("{} nodes with {total} votes (digest {:08x})", votes.len(), crc32fast::hash(&bytes))
+}

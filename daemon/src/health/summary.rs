@@ -1,0 +1,225 @@
+//! What a member tells the others about itself and its links.
+//!
+//! The encoding is JSON, so that a later release can add fields and kinds.
+
+use std::collections::BTreeMap;
+
+use evensong_core::service::summary::SUMMARY_MAX;
+use evensong_proto::ids::NODES_MAX;
+use serde::{Deserialize, Serialize};
+
+/// Most findings and settings in a summary, most nodes that its findings name together, and most characters of a text.
+const FINDINGS_MAX: usize = 48;
+const SETTINGS_MAX: usize = 32;
+const NAMED_MAX: usize = 4 * NODES_MAX;
+const TEXT_MAX: usize = 300;
+
+/// The kinds of evidence and of problems. The names are a stable interface; docs/TROUBLESHOOTING.md explains them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "the manual describes each")]
+pub enum Kind {
+    // The ring.
+    NoQuorum,
+    Delivery,
+    Unstable,
+    Retransmits,
+    // Links.
+    LocalLink,
+    Refused,
+    Unresolved,
+    MixedFamilies,
+    Incompatible,
+    WrongKey,
+    Misaddressed,
+    OneWay,
+    LinkDown,
+    Flapping,
+    Slow,
+    Lossy,
+    Recovering,
+    DataPath,
+    PathMtu,
+    // Nodes outside the ring.
+    Frozen,
+    Probation,
+    PartialConnectivity,
+    Apart,
+    Outdated,
+    Killed,
+    Stopped,
+    Crashed,
+    Stalls,
+    Silent,
+    NoContact,
+    NeverSeen,
+    // Configuration.
+    SettingsDiffer,
+    ReloadFailed,
+    StartFails,
+    KeyChanged,
+    FileChanged,
+    NameMoved,
+    StateDir,
+    // The quorum device.
+    DeviceMissing,
+    DeviceSilent,
+    DeviceNotVoting,
+    // Daemons and clients.
+    Paused,
+    NoSentinel,
+    BlockedGroup,
+    ClientBlocked,
+    ClientBehind,
+    ClientLimit,
+    // Evidence that is no problem by itself: packets of an absent node arrive; it runs but has no two-way contact; an
+    // unlisted address sends packets.
+    Heard,
+    Unreachable,
+    Stranger,
+    /// A kind of a later release.
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+impl Kind {
+    /// Its name in JSON, metrics and the history.
+    pub fn name(self) -> String {
+        serde_json::to_value(self).ok().and_then(|name| name.as_str().map(str::to_owned)).unwrap_or_default()
+    }
+}
+
+/// One piece of evidence, as its reporter sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Finding {
+    /// What was found.
+    pub kind: Kind,
+    /// The link concerned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link: Option<u8>,
+    /// The other nodes concerned; empty if it is about the reporter.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub peers: Vec<u32>,
+    /// An error or a name.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub detail: String,
+    /// A measurement, whose unit depends on the kind; the worst among the peers.
+    pub figure: u64,
+}
+
+impl Finding {
+    /// A finding about the reporter.
+    pub fn new(kind: Kind, detail: impl Into<String>) -> Finding {
+        Finding { kind, detail: detail.into(), ..Finding::default() }
+    }
+
+    /// Adds it to a list, together with one that differs only in peers and figure.
+    pub fn merge_into(self, findings: &mut Vec<Finding>) {
+        let is_alike =
+            |other: &&mut Finding| (other.kind, other.link, &other.detail) == (self.kind, self.link, &self.detail);
+        match findings.iter_mut().find(is_alike) {
+            Some(other) => {
+                other.peers.extend(self.peers);
+                other.figure = other.figure.max(self.figure);
+            }
+            None => findings.push(self),
+        }
+    }
+}
+
+/// The result of a member's latest reload.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Reload {
+    /// The last request that it covers: the ring's sequence number, and the request's position on that ring.
+    pub request: (u64, u64),
+    /// Why it failed.
+    pub error: Option<String>,
+}
+
+/// A member's summary. It says nothing about the key: members share one, and each compares it with its own file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Summary {
+    /// The sequence number of the ring that the findings about peers hold for.
+    pub ring: u64,
+    /// The daemon's version and commit.
+    pub version: String,
+    /// The settings that must agree; long ones as digests.
+    pub settings: BTreeMap<String, String>,
+    /// The latest reload.
+    pub reload: Option<Reload>,
+    /// The evidence.
+    pub findings: Vec<Finding>,
+}
+
+impl Summary {
+    /// Applies the limits, which bound the work of a diagnosis.
+    pub fn bounded(mut self) -> Summary {
+        let mut room = NAMED_MAX;
+        self.findings.truncate(FINDINGS_MAX);
+        self.findings.retain(|finding| room.checked_sub(finding.peers.len()).map(|rest| room = rest).is_some());
+        self.settings =
+            self.settings.into_iter().filter(|(name, _)| name.len() <= TEXT_MAX).take(SETTINGS_MAX).collect();
+        let details = self.findings.iter_mut().map(|finding| &mut finding.detail);
+        let error = self.reload.iter_mut().filter_map(|reload| reload.error.as_mut());
+        for text in details.chain(error).chain(self.settings.values_mut()).chain([&mut self.version]) {
+            text.truncate(text.char_indices().nth(TEXT_MAX).map_or(text.len(), |(at, _)| at));
+        }
+        self
+    }
+
+    /// Its bytes, without the last findings if they do not fit.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut sent = self.clone();
+        loop {
+            let bytes = serde_json::to_vec(&sent).expect("a summary has only numbers and strings");
+            if bytes.len() <= SUMMARY_MAX || sent.findings.pop().is_none() {
+                return bytes;
+            }
+        }
+    }
+
+    /// Reads a peer's summary.
+    pub fn decode(bytes: &[u8]) -> Option<Summary> {
+        serde_json::from_slice(bytes).ok().map(Summary::bounded)
+    }
+
+    /// Whether the two differ at most in the details and figures of their findings.
+    pub fn is_like(&self, other: &Summary) -> bool {
+        let alike =
+            |(one, two): (&Finding, &Finding)| (one.kind, one.link, &one.peers) == (two.kind, two.link, &two.peers);
+        (self.ring, &self.settings, &self.reload) == (other.ring, &other.settings, &other.reload)
+            && self.findings.len() == other.findings.len()
+            && self.findings.iter().zip(&other.findings).all(alike)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_release_can_add_fields_and_kinds() {
+        let text = r#"{"ring":8,"version":"9","new":1,"reload":{"request":[8,1]},
+            "findings":[{"kind":"link_down","link":1,"peers":[3],"new":[]},{"kind":"cosmic_rays","detail":"many"}]}"#;
+        let summary = Summary::decode(text.as_bytes()).expect("valid");
+        let down = Finding { link: Some(1), peers: vec![3], ..Finding::new(Kind::LinkDown, "") };
+        assert_eq!(summary.findings, [down, Finding::new(Kind::Other, "many")]);
+        assert_eq!(Summary::decode(&summary.encode()), Some(summary));
+        assert_eq!([&b""[..], b"{", b"\xff", br#"{"ring":-1}"#].map(Summary::decode), [const { None }; 4]);
+    }
+
+    #[test]
+    fn a_summary_is_bounded_in_both_directions() {
+        let large =
+            Finding { peers: (u32::MAX - 30..u32::MAX).collect(), ..Finding::new(Kind::Slow, "é".repeat(5000)) };
+        let summary = Summary { findings: vec![large; 100], ..Summary::default() }.bounded();
+        assert_eq!((summary.findings.len(), summary.findings[0].detail.len()), (FINDINGS_MAX, 2 * TEXT_MAX));
+        assert!((SUMMARY_MAX / 2..=SUMMARY_MAX).contains(&summary.encode().len()));
+        let crowd = Finding { peers: vec![1; NAMED_MAX + 1], ..Finding::default() };
+        assert_eq!(Summary { findings: vec![crowd], ..Summary::default() }.bounded().findings, []);
+    }
+}

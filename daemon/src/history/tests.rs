@@ -1,0 +1,112 @@
+//! The format, damage, rotation and merging.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use super::*;
+
+fn record(node: u32, time_ms: u64, event: &str, text: &str) -> Record {
+    Record { node, time_ms, ..Record::new(event, text) }
+}
+
+fn lines(records: &[Record]) -> Vec<u8> {
+    records.iter().flat_map(Record::encode).collect()
+}
+
+fn read(dir: &Path) -> Timeline {
+    Timeline::read(&[dir.to_owned()]).expect("readable")
+}
+
+fn wait_for(what: &str, done: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while !done() {
+        assert!(Instant::now() < deadline, "{what}");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+#[test]
+fn version_1_stays_readable_and_ignores_later_fields() {
+    let json = r#"{"time_ms":5,"node":2,"event":"stall","text":"a\nb","duration_ms":700,"cause":"silent","charged":[3],"link":1}"#;
+    let line = format!("evh1 22c8d48b {json}\n");
+    let (cause, duration_ms) = (Some("silent".to_owned()), Some(700));
+    let expected = Record { duration_ms, cause, charged: vec![3], link: Some(1), ..record(2, 5, "stall", "a\nb") };
+    assert_eq!(expected.encode(), line.as_bytes());
+    let later = json.replace('}', r#","new":[1]}"#);
+    let later = format!("{line}evh1 {:08x} {later}\n", crc32fast::hash(later.as_bytes()));
+    assert_eq!(Record::decode_all(later.as_bytes()), (vec![expected.clone(), expected], 0));
+}
+
+#[test]
+fn damage_at_any_byte_costs_at_most_its_record() {
+    let forged = String::from_utf8(record(9, 9, "stop", "forged").encode()).expect("text");
+    let records = [1, 2, 3].map(|time| record(1, time, event::STALL, &forged));
+    let bytes = lines(&records);
+    let length = bytes.len() / 3;
+    for at in 0..bytes.len() {
+        let mut flipped = bytes.clone();
+        flipped[at] ^= 0x41;
+        let (found, damaged) = Record::decode_all(&flipped);
+        let others = records.iter().enumerate().filter(|(index, _)| *index != at / length || at % length == length - 1);
+        assert!(found.iter().eq(others.map(|(_, record)| record)) && damaged == 1, "byte {at}: {found:?}");
+        assert_eq!(Record::decode_all(&bytes[..at]).0, records[..(at + 1) / length], "{at} bytes");
+    }
+}
+
+#[test]
+fn the_writer_continues_a_torn_file_and_bounds_its_size() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let bytes = lines(&[record(7, 1, event::STALL, "kept"), record(7, 2, event::STALL, "torn")]);
+    fs::write(dir.path().join("history_7"), &bytes[..bytes.len() - 9]).expect("writable");
+    let mut history = History::open(dir.path(), 7);
+    history.add(Record::new(event::STALL, "new"));
+    wait_for("the new record", || read(dir.path()).records.iter().map(|record| &record.text).eq(["kept", "new"]));
+    assert_eq!(read(dir.path()).damaged.len(), 1);
+    (0..30).for_each(|number| history.add(Record::new(event::STALL, format!("{number} {}", "x".repeat(400_000)))));
+    let ends =
+        |path| fs::read(dir.path().join(path)).is_ok_and(|bytes| bytes.len() > 4_000_000 && bytes.ends_with(b"}\n"));
+    wait_for("two rotations", || {
+        ends("history_7") && read(dir.path()).records.last().is_some_and(|last| last.text.starts_with("29 "))
+    });
+    let sizes = fs::read_dir(dir.path()).expect("a directory").map(|entry| entry.and_then(|entry| entry.metadata()));
+    assert!(sizes.map(|data| data.expect("a file").len() <= FILE_MAX).eq([true; 2]));
+    assert_eq!(read(dir.path()).records.len(), 20);
+}
+
+#[test]
+fn records_wait_while_writes_fail_and_a_loss_is_recorded() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let state = dir.path().join("state");
+    fs::write(&state, "not a directory").expect("writable");
+    let (mut history, total) = (History::open(&state, 7), 3 * writer::QUEUE);
+    (0..total).for_each(|number| history.add(Record::new(event::STALL, number.to_string())));
+    fs::remove_file(&state).expect("it exists");
+    wait_for("the first records", || state.is_dir() && read(&state).records.len() >= writer::QUEUE);
+    std::thread::sleep(Duration::from_millis(200));
+    history.add(Record::new(event::STALL, "last"));
+    let count = |record: &Record| match record.text.split_once(' ') {
+        Some((lost, _)) => lost.parse().expect("a count"),
+        None => 1,
+    };
+    wait_for("every record is written or counted", || {
+        read(&state).records.iter().map(count).sum::<usize>() == total + 1
+    });
+    assert_eq!(read(&state).records[0].text, "0");
+}
+
+#[test]
+fn files_merge_by_time_and_show_how_a_run_ended() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let start = |node, time, boot: &str| Record { boot: Some(boot.to_owned()), ..record(node, time, event::START, "") };
+    let one = [start(1, 10, "a"), record(1, 30, event::STOP, ""), start(1, 50, "a"), start(1, 70, "a")];
+    let two = [start(2, 20, "b"), record(2, 40, event::QUORUM, ""), start(2, 60, "c"), record(2, 59, event::STALL, "")];
+    for (name, records) in [("history_1", &one[..]), ("history_1.copy", &one[..2]), ("history_2", &two)] {
+        fs::write(dir.path().join(name), lines(records)).expect("writable");
+    }
+    let records = read(dir.path()).records;
+    let shown: Vec<String> = records.iter().map(|it| format!("{} {} {}", it.time_ms, it.node, it.event)).collect();
+    let expected = "10 1 start, 20 2 start, 30 1 stop, 40 2 quorum, 50 1 start, 60 2 crash, 60 2 start, 59 2 stall, \
+                    70 1 crash, 70 1 start";
+    assert_eq!(shown.join(", "), expected);
+    assert!(records[5].text.contains("host was reset") && records[8].text.contains("daemon crashed"));
+}

@@ -1,0 +1,107 @@
+//! Reads the history files of any nodes into one timeline.
+
+use std::collections::{BTreeMap, HashSet};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use super::{event, Record, FILE_MAX, FILE_PREFIX};
+
+/// Most bytes read from one file, which may be a concatenation of many.
+const READ_MAX: u64 = 64 * FILE_MAX;
+
+/// Merged records.
+#[derive(Debug, Default)]
+pub struct Timeline {
+    /// The records by time. Those of one node keep their order, even if its clock was set back.
+    pub records: Vec<Record>,
+    /// The files with damaged or unknown records, and how many places each has.
+    pub damaged: Vec<(PathBuf, usize)>,
+}
+
+impl Timeline {
+    /// Reads files, and the history files in directories. The error names the path.
+    pub fn read(paths: &[PathBuf]) -> Result<Timeline, String> {
+        let (mut timeline, mut files) = (Timeline::default(), Vec::new());
+        for path in paths {
+            for file in files_at(path)? {
+                let (records, damaged) = Record::decode_all(&read(&file).map_err(|error| failed(&file, &error))?);
+                timeline.damaged.extend((damaged > 0).then_some((file, damaged)));
+                files.push(records);
+            }
+        }
+        files.sort_by_key(|records| records.first().map(|first| first.time_ms));
+        // Copies of a file that were taken at different times overlap.
+        let (mut seen, mut nodes) = (HashSet::new(), BTreeMap::<u32, Vec<Record>>::new());
+        for records in files {
+            let lines: Vec<Vec<u8>> = records.iter().map(Record::encode).collect();
+            for (record, _) in records.into_iter().zip(&lines).filter(|(_, line)| !seen.contains(*line)) {
+                nodes.entry(record.node).or_default().push(record);
+            }
+            seen.extend(lines);
+        }
+        timeline.records = merge(nodes.into_values().map(with_crashes));
+        Ok(timeline)
+    }
+}
+
+fn failed(path: &Path, error: &std::io::Error) -> String {
+    let hint = if error.kind() == std::io::ErrorKind::PermissionDenied { "; run as the daemon's user" } else { "" };
+    format!("Cannot read {}: {error}{hint}", path.display())
+}
+
+fn files_at(path: &Path) -> Result<Vec<PathBuf>, String> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let entries = std::fs::read_dir(path).map_err(|error| failed(path, &error))?.flatten();
+    let named = entries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(FILE_PREFIX.as_bytes()));
+    Ok(named.map(|entry| entry.path()).filter(|file| file.is_file()).collect())
+}
+
+fn read(path: &Path) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?.take(READ_MAX + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > READ_MAX {
+        return Err(std::io::Error::other(format!("it exceeds {} MiB, so it is no history file", READ_MAX >> 20)));
+    }
+    Ok(bytes)
+}
+
+/// Inserts what a daemon cannot record: a run that ended without a stop.
+fn with_crashes(records: Vec<Record>) -> Vec<Record> {
+    let (mut all, mut boot, mut stopped) = (Vec::<Record>::new(), None, false);
+    for record in records {
+        if record.event == event::START {
+            let before = std::mem::replace(&mut boot, record.boot.clone());
+            if let Some(last) = all.last().filter(|_| !stopped) {
+                let text = match before.zip(boot.as_ref()) {
+                    Some((before, now)) if before != *now => "The host was reset or lost power",
+                    Some(_) => "The daemon crashed or was killed",
+                    None => "The daemon ended without a shutdown",
+                };
+                let (time_ms, node) = (record.time_ms, record.node);
+                let crash = Record::new(event::CRASH, format!("{text} after the previous event"));
+                let duration_ms = Some(time_ms.saturating_sub(last.time_ms));
+                all.push(Record { time_ms, node, duration_ms, charged: vec![node], ..crash });
+            }
+        }
+        stopped = record.event == event::STOP || (stopped && record.event != event::START);
+        all.push(record);
+    }
+    all
+}
+
+fn merge(nodes: impl Iterator<Item = Vec<Record>>) -> Vec<Record> {
+    let mut keyed = Vec::new();
+    for records in nodes {
+        // A record sorts no later than any that follow it, so one wrong time in the future displaces no others.
+        let (start, mut limit) = (keyed.len(), u64::MAX);
+        keyed.extend(records.into_iter().map(|record| (record.time_ms, record)));
+        for (key, _) in keyed[start..].iter_mut().rev() {
+            limit = limit.min(*key);
+            *key = limit;
+        }
+    }
+    keyed.sort_by_key(|(key, _)| *key);
+    keyed.into_iter().map(|(_, record)| record).collect()
+}

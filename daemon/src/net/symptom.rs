@@ -1,0 +1,47 @@
+//! What a transport notices about a peer or link, as evidence for the diagnosis.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use evensong_proto::ids::{LinkId, NodeId};
+use nix::errno::Errno;
+
+/// A packet that could not be sent or accepted. An earlier variant is the better explanation of a dead link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Symptom {
+    /// The peer uses this incompatible protocol.
+    Protocol(&'static str),
+    /// Its packets fail authentication, or are encrypted although this node has no key.
+    Authentication,
+    /// Its packets contradict the nodelist, in this way.
+    Rejected(String),
+    /// The local kernel refuses to send to it.
+    Refused(Errno),
+}
+
+impl Symptom {
+    /// The position of its variant.
+    pub fn rank(&self) -> u8 {
+        match self {
+            Symptom::Protocol(_) => 0,
+            Symptom::Authentication => 1,
+            Symptom::Rejected(_) => 2,
+            Symptom::Refused(_) => 3,
+        }
+    }
+
+    /// The symptom of a sender that no node's address names.
+    pub fn unlisted(from: IpAddr) -> Symptom {
+        Symptom::Rejected(format!("packets arrive from {from}, which is not in the nodelist"))
+    }
+
+    /// The symptom of a failed send, unless it shows only a full queue, a large probe or a missing socket.
+    pub fn of_send(errno: Errno) -> Option<Symptom> {
+        let is_ordinary = [Errno::EAGAIN, Errno::ENOBUFS, Errno::ENOMEM, Errno::EMSGSIZE, Errno::ENETDOWN];
+        (!is_ordinary.contains(&errno)).then_some(Symptom::Refused(errno))
+    }
+}
+
+/// The latest symptom of each rank by listed peer and link, which bounds them. Node 0 stands for unlisted senders and
+/// for the multicast group.
+pub type Symptoms = BTreeMap<(NodeId, LinkId, u8), Symptom>;

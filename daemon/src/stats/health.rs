@@ -1,0 +1,47 @@
+//! The daemon's keys under `stats.health`. Each value is one JSON object, so that a reader never sees half of it.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use evensong_core::input::MapEdit;
+use evensong_proto::Value;
+
+use crate::health::Health;
+
+/// The prefix of the problems, which are numbered from the worst.
+pub const PROBLEMS: &str = "stats.health.problems.";
+/// The prefix of the nodes' records, by node id.
+const NODES: &str = "stats.health.nodes.";
+
+/// Knows which keys are in the map.
+#[derive(Debug, Default)]
+pub struct HealthKeys {
+    keys: BTreeSet<String>,
+    /// The review that they show.
+    review: Option<Instant>,
+}
+
+impl HealthKeys {
+    /// Whether a key or prefix may select any of them.
+    pub fn overlap(prefix: &str) -> bool {
+        [PROBLEMS, NODES].iter().any(|own| own.starts_with(prefix) || prefix.starts_with(own))
+    }
+
+    /// Edits that make the map show the last review.
+    pub fn refresh(&mut self, health: &Health, now: Instant) -> Vec<MapEdit> {
+        if std::mem::replace(&mut self.review, health.reviewed()) == health.reviewed() {
+            return Vec::new();
+        }
+        let problems = health.problems().iter().enumerate();
+        let problems = problems.map(|(at, problem)| (format!("{PROBLEMS}{at:02}"), serde_json::json!(problem)));
+        let nodes = health.records(now).into_iter().map(|(node, record)| (format!("{NODES}{node}"), record));
+        let (mut gone, mut edits) = (std::mem::take(&mut self.keys), Vec::new());
+        for (key, json) in problems.chain(nodes) {
+            gone.remove(&key);
+            self.keys.insert(key.clone());
+            edits.push(MapEdit::SetFigure { key, value: Value::text(json.to_string()) });
+        }
+        edits.extend(gone.into_iter().map(|key| MapEdit::DeleteFigure { key }));
+        edits
+    }
+}
