@@ -185,6 +185,7 @@ quorum-search:
 soak: need stage quorum-search
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
 	    $(CARGO) test -p c-tests --test storm -- --nocapture
+	$(CARGO) test -p c-tests --test diagnosis -- --ignored
 	EVENSONG_LAB_KNET=1 $(CARGO) test -p c-tests --test backpressure -- --skip over_knet
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(date +%s)000000" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going

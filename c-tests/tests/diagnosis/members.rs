@@ -1,0 +1,82 @@
+//! Reloads and versions in a ring whose members differ.
+
+use c_tests::lab::Engine::{Corosync, Evensong};
+use c_tests::lab::Lab;
+use c_tests::{stage, Program};
+use serde_json::{json, Value};
+
+use crate::scene::{knet, udpu, Scene, FILE};
+
+#[test]
+fn case_f06_a_reload_names_the_members_on_which_it_failed() {
+    let Some(scene) = Scene::form(knet()) else { return };
+    let done = scene.reload();
+    assert_eq!((&*done.expect_success().stdout, &*done.stderr), ("Reloading corosync.conf...\nDone\n", ""));
+    scene.edit("token: 2000", "token: \u{1b}[2J");
+    let done = scene.reload();
+    assert!(done.code() == Some(7) && !done.stdout.contains("Done") && !done.stderr.contains('\u{1b}'), "{done:?}");
+    assert!(done.stderr.contains("node3 keeps its previous configuration: /etc/corosync/corosync.conf:5"), "{done:?}");
+    scene.lab.node(1).shell(&format!("rm {FILE}"));
+    let cfgtool = scene.lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool"));
+    let outcome: Value = serde_json::from_str(&cfgtool.args(["-R", "--json"]).run().stdout).expect("JSON");
+    let failed = outcome["failed"].as_array().into_iter().flatten().map(|failure| &failure["node"]);
+    assert!(outcome["done"] == false && failed.eq(&[json!(1), json!(3)]), "{outcome}");
+    scene.restore_files();
+    scene.reload().expect_success();
+}
+
+#[test]
+fn case_f11_the_hint_for_new_addresses_expels_no_node() {
+    let Some(scene) = Scene::form(knet()) else { return };
+    scene.edit("ring0_addr: 10.88.0.2", "ring0_addr: 10.88.7.2");
+    let done = scene.reload();
+    assert!(done.stderr.contains("add the new addresses as another link"), "{done:?}");
+}
+
+#[test]
+fn case_u08_status_shows_each_build_and_what_is_unknown() {
+    let version = Program::new(stage::usr().join("bin/evensong")).arg("--version").run().stdout;
+    let version = version.trim().strip_prefix("evensong ").expect("a version");
+    assert!(!version.starts_with("0.1.") && version.contains('+') == stage::root().join(".git").exists(), "{version}");
+    assert!(Program::new(stage::daemon()).arg("-v").run().stdout.contains(&format!("evensong {version},")));
+    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
+    lab.configure(udpu());
+    lab.form(&[Evensong, Evensong, Corosync]);
+    let scene = Scene { running: Vec::new(), group: None, socket: None, config: udpu(), lab };
+    assert!(scene.lab.node(1).log().contains(&format!("Evensong {version} ")));
+    let expected = format!(
+        "\nVersion   corosync on node3\n          evensong {version} on node1, node2\n\
+         Unknown   settings, reloads, clients and next start on node3\n"
+    );
+    scene.await_ok("the versions", |scene| {
+        let shown = scene.evensong(2, "status").stdout;
+        shown.contains(&expected).then_some(()).ok_or(shown)
+    });
+    assert!(scene.evensong(1, "metrics").stdout.contains(&format!("evensong_build_info{{version=\"{version}\"}} 1\n")));
+    let done = scene.reload();
+    assert_eq!(done.expect_success().stderr, "The result on node3 is unknown: it runs corosync; see its log\n");
+}
+
+#[test]
+fn case_u05_the_check_fails_where_the_unit_would() {
+    let Some(lab) = Lab::new(1) else { return };
+    lab.node(1).shell(&format!("rm {FILE}"));
+    let check = |name: &str| lab.node(1).program(stage::usr().join("sbin").join(name)).arg("-t").run();
+    let done = check("corosync");
+    assert!(done.code() == Some(8) && done.stderr.contains(FILE), "{done:?}");
+    assert!(check("evensongd").expect_success().stderr.contains("running a single node"));
+}
+
+#[test]
+fn case_u11_bash_completes_keys() {
+    let Some(lab) = Lab::new(1) else { return };
+    lab.start(&[1], Evensong);
+    let script = r#". "$0/share/bash-completion/completions/$1"; PATH=$0/sbin:$PATH; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
+        $(complete -p "$1" | sed 's/.*-F \([^ ]*\).*/\1/') "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}""#;
+    for (typed, completed) in
+        [("-g totem.tra", "totem.transport"), ("-m stats stats.window.b", "stats.window.bytes"), ("--qui", "--quiet")]
+    {
+        let bash = lab.node(1).program("bash").args(["-c", script]).arg(stage::usr()).arg("corosync-cmapctl");
+        assert_eq!(bash.args(typed.split(' ')).run().stdout.trim_end(), completed);
+    }
+}

@@ -1,0 +1,157 @@
+//! A cluster of three nodes, the means to damage it, and what the commands say about it.
+
+use std::time::{Duration, Instant};
+
+use c_tests::compile::source;
+use c_tests::lab::Engine::Evensong;
+use c_tests::lab::{Config, Group, Lab};
+use c_tests::{compile, stage, Against, Finished, Program, Running};
+use serde_json::Value;
+
+pub const FILE: &str = "/etc/corosync/corosync.conf";
+pub const KEY: &str = "/etc/corosync/authkey";
+/// Longer than any problem outlasts its repair.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+pub fn udpu() -> Config {
+    Config::default().token(2000).totem("token_coefficient: 0").section("quorum {\n  provider: corosync_votequorum\n}")
+}
+
+pub fn one_link() -> Config {
+    udpu().knet().crypto("aes256", "sha256")
+}
+
+pub fn knet() -> Config {
+    one_link().links(&[0, 1])
+}
+
+pub struct Scene {
+    /// Programs that run until the repair.
+    pub running: Vec<Running>,
+    pub group: Option<Group>,
+    pub socket: Option<std::net::UdpSocket>,
+    pub config: Config,
+    pub lab: Lab,
+}
+
+impl Scene {
+    pub fn form(config: Config) -> Option<Scene> {
+        let lab = Lab::new(3)?;
+        lab.configure(config.clone());
+        lab.single();
+        lab.form(&[Evensong; 3]);
+        Some(Scene { running: Vec::new(), group: None, socket: None, config, lab })
+    }
+
+    fn command(&self, node: usize, line: &str) -> Program {
+        self.lab.node(node).program(stage::usr().join("bin/evensong")).args(line.split(' ')).timeout(PATIENCE)
+    }
+
+    pub fn evensong(&self, node: usize, line: &str) -> Finished {
+        self.command(node, line).run()
+    }
+
+    pub fn history(&self, node: usize) -> Vec<Value> {
+        serde_json::from_str(&self.evensong(node, "history --json").expect_success().stdout).expect("JSON")
+    }
+
+    /// The problems that each node lists. A busy machine really pauses daemons, so unless those `pauses` count, this
+    /// follows the advice and clears them.
+    pub fn problems(&self, nodes: &[usize], pauses: bool) -> Vec<Vec<Value>> {
+        let running: Vec<Running> = nodes.iter().map(|node| self.command(*node, "status --json").spawn()).collect();
+        let problems = |running: Running| {
+            let done = running.finish();
+            let status: Value = serde_json::from_str(&done.stdout).unwrap_or_else(|_| panic!("{done:?}"));
+            let problems = status["problems"].as_array().expect("a list").clone();
+            assert_eq!(done.code() == Some(0), problems.is_empty() && status["quorum"]["quorate"] == true, "{done:?}");
+            problems
+        };
+        let answers: Vec<Vec<Value>> = running.into_iter().map(problems).collect();
+        if !pauses && answers.concat().iter().any(|problem| problem["kind"] == "paused") {
+            nodes.iter().for_each(|node| _ = self.lab.node(*node).tool("corosync-cmapctl -C schedmiss"));
+        }
+        answers
+    }
+
+    #[track_caller]
+    pub fn await_ok(&self, what: &str, check: impl Fn(&Scene) -> Result<(), String>) {
+        let deadline = Instant::now() + PATIENCE;
+        while let Err(found) = check(self) {
+            assert!(Instant::now() < deadline, "{what}: {found}\n{}", self.lab.log_tails());
+            std::thread::sleep(Duration::from_millis(300));
+        }
+    }
+
+    #[track_caller]
+    pub fn await_health(&self, when: &str) {
+        self.await_ok(&format!("health {when}"), |scene| {
+            let problems = scene.problems(&[1, 2, 3], false);
+            problems.concat().is_empty().then_some(()).ok_or_else(|| format!("{problems:#?}"))
+        });
+    }
+
+    pub fn shell(&self, command: &str) {
+        self.lab.node(3).shell(command);
+    }
+
+    /// Replaces text in node 3's file.
+    pub fn edit(&self, from: &str, to: &str) {
+        let text = std::fs::read_to_string(self.lab.node(3).path(FILE)).expect("the file");
+        assert!(text.contains(from), "{from}");
+        self.lab.node(3).write(FILE, text.replace(from, to));
+    }
+
+    /// Restarts node 3 after a change.
+    pub fn restart_with(&self, change: impl FnOnce(&Scene)) {
+        if self.lab.node(3).is_running() {
+            self.lab.node(3).stop();
+        }
+        change(self);
+        self.lab.node(3).launch(Evensong);
+        self.lab.node(3).wait_for_log("Ready for clients");
+    }
+
+    pub fn restart_edited(&self, from: &str, to: &str) {
+        self.restart_with(|scene| scene.edit(from, to));
+    }
+
+    pub fn restore_files(&self) {
+        self.lab.configure(self.config.clone());
+    }
+
+    pub fn reload(&self) -> Finished {
+        self.lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-R").timeout(PATIENCE).run()
+    }
+
+    /// Adds a firewall rule on node 3 to the hook `input` or `output`.
+    pub fn firewall(&self, hook: &str, rule: &str) {
+        let chain = format!("add table inet f\nadd chain inet f {hook} {{ type filter hook {hook} priority 0; }}");
+        self.lab.rules(3, &format!("{chain}\nadd rule inet f {hook} {rule}\n"));
+    }
+
+    /// Keeps the ring busy with frames of full size.
+    pub fn talk(&mut self) {
+        self.group.insert(Group::join(&self.lab, "talk", &[1, 2])).talk(&[0], 50, 3000);
+    }
+
+    pub fn client(&self, node: usize, name: &str) -> Program {
+        self.lab.node(node).client(compile(&source(name), Against::Staged)).timeout(3 * PATIENCE)
+    }
+
+    /// Starts a quorum device on a node.
+    pub fn device(&mut self, node: usize, vote: &str) {
+        self.running.push(self.client(node, "lab/device.c").arg(vote).spawn());
+    }
+
+    /// Node 3 gets a member of a group that never reads, and node 1 sends it this many megabytes.
+    pub fn stall_reader(&mut self, megabytes: usize) {
+        for (node, commands) in [(3, ["stall", "join"]), (1, ["join", &format!("send {} 100000 0", 10 * megabytes)])] {
+            let mut client = self.client(node, "lab/flow.c").args(["held", &node.to_string()]).spawn();
+            for command in commands {
+                client.say(command);
+                client.line().expect("an answer");
+            }
+            self.running.push(client);
+        }
+    }
+}
