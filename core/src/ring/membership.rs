@@ -737,7 +737,7 @@ impl Membership {
 
     /// Takes a loss probe. That of a withdrawn node replaces its last join, which was probably lost.
     pub fn on_probe(&mut self, from: NodeId, probe: Probe, call: &mut Call<'_>) -> Option<Transition> {
-        let has_left = self.loss.on_probe(from, probe, self.installed.seq, call.env, call.outputs);
+        let has_left = self.loss.on_probe(from, probe, (self.installed.seq, &self.members), call.env, call.outputs);
         let members = match &self.state {
             _ if !has_left || self.supervisor.is_closed() => return None,
             State::Gather => return self.round.open.on_gone(from).then(|| self.review(call))?,

@@ -104,8 +104,15 @@ impl LossMonitor {
         }
     }
 
-    /// Takes a probe. Returns whether its sender has withdrawn since the ring `installed` formed.
-    pub fn on_probe(&mut self, from: NodeId, probe: Probe, installed: u64, env: &Env, outputs: &mut Outputs) -> bool {
+    /// Takes a probe. Returns whether its sender has withdrawn since the `installed` ring of these members formed.
+    pub fn on_probe(
+        &mut self,
+        from: NodeId,
+        probe: Probe,
+        (installed, members): (u64, &[NodeId]),
+        env: &Env,
+        outputs: &mut Outputs,
+    ) -> bool {
         let was_withdrawn = probe.withdrawn && self.links.withdrawn().any(|node| node == from);
         if from == env.me || from == ALL || !self.timer.is_running() || !self.links.on_probe(from, probe, env.now) {
             return false;
@@ -117,7 +124,8 @@ impl LossMonitor {
             self.returns_at = env.now.after(tokens(UNMEASURED, env));
         }
         let has_withdrawn = probe.withdrawn && probe.ring_seq > installed;
-        if has_withdrawn && !was_withdrawn {
+        // This ring may have formed without it before the probe arrived.
+        if (has_withdrawn || probe.withdrawn && !members.contains(&from)) && !was_withdrawn {
             let text = format!("Node {} has left the ring because its links lose packets. {ADVICE}", from.0);
             log(outputs, LogLevel::Warning, text);
         }
