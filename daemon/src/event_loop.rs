@@ -477,7 +477,8 @@ impl<S: Surroundings> EventLoop<S> {
             self.network.as_ref().and_then(|network| network.wait(now.system)),
             self.longest_sleep(),
             self.sentinel.as_ref().and_then(Sentinel::longest_sleep),
-            retry.then_some(RETRY),
+            // The signal to stop may have been read while spinning, and a lone node has no timers.
+            (retry || self.stop.is_some()).then_some(RETRY),
             (!self.outputs.effects.outbox.is_empty()).then_some(STORE_POLL),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
             self.outputs.health.deadline().map(|due| due.saturating_duration_since(now.system)),

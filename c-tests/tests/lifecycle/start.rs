@@ -217,3 +217,13 @@ fn a_second_instance_on_the_host_is_a_second_directory() {
     member(&first, &["a"]);
     member(&second, &["a"]);
 }
+
+#[test]
+fn a_lone_node_stops_on_a_signal_that_it_reads_while_spinning() {
+    let cmapctl = c_tests::stage::usr().join("sbin/corosync-cmapctl");
+    for _ in 0..10 {
+        let mut daemon = Setup::default().config("evensong {\n  spin_us: 10000\n}\n").start();
+        daemon.client(&cmapctl).run().expect_success();
+        assert!(daemon.stop().0.success());
+    }
+}
