@@ -221,8 +221,9 @@ fn a_second_instance_on_the_host_is_a_second_directory() {
 #[test]
 fn a_lone_node_stops_on_a_signal_that_it_reads_while_spinning() {
     let cmapctl = c_tests::stage::usr().join("sbin/corosync-cmapctl");
+    let config = format!("{}evensong {{\n  spin_us: 10000\n}}\n", c_tests::daemon::CONFIG);
     for _ in 0..10 {
-        let mut daemon = Setup::default().config("evensong {\n  spin_us: 10000\n}\n").start();
+        let mut daemon = Setup::default().config(&config).start();
         daemon.client(&cmapctl).run().expect_success();
         assert!(daemon.stop().0.success());
     }
