@@ -18,7 +18,7 @@ pub struct Options {
     /// History files, or directories with them, of any nodes [default: the daemon's state directory]
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Show only events from this time on: an age such as 90s, 10m, 2h or 7d, or [YYYY-MM-DD] [HH:MM[:SS]], or RFC 3339
+    /// Show only events from this time on: an age (90s, 10m, 2h, 7d), YYYY-MM-DD and/or HH:MM:SS, or RFC 3339
     #[arg(long, value_name = "TIME", value_parser = |text: &str| parse_time(text, Local::now()))]
     since: Option<DateTime<Local>>,
     /// The configuration file that names the state directory
