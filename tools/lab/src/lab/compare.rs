@@ -23,13 +23,27 @@ pub fn check(streams: &[&Stream]) -> Result<(), String> {
     for stream in streams {
         for (rings, got) in stream.stays() {
             let (earlier, stay) = (stays.entry(rings).or_default(), (*stream, got));
+            let escorted = came_with_corosync(streams, rings.0);
             for other in earlier.iter().filter(|(other, _)| !were_partitioned(rings, stream, other)) {
-                same_stay(rings, stay.clone(), other.clone(), &originals)?;
+                same_stay(rings, stay.clone(), other.clone(), &originals, &escorted)?;
             }
             earlier.push(stay);
         }
     }
     Ok(())
+}
+
+/// The members that came to a ring from the same one as a member on corosync.
+fn came_with_corosync(streams: &[&Stream], ring: RingId) -> BTreeSet<Address> {
+    let previous = |stream: &Stream| {
+        let mut rings = stream.events.iter().rev().filter_map(|event| match event {
+            Event::Ring(id, _) => Some(*id),
+            _ => None,
+        });
+        rings.find(|id| *id == ring).and_then(|_| rings.next())
+    };
+    let mixed: Vec<RingId> = streams.iter().filter(|it| it.original).filter_map(|it| previous(it)).collect();
+    streams.iter().filter(|it| previous(it).is_some_and(|id| mixed.contains(&id))).map(|it| it.own).collect()
 }
 
 /// A member and its events between two rings.
@@ -110,8 +124,9 @@ fn same_stay(
     (one, mut got): (&Stream, Vec<Event>),
     (other, mut expected): (&Stream, Vec<Event>),
     originals: &BTreeSet<Address>,
+    escorted: &BTreeSet<Address>,
 ) -> Result<(), String> {
-    let from = excused(originals, (one.own, &reach(&got)), (other.own, &reach(&expected)));
+    let from = excused(originals, escorted, (one.own, &reach(&got)), (other.own, &reach(&expected)));
     if !from.is_empty() {
         (got, expected) = (from_number(got, &from), from_number(expected, &from));
     }
@@ -131,9 +146,11 @@ fn same_stay(
 ///
 /// A message that a change cut in two is lost to those who come new where the sender or they are of
 /// the original, and frames leave no way to help it. An original loses all that another one sends
-/// until that has nothing left to send.
+/// until that has nothing left to send. An `escorted` sender cannot restart its message either, because a corosync
+/// member holds the first part.
 fn excused(
     originals: &BTreeSet<Address>,
+    escorted: &BTreeSet<Address>,
     (one, of_one): (Address, &BTreeMap<Address, (u64, u64)>),
     (other, of_other): (Address, &BTreeMap<Address, (u64, u64)>),
 ) -> BTreeMap<Address, u64> {
@@ -142,7 +159,7 @@ fn excused(
         let began = has.get(&sender).map_or(end, |(began, _)| *began);
         let most = match (originals.contains(&sender), originals.contains(&reader)) {
             (true, true) => u64::MAX,
-            (false, false) => 0,
+            (false, false) => u64::from(escorted.contains(&sender) && !escorted.contains(&reader)),
             _ => 1,
         };
         (began > first && began - first <= most).then_some(began)
@@ -275,6 +292,20 @@ mod tests {
                 expected
             );
         }
+    }
+
+    #[test]
+    fn a_sender_that_comes_with_corosync_cannot_restart_a_message() {
+        let verdict = |row: &str, original: bool| {
+            let lines =
+                |before, row| [before, "v 1:1 2:1 3:1 +1:1:4 +2:1:4 +3:1:4", "r 1 8 1 2 3", row, "r 1 12 1 2 3"];
+            let [sender, peer] = [1, 2].map(|node| stream((node, 1), &lines("r 1 4 1 2", "m 1 1 5 3")));
+            check(&[&sender, &Stream { original, ..peer }, &stream((3, 1), &lines("r 3 4 3", row))]).is_ok()
+        };
+        assert_eq!(
+            [verdict("m 1 1 6 2", true), verdict("m 1 1 6 2", false), verdict("m 1 1 7 1", true)],
+            [true, false, false]
+        );
     }
 
     #[test]
