@@ -183,7 +183,8 @@ impl Heartbeat {
     /// Takes the pong to a ping, unless it is replayed or overtaken.
     pub fn on_pong(&mut self, ping: Stamp, loaded: bool, settings: &LinkSettings, now: Instant) -> Option<Answer> {
         let Stamp { number, sent } = ping;
-        let is_new = Some(sent) > self.answered && number > self.answered_number;
+        // Path MTU discovery sends several pings at one instant.
+        let is_new = Some(sent) >= self.answered && number > self.answered_number;
         if !is_new || Some(sent) > self.last_ping || number > self.last_number {
             return None;
         }

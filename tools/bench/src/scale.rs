@@ -34,8 +34,8 @@ const SHORT_COEFFICIENT_MS: u32 = 65;
 const COEFFICIENT_MS: u32 = 650;
 /// Messages before the throughput counts. They pass once through each member's ring buffer, whose pages fault in.
 const WARM_UP_MESSAGES: usize = 6000;
-/// After a busy start, evensong pings its links more often for about 5 s. Only a quick run does not wait for that.
-const SETTLING_SECONDS: f64 = 8.0;
+/// Between path MTU discovery and the idle figures.
+const SETTLING_SECONDS: f64 = 1.0;
 
 /// In the order of measurement.
 const FIGURES: [(&str, &str); 6] = [
@@ -160,7 +160,7 @@ impl Run<'_> {
     fn idle(&mut self, lab: &Lab) -> Result<(), String> {
         let mean = |of: fn(&Node) -> f64| lab.nodes().iter().map(of).sum::<f64>() / lab.nodes().len() as f64;
         self.wait_for_mtu(lab)?;
-        self.session.interrupt.sleep(if self.seconds < 1.0 { 0.5 } else { SETTLING_SECONDS })?;
+        self.session.interrupt.sleep(SETTLING_SECONDS)?;
         let cpu = CpuMeter::start(lab);
         self.session.interrupt.sleep(self.seconds)?;
         self.figures.push(cpu.per_daemon());

@@ -341,3 +341,14 @@ fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
         assert!((63..=126).contains(&pings_per_second(63, silent)), "silent: {silent}");
     }
 }
+
+#[test]
+fn path_mtu_discovery_is_not_taken_for_loss() {
+    let mut pair = Pair::new(Policy::Passive);
+    for _ in 0..700 {
+        assert_eq!(pair.quality(0).loss_percent, 0, "at {:?}", pair.now);
+        pair.run(100);
+    }
+    // One ping per interval of 750 ms, and a few with each search.
+    assert!(pair.engines[0].stats().links[0].2.ping.tx_packets < 120);
+}
