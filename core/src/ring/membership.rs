@@ -356,6 +356,7 @@ impl Membership {
             return None;
         }
         if members.len() == 1 {
+            self.loss.doubts(&self.round.open, call.env, call.outputs);
             return Some(self.install_singleton(call));
         }
         let (ring, addrs, entries) =
@@ -712,7 +713,8 @@ impl Membership {
             return self.check_consensus(call);
         } else if self.round.poll_consensus(due, env) {
             self.counters.disagreed += u64::from(!self.round.is_closed());
-            return self.review(call);
+            let doubts = self.loss.doubts(&self.round.open, env, call.outputs);
+            return if doubts { Some(self.withdraw(call)) } else { self.review(call) };
         } else if self.loss.expire(due) {
             return self.poll_loss(call);
         } else if let Some(demand) = self.supervisor.on_timer(due, call) {

@@ -405,6 +405,11 @@ impl GatherState {
         &self.proposal.proc
     }
 
+    /// Whether this node has itself marked `node` failed.
+    pub fn misses(&self, node: NodeId) -> bool {
+        self.silent.contains_key(&node) || self.refused.contains_key(&node)
+    }
+
     /// The proposed members, sorted.
     pub fn proposed(&self) -> &[NodeId] {
         &self.proposal.members

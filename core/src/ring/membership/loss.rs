@@ -184,6 +184,17 @@ impl LossMonitor {
         })
     }
 
+    /// Withdraws if this node's loss is the likely reason why `gather` leaves it alone, or marks a peer failed whose
+    /// probes arrive. corosync would adopt that mark, and each later merge would stall the others again.
+    pub fn doubts(&mut self, gather: &GatherState, env: &Env, outputs: &mut Outputs) -> bool {
+        let is_affected = gather.proposed().len() == 1 || self.links.lossy_probers().any(|node| gather.misses(node));
+        let doubts = is_affected && self.stalled && gather.named().len() > 2 && self.links.hears_none_well();
+        if doubts && !self.is_withdrawn() {
+            self.withdraw(env, outputs);
+        }
+        doubts
+    }
+
     fn withdraw(&mut self, env: &Env, outputs: &mut Outputs) {
         (self.withdrawn, self.returns_at) = (Some(env.me), env.now.after(tokens(UNMEASURED, env)));
         let text = format!(

@@ -53,6 +53,16 @@ impl Link {
         self.gaps_in(RECENT) >= LOSSY_GAPS
     }
 
+    fn loses_probes(&self) -> bool {
+        self.probe.is_some() && self.is_lossy()
+    }
+
+    /// Whether two adjacent recent samples have no gap.
+    fn has_run(&self) -> bool {
+        let good = !self.gaps & ((1 << self.samples.min(RECENT)) - 1);
+        good & good >> 1 != 0
+    }
+
     fn is_doubtful(&self) -> bool {
         self.gaps_in(RECENT) >= LOSSY_GAPS / 2
     }
@@ -193,7 +203,18 @@ impl Links {
 
     /// Whether a peer that sends probes, and so can withdraw, may be the cause of this node's loss.
     pub fn may_blame_peer(&self) -> bool {
-        self.reception() != Reception::Poor && self.present().any(|(_, link)| link.probe.is_some() && link.is_lossy())
+        self.reception() != Reception::Poor && self.lossy_probers().next().is_some()
+    }
+
+    /// The peers whose probes are lossy.
+    pub fn lossy_probers(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.present().filter(|(_, link)| link.loses_probes()).map(|(node, _)| node)
+    }
+
+    /// Whether there are such peers, and no other link has carried three packets in a row lately. That is all that
+    /// corosync may send between two attempts to commit.
+    pub fn hears_none_well(&self) -> bool {
+        self.lossy_probers().next().is_some() && self.present().all(|(_, link)| link.loses_probes() || !link.has_run())
     }
 
     /// Whether there is loss, and one of `peers` can only be measured by more of its joins.
@@ -299,6 +320,21 @@ mod tests {
             assert_eq!(new.map(|probe| links.on_probe(node, probe, Instant(0))), [true, false, false]);
         }
         assert_eq!(links.reception(), Reception::Good);
+    }
+
+    #[test]
+    fn a_few_joins_in_a_row_show_that_the_loss_is_the_peers() {
+        let hears_none_well = |joins: &[u64]| {
+            let mut links = Links::default();
+            for counter in (0..100).step_by(5) {
+                links.on_probe(NodeId(2), Probe { counter, ..Probe::default() }, Instant(0));
+            }
+            joins.iter().for_each(|at| links.on_join(NodeId(3), Span(100), Instant(100 * at)));
+            links.hears_none_well()
+        };
+        assert!(hears_none_well(&[]) && hears_none_well(&[0, 1, 5, 9, 10, 16]));
+        assert!(!hears_none_well(&[0, 1, 2, 14, 15, 27]));
+        assert!(!measured([(1, Reception::Good); 2]).hears_none_well());
     }
 
     #[test]
