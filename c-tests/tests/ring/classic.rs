@@ -6,7 +6,7 @@ use c_tests::lab::{Config, Group, Lab};
 /// Node 2 goes bad while all talk. Nodes 1 and 3 must go on together, and node 2 must return afterwards.
 fn without_node_2(config: Config, engines: [Engine; 3], fault: impl Fn(&Lab), check: impl Fn(&Lab)) {
     let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
-    lab.configure(config.token(600).totem("token_coefficient: 0"));
+    lab.configure(config.totem("token_coefficient: 0"));
     lab.form(&engines);
     lab.single();
     lab.pin_neighbours();
@@ -37,7 +37,7 @@ fn names_node_2(lab: &Lab) {
 #[test]
 fn a_node_that_receives_nothing_is_the_only_one_to_go() {
     let drop_all = |lab: &Lab| lab.rules(2, "add rule netdev lab loss drop\n");
-    without_node_2(Config::default(), [Corosync, Evensong, Evensong], drop_all, |_| {});
+    without_node_2(Config::default().token(600), [Corosync, Evensong, Evensong], drop_all, |_| {});
 }
 
 #[test]
@@ -46,11 +46,13 @@ fn case_r01_a_node_with_heavy_loss_withdraws() {
         lab.loss(2, 80);
         drop_from_node_2(lab, "numgen random mod 100 < 80");
     };
-    without_node_2(Config::default().transport("udpu"), [Corosync, Evensong, Evensong], fault, names_node_2);
+    // 60 joins per consensus timeout, nearly as with the defaults. With 14, this loss would act like 96 %.
+    let config = Config::default().transport("udpu").token(1500).totem("join: 30");
+    without_node_2(config, [Corosync, Evensong, Evensong], fault, names_node_2);
 }
 
 #[test]
 fn case_f03_a_node_that_loses_every_other_packet_withdraws() {
     let fault = |lab: &Lab| drop_from_node_2(lab, "numgen inc mod 2 == 0");
-    without_node_2(Config::default().knet(), [Corosync, Evensong, Evensong], fault, names_node_2);
+    without_node_2(Config::default().knet().token(600), [Corosync, Evensong, Evensong], fault, names_node_2);
 }
