@@ -258,6 +258,23 @@ fn outages_and_loss_on_all_links_remove_nobody() {
     }
 }
 
+#[test]
+fn a_crash_during_loss_on_all_links_leaves_the_others_together() {
+    for case in Case::all(3, 4).filter(|case| !case.knet) {
+        let mut scenario = case.start();
+        expect_stalls(&mut scenario, true);
+        scenario.world.network.for_all(|link| link.loss = 400_000);
+        scenario.run(token_ms(&scenario));
+        scenario.world.cut_where(|from, to| from == case.bad || to == case.bad);
+        let recovery = recovery_ms(&scenario);
+        for _ in 0..3 * recovery / STEP_MS {
+            scenario.run(STEP_MS);
+            assert!(case.healthy().all(|host| scenario.members(host).len() >= 2), "{case:?}");
+        }
+        assert!(case.healthy().all(|host| scenario.members(host).len() == 2), "{case:?}");
+    }
+}
+
 /// The port towards `slow` drops to 1 Mbit/s during a flood. With `is_cut`, nothing that they send arrives either.
 fn trickle(case: Case, slow: &[usize], is_cut: bool) {
     let sender = (0..case.hosts).find(|host| !slow.contains(host)).expect("a majority is healthy");

@@ -150,7 +150,7 @@ impl LossMonitor {
         }
         self.links.expire(recovery_time(config), ring.gathering, *now);
         self.stalled = is_overdue(self.progress_at, config, *now);
-        if self.is_withdrawn() && self.may_return(*now) {
+        if self.is_withdrawn() && self.may_return(ring.rule, *me, *now) {
             self.withdrawn = None;
             log(outputs, LogLevel::Notice, "Rejoining the other nodes after packet loss".to_owned());
         }
@@ -184,11 +184,13 @@ impl LossMonitor {
         })
     }
 
-    /// Withdraws if this node's loss is the likely reason why `gather` leaves it alone, or marks a peer failed whose
-    /// probes arrive. corosync would adopt that mark, and each later merge would stall the others again.
+    /// Withdraws if this node's loss is the likely reason why `gather` leaves it alone, or marks a peer failed, while lossy
+    /// probes of that peer arrive. corosync would adopt that mark, and each later merge would stall the others again.
     pub fn doubts(&mut self, gather: &GatherState, env: &Env, outputs: &mut Outputs) -> bool {
-        let is_affected = gather.proposed().len() == 1 || self.links.lossy_probers().any(|node| gather.misses(node));
-        let doubts = is_affected && self.stalled && gather.named().len() > 2 && self.links.hears_none_well();
+        let within = Span(env.config.token.0 / 2);
+        let witnesses = || self.links.lossy_probers(within, env.now);
+        let is_affected = witnesses().any(|node| gather.proposed().len() == 1 || gather.misses(node));
+        let doubts = is_affected && self.stalled && gather.named().len() > 2 && self.links.alone_hears_none_well();
         if doubts && !self.is_withdrawn() {
             self.withdraw(env, outputs);
         }
@@ -207,7 +209,12 @@ impl LossMonitor {
     }
 
     /// Whether the links have recovered, cannot be measured, or are needed for a majority.
-    fn may_return(&self, now: Instant) -> bool {
+    fn may_return(&self, rule: &QuorumRule, me: NodeId, now: Instant) -> bool {
+        let withdrawn = Vec::from_iter(self.links.withdrawn());
+        let others = rule.votes.keys().copied().filter(|node| *node != me && !withdrawn.contains(node));
+        if !withdrawn.is_empty() && !rule.is_majority(others) {
+            return true;
+        }
         let has_majority = self.links.reports().map(|(_, probe)| probe.majority).reduce(|one, other| one || other);
         self.links.have_recovered() || now >= self.returns_at || has_majority == Some(false)
     }

@@ -203,18 +203,20 @@ impl Links {
 
     /// Whether a peer that sends probes, and so can withdraw, may be the cause of this node's loss.
     pub fn may_blame_peer(&self) -> bool {
-        self.reception() != Reception::Poor && self.lossy_probers().next().is_some()
+        self.reception() != Reception::Poor && self.present().any(|(_, link)| link.loses_probes())
     }
 
-    /// The peers whose probes are lossy.
-    pub fn lossy_probers(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.present().filter(|(_, link)| link.loses_probes()).map(|(node, _)| node)
+    /// The peers whose probes are lossy, and have arrived `within` this time.
+    pub fn lossy_probers(&self, within: Span, now: Instant) -> impl Iterator<Item = NodeId> + '_ {
+        let is_witness = move |link: &Link| link.loses_probes() && now.since(link.heard) < within;
+        self.present().filter(move |(_, link)| is_witness(link)).map(|(node, _)| node)
     }
 
-    /// Whether there are such peers, and no other link has carried three packets in a row lately. That is all that
+    /// Whether no other link has carried three packets in a row lately, and no peer reports the same. That is all that
     /// corosync may send between two attempts to commit.
-    pub fn hears_none_well(&self) -> bool {
-        self.lossy_probers().next().is_some() && self.present().all(|(_, link)| link.loses_probes() || !link.has_run())
+    pub fn alone_hears_none_well(&self) -> bool {
+        self.0.values().all(|link| link.loses_probes() || !link.has_run())
+            && self.reports().all(|(_, probe)| probe.reception != Reception::Poor)
     }
 
     /// Whether there is loss, and one of `peers` can only be measured by more of its joins.
@@ -330,11 +332,14 @@ mod tests {
                 links.on_probe(NodeId(2), Probe { counter, ..Probe::default() }, Instant(0));
             }
             joins.iter().for_each(|at| links.on_join(NodeId(3), Span(100), Instant(100 * at)));
-            links.hears_none_well()
+            links.alone_hears_none_well()
         };
         assert!(hears_none_well(&[]) && hears_none_well(&[0, 1, 5, 9, 10, 16]));
         assert!(!hears_none_well(&[0, 1, 2, 14, 15, 27]));
-        assert!(!measured([(1, Reception::Good); 2]).hears_none_well());
+        assert!(!measured([(1, Reception::Good); 2]).alone_hears_none_well());
+        let all_lose = measured([(2, Reception::Poor); 2]);
+        assert!(!all_lose.alone_hears_none_well());
+        assert_eq!([9, 10].map(|now| all_lose.lossy_probers(Span(10), Instant(now)).count()), [2, 0]);
     }
 
     #[test]
