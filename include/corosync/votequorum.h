@@ -107,6 +107,26 @@ __asm__(".weak evensong_current_votequorum_h; .hidden evensong_current_votequoru
 #define VOTEQUORUM_NODESTATE_LEAVING 3
 
 /**
+ * The node's quorum device has set extra information.
+ */
+#define VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO 1024
+
+/**
+ * Maximum size of a quorum device's extra information.
+ */
+#define VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE 4096
+
+/**
+ * Layouts of the argument of `votequorum_model_initialize`.
+ */
+enum votequorum_model_t {
+  /**
+   * `votequorum_model_v1_data_t`.
+   */
+  VOTEQUORUM_MODEL_V1 = 1,
+};
+
+/**
  * Connection handle from `votequorum_initialize`. 0 is never valid.
  */
 typedef uint64_t votequorum_handle_t;
@@ -184,6 +204,42 @@ struct votequorum_callbacks_t {
 };
 
 /**
+ * Called when a node's quorum device sets its extra information, and for each node that has any
+ * after a membership change. `ei_size` is 0 if it was removed.
+ */
+typedef void (*votequorum_qdevice_extra_info_fn_t)(votequorum_handle_t handle,
+                                                   uint64_t context,
+                                                   uint32_t nodeid,
+                                                   uint32_t ei_size,
+                                                   void *extra_info);
+
+/**
+ * Callbacks of `votequorum_model_initialize`. Each may be NULL.
+ */
+struct votequorum_model_v1_data_t {
+  /**
+   * `VOTEQUORUM_MODEL_V1`.
+   */
+  enum votequorum_model_t model;
+  /**
+   * Quorum callback.
+   */
+  votequorum_quorum_notification_fn_t votequorum_quorum_notify_fn;
+  /**
+   * Expected votes callback.
+   */
+  votequorum_expectedvotes_notification_fn_t votequorum_expectedvotes_notify_fn;
+  /**
+   * Membership callback.
+   */
+  votequorum_nodelist_notification_fn_t votequorum_nodelist_notify_fn;
+  /**
+   * Extra information callback.
+   */
+  votequorum_qdevice_extra_info_fn_t votequorum_qdevice_extra_info_fn;
+};
+
+/**
  * Vote and quorum information for a node.
  */
 struct votequorum_info {
@@ -247,6 +303,55 @@ extern "C" {
  */
 cs_error_t votequorum_initialize(votequorum_handle_t *handle,
                                  struct votequorum_callbacks_t *callbacks);
+
+/**
+ * Connects to the votequorum service, with a callback for the extra information of quorum devices.
+ *
+ * Works like `votequorum_initialize`. `model` is copied and may be NULL; its field `model` must be
+ * `VOTEQUORUM_MODEL_V1`.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_LIBRARY`: The daemon is not running, or votequorum is not its quorum provider.
+ * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+ * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
+ */
+cs_error_t votequorum_model_initialize(votequorum_handle_t *handle,
+                                       const struct votequorum_model_v1_data_t *model);
+
+/**
+ * Gets the extra information of a node's quorum device.
+ *
+ * Copies what `nodeid` (0: the local node) has set with `votequorum_set_qdevice_extra_info` to
+ * `extra_info`, which must hold `VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE` bytes, and stores its
+ * length in `ei_size`. The length is 0 if there is none.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: The node is unknown.
+ * - `CS_ERR_ACCESS`: The quorum options do not allow a device.
+ */
+cs_error_t votequorum_get_qdevice_extra_info(votequorum_handle_t handle,
+                                             unsigned int nodeid,
+                                             uint32_t *ei_size,
+                                             void *extra_info);
+
+/**
+ * Sets the extra information of the local quorum device.
+ *
+ * Sends `ei_size` bytes at `extra_info` to all members, and later to nodes that join. NULL or a
+ * size of 0 removes the information, as does `votequorum_qdevice_unregister`. Members that run
+ * corosync 3.1 discard it with a warning.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_INVALID_PARAM`: `ei_size` exceeds `VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE`.
+ * - `CS_ERR_NOT_EXIST`: No device is registered on this node.
+ * - `CS_ERR_ACCESS`: The quorum options do not allow a device.
+ */
+cs_error_t votequorum_set_qdevice_extra_info(votequorum_handle_t handle,
+                                             uint32_t ei_size,
+                                             const void *extra_info);
 
 /**
  * Closes a connection to the votequorum service.
@@ -452,5 +557,7 @@ cs_error_t votequorum_qdevice_poll(votequorum_handle_t handle,
 typedef struct votequorum_node_t votequorum_node_t;
 typedef struct votequorum_ring_id_t votequorum_ring_id_t;
 typedef struct votequorum_callbacks_t votequorum_callbacks_t;
+typedef enum votequorum_model_t votequorum_model_t;
+typedef struct votequorum_model_v1_data_t votequorum_model_v1_data_t;
 
 #endif /* EVENSONG_VOTEQUORUM_H */

@@ -2,6 +2,7 @@
 
 mod agreement;
 mod cases;
+mod extra_info;
 mod news;
 mod stall;
 mod table;

@@ -314,7 +314,7 @@ fn devices_without_end() {
     let mut bytes = Vec::new();
     Message::Device { registered: false, name: b"QDEV".to_vec() }.encode(&mut bytes);
     let message = &mut bytes[5..];
-    assert_eq!(Message::decode(4, message, Order::NATIVE), Ok(None));
+    assert_eq!(Message::decode(5, message, Order::NATIVE), Ok(None));
     message[20..275].fill(b'x');
     assert_eq!(Message::decode(2, message, Order::NATIVE).map_err(|error| error.fault), Err(Fault::Value));
     message[274] = 0;

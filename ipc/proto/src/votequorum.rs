@@ -3,6 +3,9 @@
 use crate::ids::{NodeId, RingId};
 use crate::{coded, coded_struct};
 
+/// Most bytes of a quorum device's extra information.
+pub const EXTRA_INFO_MAX: usize = 4096;
+
 coded_struct! {
     /// A node and its state.
     pub struct NodeState {
@@ -103,6 +106,16 @@ coded! {
             /// Whether its vote is enough.
             wins: bool,
         },
+        /// votequorum_set_qdevice_extra_info. After this or the next request, a client also gets [`Event::ExtraInfo`].
+        0x050b => SetExtraInfo {
+            /// Empty to remove it.
+            info: Vec<u8>,
+        },
+        /// votequorum_get_qdevice_extra_info.
+        0x050c => ExtraInfo {
+            /// The node; 0: this one.
+            node: NodeId,
+        },
     }
 }
 
@@ -113,6 +126,11 @@ coded! {
         1 => Info {
             /// What is known of the node.
             info: Info,
+        },
+        /// To `ExtraInfo`.
+        2 => ExtraInfo {
+            /// Empty if there is none.
+            info: Vec<u8>,
         },
     }
 }
@@ -146,6 +164,15 @@ coded! {
             context: u64,
             /// Votes expected in the whole cluster.
             votes: u32,
+        },
+        /// votequorum_qdevice_extra_info_fn_t.
+        0x0584 => ExtraInfo {
+            /// What the program gave when it started tracking.
+            context: u64,
+            /// The node whose device has set it.
+            node: NodeId,
+            /// Empty if it was removed.
+            info: Vec<u8>,
         },
     }
 }

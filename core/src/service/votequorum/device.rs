@@ -4,6 +4,7 @@
 //! for its next poll, up to `sync_timeout`. The caller sends the [flags](Device::flags) whenever they change.
 
 use evensong_proto::ids::ClientId;
+use evensong_proto::votequorum::EXTRA_INFO_MAX;
 use evensong_proto::Status;
 
 use super::nodes::flag;
@@ -31,6 +32,8 @@ pub struct Device {
     master_wins: bool,
     /// Whether the current registration has set it.
     claims_win: bool,
+    /// The extra information that the current registration has set.
+    extra: Vec<u8>,
 }
 
 impl Device {
@@ -68,6 +71,7 @@ impl Device {
             (self.deadline().is_some(), flag::DEVICE_ALIVE),
             (self.has_voted(), flag::DEVICE_VOTES),
             (self.claims_win, flag::DEVICE_WINS),
+            (!self.extra.is_empty(), flag::DEVICE_EXTRA),
         ];
         bits.into_iter().filter(|(set, _)| *set).map(|(_, bit)| bit).sum()
     }
@@ -103,7 +107,7 @@ impl Device {
 
     pub fn unregister(&mut self, name: &[u8]) -> Result<(), Status> {
         self.authorize(name)?;
-        self.claims_win = false;
+        (self.claims_win, self.extra) = (false, Vec::new());
         self.enter(Phase::Unregistered);
         Ok(())
     }
@@ -141,6 +145,17 @@ impl Device {
         (self.master_wins, self.claims_win) = (wins, wins);
         self.assert_invariants();
         Ok(())
+    }
+
+    pub fn extra_info(&self) -> &[u8] {
+        &self.extra
+    }
+
+    pub fn set_extra_info(&mut self, info: &[u8]) -> Result<(), Status> {
+        if info.len() > EXTRA_INFO_MAX {
+            return Err(Status::InvalidParam);
+        }
+        self.is_registered().then(|| self.extra = info.to_vec()).ok_or(Status::NotExist)
     }
 
     /// A ring has formed. A live device has until `deadline` to poll in it, and keeps its vote meanwhile.
@@ -229,6 +244,7 @@ mod tests {
     fn unregistering_clears_the_flags_and_the_last_member_clears_the_name() {
         let mut device = registered();
         assert_eq!(device.set_master_wins(b"Q", true).and(device.poll(b"Q", true, Instant(10))), Ok(()));
+        assert_eq!(device.set_extra_info(b"site A"), Ok(()));
         device.on_renamed(b"Q", b"R");
         assert_eq!((device.unregister(b"Q"), device.flags()), (Err(Status::InvalidParam), flag::OF_DEVICE));
         assert_eq!((device.unregister(b"R"), device.flags(), device.deadline()), (Ok(()), 0, None));

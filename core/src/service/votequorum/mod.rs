@@ -9,11 +9,13 @@
 //! | `Ballot` | the verdict of a ring whose members all send a [`report`] |
 //! | `Counter` | the verdict of any other ring, which each node counts by itself as corosync does |
 //! | `Device` | registration, vote and timeouts of the local quorum device |
+//! | `ExtraInfo` | the extra information of the members' devices |
 //! | `Subscribers` | the clients that track changes |
 
 mod ballot;
 mod counter;
 mod device;
+mod extra;
 pub mod history;
 mod nodes;
 pub mod report;
@@ -28,7 +30,7 @@ use std::sync::Arc;
 use evensong_proto::control::{ControlAnswer, ControlRequest};
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::votequorum::{Answer, Info, Request};
+use evensong_proto::votequorum::{Answer, Event, Info, Request};
 use evensong_proto::{Status, TotemConfchg, Value};
 
 use self::ballot::Ballot;
@@ -140,7 +142,21 @@ impl Votequorum {
                 state.set_outgrown(true, context);
             }
         }
+        // A node that has restarted sends no message to remove its information.
+        if matches!(*message, Message::NodeInfo { node, flags, .. } if node == origin && flags & flag::DEVICE_EXTRA == 0)
+            && !state.extra.of(origin).is_empty()
+        {
+            on_extra_info(state, origin, &[], context);
+        }
         match *message {
+            Message::ExtraInfo { node, ref info } if node == origin => {
+                // Messages sent during a membership change overtake those that were queued before it.
+                if node == context.config.node && info != state.device.extra_info() {
+                    requests::send_extra_info(state, context);
+                }
+                return on_extra_info(state, node, info, context);
+            }
+            Message::ExtraInfo { .. } => return,
             Message::Device { registered: true, ref name } => return state.on_device_registered(origin, name, context),
             Message::Device { registered: false, .. } => {
                 return state.device.on_unregistered(state.nodes.any_member(flag::DEVICE));
@@ -173,6 +189,16 @@ impl Votequorum {
     }
 }
 
+fn on_extra_info(state: &mut LocalState, node: NodeId, info: &[u8], context: &mut Context<'_>) {
+    if state.nodes.get(node).is_none() {
+        return;
+    }
+    state.extra.set(node, info);
+    for (client, wants) in state.subscribers.active().filter(|(client, _)| state.extra.is_aware(*client)) {
+        context.tell(client, Event::ExtraInfo { context: wants.cookie, node, info: info.to_vec() });
+    }
+}
+
 /// Sets a key of `runtime.votequorum`.
 fn set_key(context: &mut Context<'_>, key: &str, value: Value) {
     // Only a full map can refuse it; it holds no part of the service's state.
@@ -180,7 +206,7 @@ fn set_key(context: &mut Context<'_>, key: &str, value: Value) {
 }
 
 fn send(context: &mut Context<'_>, message: Message) {
-    let resent_each_sync = matches!(message, Message::NodeInfo { .. });
+    let resent_each_sync = matches!(message, Message::NodeInfo { .. } | Message::ExtraInfo { .. });
     context.sends.push(Outgoing { resent_each_sync, ..Outgoing::new(|out| message.encode(out)) });
 }
 
@@ -230,6 +256,7 @@ impl ControlService for Votequorum {
     fn disconnect(&mut self, client: ClientId, _: &mut Context<'_>) {
         self.state.subscribers.disconnect(client);
         self.state.device.disconnect(client);
+        self.state.extra.disconnect(client);
     }
 
     /// With `allow_downscale`, the remaining members lower their expected votes.
@@ -274,6 +301,9 @@ impl ControlService for Votequorum {
         self.reported = true;
         let state = &mut self.state;
         state.send_nodeinfo(0, context);
+        if !state.device.extra_info().is_empty() {
+            requests::send_extra_info(state, context);
+        }
         state.send_device_votes(context);
         if !state.device.name().is_empty() {
             send(context, Message::Device { registered: true, name: state.device.name().to_vec() });

@@ -19,7 +19,9 @@ pub mod flag {
     pub const DEVICE_VOTES: u32 = 64;
     /// `master_wins`: the device's vote alone grants quorum.
     pub const DEVICE_WINS: u32 = 128;
-    pub const OF_DEVICE: u32 = DEVICE | DEVICE_ALIVE | DEVICE_VOTES | DEVICE_WINS;
+    /// It has extra information.
+    pub const DEVICE_EXTRA: u32 = 256;
+    pub const OF_DEVICE: u32 = DEVICE | DEVICE_ALIVE | DEVICE_VOTES | DEVICE_WINS | DEVICE_EXTRA;
 }
 
 /// Stands for the quorum device in messages and requests.

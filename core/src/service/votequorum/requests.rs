@@ -27,6 +27,7 @@ pub mod info {
     pub const DEVICE_ALIVE: u32 = 128;
     pub const DEVICE_VOTES: u32 = 256;
     pub const DEVICE_WINS: u32 = 512;
+    pub const DEVICE_EXTRA: u32 = 1024;
 }
 
 pub fn handle(
@@ -44,6 +45,7 @@ pub fn handle(
                     context.tell(client, state.nodelist_event(cookie));
                 }
                 context.tell(client, state.quorum_event(cookie));
+                state.extra.events(client, cookie).for_each(|event| context.tell(client, event));
             }
             state.subscribers.start(client, track::goes_on(flags).then_some(Subscription { cookie, nodelist }))?;
         }
@@ -63,7 +65,11 @@ pub fn handle(
             }
         }
         Request::Unregister { name } => {
+            let had_info = !state.device.extra_info().is_empty();
             state.device.unregister(&name)?;
+            if had_info {
+                send_extra_info(state, context);
+            }
             state.publish_device(context);
             send(context, Message::Device { registered: false, name });
         }
@@ -85,8 +91,34 @@ pub fn handle(
             state.publish_device(context);
             set_key(context, "qdevice_master_wins", Value::U8(u8::from(wins)));
         }
+        Request::SetExtraInfo { info } => {
+            state.extra.on_request(client);
+            device_allowed.then_some(()).ok_or(Status::Access)?;
+            state.device.set_extra_info(&info)?;
+            send_extra_info(state, context);
+            state.publish_device(context);
+        }
+        Request::ExtraInfo { node } => {
+            state.extra.on_request(client);
+            device_allowed.then_some(()).ok_or(Status::Access)?;
+            let info = extra_info(state, describe(state, node)?.node).to_vec();
+            return Ok(Outcome::Done(Some(Answer::ExtraInfo { info })));
+        }
     }
     Ok(Outcome::Done(None))
+}
+
+/// The local device's is known before its message is delivered.
+fn extra_info(state: &LocalState, node: NodeId) -> &[u8] {
+    if node == state.nodes.me().node {
+        state.device.extra_info()
+    } else {
+        state.extra.of(node)
+    }
+}
+
+pub fn send_extra_info(state: &LocalState, context: &mut Context<'_>) {
+    send(context, Message::ExtraInfo { node: context.config.node, info: state.device.extra_info().to_vec() });
 }
 
 /// Node 0 is the local node here.
@@ -106,6 +138,7 @@ pub fn describe(state: &LocalState, node: NodeId) -> Result<Info, Status> {
         (has(flag::DEVICE_ALIVE), info::DEVICE_ALIVE),
         (has(flag::DEVICE_VOTES), info::DEVICE_VOTES),
         (has(flag::DEVICE_WINS), info::DEVICE_WINS),
+        (!extra_info(state, voter.node).is_empty(), info::DEVICE_EXTRA),
     ];
     Ok(Info {
         node: voter.node,

@@ -5,6 +5,7 @@ use evensong_proto::votequorum::{Event, NodeState};
 use evensong_proto::Value;
 
 use super::device::Device;
+use super::extra::ExtraInfo;
 use super::history::{Epoch, History, Primary};
 use super::nodes::{flag, Nodes, Presence, Votes, DEVICE_ID};
 use super::report::{claim, Report};
@@ -58,6 +59,7 @@ pub struct LocalState {
     pub nodes: Nodes,
     pub device: Device,
     pub subscribers: Subscribers,
+    pub extra: ExtraInfo,
     pub threshold: Threshold,
     pub history: History,
     pub quorate: bool,
@@ -81,6 +83,7 @@ impl LocalState {
             nodes: Nodes::new(config.node),
             device: Device::default(),
             subscribers: Subscribers::default(),
+            extra: ExtraInfo::default(),
             threshold: Threshold { tracked: config.quorum.tracked_votes, ..Threshold::default() },
             history: History::default(),
             quorate: false,

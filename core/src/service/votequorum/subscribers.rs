@@ -50,7 +50,7 @@ impl Subscribers {
         subscribers.for_each(|(client, wants)| context.tell(client, event(wants.cookie)));
     }
 
-    fn active(&self) -> impl Iterator<Item = (ClientId, Subscription)> + '_ {
+    pub fn active(&self) -> impl Iterator<Item = (ClientId, Subscription)> + '_ {
         self.0.iter().filter_map(|(client, slot)| Some((client, (*slot)?)))
     }
 }

@@ -6,11 +6,13 @@
 //! | 1 change | 32 | 16 node u32; 20 value u32; 24 what u8: 1 expected votes, 2 votes, 3 cancel `wait_for_all` |
 //! | 2 device | 280 | 16 u32: 1 registered, 0 not any more; 20 name, 255 bytes |
 //! | 3 device renamed | 528 | 16 old name, 255 bytes; 271 new name, 255 bytes |
+//! | 4 extra info | 24 and more | 16 node u32; 20 length u32; 24 that many bytes. Corosync 3.1 discards it with a warning. |
 //!
 //! Names end with a NUL, what follows may be anything.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::NodeId;
+use evensong_proto::votequorum::EXTRA_INFO_MAX;
 
 use super::report::Report;
 use super::DEVICE_NAME_MAX;
@@ -73,6 +75,13 @@ pub enum Message {
         /// Its name from now on.
         new: Vec<u8>,
     },
+    /// The extra information of a node's device.
+    ExtraInfo {
+        /// The sender.
+        node: NodeId,
+        /// Empty if it has none any more.
+        info: Vec<u8>,
+    },
 }
 
 impl Message {
@@ -104,6 +113,13 @@ impl Message {
                 writer.u32(u32::from(*registered));
                 write_name(&mut writer, name);
                 writer.zeros(DEVICE - SERVICE_HEADER - 4 - NAME);
+            }
+            Message::ExtraInfo { node, info } => {
+                begin(out, SERVICE, 4, SERVICE_HEADER + 8 + info.len());
+                let mut writer = Writer::new(out, Order::NATIVE);
+                writer.u32(node.0);
+                writer.u32(info.len() as u32);
+                writer.bytes(info);
             }
             Message::Renamed { old, new } => {
                 begin(out, SERVICE, 3, RENAMED);
@@ -152,6 +168,11 @@ impl Message {
                 let (old, new) = (read_name(&mut reader)?, read_name(&mut reader)?);
                 reader.skip(RENAMED - SERVICE_HEADER - 2 * NAME, "padding")?;
                 Message::Renamed { old, new }
+            }
+            4 => {
+                let (node, too_long) = (NodeId(reader.u32("node")?), reader.error("length", Fault::Value));
+                let len = Some(reader.u32("length")? as usize).filter(|len| *len <= EXTRA_INFO_MAX).ok_or(too_long)?;
+                Message::ExtraInfo { node, info: reader.take(len, "extra info")?.to_vec() }
             }
             _ => return Ok(None),
         };

@@ -1,5 +1,6 @@
 //! What a dispatch does for an event: one of the program's functions with its list.
 
+use std::ffi::c_void;
 use std::thread::LocalKey;
 
 use evensong_client::Service;
@@ -24,6 +25,9 @@ pub struct Votequorum;
 /// A function that gets quorum and the ring, as there was in corosync 2.3.4 to 2.3.6.
 type WithRing = unsafe extern "C-unwind" fn(u64, u64, u32, votequorum_ring_id_t, u32, *mut votequorum_node_t);
 
+/// A function that gets the extra information of a device.
+type OfExtraInfo = unsafe extern "C-unwind" fn(u64, u64, u32, u32, *mut c_void);
+
 /// The function for quorum.
 #[derive(Clone, Copy)]
 pub enum OfQuorum {
@@ -42,7 +46,9 @@ pub struct Callbacks {
     pub expected: votequorum_expectedvotes_notification_fn_t,
     /// For members.
     pub members: votequorum_nodelist_notification_fn_t,
-    /// Whether the generation has the latter.
+    /// For the extra information of devices.
+    pub extra: Option<OfExtraInfo>,
+    /// Whether the generation has the callback for members.
     pub lists: bool,
     /// The number that a node's state has in lists.
     pub state: fn(&NodeState) -> u32,
@@ -51,7 +57,7 @@ pub struct Callbacks {
 impl Callbacks {
     /// Of a program that knows no lists of members.
     pub fn early(quorum: OfQuorum, expected: votequorum_expectedvotes_notification_fn_t) -> Callbacks {
-        Callbacks { quorum, expected, members: None, lists: false, state: |node| node.state }
+        Callbacks { quorum, expected, members: None, extra: None, lists: false, state: |node| node.state }
     }
 }
 
@@ -61,6 +67,7 @@ impl From<votequorum_callbacks_t> for Callbacks {
             quorum: OfQuorum::Plain(callbacks.votequorum_quorum_notify_fn),
             expected: callbacks.votequorum_expectedvotes_notify_fn,
             members: callbacks.votequorum_nodelist_notify_fn,
+            extra: None,
             lists: true,
             state: |node| node.state,
         }
@@ -83,6 +90,8 @@ pub enum Notice {
     Nodes(votequorum_nodelist_notification_fn_t, u64, votequorum_ring_id_t, u32, *mut u32),
     /// Expected votes.
     Expected(votequorum_expectedvotes_notification_fn_t, u64, u32),
+    /// Extra information: the node, how many bytes, which.
+    ExtraInfo(OfExtraInfo, u64, u32, u32, *mut c_void),
 }
 
 /// The list of a notice.
@@ -90,6 +99,7 @@ pub enum Notice {
 pub struct Held {
     states: Vec<votequorum_node_t>,
     nodes: Vec<u32>,
+    info: Vec<u8>,
 }
 
 impl Library for Votequorum {
@@ -127,6 +137,16 @@ impl Library for Votequorum {
                 let ring = votequorum_ring_id_t { nodeid: ring.rep.0, seq: ring.seq };
                 Notice::Nodes(callbacks.members, context, ring, held.nodes.len() as u32, held.nodes.as_mut_ptr())
             }
+            Event::ExtraInfo { context, node, info } => {
+                held.info = info;
+                Notice::ExtraInfo(
+                    callbacks.extra?,
+                    context,
+                    node.0,
+                    held.info.len() as u32,
+                    held.info.as_mut_ptr().cast(),
+                )
+            }
             Event::Expected { context, votes } => {
                 callbacks.expected?;
                 Notice::Expected(callbacks.expected, context, votes)
@@ -158,6 +178,10 @@ impl Notice {
             Notice::Expected(Some(call), context, votes) => {
                 // SAFETY: the program's function.
                 unsafe { call(handle, context, votes) }
+            }
+            Notice::ExtraInfo(call, context, node, len, info) => {
+                // SAFETY: the program's function; the bytes hold, as the caller says.
+                unsafe { call(handle, context, node, len, info) }
             }
             Notice::Quorum(..) | Notice::Nodes(None, ..) | Notice::Expected(None, ..) => {}
         }

@@ -4,12 +4,15 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
 
+mod model;
+
 use std::ffi::{c_char, c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
+use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::{NodeId, RingId};
-use evensong_proto::votequorum::Request;
+use evensong_proto::votequorum::{Answer, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::{self, answer, done};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
@@ -18,7 +21,8 @@ use evensong_votequorum::callbacks::votequorum_callbacks_t;
 use evensong_votequorum::info::votequorum_info;
 use evensong_votequorum::ring::votequorum_ring_id_t;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{device, info_of, tell, Votequorum};
+use evensong_votequorum::{device, info_of, tell, Callbacks, Votequorum};
+pub use model::*;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
@@ -41,6 +45,112 @@ pub unsafe extern "C" fn votequorum_initialize(
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
     // SAFETY: NULL is refused, else writable.
     status(|| unsafe { answer(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
+}
+
+/// Connects to the votequorum service, with a callback for the extra information of quorum devices.
+///
+/// Works like `votequorum_initialize`. `model` is copied and may be NULL; its field `model` must be
+/// `VOTEQUORUM_MODEL_V1`.
+///
+/// # Errors
+///
+/// - `CS_ERR_LIBRARY`: The daemon is not running, or votequorum is not its quorum provider.
+/// - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
+/// - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_model_initialize(
+    handle: *mut votequorum_handle_t,
+    model: *const votequorum_model_v1_data_t,
+) -> cs_error_t {
+    let callbacks = match model.is_null() {
+        true => votequorum_callbacks_t::default().into(),
+        // SAFETY: the model. As in corosync its first field is not read, so any value there is harmless.
+        false => unsafe {
+            let common = votequorum_callbacks_t {
+                votequorum_quorum_notify_fn: (*model).votequorum_quorum_notify_fn,
+                votequorum_expectedvotes_notify_fn: (*model).votequorum_expectedvotes_notify_fn,
+                votequorum_nodelist_notify_fn: (*model).votequorum_nodelist_notify_fn,
+            };
+            Callbacks { extra: (*model).votequorum_qdevice_extra_info_fn, ..common.into() }
+        },
+    };
+    let connect = || {
+        let new = Instance::<Votequorum>::initialize(callbacks)?;
+        // The request tells the daemon that this library knows the event, whatever the answer.
+        let _answer = callbacks.extra.map(|_| extra_info_of(new, 0));
+        Ok(new)
+    };
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(handle, connect) })
+}
+
+fn extra_info_of(handle: votequorum_handle_t, node: u32) -> Result<Vec<u8>, Status> {
+    match Instance::<Votequorum>::get(handle)?.ask(Request::ExtraInfo { node: NodeId(node) })? {
+        Some(ControlAnswer::Votequorum(Answer::ExtraInfo { info }))
+            if info.len() <= VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE =>
+        {
+            Ok(info)
+        }
+        _ => Err(Status::Library),
+    }
+}
+
+/// Gets the extra information of a node's quorum device.
+///
+/// Copies what `nodeid` (0: the local node) has set with `votequorum_set_qdevice_extra_info` to
+/// `extra_info`, which must hold `VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE` bytes, and stores its
+/// length in `ei_size`. The length is 0 if there is none.
+///
+/// # Errors
+///
+/// - `CS_ERR_NOT_EXIST`: The node is unknown.
+/// - `CS_ERR_ACCESS`: The quorum options do not allow a device.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_get_qdevice_extra_info(
+    handle: votequorum_handle_t,
+    nodeid: c_uint,
+    ei_size: *mut u32,
+    extra_info: *mut c_void,
+) -> cs_error_t {
+    let copy = || {
+        let target = std::ptr::NonNull::new(extra_info).ok_or(Status::InvalidParam)?;
+        let info = extra_info_of(handle, nodeid)?;
+        // SAFETY: the buffer holds the largest information, by the caller's promise.
+        unsafe { target.cast::<u8>().as_ptr().copy_from_nonoverlapping(info.as_ptr(), info.len()) };
+        Ok(info.len() as u32)
+    };
+    // SAFETY: NULL is refused, else writable.
+    status(|| unsafe { answer(ei_size, copy) })
+}
+
+/// Sets the extra information of the local quorum device.
+///
+/// Sends `ei_size` bytes at `extra_info` to all members, and later to nodes that join. NULL or a
+/// size of 0 removes the information, as does `votequorum_qdevice_unregister`. Members that run
+/// corosync 3.1 discard it with a warning.
+///
+/// # Errors
+///
+/// - `CS_ERR_INVALID_PARAM`: `ei_size` exceeds `VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE`.
+/// - `CS_ERR_NOT_EXIST`: No device is registered on this node.
+/// - `CS_ERR_ACCESS`: The quorum options do not allow a device.
+#[no_mangle]
+pub unsafe extern "C" fn votequorum_set_qdevice_extra_info(
+    handle: votequorum_handle_t,
+    ei_size: u32,
+    extra_info: *const c_void,
+) -> cs_error_t {
+    status(|| {
+        let info = match ei_size as usize {
+            _ if extra_info.is_null() => Vec::new(),
+            // SAFETY: that many bytes, by the caller's promise.
+            len @ ..=VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE => unsafe {
+                std::slice::from_raw_parts(extra_info.cast::<u8>(), len).to_vec()
+            },
+            _ => return Err(Status::InvalidParam),
+        };
+        tell(handle, Request::SetExtraInfo { info })
+    })
 }
 
 include!("../../shared/src/entries.rs");

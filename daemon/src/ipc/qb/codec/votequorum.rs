@@ -23,14 +23,21 @@ pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malform
             Request::Poll { name: name(16)?, votes: fields.u32(272)? != 0, ring }
         }
         9 => Request::MasterWins { name: name(16)?, wins: fields.u32(272)? != 0 },
+        10 => Request::SetExtraInfo { info: fields.bytes(20, fields.u32(16)? as usize)?.to_vec() },
+        11 => return Ok(Action::control(Request::ExtraInfo { node: fields.node(16)? }).answered(6, 32)),
         _ => return Ok(Action::unknown()),
     };
     Ok(Action::control(request).answered(0, STATUS))
 }
 
-pub(super) fn answer(out: &mut Message, Answer::Info { info }: &Answer) {
-    out.words(24, [info.node.0, info.state, info.votes, info.expected, info.highest_expected]);
-    out.words(44, [info.total, info.quorum, info.flags, info.device_votes]).text(60, NAME_SIZE, &info.device);
+pub(super) fn answer(out: &mut Message, answer: &Answer) {
+    match answer {
+        Answer::Info { info } => {
+            out.words(24, [info.node.0, info.state, info.votes, info.expected, info.highest_expected]);
+            out.words(44, [info.total, info.quorum, info.flags, info.device_votes]).text(60, NAME_SIZE, &info.device)
+        }
+        Answer::ExtraInfo { info } => out.count(24, info.len()).bytes(28, info),
+    };
 }
 
 /// Encodes an event.
@@ -41,6 +48,9 @@ pub fn event(out: &mut Message, event: &Event) {
             out.words(48, nodes.iter().flat_map(|node| [node.node.0, node.state]))
         }
         Event::Expected { context, votes } => out.start(4, 40).u64(24, *context).u32(32, *votes),
+        Event::ExtraInfo { context, node, info } => {
+            out.start(7, 48).u64(24, *context).u32(32, node.0).count(40, info.len()).bytes(48, info)
+        }
         Event::Nodes { context, ring, members } => {
             out.start(5, 56).u64(24, *context).ring(32, *ring).count(48, members.len()).nodes(56, members)
         }

@@ -106,6 +106,7 @@ impl Host {
         let LocalState {
             options: _,
             subscribers: _,
+            extra: _,
             withheld: _,
             settings,
             view,

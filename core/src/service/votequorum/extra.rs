@@ -1,0 +1,45 @@
+//! The extra information of the members' quorum devices: bytes that votequorum only distributes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::votequorum::Event;
+
+/// The information that members have sent, and the clients that may be told of it.
+#[derive(Clone, Debug, Default)]
+pub struct ExtraInfo {
+    /// No entry is empty.
+    nodes: BTreeMap<NodeId, Vec<u8>>,
+    /// The clients that have set or read any. Older libraries fail on an event that they do not know.
+    aware: BTreeSet<ClientId>,
+}
+
+impl ExtraInfo {
+    pub fn of(&self, node: NodeId) -> &[u8] {
+        self.nodes.get(&node).map_or(&[], Vec::as_slice)
+    }
+
+    /// Empty `info` removes the entry.
+    pub fn set(&mut self, node: NodeId, info: &[u8]) {
+        self.nodes.remove(&node);
+        self.nodes.extend((!info.is_empty()).then(|| (node, info.to_vec())));
+    }
+
+    pub fn on_request(&mut self, client: ClientId) {
+        self.aware.insert(client);
+    }
+
+    pub fn disconnect(&mut self, client: ClientId) {
+        self.aware.remove(&client);
+    }
+
+    pub fn is_aware(&self, client: ClientId) -> bool {
+        self.aware.contains(&client)
+    }
+
+    /// The events for a client that starts tracking with the current state.
+    pub fn events(&self, client: ClientId, context: u64) -> impl Iterator<Item = Event> + '_ {
+        let nodes = self.nodes.iter().filter(move |_| self.is_aware(client));
+        nodes.map(move |(node, info)| Event::ExtraInfo { context, node: *node, info: info.clone() })
+    }
+}
