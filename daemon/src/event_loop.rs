@@ -11,6 +11,7 @@
 //! log how things are, `sentinel` looks after the child process.
 
 mod arrivals;
+mod calls;
 mod clock;
 mod delays;
 mod duty_cycle;
@@ -38,6 +39,7 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 
+use self::calls::Calls;
 use self::clock::Clock;
 use self::delays::Delays;
 use self::duty_cycle::DutyCycle;
@@ -139,6 +141,7 @@ pub struct EventLoop<S: Surroundings> {
     around: S,
     clock: Clock,
     neighbour: Neighbour,
+    calls: Calls,
     spin: Duration,
     duty_cycle: DutyCycle,
     /// Requests served in this turn and in the previous one.
@@ -177,6 +180,7 @@ impl<S: Surroundings> EventLoop<S> {
         let now = Instant::now();
         Ok(EventLoop {
             neighbour: Neighbour::default(),
+            calls: Calls::default(),
             spin: ipc.limits().spin_max,
             duty_cycle: DutyCycle::new(now, cpu_time()),
             served: [0; 2],
@@ -367,6 +371,9 @@ impl<S: Surroundings> EventLoop<S> {
             self.served[0] = self.served[0].saturating_add(served.requests);
             let took = served.requests > 0;
             worked |= took;
+            if let Some(client) = self.ipc.clients.get(id).filter(|_| took) {
+                self.calls.on_request(client.connection.is_call_and_reply());
+            }
             paced |= served.wait == Some(Wait::Paced);
             self.active[at].1 = if took {
                 0
@@ -414,7 +421,8 @@ impl<S: Surroundings> EventLoop<S> {
         let limit = self.spin;
         let mut look = SPIN_LOOK;
         let ready = |(id, _): &(ClientId, u32)| self.ipc.clients.get(*id).is_some_and(|client| client.wait.is_none());
-        if !self.active.iter().any(ready) || !self.node.has_token() || self.neighbour.is_in_the_way() {
+        let is_in_the_way = self.neighbour.is_in_the_way() || !self.calls.may_spin();
+        if !self.active.iter().any(ready) || !self.node.has_token() || is_in_the_way {
             return Ok(false);
         }
         loop {
@@ -422,12 +430,16 @@ impl<S: Surroundings> EventLoop<S> {
                 std::hint::spin_loop();
             }
             if self.ipc.has_reports() || self.anything_waits() || self.anything_heard() {
+                self.calls.on_work_found();
                 self.spin = (limit * 2).min(self.ipc.limits().spin_max);
                 return Ok(true);
             }
             let spun = start.elapsed();
             self.ipc.clients.poll_deferred(start + spun);
             if spun >= limit && !self.ipc.clients.has_deferred() {
+                if limit == self.ipc.limits().spin_max && self.calls.on_spin_failed() {
+                    self.neighbour.step_aside();
+                }
                 return Ok(false);
             }
             // A client may wait for the answer to a bell.
@@ -510,6 +522,11 @@ impl<S: Surroundings> EventLoop<S> {
         };
         if sleeps {
             self.outputs.iterations.start(Instant::now());
+        }
+        if let Some(network) = &mut self.network {
+            let only_clients =
+                count > 0 && count < EVENTS_MAX && events[..count].iter().all(|event| event.data() >= TOKEN_CLIENT);
+            network.quiet_at = only_clients.then(Instant::now);
         }
         let closed = self.ipc.clients.stats().closed;
         for event in &events[..count] {

@@ -4,6 +4,7 @@
 //! ends both. Before a visit, it is deferred to pace a stalled ring, to throttle senders that ignore backpressure, or
 //! until deliveries [`catch_up`].
 
+mod burst;
 mod catch_up;
 mod rest;
 
@@ -170,24 +171,24 @@ impl TokenHold {
         self.idle = visits > config.seqno_unchanged_const && view.operational && visit.complete;
         self.was_idle = self.seq_unchanged > 0 && visits >= config.seqno_unchanged_const;
         let until = if self.idle && representative {
-            self.rest.end();
+            self.rest.end(now);
             Some(now.after(config.hold))
         } else if visit.may_rest {
             self.rest.begin(visit.frames, env.is_adaptive() && visit.undisturbed && !self.idle, now)
         } else {
             None
         };
-        self.hold_until(token, until)
+        self.hold_until(token, until, now)
     }
 
     /// Continues a rest after a burst was sent, if `may_rest`. Returns the token unless it stays here.
     pub fn keep_resting(&mut self, token: Token, may_rest: bool, now: Instant) -> Option<Token> {
-        self.hold_until(token, self.rest.resume(now).filter(|_| may_rest))
+        self.hold_until(token, self.rest.resume(now).filter(|_| may_rest), now)
     }
 
-    fn hold_until(&mut self, token: Token, until: Option<Instant>) -> Option<Token> {
+    fn hold_until(&mut self, token: Token, until: Option<Instant>, now: Instant) -> Option<Token> {
         let Some(until) = until else {
-            self.rest.end();
+            self.rest.end(now);
             return Some(token);
         };
         self.hold_timer.set(until);

@@ -30,7 +30,14 @@ impl Neighbour {
             return;
         }
         self.bells += 1;
-        if self.bells < HABIT || self.moved.is_some_and(|at| at.elapsed() < REST) {
+        if self.bells >= HABIT {
+            self.step_aside();
+        }
+    }
+
+    /// Moves to another processor, unless the loop has just moved.
+    pub fn step_aside(&mut self) {
+        if self.moved.is_some_and(|at| at.elapsed() < REST) {
             return;
         }
         self.bells = 0;

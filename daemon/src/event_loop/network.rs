@@ -23,6 +23,9 @@ const RECEIVE_BUDGET: Duration = Duration::from_millis(50);
 /// Most turns of clients before the token is taken: others wait for it.
 const TURNS_PER_TOKEN: usize = 64;
 
+/// A poll that found nothing for the transport spares it a read for this long. A sleep ends at once if more has come.
+const QUIET_FOR: Duration = Duration::from_micros(20);
+
 /// The transport, and what came from it that the node has not seen yet.
 #[derive(Debug)]
 pub struct Network {
@@ -32,6 +35,8 @@ pub struct Network {
     runs: Vec<Run>,
     /// More had come when they were read.
     more: bool,
+    /// When a poll last found only clients ready.
+    pub quiet_at: Option<Instant>,
     /// What the flight recorder counts, of frames that came and of those that went.
     arrived: Traffic,
     gone: Traffic,
@@ -41,7 +46,7 @@ impl Network {
     /// Nothing heard so far.
     pub fn new(net: Box<dyn Transport>) -> Network {
         let (arrived, gone) = (Traffic::default(), Traffic::default());
-        Network { net, offload: OffloadGuard::default(), runs: Vec::new(), more: false, arrived, gone }
+        Network { net, offload: OffloadGuard::default(), runs: Vec::new(), more: false, quiet_at: None, arrived, gone }
     }
 
     /// Sends what is in the box and empties it.
@@ -138,7 +143,8 @@ impl<S: Surroundings> EventLoop<S> {
     /// Whether frames are there to be taken.
     pub(super) fn anything_heard(&mut self) -> bool {
         let Some(network) = &mut self.network else { return false };
-        if network.runs.is_empty() {
+        if network.runs.is_empty() && network.quiet_at.is_none_or(|at| at.elapsed() >= QUIET_FOR) {
+            network.quiet_at = None;
             network.net.set_members(self.node.members());
             network.receive();
         }

@@ -216,6 +216,11 @@ pub trait Connection: Debug {
         None
     }
 
+    /// Whether the client waits for a reply to each message, and so sends the next one as soon as it can run.
+    fn is_call_and_reply(&self) -> bool {
+        false
+    }
+
     /// The daemon is about to drop the connection because of a fault.
     fn mark_closed(&mut self) {}
 }

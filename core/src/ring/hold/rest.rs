@@ -3,18 +3,21 @@
 //! A client that waits for its messages before it sends more then needs no rotation in between, and a bulk sender
 //! that pauses does not leave an empty token spinning. Any other node ends a rest with a hold cancel.
 
+use super::burst::BurstLength;
 use crate::time::{Instant, Span};
 
 /// How long the token waits for the next message. A client that answers a delivery does so sooner.
 const WAIT: Span = Span(200_000);
 /// The same after a bulk transfer, whose clients may be waiting for a CPU.
 const WAIT_BULK: Span = Span(500_000);
-/// How long the start of a burst waits for its remainder. The client may have lost its CPU to this daemon.
-const LINGER: Span = Span(40_000);
-/// Most messages that are waited for.
-const EXPECTED_MAX: u32 = 64;
-/// The longest rest. Other nodes retransmit a token that stays away much longer.
+/// The time for a client to read one delivery, by which a burst extends that wait.
+const WAIT_PER_MESSAGE: Span = Span(15_000);
+/// The silence that ends an incomplete burst. The client may have lost its CPU to this daemon, or wait for a reply.
+const LINGER: Span = Span(100_000);
+/// The longest first rest. Other nodes retransmit a token that stays away much longer than it has lately.
 const LONGEST: Span = Span::from_millis(1);
+/// Each rest that is used up extends the next by a quarter of that, up to this many times.
+const EXTENSIONS_MAX: u64 = 8;
 /// Most frames sent at once that still count as a burst. More are batched better by a rotating token.
 const BURST: u32 = 16;
 /// How long a node counts as a bulk sender after it exceeded [`BURST`].
@@ -25,10 +28,9 @@ const BULK_FOR: Span = Span::from_millis(10);
 pub(super) struct Rest {
     /// When the current rest ends at the latest.
     until: Option<Instant>,
+    extensions: u64,
     bulk_until: Instant,
-    /// Messages queued since the last send, and how many came together lately.
-    queued: u32,
-    expected: u32,
+    burst: BurstLength,
     /// Until when the queued messages wait for more.
     lingers_until: Option<Instant>,
     /// Another node has asked for the token since it last left.
@@ -39,13 +41,13 @@ impl Rest {
     /// Counts a queued message.
     #[inline]
     pub fn on_message(&mut self) {
-        self.queued = (self.queued + 1).min(EXPECTED_MAX);
+        self.burst.on_message();
     }
 
     /// Records frames that were sent at once.
     pub fn on_sent(&mut self, frames: u32, now: Instant) {
         if frames > 0 {
-            self.expected = std::mem::take(&mut self.queued).max(self.expected * 3 / 4);
+            self.burst.on_sent(self.lingers());
         }
         self.lingers_until = None;
         if frames > BURST {
@@ -58,21 +60,25 @@ impl Rest {
     pub fn begin(&mut self, frames: u32, undisturbed: bool, now: Instant) -> Option<Instant> {
         let bulk = now < self.bulk_until;
         let wait = match frames {
-            1 => WAIT,
+            1 if self.wanted => {
+                self.extensions = 0;
+                WAIT
+            }
+            1 => self.wait(),
             _ if self.wanted || !undisturbed => return None,
             0 if bulk => WAIT_BULK,
-            2..=BURST if !bulk => WAIT,
+            2..=BURST if !bulk => self.wait(),
             _ => return None,
         };
-        self.until = Some(now.after(LONGEST));
+        self.until = Some(now.after(Span(LONGEST.0 + self.extensions * LONGEST.0 / 4)));
         Some(now.after(wait))
     }
 
     /// When to send a message that was queued during a rest: once its burst is complete and no further message
     /// follows. `None` if the token must go on instead.
     pub fn send_at(&mut self, now: Instant) -> Option<Instant> {
-        self.until.filter(|until| now < *until)?;
-        self.lingers_until = (self.queued < self.expected).then(|| self.lingers_until.unwrap_or(now.after(LINGER)));
+        let until = self.until.filter(|until| now < *until)?;
+        self.lingers_until = (!self.burst.is_complete()).then(|| now.after(LINGER).min(until));
         self.lingers_until.max(Some(now.after(Span(1))))
     }
 
@@ -83,7 +89,11 @@ impl Rest {
 
     /// How long to wait for the next message after a burst was sent. `None` if the token must go on.
     pub fn resume(&self, now: Instant) -> Option<Instant> {
-        self.until.filter(|until| now < *until && now >= self.bulk_until).map(|_| now.after(WAIT))
+        self.until.filter(|until| now < *until && now >= self.bulk_until).map(|_| now.after(self.wait()))
+    }
+
+    fn wait(&self) -> Span {
+        Span(WAIT.0 + WAIT_PER_MESSAGE.0 * u64::from(self.burst.expected().saturating_sub(1)))
     }
 
     /// Another node asks for the token.
@@ -92,7 +102,10 @@ impl Rest {
     }
 
     /// The token leaves this node.
-    pub fn end(&mut self) {
+    pub fn end(&mut self, now: Instant) {
+        if let Some(until) = self.until {
+            self.extensions = if now >= until { EXTENSIONS_MAX.min(self.extensions + 1) } else { self.extensions / 2 };
+        }
         (self.until, self.wanted) = (None, false);
     }
 }
@@ -113,6 +126,19 @@ mod tests {
     }
 
     #[test]
+    fn rests_grow_gradually_while_they_are_used_up() {
+        let mut rest = Rest::default();
+        let mut limit_us = |lasts_ms: u64| {
+            rest.begin(1, true, NOW);
+            let limit = rest.until.expect("a rest").since(NOW);
+            rest.end(NOW.after(Span::from_millis(lasts_ms)));
+            limit.0 / 1000
+        };
+        assert_eq!([3; 10].map(&mut limit_us), [1000, 1250, 1500, 1750, 2000, 2250, 2500, 2750, 3000, 3000]);
+        assert_eq!([0; 5].map(&mut limit_us), [3000, 2000, 1500, 1250, 1000]);
+    }
+
+    #[test]
     fn only_a_sender_of_bursts_is_waited_for() {
         let mut rest = Rest::default();
         rest.begin(1, true, NOW);
@@ -126,7 +152,7 @@ mod tests {
             waits
         };
         assert_eq!([3, 3].map(&mut waits), [[false, false, false], [true, true, false]]);
-        assert_eq!([1, 1, 1].map(&mut waits), [[true], [true], [false]]);
+        assert_eq!([1; 4].map(&mut waits), [[true], [true], [true], [false]]);
     }
 
     #[test]
@@ -144,7 +170,7 @@ mod tests {
         let mut rest = Rest::default();
         rest.on_request();
         assert_eq!(rest.begin(2, true, NOW), None);
-        rest.end();
+        rest.end(NOW);
         assert_eq!(rest.begin(2, false, NOW), None);
         assert!(rest.begin(2, true, NOW).is_some());
     }

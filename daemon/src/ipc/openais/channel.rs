@@ -75,7 +75,11 @@ impl Channel {
                 input.resize(end, 0);
             }
             match self.stream.read(&mut input[self.filled..end]) {
-                Ok(count @ 1..) => self.filled += count,
+                Ok(count @ 1..) => {
+                    self.filled += count;
+                    // A short read has emptied the socket.
+                    self.readable = self.filled == end;
+                }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => self.readable = false,
                 Ok(0) if self.filled > 0 => return Err(Malformed::Truncated(self.filled)),
                 _ => {

@@ -225,6 +225,10 @@ impl Connection for Pair {
         self.channels.iter_mut().all(|channel| channel.receive() == Ok(None))
     }
 
+    fn is_call_and_reply(&self) -> bool {
+        true
+    }
+
     fn mark_closed(&mut self) {
         self.write();
     }

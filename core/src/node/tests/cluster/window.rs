@@ -43,7 +43,7 @@ fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
         flood(&mut cluster);
         cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
         // A resting token leaves with a timer.
-        cluster.run_for(Span(50_000));
+        cluster.run_for(Span(110_000));
         let decode = |bytes: &Bytes| {
             let header = FrameHeader::decode(bytes).ok().filter(|header| header.kind == FrameType::Token)?;
             Token::decode(bytes, header.order).ok().map(|token| (token, header.order))
@@ -66,7 +66,7 @@ fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
         assert_eq!(cluster.nodes[&1].stats().window.bytes == 30_000, node == NodeId(2), "only members set limits");
         cluster.run(2);
         cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
-        cluster.run_for(Span(50_000));
+        cluster.run_for(Span(110_000));
         let (token, _) = cluster.wire.iter().find_map(|(_, _, bytes)| decode(bytes)).expect("the token circulates");
         assert_eq!((token.limit, token.light), (None, NodeId(0)));
     }

@@ -266,6 +266,10 @@ impl Connection for SharedMemory {
         self.multi_node = load.multi_node;
     }
 
+    fn is_call_and_reply(&self) -> bool {
+        true
+    }
+
     fn prepare_to_sleep(&mut self) -> bool {
         let idle = !self.has_request();
         if idle {

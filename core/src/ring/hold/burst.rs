@@ -1,0 +1,96 @@
+//! How many messages the local clients send before they wait for a delivery.
+//!
+//! A client that waits for a reply to each message, or that the daemon preempts, never has several queued by itself. So
+//! now and then a burst ends only with silence. A client that awaits each delivery pays for ever fewer such probes.
+
+/// Most messages that are waited for.
+const EXPECTED_MAX: u32 = 64;
+/// Bursts in a row that must end early to lower the estimate. A single one does when its client loses the CPU.
+const SHORT_BURSTS: u32 = 3;
+/// The fewest and the most bursts between two probes.
+const PROBE_MIN: u32 = 16;
+const PROBE_MAX: u32 = 4096;
+
+/// The current burst, and the estimate of its length.
+#[derive(Debug, Default)]
+pub(super) struct BurstLength {
+    /// Messages since the last send.
+    queued: u32,
+    expected: u32,
+    /// The bursts in a row that were waited for in vain, and the longest of them.
+    short: (u32, u32),
+    /// Bursts since the last probe, and how many start the next.
+    unprobed: u32,
+    backoff: u32,
+}
+
+impl BurstLength {
+    #[inline]
+    pub fn on_message(&mut self) {
+        self.queued = (self.queued + 1).min(EXPECTED_MAX);
+    }
+
+    pub fn expected(&self) -> u32 {
+        self.expected
+    }
+
+    /// Whether no further message is to be waited for.
+    #[inline]
+    pub fn is_complete(&self) -> bool {
+        self.queued >= if self.probes() { EXPECTED_MAX } else { self.expected }
+    }
+
+    fn probes(&self) -> bool {
+        self.unprobed >= self.backoff.max(PROBE_MIN)
+    }
+
+    /// The queued messages have left. `waited`: more were waited for in vain.
+    pub fn on_sent(&mut self, waited: bool) {
+        let burst = std::mem::take(&mut self.queued);
+        if self.probes() && (waited || burst == EXPECTED_MAX) {
+            let backoff = if burst > self.expected { 0 } else { 2 * self.backoff.max(PROBE_MIN) };
+            (self.unprobed, self.backoff) = (0, backoff.min(PROBE_MAX));
+        }
+        self.unprobed = self.unprobed.saturating_add(1);
+        if burst >= self.expected {
+            (self.expected, self.short) = (burst, (0, 0));
+        } else if waited {
+            self.short = (self.short.0 + 1, self.short.1.max(burst));
+            if self.short.0 == SHORT_BURSTS {
+                (self.expected, self.short, self.backoff) = (self.short.1, (0, 0), 0);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A client sends up to `window` messages, one at a time. Returns the burst, and whether more were waited for.
+    fn burst(length: &mut BurstLength, window: u32) -> (u32, bool) {
+        let complete = (1..=window).find(|_| {
+            length.on_message();
+            length.is_complete()
+        });
+        length.on_sent(complete.is_none());
+        (complete.unwrap_or(window), complete.is_none())
+    }
+
+    #[test]
+    fn case_l01_probes_find_the_window_of_a_client_and_rarely_delay_it() {
+        let mut length = BurstLength::default();
+        for window in [10, 1] {
+            let bursts = Vec::from_iter((0..100_000).map(|_| burst(&mut length, window)));
+            assert!(bursts[PROBE_MIN as usize..].iter().all(|(sent, _)| *sent == window));
+            assert!((1..40).contains(&bursts.iter().filter(|(_, waited)| *waited).count()));
+        }
+    }
+
+    #[test]
+    fn a_client_that_loses_its_cpu_keeps_its_estimate() {
+        let mut length = BurstLength { expected: 10, ..BurstLength::default() };
+        let sent = [3, 4, 10, 2, 2, 10, 5, 6, 4, 10].map(|window| burst(&mut length, window).0);
+        assert_eq!(sent, [3, 4, 10, 2, 2, 10, 5, 6, 4, 6]);
+    }
+}

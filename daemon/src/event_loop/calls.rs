@@ -1,0 +1,63 @@
+//! Decides whether to spin for a client that waits for a reply to each message.
+//!
+//! Such a client does not tell its CPU. Its next message follows the reply at once, so a spin fails only if it keeps the
+//! client from running, or the client has paused. The loop then sleeps for ever more of its calls.
+
+/// The fewest and the most calls without a spin after one has failed.
+const BACKOFF_MIN: u32 = 4;
+const BACKOFF_MAX: u32 = 256;
+
+/// The recent spins for calls.
+#[derive(Debug, Default)]
+pub struct Calls {
+    /// The last request was such a call.
+    due: bool,
+    /// Calls that remain without a spin, and their number after the next failure.
+    skip: u32,
+    backoff: u32,
+}
+
+impl Calls {
+    /// Requests of a client were served.
+    pub fn on_request(&mut self, is_call: bool) {
+        (self.due, self.skip) = (is_call, self.skip.saturating_sub(1));
+    }
+
+    pub fn may_spin(&self) -> bool {
+        !self.due || self.skip == 0
+    }
+
+    pub fn on_work_found(&mut self) {
+        self.backoff = 0;
+    }
+
+    /// The longest spin was in vain. Returns whether that has happened repeatedly, so that another CPU may be better.
+    pub fn on_spin_failed(&mut self) -> bool {
+        if self.due {
+            self.skip = self.backoff;
+            self.backoff = (2 * self.backoff).clamp(BACKOFF_MIN, BACKOFF_MAX);
+        }
+        self.due && self.skip > 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn case_l01_the_loop_hardly_spins_on_the_cpu_of_a_caller() {
+        for (is_call, expected) in [(true, 40..50), (false, 10_000..10_001)] {
+            let mut calls = Calls::default();
+            let spins = (0..10_000).filter(|_| {
+                calls.on_request(is_call);
+                let spins = calls.may_spin();
+                if spins {
+                    calls.on_spin_failed();
+                }
+                spins
+            });
+            assert!(expected.contains(&spins.count()));
+        }
+    }
+}
