@@ -6,7 +6,7 @@ use evensong_proto::{coded, Service, Value};
 
 use crate::config::NodeConfig;
 use crate::links::Link;
-use crate::output::CryptoPhase;
+use crate::output::{CryptoPhase, Salt};
 use crate::run::Run;
 
 /// One input of `Node::handle`.
@@ -74,6 +74,8 @@ pub enum Input {
     DatagramPayload(u32),
     /// This node has reached a phase of a key rotation, which the other members must learn.
     Crypto(CryptoPhase),
+    /// The answer to `SessionStep::End`: random bytes that were never used.
+    Salt(Box<Salt>),
     /// This node's health summary, for the other members of the current ring.
     Summary(Vec<u8>),
     /// The answer to `Output::Reload`: what the configuration says now; none: it has errors, which

@@ -41,7 +41,7 @@ use crate::health::{Report, Standing};
 use crate::input::Input;
 use crate::map::Map;
 use crate::observation::Observation;
-use crate::output::Output;
+use crate::output::{Output, SessionStep};
 use crate::ring::{Delivery, Event, SyncWait};
 use crate::run::Run;
 use crate::service::context::ControlService;
@@ -164,6 +164,7 @@ impl Node {
             Input::SocketBuffers { receive, send } => shared.ring.set_socket_buffers(receive, send),
             Input::DatagramPayload(bytes) => shared.ring.set_datagram_payload(bytes),
             Input::Crypto(phase) => control.call_each(shared, |service, context| service.on_crypto(phase, context)),
+            Input::Salt(salt) => shared.negotiation.offer_salt(*salt),
             Input::Summary(summary) => {
                 control
                     .call(shared, |registry, context| registry.instance_mut::<Summaries>().publish(summary, context));
@@ -454,6 +455,7 @@ impl Node {
             self.sync.abort();
         } else {
             self.shared.negotiation.start(change.ring, &change.members);
+            self.shared.outputs.extend(self.shared.config.data_path.is_knet().then(|| SessionStep::End.into()));
             let (ring, members, joined) = (change.ring, change.members.clone(), change.joined.clone());
             let interruption = self.monitor().since_progress();
             self.shared.outputs.push_back(Observation::Ring { ring, members, joined, interruption }.into());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use evensong_proto::control::ControlEvent;
-use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
 
 use crate::observation::Observation;
@@ -120,6 +120,8 @@ pub enum Output {
     Reload,
     /// All members have reached this phase of a key rotation.
     Crypto(CryptoPhase),
+    /// Change the session keys, before any output behind this one is carried out.
+    Session(Box<SessionStep>),
     /// Open the files of the log again; answered by `Input::LogsReopened`.
     ReopenLogs {
         /// Comes back in the answer.
@@ -181,6 +183,31 @@ pub struct SentinelOrders {
     pub stalled: Bytes,
     /// The tick of the ring's leases.
     pub tick: Span,
+}
+
+/// Random bytes from which a member's session keys for one ring are derived.
+pub type Salt = [u8; 32];
+
+/// A step towards the [session keys](crate::knet::session) of a ring.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SessionStep {
+    /// A new ring is installed. A transport that offers session keys answers with `Input::Salt`.
+    End,
+    /// All members have sent a salt, so their packets must be opened.
+    Accept {
+        /// The ring.
+        ring: RingId,
+        /// Sorted by node id. This node's salt is in no other step.
+        salts: Vec<(NodeId, Salt)>,
+    },
+    /// All members have taken that step, so packets may be sealed.
+    Start,
+}
+
+impl From<SessionStep> for Output {
+    fn from(step: SessionStep) -> Output {
+        Output::Session(Box::new(step))
+    }
 }
 
 /// A node's progress in a key rotation. The values are those of the cfg service's `crypto_reconfig` message.

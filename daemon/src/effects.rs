@@ -1,6 +1,6 @@
 //! What carrying out a node's outputs leaves for the event loop: nothing of it concerns clients.
 
-use evensong_core::output::{CryptoPhase, Follower, LogEvent, Reading, Recovery, SentinelOrders};
+use evensong_core::output::{CryptoPhase, Follower, LogEvent, Reading, Recovery, SentinelOrders, SessionStep};
 
 use crate::net::Outbox;
 
@@ -17,6 +17,10 @@ pub struct Effects {
     pub reload: bool,
     /// Phases of a key rotation that all members have reached.
     pub crypto: Vec<CryptoPhase>,
+    /// Changes of the session keys, which precede the frames in the outbox.
+    pub session: Vec<SessionStep>,
+    /// The node waits for a salt.
+    pub wants_salt: bool,
     /// These follow the configuration map anew.
     pub followers: Vec<Follower>,
     /// Figures that are to be read for programs that track them.

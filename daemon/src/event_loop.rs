@@ -593,6 +593,9 @@ fn ship<S: Surroundings>(effects: &mut Effects, network: &mut Option<Network>, a
     if let Some(seq) = effects.ring_seq.take() {
         around.store_ring_seq(seq);
     }
+    for step in effects.session.drain(..) {
+        network.iter_mut().for_each(|network| network.net.step_session(step.clone()));
+    }
     match network {
         Some(_) if around.ring_seq_is_pending() => {}
         Some(network) => network.send(&mut effects.outbox),

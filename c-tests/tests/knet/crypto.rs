@@ -180,3 +180,35 @@ pub fn keys_stay_out_of_logs_reports_and_the_blackbox() {
         }
     }
 }
+
+fn wait_for_session_keys(cluster: &Cluster, nodes: &[usize], used: bool) {
+    for node in nodes {
+        let status = cluster.node(*node).client(stage::usr().join("bin/evensong")).arg("status");
+        let shown = || status.run().stdout.contains("encrypted (aes256-gcm;");
+        cluster.lab.wait_until(&format!("node {node} uses session keys: {used}"), || shown() == used);
+    }
+}
+
+pub fn session_keys_follow_the_members_and_the_settings() {
+    let base = config(&[0, 1]).totem("link_mode: active").crypto("aes-256-cbc", "sha256");
+    let Some(mut cluster) = Cluster::form(&[Evensong; 3], base.clone()) else { return };
+    cluster.load();
+    for (cipher, used) in [("aes256-ctr", true), ("none", false), ("aes256", true)] {
+        cluster.rotate(base.clone().crypto(cipher, "sha256"));
+        wait_for_session_keys(&cluster, &[1, 2, 3], used);
+        cluster.progress(10);
+    }
+    cluster.assert_undisturbed();
+    let without = base.clone().crypto("aes256", "sha256").section("evensong {\n  aes_gcm: no\n}");
+    for (engine, config) in [(Corosync, None), (Evensong, Some(&without))] {
+        cluster.node(3).stop();
+        cluster.left(3);
+        wait_for_session_keys(&cluster, &[1, 2], true);
+        config.inspect(|config| cluster.lab.configure_node(3, config));
+        cluster.join(3, engine);
+        cluster.progress(10);
+        wait_for_session_keys(&cluster, &[1, 2], false);
+        cluster.assert_undisturbed();
+    }
+    assert_eq!(cluster.node(1).stat("stats.network.dropped.crypto"), 0);
+}

@@ -63,6 +63,7 @@ fn main() -> std::process::ExitCode {
         crypto::keys_rotate_beside_one_corosync,
         crypto::keys_rotate_beside_two_corosyncs,
         crypto::keys_rotate_when_each_node_reloads_by_itself,
+        crypto::session_keys_follow_the_members_and_the_settings,
         crypto::every_compression_model,
         crypto::send_workers_keep_the_order_of_large_messages,
         crypto::keys_stay_out_of_logs_reports_and_the_blackbox,

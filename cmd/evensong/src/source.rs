@@ -172,6 +172,7 @@ impl Source {
                 since_progress_ms: number(&figures, health::SINCE_PROGRESS),
                 cipher,
                 hash,
+                session_cipher: figures.get("stats.network.session_cipher").and_then(Value::as_text).map(str::to_owned),
             },
             quorum: self.quorum(own, partition.quorate),
             nodes,

@@ -232,7 +232,10 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
     }
     if ring.transport == "knet" {
         let crypto = match (&ring.cipher, &ring.hash) {
-            (Some(cipher), Some(hash)) => format!("encrypted ({cipher}), authenticated ({hash})"),
+            (Some(cipher), Some(hash)) => match &ring.session_cipher {
+                Some(session) => format!("encrypted ({session}; {cipher}/{hash} for membership and pings)"),
+                None => format!("encrypted ({cipher}), authenticated ({hash})"),
+            },
             (None, Some(hash)) => format!("not encrypted, authenticated ({hash})"),
             (_, None) => "not encrypted, not authenticated".to_owned(),
         };

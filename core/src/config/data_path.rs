@@ -15,6 +15,11 @@ pub enum DataPath {
 }
 
 impl DataPath {
+    /// Whether the transport is knet.
+    pub fn is_knet(self) -> bool {
+        matches!(self, DataPath::Probed | DataPath::FixedMtu)
+    }
+
     /// What to do if the token arrives but data does not.
     pub fn remedy(self) -> &'static str {
         match self {

@@ -10,9 +10,10 @@ use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
 use super::heartbeat::Restraint;
 use super::host::{Arrival, Host};
 use super::link::Link;
+use super::session::Serial;
 use super::settings::Settings;
 use super::wire::{Body, Data, Packet, Rejected, DATA_HEADER, HEADER_MAX};
-use super::{FRAME_MAX, LINKS_MAX};
+use super::{OpenedPacket, Overhead, Protection, FRAME_MAX, LINKS_MAX};
 use crate::run::Run;
 use crate::stats::knet::{DropCounters, KnetStats, LinkCounters};
 use crate::time::{Instant, Span};
@@ -128,6 +129,18 @@ impl Engine {
         now: Instant,
         paths: &mut Vec<Path>,
     ) -> Option<Batch> {
+        self.send_with(to, (frames, compression), self.local.settings.overhead, now, paths)
+    }
+
+    /// The same for packets that get this `overhead`, which is at most that of the settings.
+    pub(super) fn send_with(
+        &mut self,
+        to: NodeId,
+        (frames, compression): (Run, u8),
+        overhead: Overhead,
+        now: Instant,
+        paths: &mut Vec<Path>,
+    ) -> Option<Batch> {
         paths.clear();
         if frames.bytes().is_empty() || frames.stride() > FRAME_MAX {
             return None;
@@ -141,7 +154,7 @@ impl Engine {
         let urgent = !broadcast && !status && self.repeats(to, frames.bytes());
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
         let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
-        let (packets, bytes) = batch.size(self.local.settings.overhead);
+        let (packets, bytes) = batch.size(overhead);
         let mut ping = urgent;
         for host in self.hosts.iter_mut().filter(|host| broadcast || host.node == to) {
             let route = if status { host.status_route() } else { host.route(self.local.settings.policy, urgent) };
@@ -188,7 +201,13 @@ impl Engine {
         same
     }
 
-    /// Handles a packet that arrived from the address `from` on the socket of `link`.
+    /// The peers that a broadcast of data reaches.
+    pub(super) fn recipients(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.hosts.iter().filter(|host| host.has_route()).map(|host| host.node)
+    }
+
+    /// [`Engine::receive_opened`] for a packet without a session.
+    #[inline]
     pub fn receive<'a>(
         &'a mut self,
         link: LinkId,
@@ -196,8 +215,30 @@ impl Engine {
         packet: &'a [u8],
         now: Instant,
     ) -> Result<Option<Frame<'a>>, Rejected> {
+        self.receive_opened(link, from, OpenedPacket::new(packet), now)
+    }
+
+    /// Handles a packet that arrived from the address `from` on the socket of `link`.
+    pub fn receive_opened<'a>(
+        &'a mut self,
+        link: LinkId,
+        from: IpAddr,
+        OpenedPacket { bytes: packet, protection, .. }: OpenedPacket<'a>,
+        now: Instant,
+    ) -> Result<Option<Frame<'a>>, Rejected> {
+        let serial = match protection {
+            Protection::Envelope => None,
+            Protection::Session(serial) => Some(serial),
+            Protection::Stale => {
+                self.dropped.stale += 1;
+                return Ok(None);
+            }
+        };
         let handled = Packet::decode(packet).and_then(|decoded| {
-            let arrival = self.handle(link, from, &decoded, packet.len(), now)?;
+            if serial.is_some_and(|serial| serial.sender != decoded.node || !matches!(decoded.body, Body::Data(..))) {
+                return Err(Rejected::Format);
+            }
+            let arrival = self.handle(link, from, &decoded, (packet.len(), serial), now)?;
             Ok((decoded, arrival))
         });
         let (Packet { node, body }, arrival) = handled.inspect_err(|rejected| match rejected {
@@ -225,7 +266,7 @@ impl Engine {
         link: LinkId,
         from: IpAddr,
         packet: &Packet<'_>,
-        len: usize,
+        (len, serial): (usize, Option<Serial>),
         now: Instant,
     ) -> Result<Arrival, Rejected> {
         let at = self.index(packet.node).ok_or(Rejected::Node(packet.node))?;
@@ -238,7 +279,7 @@ impl Engine {
             host.on_pong(now);
         }
         match &packet.body {
-            Body::Data(data, payload) => return host.on_data(link, *data, payload, now),
+            Body::Data(data, payload) => return host.on_data(link, *data, payload, serial, now),
             Body::Ping(ping) => host.on_ping(ping),
             _ => {}
         }

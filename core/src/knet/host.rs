@@ -8,7 +8,9 @@ use evensong_proto::ids::{LinkId, NodeId};
 use super::dedup::Dedup;
 use super::event::{Event, Local, Path};
 use super::link::Link;
-use super::reassembly::PartialFrames;
+use super::reassembly::{FrameId, PartialFrames};
+use super::replay::ReplayWindow;
+use super::session::Serial;
 use super::settings::{PeerSettings, Policy, Settings};
 use super::wire::{Body, Data, Ping, Rejected};
 use crate::time::{Instant, Span};
@@ -60,6 +62,7 @@ pub(super) struct Host {
     /// Until data is sent to the peer, pings carry sequence number 0, which tells it that this node restarted.
     sent_data: bool,
     dedup: Dedup,
+    replays: ReplayWindow,
     reassembly: PartialFrames,
 }
 
@@ -87,6 +90,7 @@ impl Host {
             given_up: false,
             sent_data: false,
             dedup: Dedup::new(),
+            replays: ReplayWindow::new(),
             reassembly: PartialFrames::default(),
         }
     }
@@ -107,6 +111,11 @@ impl Host {
 
     pub fn is_reachable(&self) -> bool {
         self.best.is_some()
+    }
+
+    /// Whether data for the peer is sent, which it also is during the grace.
+    pub fn has_route(&self) -> bool {
+        self.chosen.len() > 0
     }
 
     /// The links whose MTU limits the fragment size.
@@ -295,7 +304,17 @@ impl Host {
     }
 
     #[inline]
-    pub fn on_data(&mut self, on: LinkId, data: Data, payload: &[u8], now: Instant) -> Result<Arrival, Rejected> {
+    pub fn on_data(
+        &mut self,
+        on: LinkId,
+        data: Data,
+        payload: &[u8],
+        serial: Option<Serial>,
+        now: Instant,
+    ) -> Result<Arrival, Rejected> {
+        if serial.is_some_and(|serial| !self.replays.admit(serial)) {
+            return Ok(Arrival::Duplicate);
+        }
         if self.is_reachable() {
             self.heard = Some(now);
         } else if !self.tolerates(on, data, payload, now) {
@@ -306,12 +325,13 @@ impl Host {
         if data.channel != 0 {
             return Ok(Arrival::Nothing);
         }
-        if self.dedup.is_delivered(data.seq) {
+        // Replayed envelopes can mark any sequence number, and must not suppress the packets of a session.
+        if serial.is_none() && self.dedup.is_delivered(data.seq) {
             return Ok(Arrival::Duplicate);
         }
         let arrival = match data.count {
             1 => Arrival::Frame,
-            _ => match self.reassembly.add(data, payload, now)? {
+            _ => match self.reassembly.add(FrameId::of(data, serial), data, payload, now)? {
                 Some(frame) => Arrival::Reassembled(frame),
                 None => return Ok(Arrival::Nothing),
             },

@@ -30,6 +30,11 @@ pub(super) enum Role {
     Previous,
 }
 
+impl Role {
+    /// In the order in which keys are tried.
+    pub const ALL: [Role; 3] = [Role::Active, Role::Next, Role::Previous];
+}
+
 #[derive(Debug)]
 struct Next<K> {
     key: K,
@@ -47,12 +52,13 @@ pub struct Keyring<K> {
     /// The key that was active before, and when it is dropped.
     previous: Option<(K, Instant)>,
     slot: u8,
+    generation: u64,
 }
 
 impl<K: PartialEq> Keyring<K> {
     /// Starts with `key` in slot 1.
     pub fn new(key: K) -> Keyring<K> {
-        Keyring { active: key, next: None, previous: None, slot: 1 }
+        Keyring { active: key, next: None, previous: None, slot: 1, generation: 0 }
     }
 
     /// A reload has read `key`, which is accepted from now on. Returns whether to announce [`CryptoPhase::Loaded`].
@@ -66,6 +72,7 @@ impl<K: PartialEq> Keyring<K> {
                 false => (now.after(CONFIRM_TIMEOUT), Activation::TimedOut),
             };
             self.next = Some(Next { key, due, activation });
+            self.generation += 1;
         }
         self.check();
         self.next.is_some()
@@ -94,10 +101,10 @@ impl<K: PartialEq> Keyring<K> {
     /// caller gives the engine the new overhead and announces [`CryptoPhase::Activated`].
     #[must_use]
     pub fn tick(&mut self, token_timeout: Span, now: Instant) -> Option<Activation> {
-        self.previous.take_if(|(_, until)| *until <= now);
+        self.generation += u64::from(self.previous.take_if(|(_, until)| *until <= now).is_some());
         let Next { key, activation, .. } = self.next.take_if(|next| next.due <= now)?;
         self.previous = Some((std::mem::replace(&mut self.active, key), now.after(token_timeout)));
-        self.slot = 3 - self.slot;
+        (self.slot, self.generation) = (3 - self.slot, self.generation + 1);
         self.check();
         Some(activation)
     }
@@ -118,12 +125,17 @@ impl<K: PartialEq> Keyring<K> {
         std::iter::once(&self.active).chain(next).chain(previous)
     }
 
-    pub(super) fn get_mut(&mut self, role: Role) -> Option<&mut K> {
+    pub(super) fn get(&self, role: Role) -> Option<&K> {
         match role {
-            Role::Active => Some(&mut self.active),
-            Role::Next => self.next.as_mut().map(|next| &mut next.key),
-            Role::Previous => self.previous.as_mut().map(|(key, _)| key),
+            Role::Active => Some(&self.active),
+            Role::Next => self.next.as_ref().map(|next| &next.key),
+            Role::Previous => self.previous.as_ref().map(|(key, _)| key),
         }
+    }
+
+    /// Changes whenever a key comes, goes or gets another role.
+    pub(super) fn generation(&self) -> u64 {
+        self.generation
     }
 
     fn check(&self) {

@@ -4,7 +4,7 @@
 //! each datagram. The caller owns sockets, time, compression and the cryptography behind [`PacketKey`].
 //!
 //! knet neither acknowledges nor orders frames, and its deduplication is no protection against replay;
-//! Totem's sequence numbers provide all three.
+//! Totem's sequence numbers provide all three. A [`session`] also rejects replayed packets.
 
 mod batch;
 mod dedup;
@@ -19,6 +19,8 @@ mod packet_key;
 mod pmtu;
 mod quality;
 mod reassembly;
+mod replay;
+pub mod session;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -28,7 +30,7 @@ pub use batch::Batch;
 pub use engine::{Engine, Frame};
 pub use event::{Control, Event, Kind, LinkStatus, Path};
 pub use keyring::{Activation, Keyring, CONFIRM_TIMEOUT};
-pub use opener::{OpenedPacket, Opener};
+pub use opener::{OpenedPacket, Opener, Protection};
 pub use packet_key::{Overhead, PacketKey};
 pub use reassembly::REASSEMBLY_MAX;
 pub use settings::{LinkSettings, PeerSettings, Policy, Settings};

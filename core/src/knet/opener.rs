@@ -3,10 +3,21 @@
 use std::ops::Range;
 
 use bytes::BytesMut;
-use evensong_proto::ids::NodeId;
 
 use super::keyring::{Keyring, Role};
+use super::session::{is_marked, Serial, Session};
 use super::PacketKey;
+
+/// What is known about the freshness of a packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protection {
+    /// It came in knet's envelope or as clear text, and may be replayed.
+    Envelope,
+    /// It belongs to the current session.
+    Session(Serial),
+    /// It is empty, because the datagram belongs to another session or is forged.
+    Stale,
+}
 
 /// The contents of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,10 +27,19 @@ pub struct OpenedPacket<'a> {
     /// It opened with the key that is loaded but not yet active. Clear text opens anything, so this shows that the
     /// sender has switched only if the engine accepts the packet.
     pub has_next_key: bool,
+    /// How it was sealed.
+    pub protection: Protection,
+}
+
+impl OpenedPacket<'_> {
+    /// A packet of the active key's envelope.
+    pub fn new(bytes: &[u8]) -> OpenedPacket<'_> {
+        OpenedPacket { bytes, has_next_key: false, protection: Protection::Envelope }
+    }
 }
 
 /// The range of a packet in the buffer, and the key that opened it.
-type Located = (Range<usize>, Role);
+type Located = (Range<usize>, Role, Protection);
 
 /// Opens batches of datagrams, and holds the packets of the last one.
 #[derive(Debug)]
@@ -35,54 +55,100 @@ impl<K: PacketKey> Default for Opener<K> {
 }
 
 impl<K: PacketKey + PartialEq> Opener<K> {
-    /// Opens datagrams of `stride` bytes each. The first key gets the whole batch, and the others only what has failed
-    /// so far. Clear text is tried last, because it never fails. An error is that of the first key.
-    pub fn open(&mut self, keys: &mut Keyring<K>, sender: Option<NodeId>, datagrams: &[u8], stride: usize) {
-        let Opener { buffer, results } = self;
-        buffer.clear();
-        results.clear();
-        for clear in [false, true] {
-            for role in [Role::Active, Role::Next, Role::Previous] {
-                let Some(key) = keys.get_mut(role).filter(|key| key.is_clear() == clear) else { continue };
-                if results.is_empty() {
-                    key.open(sender, datagrams, stride, buffer, |result| results.push(result.map(|at| (at, role))));
-                    continue;
-                }
-                for (datagram, failed) in datagrams.chunks(stride).zip(&mut *results).filter(|(_, old)| old.is_err()) {
-                    key.open(sender, datagram, stride, buffer, |result| {
-                        if let Ok(at) = result {
-                            *failed = Ok((at, role));
-                        }
-                    });
-                }
+    /// Opens datagrams of `stride` bytes each.
+    pub fn open(&mut self, keys: &Keyring<K>, session: &mut Session<K>, datagrams: &[u8], stride: usize) {
+        self.buffer.clear();
+        self.results.clear();
+        if !datagrams.chunks(stride).any(is_marked) {
+            return self.open_envelopes(keys, &[false, true], datagrams, stride);
+        }
+        for datagram in datagrams.chunks(stride) {
+            if !is_marked(datagram) {
+                self.open_envelopes(keys, &[false, true], datagram, stride);
+            } else if let Some((at, role, serial)) = session.open(keys, datagram, &mut self.buffer) {
+                self.results.push(Ok((at, role, Protection::Session(serial))));
+            } else {
+                let index = self.results.len();
+                self.open_envelopes(keys, &[false], datagram, stride);
+                let opened = self.results.drain(index..).flatten().next();
+                self.results.push(Ok(opened.unwrap_or((0..0, Role::Active, Protection::Stale))));
             }
         }
-        debug_assert_eq!(results.len(), datagrams.chunks(stride).len(), "one result for each datagram");
+    }
+
+    /// The first key gets the whole batch, and the others only what has failed so far. `passes` says whether each tries
+    /// clear text, which must come last because it never fails. An error is that of the first key.
+    fn open_envelopes(&mut self, keys: &Keyring<K>, passes: &[bool], datagrams: &[u8], stride: usize) {
+        let Opener { buffer, results } = self;
+        let first = results.len();
+        for (clear, role) in passes.iter().flat_map(|clear| Role::ALL.map(|role| (*clear, role))) {
+            let Some(key) = keys.get(role).filter(|key| key.is_clear() == clear) else { continue };
+            let locate = |at| (at, role, Protection::Envelope);
+            if results.len() == first {
+                key.open(datagrams, stride, buffer, |result| results.push(result.map(locate)));
+                continue;
+            }
+            for (datagram, failed) in
+                datagrams.chunks(stride).zip(&mut results[first..]).filter(|(_, old)| old.is_err())
+            {
+                key.open(datagram, stride, buffer, |result| {
+                    if let Ok(at) = result {
+                        *failed = Ok(locate(at));
+                    }
+                });
+            }
+        }
     }
 
     /// The packet or error of each datagram, in order.
     pub fn packets(&self) -> impl Iterator<Item = Result<OpenedPacket<'_>, K::Error>> {
-        let packet = |(at, role)| OpenedPacket { bytes: &self.buffer[at], has_next_key: role == Role::Next };
+        let packet = |(at, role, protection)| OpenedPacket {
+            bytes: &self.buffer[at],
+            has_next_key: role == Role::Next,
+            protection,
+        };
         self.results.iter().map(move |result| result.clone().map(packet))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use evensong_proto::ids::NodeId;
+
     use super::*;
+    use crate::knet::session::{SessionKey, NONCE, TAG};
     use crate::knet::Overhead;
-    use crate::output::CryptoPhase;
+    use crate::output::{CryptoPhase, Salt};
     use crate::time::{Instant, Span};
 
-    const SENDER: Option<NodeId> = Some(NodeId(7));
     const CLEAR: u8 = b'-';
 
     /// Seals by putting its letter in front.
     #[derive(Debug, PartialEq)]
     struct Letter(u8);
 
+    #[derive(Clone, Debug)]
+    enum NoCipher {}
+
+    impl SessionKey for NoCipher {
+        const PHASE_BITS: u32 = 0;
+
+        fn seal(&self, _: [u8; NONCE], _: &mut [u8]) -> [u8; TAG] {
+            match *self {}
+        }
+
+        fn open(&self, _: [u8; NONCE], _: &mut [u8]) -> bool {
+            match *self {}
+        }
+    }
+
     impl PacketKey for Letter {
         type Error = char;
+        type Session = NoCipher;
+
+        fn derive(&self, _: &Salt, _: NodeId, _: u64) -> Option<NoCipher> {
+            None
+        }
 
         fn overhead(&self) -> Overhead {
             Overhead { header: usize::from(self.0 != CLEAR), ..Overhead::NONE }
@@ -95,14 +161,12 @@ mod tests {
         }
 
         fn open(
-            &mut self,
-            sender: Option<NodeId>,
+            &self,
             datagrams: &[u8],
             stride: usize,
             out: &mut BytesMut,
             mut report: impl FnMut(Result<Range<usize>, char>),
         ) {
-            assert_eq!(sender, SENDER);
             for datagram in datagrams.chunks(stride) {
                 let (start, packet) = (out.len(), datagram.strip_prefix(&[self.0][..self.overhead().header]));
                 out.extend_from_slice(packet.unwrap_or_default());
@@ -112,10 +176,10 @@ mod tests {
     }
 
     /// Opens one datagram each of the keys `a` to `d`. `+` marks the next key, and `!` precedes an error.
-    fn open(keys: &mut Keyring<Letter>) -> String {
+    fn open(keys: &Keyring<Letter>) -> String {
         let (mut datagrams, mut opener) = (BytesMut::new(), Opener::default());
         (0..4).for_each(|n| Letter(b'a' + n).seal([([b'1' + n], [])], &mut datagrams));
-        opener.open(keys, SENDER, &datagrams, 2);
+        opener.open(keys, &mut Session::new(NodeId(1)), &datagrams, 2);
         let words = opener.packets().map(|result| match result {
             Ok(packet) => format!("{}{}", packet.bytes.escape_ascii(), if packet.has_next_key { "+" } else { "" }),
             Err(key) => format!("!{key}"),
@@ -133,13 +197,13 @@ mod tests {
 
     #[test]
     fn a_datagram_opens_only_with_an_accepted_key() {
-        assert_eq!(open(&mut Keyring::new(Letter(b'b'))), "!b 2 !b !b");
-        assert_eq!(open(&mut rotating(*b"abc")), "1 2 3+ !b");
+        assert_eq!(open(&Keyring::new(Letter(b'b'))), "!b 2 !b !b");
+        assert_eq!(open(&rotating(*b"abc")), "1 2 3+ !b");
     }
 
     #[test]
     fn clear_text_is_tried_last() {
-        assert_eq!(open(&mut rotating(*b"a-c")), "1 b2 3+ d4");
-        assert_eq!(open(&mut rotating(*b"ab-")), "1 2 c3+ d4+");
+        assert_eq!(open(&rotating(*b"a-c")), "1 b2 3+ d4");
+        assert_eq!(open(&rotating(*b"ab-")), "1 2 c3+ d4+");
     }
 }

@@ -5,7 +5,9 @@ use std::ops::Range;
 use bytes::BytesMut;
 use evensong_proto::ids::NodeId;
 
+use super::session::SessionKey;
 use super::wire::HEADER_MAX;
+use crate::output::Salt;
 
 /// A key with its algorithms. Clear text is a key without overhead, which opens every datagram.
 ///
@@ -13,6 +15,8 @@ use super::wire::HEADER_MAX;
 pub trait PacketKey {
     /// Why a datagram did not open.
     type Error: Copy;
+    /// The keys that are derived from it.
+    type Session: SessionKey;
 
     /// What sealing adds to a packet.
     fn overhead(&self) -> Overhead;
@@ -23,16 +27,16 @@ pub trait PacketKey {
 
     /// Opens datagrams of `stride` bytes each, of which the last may be shorter. For each, in order, it appends the
     /// packet to `out` and reports its range there, or reports an error and appends nothing.
-    ///
-    /// `sender` is the node that the nodelist gives for the source address; it is not authenticated.
     fn open(
-        &mut self,
-        sender: Option<NodeId>,
+        &self,
         datagrams: &[u8],
         stride: usize,
         out: &mut BytesMut,
         report: impl FnMut(Result<Range<usize>, Self::Error>),
     );
+
+    /// The session key of one sender and phase; `None` if this key has no cipher.
+    fn derive(&self, salt: &Salt, node: NodeId, phase: u64) -> Option<Self::Session>;
 
     /// Whether packets are left unchanged.
     fn is_clear(&self) -> bool {
@@ -68,8 +72,13 @@ impl Overhead {
     /// Bytes of the datagram for a packet of `plain` bytes.
     #[inline]
     pub fn sealed_len(self, plain: usize) -> usize {
-        let padding = plain.checked_rem(self.block).map_or(0, |partial| self.block - partial);
-        self.header + plain + padding + self.tag
+        self.header + plain + self.padding(plain) + self.tag
+    }
+
+    /// Bytes of padding for a packet of `plain` bytes.
+    #[inline]
+    pub fn padding(self, plain: usize) -> usize {
+        plain.checked_rem(self.block).map_or(0, |partial| self.block - partial)
     }
 
     /// The payload of one packet as libknet computes it, allowing for the largest header.

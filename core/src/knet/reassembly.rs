@@ -1,5 +1,6 @@
 //! Reassembly of one peer's fragmented frames, in bounded memory.
 
+use super::session::Serial;
 use super::wire::{Data, Rejected};
 use super::FRAME_MAX;
 use crate::time::{Instant, Span};
@@ -11,8 +12,25 @@ pub const REASSEMBLY_MAX: usize = PARTIALS_MAX * FRAME_MAX;
 /// An incomplete frame is dropped this long after its latest fragment.
 const TIMEOUT: Span = Span::from_millis(2000);
 
+/// What the fragments of one frame have in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FrameId {
+    /// The sequence number, which a replayed fragment can share.
+    Envelope(u16),
+    /// The session, and the packet counter of the first fragment.
+    Session(u32, u64),
+}
+
+impl FrameId {
+    pub fn of(data: Data, serial: Option<Serial>) -> FrameId {
+        let first = |serial: Serial| (serial.counter + 1).wrapping_sub(data.number.into());
+        serial.map_or(FrameId::Envelope(data.seq), |serial| FrameId::Session(serial.session, first(serial)))
+    }
+}
+
 #[derive(Debug)]
 struct Partial {
+    id: FrameId,
     /// The header with fragment number 0.
     header: Data,
     received: [u64; 4],
@@ -61,13 +79,13 @@ pub(super) struct PartialFrames(Vec<Partial>);
 impl PartialFrames {
     /// Adds one of several fragments, and returns the frame if that completes it. A fragment that contradicts
     /// the earlier ones discards them, since either may be the damaged one.
-    pub fn add(&mut self, data: Data, payload: &[u8], now: Instant) -> Result<Option<Vec<u8>>, Rejected> {
-        let at = self.0.iter().rposition(|partial| partial.header.seq == data.seq).unwrap_or_else(|| {
+    pub fn add(&mut self, id: FrameId, data: Data, payload: &[u8], now: Instant) -> Result<Option<Vec<u8>>, Rejected> {
+        let at = self.0.iter().rposition(|partial| partial.id == id).unwrap_or_else(|| {
             if self.0.len() == PARTIALS_MAX {
                 self.0.remove(0);
             }
             let (header, body, last) = (Data { number: 0, ..data }, Vec::new(), Vec::new());
-            self.0.push(Partial { header, received: [0; 4], missing: data.count, body, last, updated: now });
+            self.0.push(Partial { id, header, received: [0; 4], missing: data.count, body, last, updated: now });
             self.0.len() - 1
         });
         self.0[at].updated = now;
@@ -100,7 +118,12 @@ mod tests {
         let mut reassembly = PartialFrames::default();
         let mut result = Ok(None);
         for &(count, number, size) in fragments {
-            result = reassembly.add(Data { count, number, ..Data::default() }, &vec![number; size], Instant(0));
+            result = reassembly.add(
+                FrameId::Envelope(0),
+                Data { count, number, ..Data::default() },
+                &vec![number; size],
+                Instant(0),
+            );
         }
         result
     }
@@ -129,7 +152,7 @@ mod tests {
         let mut reassembly = PartialFrames::default();
         for seq in 0..100 {
             let data = Data { seq, count: 47, number: 1, ..Data::default() };
-            assert_eq!(reassembly.add(data, &[0; 1400], Instant(0)), Ok(None));
+            assert_eq!(reassembly.add(FrameId::Envelope(seq), data, &[0; 1400], Instant(0)), Ok(None));
         }
         assert!((1..=REASSEMBLY_MAX).contains(&reassembly.buffered()));
         reassembly.expire(Instant(TIMEOUT.0), |_| true);

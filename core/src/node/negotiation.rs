@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evensong_proto::ids::{NodeId, RingId};
 
 use crate::features::RingFeatures;
+use crate::output::{Salt, SessionStep};
 use crate::service::capability::{Capability, BACKPRESSURE, COMPACT_CPG, CONGESTION_CONTROL};
 
 /// Collects the members' announcements during service synchronization.
@@ -16,6 +17,9 @@ pub struct Negotiation {
     evensong: BTreeSet<NodeId>,
     announced: BTreeMap<NodeId, Capability>,
     features: RingFeatures,
+    /// This node's salt, until it is used.
+    own_salt: Option<Salt>,
+    salts: BTreeMap<NodeId, Salt>,
 }
 
 impl Negotiation {
@@ -39,6 +43,31 @@ impl Negotiation {
         if capability.ring == self.ring {
             self.announced.insert(node, capability);
         }
+    }
+
+    /// Takes a fresh salt from the transport.
+    pub fn offer_salt(&mut self, salt: Salt) {
+        self.own_salt.get_or_insert(salt);
+    }
+
+    /// The salt to send, unless the ring cannot use session keys.
+    pub fn own_salt(&self) -> Option<Salt> {
+        self.own_salt.filter(|_| self.features.all_evensong)
+    }
+
+    /// Records a member's salt, unless it was sent for another ring.
+    pub fn on_salt(&mut self, node: NodeId, ring: RingId, salt: Salt) {
+        if ring == self.ring && self.members.contains(&node) {
+            self.salts.insert(node, salt);
+        }
+    }
+
+    /// Ends the exchange of salts. After a lost state file the ring id may be an old one, so this node's salt must be
+    /// the one that it drew, not a replayed one.
+    pub fn take_salts(&mut self, me: NodeId) -> Option<SessionStep> {
+        let (own, salts) = (self.own_salt.take()?, std::mem::take(&mut self.salts));
+        let is_complete = salts.len() == self.members.len() && salts.get(&me) == Some(&own);
+        is_complete.then(|| SessionStep::Accept { ring: self.ring, salts: salts.into_iter().collect() })
     }
 
     /// Computes the ring's features. A member without a readable announcement counts as a corosync node.
@@ -109,6 +138,23 @@ mod tests {
         }
         assert!(negotiation.features().all_evensong);
         negotiation.finish(NodeId(1))
+    }
+
+    #[test]
+    fn session_keys_need_every_salt_and_use_only_a_fresh_one_of_this_node() {
+        let accepts = |salts: &[(u32, RingId, u8)]| {
+            let mut negotiation = Negotiation::default();
+            negotiation.start(RING, &[NodeId(1), NodeId(2)]);
+            negotiation.offer_salt([1; 32]);
+            salts.iter().for_each(|(node, ring, byte)| negotiation.on_salt(NodeId(*node), *ring, [*byte; 32]));
+            [(); 2].map(|()| negotiation.take_salts(NodeId(1)).is_some())
+        };
+        assert_eq!(accepts(&[(1, RING, 1), (2, RING, 2)]), [true, false]);
+        for salts in
+            [[(1, RING, 9), (2, RING, 2)], [(1, RING, 1), (3, RING, 2)], [(1, RING, 1), (2, RingId::default(), 2)]]
+        {
+            assert_eq!(accepts(&salts), [false; 2], "{salts:?}");
+        }
     }
 
     #[test]

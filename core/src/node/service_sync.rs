@@ -1,5 +1,8 @@
 //! Service synchronization after a membership change: executes the steps of [`Sync`], and negotiates the ring's
 //! features in one of them.
+//!
+//! Salts for session keys are sent in cpg's step, and taken at its barrier. The later barrier of the capability service
+//! then proves that every member has them.
 
 use std::collections::VecDeque;
 
@@ -10,11 +13,12 @@ use evensong_proto::TotemConfchg;
 use super::control::Control;
 use super::shared::Shared;
 use crate::flow::Flow;
-use crate::output::LogLevel;
+use crate::output::{LogLevel, SessionStep};
 use crate::service::capability::{self, Capability};
 use crate::service::cpg::wire::Exec;
 use crate::service::cpg::{self, Cpg};
 use crate::service::registry::Registry;
+use crate::service::salt;
 use crate::sync::{Step, Sync};
 use crate::time::{Instant, Span};
 use crate::wire::service::Incoming;
@@ -22,6 +26,7 @@ use crate::wire::sync::SyncMessage;
 
 /// The services that synchronize, besides those of the registry.
 const SERVICES: [u32; 2] = [cpg::wire::SERVICE, capability::SERVICE];
+const _: () = assert!(cpg::wire::SERVICE < capability::SERVICE, "services synchronize in the order of their ids");
 /// How long synchronization may make no progress, beyond the time that a quorum device may take.
 const TIMEOUT: Span = Span::from_millis(30_000);
 /// The least time that is allowed for a quorum device: other nodes may have one that this node's configuration lacks.
@@ -48,6 +53,8 @@ pub struct ServiceSync {
     current: Option<u32>,
     /// When synchronization counts as stalled.
     deadline: Option<Instant>,
+    /// All members have sent a salt.
+    has_session: bool,
 }
 
 impl ServiceSync {
@@ -101,8 +108,16 @@ impl ServiceSync {
                     self.current = Some(service);
                     process(service, cpg, control, shared);
                 }
-                Step::Activate(cpg::wire::SERVICE) => cpg.activate(&mut shared.outputs),
-                Step::Activate(capability::SERVICE) => apply_features(flow, shared),
+                Step::Activate(cpg::wire::SERVICE) => {
+                    cpg.activate(&mut shared.outputs);
+                    let accept = shared.negotiation.take_salts(shared.config.node);
+                    self.has_session = accept.is_some();
+                    shared.outputs.extend(accept.map(Into::into));
+                }
+                Step::Activate(capability::SERVICE) => {
+                    apply_features(flow, shared);
+                    shared.outputs.extend(self.has_session.then(|| SessionStep::Start.into()));
+                }
                 Step::Activate(service) => {
                     control.call(shared, |registry, context| registry.activate(service, context))
                 }
@@ -156,6 +171,10 @@ impl ServiceSync {
                     shared.negotiation.on_announcement(origin, capability);
                 }
             }
+            capability::SERVICE if function == salt::FUNCTION => {
+                let (ring, salt) = salt::decode(bytes, order)?;
+                shared.negotiation.on_salt(origin, ring, salt);
+            }
             cpg::wire::SERVICE => match cpg::wire::decode(function, bytes, order)? {
                 Some(Exec::Joinlist(list)) => cpg.on_joinlist(origin, list),
                 Some(Exec::Downlist(_)) => {}
@@ -177,7 +196,13 @@ fn send(shared: &mut Shared, encode: impl FnOnce(&mut Vec<u8>)) {
 fn process(service: u32, cpg: &mut Cpg, control: &mut Control, shared: &mut Shared) {
     match service {
         cpg::wire::SERVICE | capability::SERVICE if shared.ring.members().len() == 1 => {}
-        cpg::wire::SERVICE => cpg.sync_messages().into_iter().for_each(|message| shared.send_sync(&message)),
+        cpg::wire::SERVICE => {
+            cpg.sync_messages().into_iter().for_each(|message| shared.send_sync(&message));
+            if let Some(own) = shared.negotiation.own_salt() {
+                let ring = shared.negotiation.ring();
+                send(shared, |out| salt::encode(ring, &own, out));
+            }
+        }
         capability::SERVICE => {
             let capability = announcement(&control.registry, shared);
             send(shared, |out| capability.encode(out));

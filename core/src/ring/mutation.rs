@@ -73,6 +73,8 @@ pub enum Mutation {
     StallBudget,
     /// A node measures its packet loss, and leaves a classic ring that it stalls.
     LossProbes,
+    /// Each ring gets a new salt for its session keys. The simulator applies this.
+    FreshSalts,
 }
 
 impl Mutation {

@@ -16,6 +16,7 @@ pub mod quorum;
 pub mod registry;
 mod resources;
 pub mod saf;
+pub mod salt;
 pub mod summary;
 mod track;
 pub mod votequorum;

@@ -151,6 +151,8 @@ pub struct DropCounters {
     pub malformed: u64,
     /// Already delivered. Normal with `link_mode: active`.
     pub duplicate: u64,
+    /// Sealed with the session keys of another ring, or forged. Normal during a membership change.
+    pub stale: u64,
 }
 
 /// Duration of an operation in nanoseconds.

@@ -177,8 +177,17 @@ fn of_handle(handle: &HandleCounters) -> Values {
 }
 
 fn of_drops(dropped: &DropCounters) -> Values {
-    let DropCounters { crypto, unlisted, malformed, duplicate } = *dropped;
-    named(Value::U64, [("crypto", crypto), ("unlisted", unlisted), ("malformed", malformed), ("duplicate", duplicate)])
+    let DropCounters { crypto, unlisted, malformed, duplicate, stale } = *dropped;
+    named(
+        Value::U64,
+        [
+            ("crypto", crypto),
+            ("unlisted", unlisted),
+            ("malformed", malformed),
+            ("duplicate", duplicate),
+            ("stale", stale),
+        ],
+    )
 }
 
 #[cfg(test)]
@@ -215,7 +224,7 @@ mod tests {
         let fetch = || Some(KnetStats { links: links.to_vec(), ..KnetStats::default() });
         let key = "stats.knet.node2.link0.tx_total_bytes";
         assert_eq!(refresh(key, fetch), [MapEdit::SetFigure { key: key.to_owned(), value: Value::U64(10) }]);
-        assert_eq!(["stats.knet.node2.", "stats.knet.node2", ""].map(|key| refresh(key, fetch).len()), [36, 72, 106]);
+        assert_eq!(["stats.knet.node2.", "stats.knet.node2", ""].map(|key| refresh(key, fetch).len()), [36, 72, 107]);
         assert_eq!(refresh("stats.srp.", || unreachable!("not a key of the transport")), []);
     }
 }

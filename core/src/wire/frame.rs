@@ -126,6 +126,18 @@ pub fn is_addressed_to(frame: &[u8], node: NodeId) -> bool {
         || FrameHeader::decode(frame).is_ok_and(|header| header.target == node)
 }
 
+/// The ring of a multicast, a token or a hold cancel: the frames that only its members need.
+pub fn ring_of(frame: &[u8]) -> Option<RingId> {
+    let header = FrameHeader::decode(frame).ok()?;
+    let at = match header.kind {
+        FrameType::Mcast => HEADER + 12,
+        FrameType::Token => HEADER + 16,
+        FrameType::HoldCancel => HEADER,
+        FrameType::MergeDetect | FrameType::Join | FrameType::CommitToken => return None,
+    };
+    read_ring(&mut Reader::new(frame.get(at..)?, header.order)).ok()
+}
+
 /// Value of `encapsulated` in an ordinary multicast frame.
 pub const ORDINARY: u8 = 2;
 /// Value of `encapsulated` in a recovery copy: the payload is a whole frame of an earlier ring.

@@ -84,7 +84,7 @@ const TOTEM: &[(&str, Kind)] = &[
     ("clear_node_high_bit", YES_NO_WORD),
     ("secauth", Word(&["on", "off"])),
     ("crypto_model", Choice(&["nss", "openssl", "gcrypt"])),
-    ("crypto_cipher", Choice(&["none", "aes256", "aes192", "aes128"])),
+    ("crypto_cipher", Choice(CIPHERS)),
     ("crypto_hash", Choice(&["none", "md5", "sha1", "sha256", "sha384", "sha512"])),
     ("keyfile", Text),
     ("key", Secret),
@@ -256,9 +256,26 @@ const EVENSONG: &[(&str, Kind)] = &[
     ("fast_membership", YES_NO),
     ("failure_timeout_ms", Int(*FAILURE_TIMEOUT_MS.start() as i64, *FAILURE_TIMEOUT_MS.end() as i64)),
     ("offload", YES_NO),
+    ("aes_gcm", YES_NO),
     ("rt", YES_NO),
     ("lock_memory", YES_NO),
     ("sa_forum", YES_NO),
+];
+
+const CIPHERS: &[&str] = &[
+    "none",
+    "aes256",
+    "aes192",
+    "aes128",
+    "aes256-ctr",
+    "aes192-ctr",
+    "aes128-ctr",
+    "aes-256-cbc",
+    "aes-192-cbc",
+    "aes-128-cbc",
+    "aes-256-ctr",
+    "aes-192-ctr",
+    "aes-128-ctr",
 ];
 
 const UIDGID: &[(&str, Kind)] = &[("uid", Identity), ("gid", Identity)];

@@ -41,6 +41,7 @@ pub fn read(root: &Section, nodes: &[Node], local: usize, ids: &[NodeId], proble
             .map_or(defaults.pmtud_interval, |seconds| Duration::from_secs(seconds.into())),
         mtu: in_range(root, "knet_mtu", 576..=65_535, problems).and_then(|mtu| mtu.try_into().ok()),
         crypto: None,
+        aes_gcm: root.last("evensong", "aes_gcm").is_none_or(|entry| entry.value != "no"),
         crypto_model: match text("crypto_model") {
             Some("openssl") => "openssl",
             Some("gcrypt") => "gcrypt",

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use evensong_core::input::{Input, Reload};
-use evensong_core::output::{Follower, LogLevel};
+use evensong_core::output::{Follower, LogLevel, Salt};
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 
 use super::network::Network;
@@ -32,6 +32,15 @@ impl<S: Surroundings> EventLoop<S> {
     pub(super) fn begin_errands(&mut self) {
         if std::mem::take(&mut self.outputs.effects.reload) {
             self.read_configuration();
+        }
+        let offers_session = || self.network.as_ref().is_some_and(|network| network.net.offers_session());
+        if std::mem::take(&mut self.outputs.effects.wants_salt) && offers_session() {
+            let mut salt = Salt::default();
+            // Without random bytes the ring keeps the envelope.
+            if getrandom::fill(&mut salt).is_ok() {
+                self.node.handle(Input::Salt(Box::new(salt)), self.now().core);
+                self.route();
+            }
         }
         for phase in self.outputs.effects.crypto.drain(..) {
             if let Some(network) = &mut self.network {

@@ -175,6 +175,7 @@ impl<S: Surroundings> EventLoop<S> {
                 Event::Fault(reason) => self.input(Input::Map(vec![stats::network_fault(reason)])),
                 Event::DatagramPayload(bytes) => self.input(Input::DatagramPayload(bytes)),
                 Event::Crypto(phase) => self.input(Input::Crypto(phase)),
+                Event::SessionCipher(name) => self.input(Input::Map(vec![stats::session_cipher(name)])),
                 Event::Links(links) => {
                     // Sockets are bound when a link comes up.
                     if let Some(buffers) = self.network.as_ref().and_then(|network| network.net.socket_buffers()) {

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use evensong_core::input::Input;
 use evensong_core::node::Node;
-use evensong_core::output::Output;
+use evensong_core::output::{Output, SessionStep};
 use evensong_core::stats::refresh_knet;
 use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::Payload;
@@ -91,6 +91,10 @@ impl Outputs {
                 Output::Shutdown { reason, status } => effects.shutdown = Some((reason, status)),
                 Output::Reload => effects.reload = true,
                 Output::Crypto(phase) => effects.crypto.push(phase),
+                Output::Session(step) => {
+                    effects.wants_salt |= *step == SessionStep::End;
+                    effects.session.push(*step);
+                }
                 Output::Follow(follower) => effects.followers.push(follower),
                 Output::ReadFigure { key } => effects.figures.push(key),
                 Output::ClearFigures(cleared) => {

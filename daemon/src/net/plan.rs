@@ -108,6 +108,8 @@ pub struct KnetConfig {
     pub mtu: Option<u16>,
     /// Cipher, hash and key; `None` for clear text.
     pub crypto: Option<CryptoConfig>,
+    /// Whether this node offers session keys to the next ring.
+    pub aes_gcm: bool,
     /// The library that corosync would use. It appears only in the log.
     pub crypto_model: &'static str,
     /// Compression of outgoing frames.
@@ -125,6 +127,7 @@ impl Default for KnetConfig {
             pmtud_interval: Duration::from_secs(30),
             mtu: None,
             crypto: None,
+            aes_gcm: true,
             crypto_model: "nss",
             compression: None,
             threads: None,

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use evensong_core::links::Link;
 use evensong_core::map::Map;
-use evensong_core::output::{CryptoPhase, LogLevel};
+use evensong_core::output::{CryptoPhase, LogLevel, SessionStep};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
 use evensong_proto::ids::{LinkId, NodeId};
@@ -50,6 +50,14 @@ pub trait Transport: AsFd + Debug + Send {
 
     /// All members have reached a phase of a key rotation.
     fn confirm_crypto(&mut self, _phase: CryptoPhase, _now: Instant) {}
+
+    /// Whether the next ring may use session keys.
+    fn offers_session(&self) -> bool {
+        false
+    }
+
+    /// Changes the session keys.
+    fn step_session(&mut self, _step: SessionStep) {}
 
     /// Applies the settings that clients can change through cmap.
     fn apply_map(&mut self, map: &Map);
@@ -128,4 +136,6 @@ pub enum Event {
     DatagramPayload(u32),
     /// This node has reached a phase of a key rotation.
     Crypto(CryptoPhase),
+    /// The cipher that replaces the configured one for the ring's frames, or `None` when that ends.
+    SessionCipher(Option<&'static str>),
 }

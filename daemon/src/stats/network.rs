@@ -11,9 +11,18 @@ pub fn foreign_protocol(node: NodeId, protocol: &str) -> MapEdit {
 
 /// Records why no peer can be reached. The key is absent while there is no fault.
 pub fn network_fault(reason: Option<String>) -> MapEdit {
-    let key = "stats.network.trouble".to_owned();
-    match reason {
-        Some(reason) => MapEdit::SetFigure { key, value: Value::text(reason) },
+    text_if_any("stats.network.trouble", reason)
+}
+
+/// Records the cipher of the session keys. The key is absent while none are in use.
+pub fn session_cipher(name: Option<&str>) -> MapEdit {
+    text_if_any("stats.network.session_cipher", name.map(str::to_owned))
+}
+
+fn text_if_any(key: &str, text: Option<String>) -> MapEdit {
+    let key = key.to_owned();
+    match text {
+        Some(text) => MapEdit::SetFigure { key, value: Value::text(text) },
         None => MapEdit::DeleteFigure { key },
     }
 }

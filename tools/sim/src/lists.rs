@@ -26,7 +26,7 @@ impl World {
         nodes.sort_unstable();
         let fast_membership = if host.is_capable() { self.options.totem.fast_membership } else { Some(false) };
         NodeConfig {
-            data_path: DataPath::default(),
+            data_path: if self.options.knet.is_some() { DataPath::Probed } else { DataPath::Unicast },
             node: host.id,
             cluster_name: "sim".to_owned(),
             last_ring_seq: host.stored,

@@ -315,7 +315,7 @@ impl World {
         match (input, &self.knet, self.hosts[at].endpoint()) {
             (Input::Packet { bytes }, Some(knet), Some(endpoint)) => {
                 let datagram = Datagram(bytes);
-                match endpoint.receive(&datagram, NodeId(self.options.ids[datagram.sender()]), &knet.file, now) {
+                match endpoint.receive(&datagram, &knet.file, now) {
                     Ok(Some(frame)) => self.feed(at, Input::Packet { bytes: self.hosts[at].disguise(frame) }),
                     Ok(None) => {}
                     Err(rejected) => self.note(&format!("{}: knet: {rejected}", self.hosts[at].id.0)),
@@ -334,6 +334,10 @@ impl World {
             let to = self.host_of(node).expect("peers are hosts");
             self.trace.step(frame.len() as u64, to as u64);
             self.emit(at, to, frame);
+        }
+        if let (Some(knet), Some(endpoint)) = (&mut self.knet, self.hosts[at].endpoint()) {
+            let checked = endpoint.reservations.drain(..).try_for_each(|(key, used)| knet.nonces.record(key, used));
+            self.wrong = self.wrong.take().or(checked.err());
         }
         self.plan_tick(at);
     }
@@ -757,6 +761,10 @@ impl World {
             Output::Crypto(phase) => {
                 let now = Instant(host.clock.local(self.now));
                 return host.endpoint().expect("only knet announces keys").confirm(phase, now);
+            }
+            Output::Session(step) => {
+                let capable = host.is_capable();
+                return host.endpoint().expect("only knet has session keys").step_session(*step, capable);
             }
             Output::BurstDeliver { .. } => unreachable!("`drain` splits it into messages"),
             Output::Shutdown { .. } => {

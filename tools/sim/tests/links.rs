@@ -1,6 +1,11 @@
 //! Link faults under knet.
 
+use std::collections::BTreeSet;
+
 use evensong_core::knet::{Overhead, Policy};
+use evensong_core::ring::mutation::Mutation;
+use evensong_sim::check::Property;
+use evensong_sim::faults::Kind;
 use evensong_sim::knet::{over_knet, KeyEvent, KnetOptions, LinkFault, Rollout};
 use evensong_sim::options::{Options, Profile};
 use evensong_sim::run::{run, Outcome};
@@ -86,5 +91,68 @@ fn a_seed_determines_the_run() {
     for seed in 1..=3 {
         let [first, second] = [(); 2].map(|()| run(Options::draw(seed, Profile::Links, None), 0));
         assert_eq!((first.hash, first.events), (second.hash, second.events));
+    }
+}
+
+/// Crashes, restarts that lose the state file, partitions and key rotations.
+fn churn(seed: u64, rule_off: Option<Mutation>) -> World {
+    let faults = vec![LinkFault::Rekey, LinkFault::Cut];
+    let knet = KnetOptions { faults, fault_every: SECOND, ..KnetOptions::new(1) };
+    let mut options = Options { seed, rule_off, wiped: 800_000, ..over_knet(Scenario::options(3), knet) };
+    options.faults = vec![Kind::Crash, Kind::Partition];
+    (options.fault_every, options.outage, options.fault_time) = (4 * SECOND, 8 * SECOND, 120 * SECOND);
+    (options.link.delay, options.load.think) = (SECOND / 1000, SECOND / 2);
+    let mut world = World::new(options, 0);
+    world.run_until(120 * SECOND);
+    world
+}
+
+#[test]
+fn no_nonce_repeats_under_a_session_key() {
+    for seed in 1..=rounds(4).into() {
+        let world = churn(seed, None);
+        assert_eq!(world.wrong, None, "seed {seed}");
+        let keys = || world.knet.as_ref().expect("knet").nonces.keys();
+        let salts = keys().map(|key| key.salt).collect::<BTreeSet<_>>();
+        assert!(salts.len() > 6 && keys().any(|key| key.phase > 0) && keys().any(|key| key.cluster_key > 0));
+        assert!(world.hosts.iter().any(|host| host.life > 1), "seed {seed}");
+    }
+    let wrong = churn(1, Some(Mutation::FreshSalts)).wrong;
+    assert!(wrong.as_ref().is_some_and(|wrong| wrong.property == Property::UniqueNonces), "{wrong:?}");
+}
+
+fn use_session(scenario: &mut Scenario) -> Vec<bool> {
+    scenario.world.hosts.iter_mut().filter_map(|host| Some(host.endpoint()?.uses_session())).collect()
+}
+
+#[test]
+fn session_keys_need_a_cipher_and_all_members() {
+    let cipher = Overhead::cbc_hmac(32);
+    for (overhead, plain_hosts, used) in [(cipher, 0, true), (cipher, 1, false), (Overhead::hmac(20), 0, false)] {
+        let options = over_knet(Scenario::options(3), KnetOptions { overhead, ..KnetOptions::new(1) });
+        let mut scenario = Scenario::with(Options { plain_hosts, ..options });
+        scenario.run(1000);
+        assert_eq!(use_session(&mut scenario), [used; 3]);
+        scenario.end();
+    }
+}
+
+#[test]
+fn two_busy_rings_with_session_keys_merge() {
+    for fast_membership in [false, true] {
+        let mut options = over_knet(Scenario::options(4), KnetOptions::new(1));
+        (options.totem.fast_membership, options.load.think) = (Some(fast_membership), SECOND / 200);
+        let mut scenario = Scenario::with(options);
+        let settle = scenario.settle_ms();
+        scenario.part(&[&[0, 1], &[2, 3]]);
+        scenario.wait_for_members(0, &[1, 2], settle);
+        scenario.wait_for_members(2, &[3, 4], settle);
+        scenario.run(30_000);
+        assert_eq!(use_session(&mut scenario), [true; 4]);
+        scenario.heal();
+        scenario.wait_for_one_ring(settle);
+        scenario.run(1000);
+        assert_eq!(use_session(&mut scenario), [true; 4]);
+        scenario.end();
     }
 }

@@ -63,6 +63,8 @@ pub struct Ring {
     pub cipher: Option<String>,
     /// The hash that authenticates packets; null if there is none.
     pub hash: Option<String>,
+    /// The authenticated cipher that replaces both for the ring's messages and token; null if none is in use.
+    pub session_cipher: Option<String>,
 }
 
 /// Quorum state.

@@ -4,11 +4,13 @@ use std::ops::Range;
 use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
+use evensong_core::knet::session::Sealer;
+use evensong_core::knet::wire::DATA_HEADER;
 use evensong_core::knet::{Batch, PacketKey, Path};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::HandleCounters;
 
-use super::crypto::EnvelopeKey;
+use super::crypto::{EnvelopeKey, GcmKey};
 use super::workers::Job;
 use crate::net::port::RUN_BYTES;
 
@@ -16,10 +18,18 @@ use crate::net::port::RUN_BYTES;
 #[derive(Debug)]
 struct Part {
     batch: Batch,
+    /// `None` for the envelope.
+    sealer: Option<Sealer<GcmKey>>,
     packets: Range<usize>,
     size: usize,
     /// Its range of [`Burst::paths`].
     paths: Range<usize>,
+}
+
+impl Part {
+    fn packets(&self) -> impl Iterator<Item = ([u8; DATA_HEADER], &[u8])> {
+        self.batch.packets().take(self.packets.end).skip(self.packets.start)
+    }
 }
 
 /// Data packets that fill at most one GSO send once sealed.
@@ -33,8 +43,14 @@ pub struct Burst {
 
 impl Burst {
     /// Adds the packets of `batch` to the last burst, and to new ones as that fills up.
-    pub fn append(bursts: &mut Vec<Burst>, batch: &Batch, paths: &[Path], key: &EnvelopeKey) {
-        let (overhead, mut next) = (key.overhead(), 0);
+    pub fn append(
+        bursts: &mut Vec<Burst>,
+        batch: &Batch,
+        sealer: Option<&Sealer<GcmKey>>,
+        paths: &[Path],
+        key: &EnvelopeKey,
+    ) {
+        let (overhead, mut next) = (sealer.map_or_else(|| key.overhead(), |_| Sealer::<GcmKey>::OVERHEAD), 0);
         let sizes = batch.packets().map(|(header, payload)| overhead.sealed_len(header.len() + payload.len()));
         let mut sizes = sizes.peekable();
         while let Some(size) = sizes.next() {
@@ -49,7 +65,13 @@ impl Burst {
                 burst.paths.extend_from_slice(paths);
             }
             let paths = burst.paths.len() - paths.len()..burst.paths.len();
-            burst.parts.push(Part { batch: batch.clone(), packets: next..next + count, size, paths });
+            burst.parts.push(Part {
+                batch: batch.clone(),
+                sealer: sealer.cloned(),
+                packets: next..next + count,
+                size,
+                paths,
+            });
             burst.bytes += count * size;
             bursts.push(burst);
             next += count;
@@ -79,9 +101,22 @@ impl Job for Burst {
     }
 
     fn run(&self, buffer: &mut BytesMut) -> Sealed {
-        let packets =
-            self.parts.iter().flat_map(|part| part.batch.packets().take(part.packets.end).skip(part.packets.start));
-        let sealed = Sealed::new(&self.key, packets, buffer);
+        let sealed = Sealed::new(&self.key, buffer, |buffer| {
+            let (mut count, mut plain_bytes) = (0, 0);
+            for parts in self.parts.chunk_by(|one, next| one.sealer.is_none() && next.sealer.is_none()) {
+                let packets = parts.iter().flat_map(Part::packets).inspect(|(header, payload)| {
+                    (count, plain_bytes) = (count + 1, plain_bytes + header.len() + payload.len());
+                });
+                let Some(sealer) = &parts[0].sealer else {
+                    self.key.seal(packets, buffer);
+                    continue;
+                };
+                for ((header, payload), index) in packets.zip(parts[0].packets.start..) {
+                    sealer.seal(index, &header, payload, buffer);
+                }
+            }
+            (count, plain_bytes)
+        });
         debug_assert_eq!(sealed.datagrams.len(), self.bytes, "the key adds the overhead that it states");
         sealed
     }
@@ -98,18 +133,10 @@ pub struct Sealed {
 }
 
 impl Sealed {
-    /// Seals each header and payload into the spare capacity of `buffer`.
-    pub fn new<'a, const HEADER: usize>(
-        key: &impl PacketKey,
-        packets: impl Iterator<Item = ([u8; HEADER], &'a [u8])>,
-        buffer: &mut BytesMut,
-    ) -> Sealed {
-        let (start, mut count, mut plain_bytes) = ((!key.is_clear()).then(Instant::now), 0, 0);
-        let packets = packets.inspect(|(_, payload)| {
-            count += 1;
-            plain_bytes += HEADER + payload.len();
-        });
-        key.seal(packets, buffer);
+    /// Runs `seal` on the spare capacity of `buffer`. It returns the number of packets and their bytes before sealing.
+    pub fn new(key: &EnvelopeKey, buffer: &mut BytesMut, seal: impl FnOnce(&mut BytesMut) -> (u64, usize)) -> Sealed {
+        let start = (!key.is_clear()).then(Instant::now);
+        let (count, plain_bytes) = seal(buffer);
         let nanos = start.map(|start| start.elapsed().as_nanos() as u64);
         Sealed { datagrams: buffer.split().freeze(), packets: count, plain_bytes, nanos }
     }

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use evensong_core::knet::{Engine, Keyring, OpenedPacket, Opener, PacketKey, Rejected};
+use evensong_core::knet::session::Session;
+use evensong_core::knet::{Engine, Keyring, OpenedPacket, Opener, PacketKey, Protection, Rejected};
 use evensong_core::pack::Blocks;
 use evensong_core::run::Run;
 use evensong_core::stats::knet::DropCounters;
@@ -14,7 +15,6 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::compress::{DecompressError, Decompressor};
 use super::crypto::{EnvelopeKey, OpenError};
-use super::sockets::Sockets;
 use super::transmit::Counters;
 use crate::net::foreign;
 
@@ -51,8 +51,8 @@ pub struct Rejection {
 /// The state that a datagram is processed with.
 pub struct Reception<'a> {
     pub engine: &'a mut Engine,
-    pub keys: &'a mut Keyring<EnvelopeKey>,
-    pub sockets: &'a Sockets,
+    pub keys: &'a Keyring<EnvelopeKey>,
+    pub session: &'a mut Session<EnvelopeKey>,
     pub counters: &'a mut Counters,
     pub frames: &'a mut Vec<Run>,
     pub now: CoreInstant,
@@ -138,13 +138,13 @@ impl Receiver {
         let stride = stride.max(1);
         if reception.keys.accepted().all(PacketKey::is_clear) {
             for bytes in bytes.chunks(stride) {
-                self.dispatch(origin, bytes, Ok(OpenedPacket { bytes, has_next_key: false }), reception);
+                self.dispatch(origin, bytes, Ok(OpenedPacket::new(bytes)), reception);
             }
         } else {
-            let sender = reception.sockets.node_at(origin.from.ip());
             let (start, mut opener) = (Instant::now(), std::mem::take(&mut self.opener));
-            opener.open(reception.keys, sender, bytes, stride);
-            let (handle, valid) = (&mut reception.counters.handle, opener.packets().flatten().count() as u64);
+            opener.open(reception.keys, reception.session, bytes, stride);
+            let valid = opener.packets().flatten().filter(|packet| packet.protection != Protection::Stale).count();
+            let (handle, valid) = (&mut reception.counters.handle, valid as u64);
             handle.rx_crypt_time.record(start.elapsed().as_nanos() as u64, valid);
             handle.rx_crypt_packets += valid;
             for (datagram, packet) in bytes.chunks(stride).zip(opener.packets()) {
@@ -165,15 +165,15 @@ impl Receiver {
         if self.decompressing >= DECOMPRESSION_BUDGET {
             return self.backlog.push_back((origin, datagram.to_vec()));
         }
-        match packet.map_err(Cause::Crypto).and_then(|packet| self.accept(origin, packet.bytes, reception)) {
+        match packet.map_err(Cause::Crypto).and_then(|packet| self.accept(origin, packet, reception)) {
             Ok(()) => self.saw_next_key |= packet.is_ok_and(|packet| packet.has_next_key),
             Err(cause) => self.reject(origin, datagram, cause),
         }
     }
 
-    fn accept(&mut self, origin: Origin, packet: &[u8], reception: &mut Reception<'_>) -> Result<(), Cause> {
+    fn accept(&mut self, origin: Origin, packet: OpenedPacket<'_>, reception: &mut Reception<'_>) -> Result<(), Cause> {
         let Counters { handle, stats, .. } = reception.counters;
-        let received = reception.engine.receive(origin.link, origin.from.ip(), packet, reception.now);
+        let received = reception.engine.receive_opened(origin.link, origin.from.ip(), packet, reception.now);
         let Some(frame) = received.map_err(Cause::Protocol)? else { return Ok(()) };
         let mut bytes = frame.bytes;
         if frame.compression != 0 {
@@ -220,12 +220,10 @@ mod tests {
     #[test]
     fn datagrams_beyond_the_decompression_budget_wait_for_the_next_read() {
         let mut engine = Engine::new(NodeId(1), Settings::default(), 0, CoreInstant(0));
-        let (mut keys, mut counters, mut frames) =
-            (Keyring::new(EnvelopeKey::new(None)), Counters::default(), Vec::new());
-        let sockets = Sockets::default();
+        let (keys, mut counters, mut frames) = (Keyring::new(EnvelopeKey::new(None)), Counters::default(), Vec::new());
+        let session = &mut Session::new(NodeId(1));
         let (engine, counters, frames) = (&mut engine, &mut counters, &mut frames);
-        let mut reception =
-            Reception { engine, keys: &mut keys, sockets: &sockets, counters, frames, now: CoreInstant(0) };
+        let mut reception = Reception { engine, keys: &keys, session, counters, frames, now: CoreInstant(0) };
         let mut receiver = Receiver { decompressing: DECOMPRESSION_BUDGET, ..Receiver::new(NodeId(1)) };
         // Invalid datagrams from three ports: the rejections show when they are processed, and in which order.
         for port in 1..=3 {

@@ -1,5 +1,7 @@
 //! Two knet transports on loopback addresses.
 
+mod session;
+
 use std::net::UdpSocket;
 use std::time::{Duration, Instant};
 

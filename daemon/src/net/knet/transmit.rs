@@ -5,6 +5,7 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use bytes::BytesMut;
+use evensong_core::knet::session::Sealer;
 use evensong_core::knet::{Batch, Control, Kind, PacketKey, Path};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::HandleCounters;
@@ -13,7 +14,7 @@ use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
 use super::burst::{Burst, Sealed};
-use super::crypto::EnvelopeKey;
+use super::crypto::{EnvelopeKey, GcmKey};
 use super::workers::Workers;
 use crate::net::outbox::count;
 use crate::net::port::{Destination, Port};
@@ -87,15 +88,18 @@ impl Transmitter {
     }
 
     /// Queues data until [`Transmitter::flush`].
-    pub fn push(&mut self, batch: &Batch, paths: &[Path]) {
-        Burst::append(&mut self.bursts, batch, paths, &self.key);
+    pub fn push(&mut self, batch: &Batch, sealer: Option<&Sealer<GcmKey>>, paths: &[Path]) {
+        Burst::append(&mut self.bursts, batch, sealer, paths, &self.key);
     }
 
     /// Sends a control packet, after all data.
     pub fn send_control(&mut self, control: Control, counters: &mut Counters) {
         self.flush(counters);
         let mut buffer = BytesMut::with_capacity(self.key.overhead().sealed_len(control.packet.len()));
-        let sealed = Sealed::new(&self.key, [([], &control.packet[..])].into_iter(), &mut buffer);
+        let sealed = Sealed::new(&self.key, &mut buffer, |buffer| {
+            self.key.seal([([], &control.packet)], buffer);
+            (1, control.packet.len())
+        });
         let datagram = Run::from(sealed.record(&mut counters.handle));
         self.egress.send(control.path, &[&datagram], control.kind, counters);
     }

@@ -7,21 +7,22 @@ use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use evensong_core::flow::ends_with_token;
+use evensong_core::knet::session::Session;
 use evensong_core::knet::wire::Data;
 use evensong_core::knet::{self, Activation, Engine, Keyring, Kind, PacketKey, Path, Policy, CONFIRM_TIMEOUT};
 use evensong_core::links::Link;
 use evensong_core::map::Map;
-use evensong_core::output::{CryptoPhase, LogLevel};
+use evensong_core::output::{CryptoPhase, LogLevel, SessionStep};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
 use evensong_core::time::{Instant as CoreInstant, Span};
-use evensong_core::wire::frame::{FrameHeader, FrameType};
+use evensong_core::wire::frame::{ring_of, FrameHeader, FrameType};
 use evensong_core::wire::status::is_status;
-use evensong_proto::ids::{LinkId, NodeId};
+use evensong_proto::ids::{LinkId, NodeId, RingId};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
 use super::compress::Compressor;
-use super::crypto::EnvelopeKey;
+use super::crypto::{EnvelopeKey, SESSION_CIPHER};
 use super::messages::{describe, RejectionLog};
 use super::receive::{Origin, Receiver, Reception};
 use super::settings;
@@ -57,6 +58,7 @@ pub struct Knet {
     /// The origin of the core's clock.
     epoch: Instant,
     keys: Keyring<EnvelopeKey>,
+    session: Session<EnvelopeKey>,
     compressor: Option<Compressor>,
     sockets: Sockets,
     transmitter: Transmitter,
@@ -74,6 +76,7 @@ pub struct Knet {
     /// The last values reported.
     links: Vec<Link>,
     payload: Option<u32>,
+    uses_session: bool,
 }
 
 impl Knet {
@@ -104,6 +107,7 @@ impl Knet {
             members: Vec::new(),
             epoch: now,
             keys,
+            session: Session::new(node),
             compressor: None,
             sockets: Sockets::default(),
             transmitter,
@@ -120,9 +124,15 @@ impl Knet {
             rejections: RejectionLog::default(),
             links: Vec::new(),
             payload: None,
+            uses_session: false,
         };
         knet.reconfigure(config, now)?;
         Ok(knet)
+    }
+
+    #[cfg(test)]
+    pub(super) fn sockets(&self) -> &Sockets {
+        &self.sockets
     }
 
     fn clock(&self, now: Instant) -> CoreInstant {
@@ -178,10 +188,18 @@ impl Knet {
         if changed {
             self.report_links();
         }
+        self.report_session();
         let preferred = |payload: u32| if self.compressor.is_some() { LARGE_FRAME } else { payload.min(LARGE_FRAME) };
         if let Some(payload) = self.engine.datagram_payload().map(preferred).filter(|new| Some(*new) != self.payload) {
             self.payload = Some(payload);
             self.reports.push(Event::DatagramPayload(payload));
+        }
+    }
+
+    fn report_session(&mut self) {
+        let in_use = self.session.is_in_use(&self.engine, &self.keys);
+        if std::mem::replace(&mut self.uses_session, in_use) != in_use {
+            self.reports.push(Event::SessionCipher(in_use.then_some(SESSION_CIPHER)));
         }
     }
 
@@ -214,10 +232,10 @@ impl Knet {
         self.configure_engine(now);
     }
 
-    fn send_run(&mut self, to: NodeId, frames: Run, compression: u8, now: CoreInstant) {
+    fn send_run(&mut self, to: (NodeId, Option<RingId>), frames: Run, compression: u8, now: CoreInstant) {
         let count = frames.len() as u64;
-        match self.engine.send(to, frames, compression, now, &mut self.paths) {
-            Some(batch) => self.transmitter.push(&batch, &self.paths),
+        match self.session.send((&mut self.engine, &self.keys), to, (frames, compression), now, &mut self.paths) {
+            Some((batch, sealer)) => self.transmitter.push(&batch, sealer.as_ref(), &self.paths),
             None => self.counters.stats.lost_unreachable += count,
         }
     }
@@ -238,8 +256,8 @@ impl Knet {
     fn read(&mut self, frames: &mut Vec<Run>) -> bool {
         let now = Instant::now();
         let clock = self.clock(now);
-        let Knet { engine, keys, sockets, counters, .. } = self;
-        let mut reception = Reception { engine, keys, sockets, counters, frames, now: clock };
+        let Knet { engine, keys, session, sockets, counters, .. } = self;
+        let mut reception = Reception { engine, keys, session, counters, frames, now: clock };
         let (mut any, mut more) = (self.receiver.process_deferred(&mut reception), false);
         let behind = self.receiver.has_backlog();
         for (link, port) in sockets.ports().filter(|_| !behind) {
@@ -275,16 +293,17 @@ impl Transport for Knet {
         let clock = self.clock(now);
         self.transmitter.set_batching(outbox.batching());
         for (to, run) in outbox.runs() {
+            let to = (*to, ring_of(run.frame(0)));
             // The engine must be able to recognize status frames and joins.
             let is_join = || FrameHeader::decode(run.bytes()).is_ok_and(|header| header.kind == FrameType::Join);
             if self.compressor.is_none() || is_status(run.bytes()) || is_join() {
-                self.send_run(*to, run.clone(), 0, clock);
+                self.send_run(to, run.clone(), 0, clock);
                 continue;
             }
             for (at, frame) in run.frames().enumerate() {
                 let (frame, model) =
                     self.compress(frame, now + COMPRESSION_BUDGET).unwrap_or_else(|| (run.part(at..at + 1), 0));
-                self.send_run(*to, frame, model, clock);
+                self.send_run(to, frame, model, clock);
             }
             // Compression is slow, so receivers should not wait for the whole visit.
             self.transmitter.flush(&mut self.counters);
@@ -380,6 +399,15 @@ impl Transport for Knet {
     fn confirm_crypto(&mut self, phase: CryptoPhase, now: Instant) {
         self.keys.confirm(phase, self.clock(now));
         self.rotate(now);
+    }
+
+    fn offers_session(&self) -> bool {
+        self.config.knet.aes_gcm
+    }
+
+    fn step_session(&mut self, step: SessionStep) {
+        self.session.apply(step);
+        self.report_session();
     }
 
     fn apply_map(&mut self, map: &Map) {

@@ -82,6 +82,7 @@ pub enum Property {
     LinkState,
     PathMtu,
     KeyRotation,
+    UniqueNonces,
     ReplicaEquality,
     LockExclusion,
     DeliveryOrder,

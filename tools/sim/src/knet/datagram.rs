@@ -14,9 +14,15 @@ pub(crate) struct Datagram(pub Bytes);
 
 impl Datagram {
     pub fn new(from: usize, link: u8, header: &[u8], payload: &[u8], key: &SimKey) -> Datagram {
-        let mut bytes = BytesMut::with_capacity(PREFIX + key.overhead().sealed_len(header.len() + payload.len()));
+        let size = key.overhead().sealed_len(header.len() + payload.len());
+        Datagram::with(from, link, size, |bytes| key.seal([(header, payload)], bytes))
+    }
+
+    /// `seal` appends up to `size` bytes.
+    pub fn with(from: usize, link: u8, size: usize, seal: impl FnOnce(&mut BytesMut)) -> Datagram {
+        let mut bytes = BytesMut::with_capacity(PREFIX + size);
         bytes.extend_from_slice(&[(from >> 8) as u8, from as u8, 0, link]);
-        key.seal([(header, payload)], &mut bytes);
+        seal(&mut bytes);
         Datagram(bytes.freeze())
     }
 

@@ -2,19 +2,22 @@
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::Bytes;
 use evensong_core::input::Input;
+use evensong_core::knet::session::Session;
 use evensong_core::knet::wire::Data;
 use evensong_core::knet::{Activation, Engine, Keyring, Kind, Opener, PacketKey, Path, Rejected, Settings};
-use evensong_core::output::CryptoPhase;
+use evensong_core::output::{CryptoPhase, Salt, SessionStep};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::time::{Instant, Span};
-use evensong_core::wire::frame::is_addressed_to;
+use evensong_core::wire::frame::{is_addressed_to, ring_of};
 use evensong_proto::ids::{LinkId, NodeId};
 
-use super::{Datagram, Fabric, KnetOptions, SimKey};
+use super::{Datagram, Fabric, KnetOptions, SimKey, SimSessionKey};
 use crate::options::Options;
+use crate::rng::Rng;
 
 /// An engine, its keys, and the datagrams that it has produced.
 #[derive(Debug)]
@@ -26,6 +29,13 @@ pub struct Endpoint {
     /// Switches to a key that not all members had confirmed.
     pub unconfirmed: u64,
     keys: Keyring<SimKey>,
+    session: Session<SimKey>,
+    /// The source of salts, and the one that the node waits for.
+    salts: Rng,
+    salt: Option<Salt>,
+    fresh_salts: bool,
+    /// The keys and counters of the batches that the checker has not seen.
+    pub(crate) reservations: Vec<(SimSessionKey, Range<u64>)>,
     opener: Opener<SimKey>,
     /// Not yet given to the node.
     phases: VecDeque<CryptoPhase>,
@@ -54,6 +64,11 @@ impl Endpoint {
             unreadable: 0,
             unconfirmed: 0,
             keys: Keyring::new(key),
+            session: Session::new(node),
+            salts: Rng::new(nonce, 24),
+            salt: None,
+            fresh_salts: options.rule_off != Some(Mutation::FreshSalts),
+            reservations: Vec::new(),
             opener: Opener::default(),
             phases: VecDeque::new(),
             token_timeout,
@@ -86,6 +101,19 @@ impl Endpoint {
         self.keys.confirm(phase, now);
     }
 
+    /// Whether frames are sealed with session keys.
+    pub fn uses_session(&mut self) -> bool {
+        self.session.is_in_use(&self.engine, &self.keys)
+    }
+
+    /// `capable`: this daemon stands for a release that has session keys.
+    pub(crate) fn step_session(&mut self, step: SessionStep, capable: bool) {
+        if step == SessionStep::End && capable {
+            self.salt = Some(std::array::from_fn(|_| if self.fresh_salts { self.salts.below(256) as u8 } else { 0 }));
+        }
+        self.session.apply(step);
+    }
+
     pub(crate) fn deadline(&self) -> Option<Instant> {
         self.engine.deadline().into_iter().chain(self.keys.deadline()).min()
     }
@@ -103,15 +131,23 @@ impl Endpoint {
     }
 
     pub(crate) fn send(&mut self, to: NodeId, frame: &Bytes, now: Instant) {
-        let Some(batch) = self.engine.send(to, frame.clone().into(), 0, now, &mut self.paths) else { return };
+        let (to, frames) = ((to, ring_of(frame)), (frame.clone().into(), 0));
+        let sent = self.session.send((&mut self.engine, &self.keys), to, frames, now, &mut self.paths);
+        let Some((batch, sealer)) = sent else { return };
+        self.reservations
+            .extend(sealer.iter().map(|sealer| sealer.reservation()).map(|(key, counters)| (*key, counters)));
         let settings = self.engine.settings();
         if !self.failover {
             let preferred = settings.links.iter().min_by_key(|link| Reverse(link.priority)).map(|link| link.number);
             self.paths.retain(|path| Some(path.link) == preferred);
         }
         for path in &self.paths {
-            for (header, payload) in batch.packets() {
-                let datagram = Datagram::new(self.host, path.link.0, &header, payload, self.keys.active());
+            for (index, (header, payload)) in batch.packets().enumerate() {
+                let size = self.keys.active().overhead().sealed_len(header.len() + payload.len());
+                let datagram = Datagram::with(self.host, path.link.0, size, |out| match &sealer {
+                    Some(sealer) => sealer.seal(index, &header, payload, out),
+                    None => self.keys.active().seal([(header, payload)], out),
+                });
                 self.data.push_back((path.node, datagram));
             }
         }
@@ -123,18 +159,17 @@ impl Endpoint {
         links.iter().map(|link| Datagram::new(self.host, link.number.0, &header, frame, self.keys.active()).0).collect()
     }
 
-    /// The frame that a datagram of `sender` completes.
+    /// The frame that a datagram completes.
     pub(crate) fn receive(
         &mut self,
         datagram: &Datagram,
-        sender: NodeId,
         file: &KnetOptions,
         now: Instant,
     ) -> Result<Option<Bytes>, Rejected> {
         let (link, from) = (LinkId(datagram.link() as u8), file.address(datagram.sender(), datagram.link()));
-        self.opener.open(&mut self.keys, Some(sender), datagram.sealed(), datagram.sealed().len());
+        self.opener.open(&self.keys, &mut self.session, datagram.sealed(), datagram.sealed().len());
         let received = self.opener.packets().next().expect("one datagram").and_then(|packet| {
-            let frame = self.engine.receive(link, from, packet.bytes, now)?;
+            let frame = self.engine.receive_opened(link, from, packet, now)?;
             let frame = frame.filter(|frame| is_addressed_to(frame.bytes, self.node));
             Ok((frame.map(|frame| Bytes::copy_from_slice(frame.bytes)), packet.has_next_key))
         });
@@ -162,9 +197,10 @@ impl Endpoint {
         }
     }
 
-    /// The next input for the node: progress in a key rotation, or a new size of the largest unfragmented frame.
+    /// The next input for the node: a salt, progress in a key rotation, or a new size of the largest unfragmented frame.
     pub(crate) fn poll_input(&mut self) -> Option<Input> {
-        self.phases.pop_front().map(Input::Crypto).or_else(|| {
+        let salt = self.salt.take().map(Box::new).map(Input::Salt);
+        salt.or_else(|| self.phases.pop_front().map(Input::Crypto)).or_else(|| {
             let old = std::mem::replace(&mut self.payload, self.engine.datagram_payload());
             self.payload.filter(|_| self.payload != old).map(Input::DatagramPayload)
         })

@@ -103,8 +103,8 @@ impl Injector {
         }
     }
 
-    /// A host's sequence numbers start again. Its old fragments are not replayed, because the packet format gives a
-    /// receiver no way to tell them from those of a new frame with the same number.
+    /// A host's sequence numbers start again. Its old fragments in knet's envelope are not replayed, because that gives
+    /// a receiver no way to tell them from those of a new frame with the same number. Those of a session are.
     pub(crate) fn on_start(&mut self, host: usize) {
         self.recorded.retain(|(_, datagram)| {
             let body = Packet::decode(SimKey::peek(datagram.sealed())).map(|packet| packet.body);
@@ -115,7 +115,7 @@ impl Injector {
     /// Carries out an event, unless the faults are over.
     pub(crate) fn run(world: &mut World, event: LinkEvent) {
         let Some(mut knet) = world.knet.take_if(|_| !world.calm) else { return };
-        let Knet { file, fabric, injector, rollout, failover } = &mut *knet;
+        let Knet { file, fabric, injector, rollout, failover, .. } = &mut *knet;
         if event == LinkEvent::Random {
             world.queue.push(world.now + injector.rng.around(file.fault_every), Event::Link(event));
         }

@@ -1,9 +1,12 @@
 //! A key without cryptography: it has the size of a real one, and opens only what it sealed.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 
 use bytes::{BufMut, BytesMut};
+use evensong_core::knet::session::{SessionKey, NONCE, TAG};
 use evensong_core::knet::{Overhead, PacketKey, Rejected};
+use evensong_core::output::Salt;
 use evensong_proto::ids::NodeId;
 
 /// All overhead precedes the packet: the key's id, then zeros. Its first byte is no knet version, so the engine of a
@@ -25,7 +28,7 @@ impl SimKey {
         [0xff, added, a, b, c, d]
     }
 
-    /// The packet in a datagram of any key.
+    /// The packet in the envelope of any key.
     pub(super) fn peek(datagram: &[u8]) -> &[u8] {
         match datagram {
             [0xff, added, ..] => &datagram[usize::from(*added)..],
@@ -34,8 +37,41 @@ impl SimKey {
     }
 }
 
+/// The inputs of a key derivation. Packets stay readable, and the tag is a hash of these and the nonce.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SimSessionKey {
+    /// The id of the cluster key.
+    pub cluster_key: u32,
+    /// The sender's salt.
+    pub salt: Salt,
+    /// The sender.
+    pub node: NodeId,
+    /// The high bits of the counter.
+    pub phase: u64,
+}
+
+impl SessionKey for SimSessionKey {
+    /// Small enough that runs pass through many phases.
+    const PHASE_BITS: u32 = 8;
+
+    fn seal(&self, nonce: [u8; NONCE], _: &mut [u8]) -> [u8; TAG] {
+        let mut hasher = DefaultHasher::new();
+        (self, nonce).hash(&mut hasher);
+        u128::from(hasher.finish()).to_be_bytes()
+    }
+
+    fn open(&self, nonce: [u8; NONCE], sealed: &mut [u8]) -> bool {
+        sealed.ends_with(&self.seal(nonce, &mut []))
+    }
+}
+
 impl PacketKey for SimKey {
     type Error = Rejected;
+    type Session = SimSessionKey;
+
+    fn derive(&self, salt: &Salt, node: NodeId, phase: u64) -> Option<SimSessionKey> {
+        (self.overhead.header > 0).then_some(SimSessionKey { cluster_key: self.id, salt: *salt, node, phase })
+    }
 
     fn overhead(&self) -> Overhead {
         self.overhead
@@ -56,8 +92,7 @@ impl PacketKey for SimKey {
     }
 
     fn open(
-        &mut self,
-        _sender: Option<NodeId>,
+        &self,
         datagrams: &[u8],
         stride: usize,
         out: &mut BytesMut,

@@ -10,6 +10,7 @@ mod endpoint;
 mod fabric;
 mod faults;
 mod key;
+mod nonces;
 mod options;
 mod rollout;
 
@@ -21,7 +22,8 @@ pub(crate) use endpoint::Configuration;
 pub use endpoint::Endpoint;
 pub use fabric::{Congestion, Fabric, Lane};
 pub use faults::{Injector, LinkEvent, LinkFault};
-pub use key::SimKey;
+pub use key::{SimKey, SimSessionKey};
+pub use nonces::Nonces;
 pub use options::{KnetOptions, LinkSpec};
 pub use rollout::{KeyEvent, Rollout};
 
@@ -40,6 +42,8 @@ pub struct Knet {
     pub rollout: Rollout,
     /// Watches the membership.
     pub failover: Failover,
+    /// Watches the session keys.
+    pub nonces: Nonces,
 }
 
 impl Knet {
@@ -51,6 +55,7 @@ impl Knet {
             injector: Injector::new(seed),
             rollout: Rollout::new(options.overhead, hosts, seed),
             failover: Failover::default(),
+            nonces: Nonces::default(),
         }
     }
 }

@@ -18,11 +18,25 @@ pub enum Cipher {
     Aes192,
     /// AES-256-CBC.
     Aes256,
+    /// AES-128-CTR.
+    Aes128Ctr,
+    /// AES-192-CTR.
+    Aes192Ctr,
+    /// AES-256-CTR.
+    Aes256Ctr,
 }
 
 impl Cipher {
     /// Every value.
-    pub const ALL: [Cipher; 4] = [Cipher::None, Cipher::Aes128, Cipher::Aes192, Cipher::Aes256];
+    pub const ALL: [Cipher; 7] = [
+        Cipher::None,
+        Cipher::Aes128,
+        Cipher::Aes192,
+        Cipher::Aes256,
+        Cipher::Aes128Ctr,
+        Cipher::Aes192Ctr,
+        Cipher::Aes256Ctr,
+    ];
 
     /// The name in corosync.conf.
     pub fn name(self) -> &'static str {
@@ -31,11 +45,19 @@ impl Cipher {
             Cipher::Aes128 => "aes128",
             Cipher::Aes192 => "aes192",
             Cipher::Aes256 => "aes256",
+            Cipher::Aes128Ctr => "aes128-ctr",
+            Cipher::Aes192Ctr => "aes192-ctr",
+            Cipher::Aes256Ctr => "aes256-ctr",
         }
     }
 
-    /// Parses a name from corosync.conf.
+    /// Parses a name from corosync.conf, which may be OpenSSL's: `aes-256-cbc` or `aes-256-ctr`.
     pub fn from_name(name: &str) -> Option<Cipher> {
+        let name = match name.strip_prefix("aes-").and_then(|rest| rest.split_once('-')) {
+            Some((bits, "cbc")) => &format!("aes{bits}"),
+            Some((bits, mode)) => &format!("aes{bits}-{mode}"),
+            None => name,
+        };
         Cipher::ALL.into_iter().find(|value| value.name() == name)
     }
 }
@@ -134,7 +156,10 @@ impl CryptoConfig {
     pub(super) fn overhead(&self) -> Overhead {
         match self.cipher {
             Cipher::None => Overhead::hmac(self.hash.tag_len()),
-            _ => Overhead::cbc_hmac(self.hash.tag_len()),
+            Cipher::Aes128 | Cipher::Aes192 | Cipher::Aes256 => Overhead::cbc_hmac(self.hash.tag_len()),
+            Cipher::Aes128Ctr | Cipher::Aes192Ctr | Cipher::Aes256Ctr => {
+                Overhead { block: 0, ..Overhead::cbc_hmac(self.hash.tag_len()) }
+            }
         }
     }
 }

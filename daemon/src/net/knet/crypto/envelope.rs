@@ -6,11 +6,13 @@ use std::sync::Arc;
 
 use bytes::{BufMut, BytesMut};
 use evensong_core::knet::{Overhead, PacketKey};
+use evensong_core::output::Salt;
 use evensong_proto::ids::NodeId;
 
-use super::cbc::{self, Cbc, BLOCK, LANES};
+use super::cbc::LANES;
 use super::mac::{self, Authenticator};
-use super::CryptoConfig;
+use super::mode::{self, Mode, BLOCK};
+use super::{CryptoConfig, GcmKey};
 
 /// How much stack is wiped after key setup, which leaves copies of the key schedule there.
 const SETUP_STACK: usize = 32 << 10;
@@ -53,6 +55,7 @@ impl EnvelopeKey {
 
 impl PacketKey for EnvelopeKey {
     type Error = OpenError;
+    type Session = GcmKey;
 
     fn overhead(&self) -> Overhead {
         self.envelope().map_or(Overhead::NONE, |envelope| envelope.overhead)
@@ -60,7 +63,7 @@ impl PacketKey for EnvelopeKey {
 
     fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut) {
         match self.envelope() {
-            Some(envelope) => envelope.seal(packets, cbc::random_iv, out),
+            Some(envelope) => envelope.seal(packets, mode::random_iv, out),
             None => {
                 for (header, payload) in packets {
                     out.extend_from_slice(header.as_ref());
@@ -70,10 +73,15 @@ impl PacketKey for EnvelopeKey {
         }
     }
 
-    /// All senders share the key.
+    fn derive(&self, salt: &Salt, node: NodeId, phase: u64) -> Option<GcmKey> {
+        let envelope = self.envelope().filter(|envelope| envelope.cipher.is_some())?;
+        let key = GcmKey::derive(envelope.config.key(), salt, node, phase);
+        zeroize::zeroize_stack::<SETUP_STACK>();
+        Some(key)
+    }
+
     fn open(
-        &mut self,
-        _sender: Option<NodeId>,
+        &self,
         datagrams: &[u8],
         stride: usize,
         out: &mut BytesMut,
@@ -111,7 +119,7 @@ impl fmt::Debug for EnvelopeKey {
 
 /// The keyed primitives of one configuration.
 pub(super) struct Envelope {
-    cipher: Option<Box<dyn Cbc>>,
+    cipher: Option<Box<dyn Mode>>,
     mac: Box<dyn Authenticator>,
     overhead: Overhead,
     config: CryptoConfig,
@@ -122,7 +130,7 @@ impl Envelope {
     #[inline(never)]
     fn new(config: &CryptoConfig) -> Arc<Envelope> {
         Arc::new(Envelope {
-            cipher: cbc::new(config.cipher(), config.key()),
+            cipher: mode::new(config.cipher(), config.key()),
             mac: mac::new(config.hash(), config.key()).expect("a CryptoConfig has a hash"),
             overhead: config.overhead(),
             config: config.clone(),
@@ -140,10 +148,9 @@ impl Envelope {
             let (start, mut sizes, mut count) = (out.len(), [0; LANES], 0);
             for (header, payload) in packets.by_ref().take(LANES) {
                 let (header, payload, before) = (header.as_ref(), payload.as_ref(), out.len());
-                let mut padding = 0;
+                let padding = self.overhead.padding(header.len() + payload.len());
                 if self.cipher.is_some() {
                     out.extend_from_slice(&iv());
-                    padding = BLOCK - (header.len() + payload.len()) % BLOCK;
                 }
                 out.extend_from_slice(header);
                 out.extend_from_slice(payload);
@@ -184,7 +191,7 @@ impl Envelope {
         self.mac.verify(&messages[..group.len().div_ceil(stride)], &tags, &mut valid);
         for (lane, datagram) in group.chunks(stride).enumerate() {
             report(match valid[lane] {
-                true => Authentic { cipher: self.cipher.as_deref(), message: messages[lane] }.decrypt(out),
+                true => Authentic { envelope: self, message: messages[lane] }.decrypt(out),
                 false if self.cipher.is_some() && has_knet_header(datagram) => Err(OpenError::ClearText),
                 false => Err(OpenError::Authentication),
             });
@@ -194,20 +201,24 @@ impl Envelope {
 
 /// A datagram whose tag was correct. Nothing else can be decrypted.
 struct Authentic<'a> {
-    cipher: Option<&'a dyn Cbc>,
+    envelope: &'a Envelope,
     message: &'a [u8],
 }
 
 impl Authentic<'_> {
     /// Appends the packet to `out` and returns its range. An error leaves `out` unchanged.
     fn decrypt(self, out: &mut BytesMut) -> Result<Range<usize>, OpenError> {
-        let Authentic { cipher, message } = self;
-        let start = out.len();
-        let len = match cipher {
-            Some(cipher) if message.len() > BLOCK && message.len().is_multiple_of(BLOCK) => {
+        let Authentic { envelope, message } = self;
+        let (start, is_padded) = (out.len(), envelope.overhead.block > 0);
+        let len = match &envelope.cipher {
+            Some(cipher) if message.len() > BLOCK && (!is_padded || message.len().is_multiple_of(BLOCK)) => {
                 out.resize(start + message.len() - BLOCK, 0);
                 cipher.decrypt(message, &mut out[start..]);
-                unpadded_len(&out[start..])
+                if is_padded {
+                    unpadded_len(&out[start..])
+                } else {
+                    Some(out.len() - start)
+                }
             }
             Some(_) => None,
             None => {

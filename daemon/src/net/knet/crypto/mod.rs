@@ -1,23 +1,28 @@
 //! knet's encrypt-then-MAC envelope.
 //!
 //! ```text
-//! cipher and hash:  IV (16) | AES-CBC(packet | PKCS#7 padding) | HMAC(IV | ciphertext)
-//! hash only:        packet | HMAC(packet)
+//! with a CBC cipher: IV (16) | AES-CBC(packet | PKCS#7 padding) | HMAC(IV | ciphertext)
+//! with a CTR cipher: IV (16) | AES-CTR(packet) | HMAC(IV | ciphertext)
+//! hash only:         packet | HMAC(packet)
 //! ```
 //!
 //! AES uses the first 16, 24 or 32 bytes of the key and HMAC uses all of it. Nothing on the wire names the algorithm
 //! or the key, and the envelope does not prevent replay.
 //!
-//! [`EnvelopeKey`] seals and opens batches. Only `cbc` and `mac` call the cryptographic primitives.
+//! [`EnvelopeKey`] seals and opens batches, and derives the [`GcmKey`]s that replace the envelope within a ring of evensong.
 
 mod cbc;
 mod config;
+mod ctr;
 mod envelope;
+mod gcm;
 mod key;
 mod mac;
+mod mode;
 #[cfg(test)]
 pub(super) mod tests;
 
 pub use config::{Cipher, CryptoConfig, Hash};
 pub use envelope::{EnvelopeKey, OpenError};
+pub use gcm::{GcmKey, SESSION_CIPHER};
 pub use key::{Key, KeyError};

@@ -4,16 +4,22 @@ use std::collections::HashSet;
 use std::io::Read;
 
 use bytes::BytesMut;
+use evensong_core::knet::session::Session;
 use evensong_core::knet::{Keyring, OpenedPacket, Opener, PacketKey};
 use evensong_core::time::Instant;
+use evensong_proto::ids::NodeId;
 
 use super::*;
 
 /// A captured datagram, or with the suffix `.plain` the packet in it.
 pub fn golden(name: &str) -> Vec<u8> {
     let path = format!("{}/../core/tests/knet-frames/{name}.hex", env!("CARGO_MANIFEST_DIR"));
-    let hex: String = std::fs::read_to_string(&path).expect(&path).split_whitespace().collect();
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hex")).collect()
+    hex(&std::fs::read_to_string(&path).expect(&path))
+}
+
+pub fn hex(text: &str) -> Vec<u8> {
+    let digits: String = text.split_whitespace().collect();
+    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hex")).collect()
 }
 
 /// Parses `cipher/hash`. Key 0 is the key of the captures.
@@ -42,7 +48,7 @@ fn seal(key: &EnvelopeKey, packet: &[u8]) -> Vec<u8> {
 
 fn open(key: &EnvelopeKey, datagram: &[u8]) -> Result<Vec<u8>, OpenError> {
     let (mut out, mut results) = (BytesMut::from("kept"), Vec::new());
-    key.clone().open(None, datagram, datagram.len(), &mut out, |result| results.push(result));
+    key.open(datagram, datagram.len(), &mut out, |result| results.push(result));
     let [result] = results.try_into().expect("one result");
     assert_eq!((&out[..4], 4..out.len()), (&b"kept"[..], result.clone().unwrap_or(4..4)));
     result.map(|_| out[4..].to_vec())
@@ -86,6 +92,26 @@ fn every_suite_round_trips_a_batch_of_mixed_sizes() {
     }
 }
 
+/// NIST SP 800-38A, F.5.5. The counter carries into its second byte.
+#[test]
+fn ctr_matches_the_published_vector() {
+    let key = hex("603deb1015ca71be2b73aef0857d77811f352c073b6108d72d9810a30914dff4");
+    let mut message = hex("f0f1f2f3f4f5f6f7f8f9fafbfcfdfeff 6bc1bee22e409f96e93d7e117393172a ae2d8a571e");
+    mode::new(Cipher::Aes256Ctr, &key).expect("a cipher").encrypt(&mut [&mut message]);
+    assert_eq!(message[16..], hex("601ec313775789a5b7a7f504bbf3d228 f443e3ca4d"));
+}
+
+#[test]
+fn case_c09_ciphers_have_the_names_of_nss_and_of_openssl() {
+    for bits in [128, 192, 256] {
+        for (openssl, nss) in [("cbc", ""), ("ctr", "-ctr")] {
+            let cipher = Cipher::from_name(&format!("aes-{bits}-{openssl}")).expect("a cipher");
+            assert_eq!(cipher.name(), format!("aes{bits}{nss}"));
+        }
+    }
+    assert_eq!(["aes-256-gcm", "aes256-gcm", "aes-256", "aes--cbc"].map(Cipher::from_name), [None; 4]);
+}
+
 #[test]
 fn overhead_gives_the_data_mtu_of_libknet() {
     for (suite, mtus) in [
@@ -94,6 +120,7 @@ fn overhead_gives_the_data_mtu_of_libknet() {
         ("aes128/md5", [485, 1413]),
         ("aes128/sha1", [485, 1397]),
         ("aes256/sha256", [469, 1397]),
+        ("aes256-ctr/sha256", [474, 1398]),
         ("aes256/sha384", [453, 1381]),
         ("aes256/sha512", [437, 1365]),
     ] {
@@ -133,7 +160,7 @@ fn each_datagram_of_a_batch_is_authenticated_by_itself() {
         for damaged in 0..count {
             let (mut bytes, stride) = (sealed.concat(), sealed[0].len());
             bytes[damaged * stride + 40] ^= 1;
-            opener.open(&mut rotating(&active, &next), None, &bytes, stride);
+            opener.open(&rotating(&active, &next), &mut Session::new(NodeId(1)), &bytes, stride);
             let opened = opener.packets().map(|result| result.map(|packet| packet.bytes));
             let expected = |n: usize| if n == damaged { Err(OpenError::Authentication) } else { Ok(&packets[n][..]) };
             assert!(opened.eq((0..count).map(expected)), "datagram {damaged} of {count}");
@@ -167,8 +194,8 @@ fn a_rotation_tells_the_two_keys_apart() {
         assert_ne!(open(&pair[0], &seal(&pair[1], &packet)).as_ref(), Ok(&packet));
         for (sender, has_next_key) in pair.iter().zip([false, true]) {
             let datagram = seal(sender, &packet);
-            opener.open(&mut rotating(&pair[0], &pair[1]), None, &datagram, datagram.len());
-            assert!(opener.packets().eq([Ok(OpenedPacket { bytes: &packet, has_next_key })]), "{pair:?}");
+            opener.open(&rotating(&pair[0], &pair[1]), &mut Session::new(NodeId(1)), &datagram, datagram.len());
+            assert!(opener.packets().eq([Ok(OpenedPacket { has_next_key, ..OpenedPacket::new(&packet) })]), "{pair:?}");
         }
     }
 }
@@ -176,12 +203,12 @@ fn a_rotation_tells_the_two_keys_apart() {
 #[test]
 fn rotating_only_the_cipher_loses_no_packet() {
     let (packet, sender, mut opener) = (golden("ping.plain"), envelope_key("aes256/sha256", 0), Opener::default());
-    let mut keys = rotating(&envelope_key("aes128/sha256", 0), &sender);
+    let keys = rotating(&envelope_key("aes128/sha256", 0), &sender);
     for iv in 0..2000u128 {
         let mut out = BytesMut::new();
         sender.envelope().expect("a key").seal([(&packet, [])], || iv.to_le_bytes(), &mut out);
-        opener.open(&mut keys, None, &out, out.len());
-        assert!(opener.packets().eq([Ok(OpenedPacket { bytes: &packet, has_next_key: true })]));
+        opener.open(&keys, &mut Session::new(NodeId(1)), &out, out.len());
+        assert!(opener.packets().eq([Ok(OpenedPacket { has_next_key: true, ..OpenedPacket::new(&packet) })]));
     }
 }
 

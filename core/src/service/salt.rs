@@ -1,0 +1,37 @@
+//! A member's salt for the session keys of one ring: service 20, function 6. Earlier releases ignore it.
+//!
+//! | offset | width | field |
+//! |---|---|---|
+//! | 0 | 16 | service header |
+//! | 16 | 12 | ring id |
+//! | 28 | 32 | salt |
+//!
+//! A ring uses session keys if every member sends this. Another derivation or packet format needs another function.
+
+use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
+use evensong_proto::ids::RingId;
+
+use super::capability::SERVICE;
+use crate::output::Salt;
+use crate::wire::frame::{read_ring, write_ring, RING_ID};
+use crate::wire::service::{begin, SERVICE_HEADER};
+
+/// The function id.
+pub const FUNCTION: u32 = 6;
+
+/// Appends group header and message.
+pub fn encode(ring: RingId, salt: &Salt, out: &mut Vec<u8>) {
+    begin(out, SERVICE, FUNCTION, SERVICE_HEADER + RING_ID + size_of::<Salt>());
+    let mut writer = Writer::new(out, Order::NATIVE);
+    write_ring(&mut writer, ring);
+    writer.bytes(salt);
+}
+
+/// Reads a message from its service header on.
+pub fn decode(bytes: &[u8], order: Order) -> Result<(RingId, Salt), DecodeError> {
+    let (mut reader, mut salt) = (Reader::new(bytes, order), Salt::default());
+    reader.skip(SERVICE_HEADER, "service header")?;
+    let ring = read_ring(&mut reader)?;
+    salt.copy_from_slice(reader.take(size_of::<Salt>(), "salt")?);
+    Ok((ring, salt))
+}

@@ -1,0 +1,53 @@
+//! The envelope's cipher, chosen at run time, and its IVs.
+
+use std::cell::RefCell;
+
+use aes::cipher::KeyInit;
+use aes::{Aes128, Aes192, Aes256};
+use zeroize::ZeroizeOnDrop;
+
+use super::cbc::Cbc;
+use super::ctr::Ctr;
+use super::Cipher;
+
+/// The size of an AES block and of an IV.
+pub const BLOCK: usize = 16;
+/// How many IVs one system call fetches.
+const IV_POOL: usize = 64;
+
+/// An AES key schedule, zeroized on drop, in a mode of operation. A message is an IV and the packet, padded if need be.
+pub trait Mode: Send + Sync {
+    /// Encrypts each message in place, leaving its IV.
+    fn encrypt(&self, messages: &mut [&mut [u8]]);
+    /// Decrypts `message` into `plain`, which is one block shorter.
+    fn decrypt(&self, message: &[u8], plain: &mut [u8]);
+}
+
+/// Expands the first bytes of `key`. Returns `None` for [`Cipher::None`].
+pub fn new(cipher: Cipher, key: &[u8]) -> Option<Box<dyn Mode>> {
+    fn keyed<C: KeyInit + ZeroizeOnDrop>(key: &[u8]) -> C {
+        C::new_from_slice(&key[..C::key_size()]).expect("the slice has the cipher's key size")
+    }
+    Some(match cipher {
+        Cipher::None => return None,
+        Cipher::Aes128 => Box::new(Cbc(keyed::<Aes128>(key))),
+        Cipher::Aes192 => Box::new(Cbc(keyed::<Aes192>(key))),
+        Cipher::Aes256 => Box::new(Cbc(keyed::<Aes256>(key))),
+        Cipher::Aes128Ctr => Box::new(Ctr(keyed::<Aes128>(key))),
+        Cipher::Aes192Ctr => Box::new(Ctr(keyed::<Aes192>(key))),
+        Cipher::Aes256Ctr => Box::new(Ctr(keyed::<Aes256>(key))),
+    })
+}
+
+/// A fresh IV from the kernel's random number generator.
+pub fn random_iv() -> [u8; BLOCK] {
+    thread_local!(static POOL: RefCell<Vec<[u8; BLOCK]>> = const { RefCell::new(Vec::new()) });
+    POOL.with_borrow_mut(|pool| {
+        if pool.is_empty() {
+            let mut fresh = [[0; BLOCK]; IV_POOL];
+            getrandom::fill(fresh.as_flattened_mut()).expect("encryption requires getrandom(2) or /dev/urandom");
+            pool.extend(fresh);
+        }
+        pool.pop().expect("the pool was refilled")
+    })
+}
