@@ -212,6 +212,7 @@ impl Run {
                 | Output::Measure(_)
                 | Output::Recover(_)
                 | Output::Sentinel(_)
+                | Output::Session(_)
                 | Output::Observed(_)
                 | Output::Log(_) => continue,
                 Output::Shutdown { .. }

@@ -305,6 +305,7 @@ impl Described {
                 self.text(16, 255, "oldname", old);
                 self.text(271, 255, "newname", new);
             }
+            Message::ExtraInfo { .. } => panic!("corosync 3.1, which the recordings are of, does not send {message:?}"),
         }
         message.encode(&mut self.again);
     }

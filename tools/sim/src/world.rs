@@ -700,19 +700,7 @@ impl World {
             }
         }
         let checked = match output {
-            Output::Send { to, frames } => {
-                let frame = frames.bytes().clone();
-                trace.step(hash(&frame), u64::from(to.0));
-                let frame = host.disguise_sent(frame, &self.options);
-                let checked = checker.on_frame(at, to, &frame);
-                if host.busy_until > self.now {
-                    host.outbox.push_back((to, frame));
-                    self.run_later(at);
-                } else {
-                    self.transmit(at, to, &frame);
-                }
-                checked
-            }
+            Output::Send { to, frames } => return self.send_frame(at, to, frames.bytes().clone()),
             Output::StoreRingSeq { seq } => {
                 host.stored = seq;
                 if self.options.store > 0 && !self.calm {
@@ -786,5 +774,20 @@ impl World {
         if let Err(wrong) = checked {
             self.wrong = Some(wrong);
         }
+    }
+
+    /// Checks a frame, and transmits it once its host is no longer busy.
+    fn send_frame(&mut self, at: usize, to: NodeId, frame: Bytes) {
+        let host = &mut self.hosts[at];
+        self.trace.step(hash(&frame), u64::from(to.0));
+        let frame = host.disguise_sent(frame, &self.options);
+        let checked = self.checker.on_frame(at, to, &frame);
+        if host.busy_until > self.now {
+            host.outbox.push_back((to, frame));
+            self.run_later(at);
+        } else {
+            self.transmit(at, to, &frame);
+        }
+        self.wrong = checked.err().or(self.wrong.take());
     }
 }
