@@ -8,6 +8,7 @@
  *   -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
  *                    thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
  *   -d               stop the clock at the last delivery, not the last write (cpgbench, cpgbenchzc, evsbench)
+ *   -u SECONDS       an unreported warm-up before each size (the same programs, and ringbench)
  *   -j               one JSON line per size instead of the classic line
  *   -J               one after it
  * An error is one line on stderr and exit status 1; wrong usage is status 2.
@@ -125,6 +126,10 @@ static inline void bench_nap(long microseconds)
  * would cost more than some messages do. */
 static volatile sig_atomic_t bench_time_over;
 
+/* With a warm-up, each size is listed twice, and every other alarm ends a warm-up. */
+static double bench_warm_up;
+static int bench_warming;
+
 static inline void bench_on_alarm(int number)
 {
 	(void)number;
@@ -141,6 +146,9 @@ static inline void bench_start_alarm(double seconds)
 	action.sa_flags = SA_RESTART;
 	sigaction(SIGALRM, &action, NULL);
 	memset(&timer, 0, sizeof(timer));
+	bench_warming = bench_warm_up > 0 && !bench_warming;
+	if (bench_warming)
+		seconds = bench_warm_up;
 	if (seconds < 1e-6)
 		seconds = 1e-6;
 	timer.it_value.tv_sec = (time_t)seconds;
@@ -163,6 +171,8 @@ static inline void bench_print(const struct bench_options *options, const struct
 {
 	double rate = bench_rate(result, count);
 
+	if (bench_warming)
+		return;
 	if (options->classic)
 		printf("%5llu %s %5zu bytes per write %7.3f Seconds runtime %9.3f TP/s %7.3f MB/s.\n",
 		       (unsigned long long)count, what, result->size, result->seconds, rate,
@@ -276,10 +286,12 @@ static inline void bench_options(struct bench_options *options, int argc, char *
 	options->classic = 1;
 	options->json = 0;
 	options->until_delivered = 0;
-	snprintf(letters, sizeof(letters), "t:s:S:djJ%s", more);
+	snprintf(letters, sizeof(letters), "t:u:s:S:djJ%s", more);
 	while ((option = getopt(argc, argv, letters)) != -1) {
 		if (option == 't') {
 			options->seconds = bench_number(options, option, optarg, 0.001, 86400);
+		} else if (option == 'u') {
+			bench_warm_up = bench_number(options, option, optarg, 0, 86400);
 		} else if (option == 's') {
 			bench_add_sizes(options, optarg);
 		} else if (option == 'S' && bench_add_series(options, optarg)) {
@@ -291,7 +303,8 @@ static inline void bench_options(struct bench_options *options, int argc, char *
 			options->classic = option == 'J';
 		} else if (option == '?' || own == NULL || !own(options, option, optarg)) {
 			fprintf(stderr,
-				"usage: %s [-t SECONDS] [-s SIZE[,SIZE]...] [-S classic|x5|thousands|evs|openais] [-d] [-j|-J]%s%s\n",
+				"usage: %s [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-S classic|x5|thousands|evs|openais] [-d]"
+				" [-j|-J]%s%s\n",
 				options->program, *more ? "  further options: " : "", more);
 			exit(2);
 		}
@@ -302,6 +315,12 @@ static inline void bench_options(struct bench_options *options, int argc, char *
 	}
 	if (options->size_count == 0)
 		bench_add_series(options, series);
+	if (bench_warm_up > 0) {
+		for (int count = options->size_count; count > 0; count--)
+			bench_add_size(options, 0);
+		for (int at = options->size_count - 1; at > 0; at--)
+			options->sizes[at] = options->sizes[at / 2];
+	}
 }
 
 /* The largest size asked for, at least 1. */

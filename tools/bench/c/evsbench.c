@@ -10,6 +10,7 @@
  * GENERATION chooses the interface: 2005 (openais, nodes are addresses), 80 (openais 0.80) or, if it
  * is not set, corosync 1. The programs of openais keep at most 10 messages outstanding, spin on
  * evs_dispatch meanwhile, and stop at 49001 bytes. -w sets that window; 0, as in corosync 1, is none.
+ * With STATIC, the program of 2005 speaks the protocol of that time itself.
  */
 #include "bench.h"
 #include <arpa/inet.h>
@@ -19,6 +20,9 @@
 #endif
 #if GENERATION == 2005
 #include <evs.h>
+#ifdef STATIC
+#include "evs2005.h"
+#endif
 typedef struct in_addr node_t;
 typedef int count_t;
 #elif GENERATION == 80

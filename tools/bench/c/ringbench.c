@@ -3,9 +3,11 @@
  * they can, all of them check every byte of what they get. A message counts when every node has it:
  * the time runs from the word to start until the last node has said how many it got.
  *
- * ringbench -i INDEX [-n NODES] [-k SENDERS] [-g GROUP] [-t SECONDS] [-s SIZE,...] [-H] [-m copy|zcb] [-j|-J]
+ * ringbench -i INDEX [-n NODES] [-k SENDERS] [-g GROUP] [-t SECONDS] [-s SIZE,...] [-H] [-m copy|zcb]
+ *           [-p MICROSECONDS] [-w MESSAGES] [-j|-J]
  *
  * -H, given to all members, checks only the order and length of messages. -m zcb sends from a zero-copy buffer.
+ * A sender pauses for -p after a refusal, and while -w of its messages have not come back.
  *
  * Index 0 leads, prints the results, and ends the others with it. Runs that follow each other need groups
  * of different names: what is left of one, the next would take for members of its own who go.
@@ -13,6 +15,7 @@
 #include "bench.h"
 #include <corosync/cpg.h>
 #include <pthread.h>
+#include <stdatomic.h>
 
 #define NODES_MAX 64
 /* Every block of a message carries its number, so that no part of another one can stand in. */
@@ -36,6 +39,9 @@ struct head {
 
 static uint32_t own_index, nodes = 3, senders = 1;
 static int headers_only, zero_copy;
+static long pause_us = 50;
+static uint64_t window = UINT64_MAX;
+static atomic_ullong returned;
 static void *zero_copy_buffer;
 static cpg_handle_t handle;
 static unsigned char pattern[PATTERN];
@@ -94,6 +100,7 @@ static void control(const struct head *head)
 	if (head->kind == START) {
 		memset(next, 0, sizeof(next));
 		came = wrong = 0;
+		returned = 0;
 		seen.sent = seen.refused = seen.short_of = seen.wrong = 0;
 		seen.size = head->value;
 		seen.started++;
@@ -130,6 +137,8 @@ static void deliver(cpg_handle_t from, const struct cpg_name *to, uint32_t node,
 		wrong++;
 	else
 		came++;
+	if (head.index == own_index)
+		atomic_store_explicit(&returned, head.value + 1, memory_order_relaxed);
 }
 
 static void confchg(cpg_handle_t from, const struct cpg_name *of, const struct cpg_address *members,
@@ -197,7 +206,7 @@ static uint64_t put(const struct bench_options *options, void *bytes, size_t len
 	while ((code = bytes == zero_copy_buffer ? cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, bytes, len)
 						 : cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1)) == CS_ERR_TRY_AGAIN) {
 		refused++;
-		bench_nap(50);
+		bench_nap(pause_us);
 	}
 	bench_check(options, "cpg_mcast_joined", code);
 	return refused;
@@ -216,6 +225,10 @@ static void flood(const struct bench_options *options, unsigned char *data, size
 
 	bench_start_alarm(options->seconds);
 	while (!bench_time_over) {
+		if (window != UINT64_MAX && number - returned >= window) {
+			bench_nap(pause_us);
+			continue;
+		}
 		stamp(data, size, number++);
 		refused += put(options, data, size);
 	}
@@ -226,12 +239,12 @@ static void report(const struct bench_options *options, double seconds)
 {
 	double rate = (double)seen.sent / seconds;
 
-	if (options->json)
+	if (options->json && !bench_warming)
 		printf("{\"program\": \"%s\", \"size\": %zu, \"senders\": %u, \"seconds\": %.6f, \"per_second\": %.3f, "
 		       "\"mb_per_second\": %.3f, \"delivered\": %llu, \"refused\": %llu}\n",
 		       options->program, seen.size, senders, seconds, rate, rate * (double)seen.size / 1e6,
 		       (unsigned long long)seen.sent, (unsigned long long)seen.refused);
-	if (options->classic)
+	if (options->classic && !bench_warming)
 		printf("%5llu messages received %5zu bytes per write %7.3f Seconds runtime %9.3f TP/s %7.3f MB/s.\n",
 		       (unsigned long long)seen.sent, seen.size, seconds, rate, rate * (double)seen.size / 1e6);
 	fflush(stdout);
@@ -248,6 +261,10 @@ static int own_option(const struct bench_options *options, int option, const cha
 		return headers_only = 1;
 	if (option == 'm')
 		return (zero_copy = strcmp(value, "zcb") == 0) || strcmp(value, "copy") == 0;
+	if (option == 'p')
+		return (pause_us = (long)bench_number(options, option, value, 1, 1e6)) > 0;
+	if (option == 'w')
+		return (window = (uint64_t)bench_number(options, option, value, 1, 1e9)) > 0;
 	if (option == 'g') {
 		group.length = strnlen(value, sizeof(group.value) - 1);
 		memcpy(group.value, value, group.length);
@@ -288,7 +305,7 @@ int main(int argc, char **argv)
 	uint64_t random = GOLDEN;
 	double start = 0;
 
-	bench_options(&options, argc, argv, "x5", "i:n:k:g:m:H", own_option);
+	bench_options(&options, argc, argv, "x5", "i:n:k:g:m:p:w:H", own_option);
 	data = malloc(BENCH_SIZE_MAX);
 	if (data == NULL)
 		bench_fail(&options, "no memory");

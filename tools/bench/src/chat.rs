@@ -11,7 +11,7 @@ use evensong_lab::Program;
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
 use crate::report::{Column, Report, Row};
-use crate::section::{Pace, Spec};
+use crate::section::{Level, Pace, Spec};
 use crate::session::Session;
 use crate::target::{Build, Target};
 
@@ -20,7 +20,7 @@ pub const SPEC: Spec = Spec {
     title: "Chat rooms of 20 users",
     programs: &["chatbench"],
     needs: &[],
-    paces: [Pace(1, 0.2, 5.0), Pace(1, 1.0, 28.0), Pace(5, 120.0, 1800.0), Pace(5, 120.0, 1800.0)],
+    paces: [Pace(1, 0.2, 5.0), Pace(1, 1.0, 5.0), Pace(5, 120.0, 100.0), Pace(5, 120.0, 1800.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "messages per user", logarithmic: false }),
     measure,
@@ -29,6 +29,8 @@ pub const SPEC: Spec = Spec {
 const BOOST: usize = 2;
 /// A run on evensong that takes longer has lost a message.
 const COMPLETION_SECONDS: f64 = 30.0;
+/// A published run repeats the experiment until it has measured for this long.
+const PUBLISHED_SECONDS: f64 = 2.0;
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let probe = Program::new(session.program("chatbench")).env("LD_LIBRARY_PATH", evensong_lab::stage::lib());
@@ -37,15 +39,20 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         report.skip("chat with a priority boost", "it needs CAP_SYS_NICE");
     }
     let chat = Chat { session, extent, cut_short: Cell::new(0) };
-    let steps = if extent.quick { 1 } else { 3 };
-    for rooms in [10, 20, 30].into_iter().take(steps) {
-        for boost in [0, BOOST].into_iter().filter(|boost| *boost == 0 || may_boost) {
-            for messages in [100, 200, 300].into_iter().take(steps) {
-                chat.case(rooms, messages, boost, report)?;
-            }
+    let (rooms, messages): (&[usize], &[usize]) = match extent {
+        _ if extent.is_selective() => (&[10], &[300]),
+        Extent { quick: true, .. } => (&[10], &[100]),
+        _ => (&[10, 20, 30], &[100, 200, 300]),
+    };
+    for &rooms in rooms {
+        for boost in [0, BOOST].into_iter().filter(|boost| *boost == 0 || may_boost && !extent.is_selective()) {
+            messages.iter().try_for_each(|messages| chat.case(rooms, *messages, boost, report))?;
         }
     }
     let cut_short = match chat.cut_short.get() {
+        0 if extent.level == Level::Publish => {
+            format!("each to completion, and repeated for {PUBLISHED_SECONDS} s after a warm-up")
+        }
         0 => "each to completion".to_owned(),
         count => format!("of which {count} on the references were cut short after {} s", extent.seconds),
     };
@@ -76,7 +83,7 @@ impl Chat<'_> {
         let ours = start(Build::Evensong)?;
         for _ in 0..self.extent.runs {
             session.sample(&mut cpg, Column::Ours, report, || {
-                match run_once(&ours, "evensong", &line, COMPLETION_SECONDS)? {
+                match self.run(&ours, "evensong", &line, COMPLETION_SECONDS)? {
                     (rate, true) => Ok(vec![rate]),
                     (_, false) => Err(format!("not every message was delivered within {COMPLETION_SECONDS} s")),
                 }
@@ -100,15 +107,33 @@ impl Chat<'_> {
         Ok(())
     }
 
+    /// The throughput, and whether every message was delivered within the limit.
+    fn run(&self, target: &Target, label: &str, line: &str, limit: f64) -> Result<(f64, bool), String> {
+        let (rate, _, complete) = run_once(target, label, line, limit)?;
+        if self.extent.level != Level::Publish || !complete {
+            return Ok((rate, complete));
+        }
+        let (mut deliveries, mut total) = (0.0, 0.0);
+        while total < PUBLISHED_SECONDS {
+            let (rate, seconds, complete) = run_once(target, label, line, limit)?;
+            if !complete {
+                return Ok((rate, false));
+            }
+            (deliveries, total) = (deliveries + rate * seconds, total + seconds);
+        }
+        Ok((deliveries / total, true))
+    }
+
     fn bounded(&self, target: &Target, label: &str, line: &str) -> Result<Vec<f64>, String> {
-        let (rate, complete) = run_once(target, label, line, self.extent.seconds)?;
+        let (rate, complete) = self.run(target, label, line, self.extent.seconds)?;
         self.cut_short.set(self.cut_short.get() + usize::from(!complete));
         Ok(vec![rate])
     }
 }
 
-/// The throughput, and whether every message was delivered within the limit.
-fn run_once(target: &Target, label: &str, line: &str, limit: f64) -> Result<(f64, bool), String> {
+/// The throughput, the seconds, and whether every message was delivered within the limit.
+fn run_once(target: &Target, label: &str, line: &str, limit: f64) -> Result<(f64, f64, bool), String> {
     let value = target.run(label, &format!("{line} -t {limit}"), limit)?.pop().unwrap_or_default();
-    value["per_second"].as_f64().zip(value["complete"].as_bool()).ok_or_else(|| "chatbench printed no result".into())
+    let result = || Some((value["per_second"].as_f64()?, value["seconds"].as_f64()?, value["complete"].as_bool()?));
+    result().ok_or_else(|| "chatbench printed no result".into())
 }

@@ -58,8 +58,11 @@ impl Cluster {
     pub fn flood(&self, session: &Session, senders: u32, size: usize, seconds: f64) -> Result<Flood, String> {
         let group = self.floods.replace(self.floods.get() + 1);
         let call = |number: usize| {
-            let arguments =
-                format!("-i {} -n {NODES} -k {senders} -g run{group} -t {seconds} -s {size} -j", number - 1);
+            let arguments = format!(
+                "-i {} -n {NODES} -k {senders} -g run{group} {} -s {size} -j",
+                number - 1,
+                crate::target::duration(seconds)
+            );
             let program = self.lab.node(number).client(session.program("ringbench"));
             program.args(arguments.split(' ')).timeout(Duration::from_secs_f64(seconds * 4.0 + 60.0))
         };

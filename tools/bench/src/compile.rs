@@ -22,6 +22,9 @@ pub enum Headers<'a> {
 pub const OLD_EVS: [(&str, u32, &str, &str); 2] =
     [("evsbench-2005", 2005, "openais-2005", "libevs.so.1"), ("evsbench-0.80", 80, "openais-0.80", "libevs.so.2")];
 
+/// evsbench with the protocol of the statically linked binaries of 2005.
+pub const STATIC_EVS: &str = "evsbench-static";
+
 /// Programs that need the SA Forum libraries, which a baseline build may lack.
 pub const SAF: [&str; 2] = ["ckptbench", "evtbench"];
 
@@ -38,7 +41,7 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
         .out_dir(into)
         .try_get_compiler()
         .map_err(|e| format!("no C compiler: {e}"))?;
-    let old = OLD_EVS.iter().find(|old| old.0 == name);
+    let old = OLD_EVS.iter().find(|old| old.0 == name).or((name == STATIC_EVS).then_some(&OLD_EVS[0]));
     let source = sources.join(format!("{}.c", if old.is_some() { "evsbench" } else { name }));
     let output = into.join(name);
     fs::create_dir_all(into).map_err(|e| format!("{}: {e}", into.display()))?;
@@ -46,7 +49,7 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
     command.arg("-o").arg(&output).arg(&source).arg("-Wl,--as-needed").arg("-I").arg(sources);
     match (headers, old) {
         (Headers::Staged(usr), Some((_, number, headers, library))) => {
-            command.arg(format!("-DGENERATION={number}"));
+            command.arg(format!("-DGENERATION={number}")).args((name == STATIC_EVS).then_some("-DSTATIC"));
             command.arg("-I").arg(usr.join("include/evensong/legacy").join(headers));
             command.arg("-I").arg(usr.join("include")).arg("-L").arg(usr.join("lib")).arg(format!("-l:{library}"));
         }

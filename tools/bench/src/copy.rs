@@ -19,8 +19,8 @@ pub const SPEC: Spec = Spec {
     title: "Copy routines beside libc's memcpy",
     programs: &["evsbench", "ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.02, 2.0), Pace(1, 0.06, 4.0), Pace(3, 0.06, 22.0), Pace(3, 0.06, 22.0)],
-    all_cases_by_default: false,
+    paces: [Pace(1, 0.02, 2.0), Pace(1, 0.3, 4.0), Pace(5, 2.0, 85.0), Pace(5, 0.3, 170.0)],
+    all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,
 };
@@ -48,9 +48,13 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("c");
     compile::program(&sources, "copybench", &session.programs, Headers::None(&[]))?;
     let preload = compile::program(&sources, "copypreload", &session.programs, Headers::None(&["-shared", "-fPIC"]))?;
-    let sizes: &[usize] = if extent.quick { &[1, TABLE_SIZE] } else { &[1, 1400, 8000, TABLE_SIZE, 1_000_000] };
-    let (mut routines, cases) = (routines(), if extent.quick { 1 } else { usize::MAX });
-    for (case, span) in SPANS.into_iter().take(cases) {
+    let sizes: &[usize] = match extent {
+        _ if extent.is_selective() => &[TABLE_SIZE],
+        Extent { quick: true, .. } => &[1, TABLE_SIZE],
+        _ => &[1, 1400, 8000, TABLE_SIZE, 1_000_000],
+    };
+    let (mut routines, cases) = (routines(), if extent.is_full() { usize::MAX } else { 1 });
+    for (case, span) in SPANS.into_iter().take(cases).filter(|_| !extent.is_selective()) {
         if !session.begin_case(case, 1, report) {
             continue;
         }

@@ -4,7 +4,7 @@
 
 use evensong_lab::lab::Config;
 
-use crate::compile::OLD_EVS;
+use crate::compile::{OLD_EVS, STATIC_EVS};
 use crate::knet::{Suite, ENCRYPTED, PLAIN};
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
@@ -16,27 +16,34 @@ use crate::target::{Build, Target};
 pub const SPEC: Spec = Spec {
     key: "evs",
     title: "evsbench",
-    programs: &["evsbench", "evsbench-2005", "evsbench-0.80"],
+    programs: &["evsbench", "evsbench-2005", "evsbench-0.80", STATIC_EVS],
     needs: &[],
-    paces: [Pace(1, 0.03, 8.0), Pace(1, 0.04, 17.0), Pace(5, 0.1, 175.0), Pace(5, 0.25, 340.0)],
+    paces: [Pace(1, 0.03, 8.0), Pace(1, 0.3, 7.0), Pace(5, 2.0, 140.0), Pace(5, 0.25, 420.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "bytes per write", logarithmic: false }),
     measure,
 };
 
 const NODES: usize = 4;
-/// The sizes in the table. The plot has all fifty.
+/// The sizes in the table. With `--full`, the plot has all fifty.
 const TABULATED: [usize; 4] = [1, 1001, 10_001, 49_001];
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    let sizes = if extent.quick { TABULATED.to_vec() } else { (1..=49_001).step_by(1000).collect() };
+    let sizes = if extent.is_full() { (1..=49_001).step_by(1000).collect() } else { TABULATED.to_vec() };
     let mut evs = Evs { session, extent, sizes, report };
     evs.udpu()?;
-    if !extent.quick {
+    if extent.is_full() {
         evs.knet("four nodes, plain knet", &PLAIN)?;
     }
+    if extent.is_selective() {
+        evs.sizes = vec![TABULATED[1], TABULATED[3]];
+    }
     evs.knet("four nodes, encrypted knet", &ENCRYPTED)?;
-    evs.one_node()
+    // A host without namespaces has no other case.
+    if !extent.is_selective() || evs.session.namespaces.is_err() {
+        evs.one_node()?;
+    }
+    Ok(())
 }
 
 struct Evs<'a> {
@@ -55,8 +62,15 @@ impl Evs<'_> {
         self.sizes.iter().map(row).collect()
     }
 
-    fn sweep(&mut self, rows: &mut [Row], column: Column, label: &str, target: &Target) -> Result<(), String> {
-        let rates = || target.rates(label, "evsbench-2005", &self.sizes, self.extent.seconds);
+    fn sweep(
+        &mut self,
+        rows: &mut [Row],
+        column: Column,
+        label: &str,
+        program: &str,
+        target: &Target,
+    ) -> Result<(), String> {
+        let rates = || target.rates(label, program, &self.sizes, self.extent.seconds);
         self.session.sample(rows, column, self.report, rates)
     }
 
@@ -69,16 +83,20 @@ impl Evs<'_> {
         let mut builds = self.session.builds();
         builds.retain(|build| *build != Build::Corosync);
         let targets = Target::form(self.session, &builds, NODES, &Config::default())?;
-        let mut rows = self.rows(case, "evensong", "");
+        let first_release = self.session.baseline_is_first_release();
+        let mut linked = self.rows(case, "evensong's libevs", "");
+        let mut old = self.rows(&format!("{case}, static binary"), "static binary of 2005", "");
+        old.iter_mut().flat_map(|row| &mut row.plot).for_each(|at| case.clone_into(&mut at.panel));
         for target in (0..self.extent.runs).flat_map(|_| &targets) {
-            self.sweep(&mut rows, target.build.into(), target.build.name(), target)?;
+            self.sweep(&mut linked, target.build.into(), target.build.name(), "evsbench-2005", target)?;
+            // That release serves no static binaries.
+            if !(first_release && target.build == Build::Baseline) {
+                self.sweep(&mut old, target.build.into(), "static", STATIC_EVS, target)?;
+            }
         }
-        let goal = if self.session.baseline_is_first_release() {
-            Goal::OverBaseline { must: 1.0, aim: 2.0 }
-        } else {
-            Goal::None
-        };
-        rows.into_iter().for_each(|row| self.session.add(row, goal, self.report));
+        let goal = if first_release { Goal::OverBaseline { must: 1.0, aim: 2.0 } } else { Goal::None };
+        linked.into_iter().for_each(|row| self.session.add(row, goal, self.report));
+        old.into_iter().for_each(|row| self.session.add(row, Goal::None, self.report));
         Ok(())
     }
 
@@ -95,7 +113,7 @@ impl Evs<'_> {
         targets.iter().filter_map(Target::lab).for_each(|lab| suite.wait_for_mtu(lab));
         let mut rows = self.rows(case, "no send workers", "2 send workers");
         for (target, (setting, column)) in (0..self.extent.runs).flat_map(|_| targets.iter().zip(settings)) {
-            self.sweep(&mut rows, column, setting, target)?;
+            self.sweep(&mut rows, column, setting, "evsbench-2005", target)?;
         }
         rows.into_iter().for_each(|row| self.session.add(row, Goal::None, self.report));
         Ok(())

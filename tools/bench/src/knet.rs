@@ -14,7 +14,7 @@ pub const SPEC: Spec = Spec {
     title: "Three nodes over knet, one sender",
     programs: &["ringbench", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.08, 6.0), Pace(1, 0.25, 12.0), Pace(3, 0.25, 35.0), Pace(5, 1.5, 210.0)],
+    paces: [Pace(1, 0.08, 6.0), Pace(1, 0.25, 12.0), Pace(5, 2.0, 80.0), Pace(5, 1.5, 210.0)],
     all_cases_by_default: false,
     axis: None,
     measure,
@@ -72,14 +72,15 @@ impl Suite {
         lab.wait_until("the path MTU is known", || self.knows_mtu(lab));
     }
 
-    /// Its empty rows. RSS must follow the floods, and loss comes last because it disables segmentation offload.
+    /// Its empty rows. Loss comes last because it disables segmentation offload.
     fn rows(&self, extent: Extent) -> Vec<(Test, Row, Goal)> {
         let row = |test, name: &str, unit, goal| {
             (test, Row::new(SPEC.key, &format!("{}, {name}", self.name), unit, "corosync"), goal)
         };
         let rate =
             |(size, must, aim)| row(Test::Rate(size), &format!("{size} B"), "msg/s", Goal::RatioAtLeast { must, aim });
-        let mut rows = Vec::from(self.rates.map(rate));
+        // The section `setups` has these cases too.
+        let mut rows = Vec::from_iter(self.rates.map(rate).into_iter().filter(|_| !extent.is_selective()));
         rows.push(row(Test::RoundTrip, "round trip p50", "us", Goal::RatioAtMost { must: 0.5, aim: 0.3 }));
         rows.push(row(Test::PeakRss, "peak RSS of the sender", "KiB", Goal::RatioAtMost { must: 0.3, aim: 0.3 }));
         if !extent.quick || self.name == ENCRYPTED.name {
@@ -105,7 +106,12 @@ impl Test {
         match self {
             Test::Rate(size) => rate(size),
             Test::RoundTrip => cluster.round_trips(session, seconds)?["p50_us"].as_f64().ok_or("no result".into()),
-            Test::PeakRss => crate::process::peak_resident_kib(lab.node(1).pid()).ok_or("the daemon exited".into()),
+            Test::PeakRss => {
+                for size in [64, 40_000] {
+                    cluster.flood(session, 1, size, seconds.min(0.4))?;
+                }
+                crate::process::peak_resident_kib(lab.node(1).pid()).ok_or("the daemon exited".into())
+            }
             Test::Loss => {
                 // The filter would otherwise drop whole GSO batches.
                 lab.single();
@@ -121,7 +127,7 @@ impl Test {
 
 /// Measures both suites and adds their rows. A failed run is a note and a missing sample.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    for suite in SUITES {
+    for suite in SUITES.iter().take(if extent.is_selective() { 1 } else { SUITES.len() }) {
         let clusters =
             suite.form(ring::engines(session.compare).into_iter().map(|daemon| (daemon, Config::default())))?;
         clusters.iter().for_each(|cluster| ring::record_daemon(report, cluster.name, cluster.engine, &cluster.lab));

@@ -16,7 +16,7 @@ pub const SPEC: Spec = Spec {
     title: "cpgbench with corosync's libcpg",
     programs: &[],
     needs: &[Need::Namespaces, Need::File(crate::side::ORIGINAL)],
-    paces: [Pace(1, 0.08, 3.0), Pace(1, 0.4, 9.0), Pace(3, 0.4, 14.0), Pace(5, 3.0, 130.0)],
+    paces: [Pace(1, 0.08, 3.0), Pace(1, 0.4, 9.0), Pace(5, 2.0, 50.0), Pace(5, 3.0, 130.0)],
     all_cases_by_default: false,
     axis: None,
     measure,
@@ -32,7 +32,7 @@ fn row_name(ring: &str, size: usize) -> String {
 /// Measures and adds the rows. A failed run is a note and a missing sample.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let engines = ring::engines(session.compare);
-    for (nodes, ring) in RINGS {
+    for (nodes, ring) in RINGS.into_iter().skip(extent.is_selective().into()) {
         let labs: Vec<Lab> = engines.iter().map(|(_, engine)| form(nodes, *engine)).collect::<Result<_, _>>()?;
         for size in SIZES {
             let mut row = Row::new(SPEC.key, &row_name(ring, size), "msg/s", "corosync");
@@ -64,7 +64,9 @@ fn form(nodes: usize, engine: Engine) -> Result<Lab, String> {
 fn rate(session: &Session, lab: &Lab, size: usize, seconds: f64) -> Result<f64, String> {
     // An installed evensong could shadow corosync's library. Without a run directory, ours fails instead of being measured.
     let program = lab.node(1).program(session.programs.join("cpgbench")).env("EVENSONG_RUN_DIR", "/nonexistent");
-    let program = program.env_remove("LD_LIBRARY_PATH").args(format!("-d -j -s {size} -t {seconds}").split(' '));
+    let program = program
+        .env_remove("LD_LIBRARY_PATH")
+        .args(format!("-d -j -s {size} {}", crate::target::duration(seconds)).split(' '));
     let done = program.timeout(Duration::from_secs_f64(seconds + 60.0)).run();
     let result = serde_json::from_str::<Value>(&done.stdout).ok().filter(|_| done.code() == Some(0));
     result.and_then(|result| result["per_second"].as_f64()).ok_or_else(|| done.stderr.trim().to_owned())

@@ -5,6 +5,7 @@
 //! tool compiles them, starts daemons, calls them in turn on both sides and reports: the classic
 //! lines as they come, then medians and ratios, a JSON file and a plot.
 
+mod bare;
 mod chat;
 mod client;
 mod cluster;
@@ -32,6 +33,7 @@ mod section;
 mod session;
 mod setups;
 mod side;
+mod summary;
 mod table;
 mod target;
 mod workers;
@@ -75,10 +77,10 @@ struct Cli {
     /// A smoke test with few cases and very short runs: about 90 seconds
     #[arg(long, overrides_with = "full")]
     quick: bool,
-    /// Up to five long runs of each test, with all cases: about 110 minutes
+    /// Up to five long runs of each test, with all cases: about two hours
     #[arg(long)]
     full: bool,
-    /// Measure all cases in about an hour, and update docs/performance and the pages generated from it
+    /// Measure the documented cases in about 50 minutes, and update docs/performance and the pages generated from it
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
     /// Keep the other sections of the report in the output directory
@@ -171,11 +173,9 @@ fn run(cli: &Cli) -> Result<ExitCode, String> {
             output::save(&report, &directory)?;
         }
     }
-    session.screen.line(&format!(
-        "\n{}\nwrote the report and plots to {}",
-        table::markdown(&report),
-        directory.display()
-    ));
+    let results = if cli.only.is_empty() { summary::screen(&report) } else { table::markdown(&report) };
+    let caveat = if report.quick { " Single short runs can differ by a factor of two." } else { "" };
+    session.screen.line(&format!("\n{results}\nAll results and plots are in {}.{caveat}", directory.display()));
     if !failed.is_empty() {
         eprintln!("evensong-bench: failed sections:\n  {}", failed.join("\n  "));
     }
@@ -244,7 +244,7 @@ fn level(cli: &Cli) -> Level {
 
 fn sections(cli: &Cli) -> Vec<Section> {
     let selected = |section: &Section| match cli.only.as_slice() {
-        [] => !matches!(section, Section::Scale | Section::Failover) || level(cli) >= Level::Publish,
+        [] => section.runs_at(level(cli)),
         only => only.contains(section),
     };
     Section::all().filter(selected).collect()
@@ -397,7 +397,7 @@ mod tests {
             assert_eq!([Section::Scale, Section::Failover].map(|long| sections(&cli).contains(&long)), [!quick; 2]);
             (runs, seconds, quick)
         };
-        assert_eq!(["x", "x --publish"].map(parse), [(1, 0.3, true), (3, 0.3, false)]);
+        assert_eq!(["x", "x --publish"].map(parse), [(1, 0.3, true), (5, 2.0, false)]);
         assert_eq!(["x --quick", "x --full --quick"].map(parse), [(1, 0.05, true); 2]);
         assert_eq!(["x --full", "x --quick --full"].map(parse), [(5, 3.0, false); 2]);
     }

@@ -19,7 +19,7 @@ pub const SPEC: Spec = Spec {
     title: "Three nodes under a flood: shaped links and a light group",
     programs: &["cpgflood", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.3, 7.0), Pace(1, 1.0, 15.0), Pace(1, 1.0, 26.0), Pace(3, 3.0, 190.0)],
+    paces: [Pace(1, 0.3, 7.0), Pace(1, 1.0, 15.0), Pace(5, 2.0, 110.0), Pace(3, 3.0, 190.0)],
     all_cases_by_default: false,
     axis: None,
     measure,
@@ -53,7 +53,9 @@ enum Scenario {
 
 impl Scenario {
     fn all(extent: Extent) -> Vec<Scenario> {
-        let mut all = if extent.quick {
+        let mut all = if extent.is_selective() {
+            vec![Scenario::Shaped(100, Queue::Deep)]
+        } else if extent.quick {
             vec![Scenario::Shaped(10, Queue::Deep), Scenario::Shaped(100, Queue::Shallow)]
         } else {
             [10, 100, 1000]
@@ -83,7 +85,7 @@ impl Scenario {
                 row("token losses", "", Goal::Never),
             ],
             Scenario::LightGroup => vec![
-                row("flood from another node", "us", Goal::RatioAtMost { must: 1.0, aim: 0.5 }),
+                row("flood from another node", "us", Goal::RatioAtMost { must: 0.9, aim: 0.5 }),
                 row("flood on its own node", "us", Goal::None),
                 row("own node / another node", "", Goal::ValueAtMost(2.0)),
             ],

@@ -1,20 +1,19 @@
 //! Reports on disk, and the documentation that is generated from the published one.
 //!
-//! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is a section's key,
-//! `machine` or `headline`.
+//! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is `machine`, `tables`,
+//! a table of [`summary`], or the key of a section for its plot.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::report::Report;
 use crate::section::Section;
-use crate::setups::{SETUPS, SIZES};
-use crate::{plot, table};
+use crate::{plot, summary, table};
 
 /// The directory of the published report and its plots, in the source tree.
 pub const PUBLISHED: &str = "docs/performance";
 pub const JSON: &str = "bench.json";
-const PAGES: [&str; 2] = ["docs/PERFORMANCE.md", "README.md"];
+const PAGES: [&str; 3] = ["docs/PERFORMANCE.md", "docs/performance/TABLES.md", "README.md"];
 const BEGIN: &str = "<!-- bench:";
 const END: &str = "<!-- /bench -->";
 
@@ -65,13 +64,18 @@ pub fn update_docs(root: &Path) -> Result<(), String> {
 }
 
 fn docs(root: &Path) -> Result<Files, String> {
-    let report = load(&root.join(PUBLISHED).join(JSON))?;
-    let mut files = plots(&report, &root.join(PUBLISHED));
+    let report = load(&root.join(PUBLISHED).join(JSON))?.for_readers();
+    let mut files = Files::new();
     for page in PAGES {
         let path = root.join(page);
         let text = fill(&read(&path)?, &report).map_err(|why| format!("{page}: {why}"))?;
         files.push((path, text));
     }
+    let is_shown = |(plot, _): &(PathBuf, String)| {
+        plot.file_name().is_some_and(|name| files[0].1.contains(&format!("/{})", name.to_string_lossy())))
+    };
+    let plots = Vec::from_iter(plots(&report, &root.join(PUBLISHED)).into_iter().filter(is_shown));
+    files.extend(plots);
     Ok(files)
 }
 
@@ -88,27 +92,14 @@ fn fill(page: &str, report: &Report) -> Result<String, String> {
 
 fn block(name: &str, report: &Report) -> Result<String, String> {
     match (name, Section::all().find(|section| section.key() == name)) {
-        ("machine", _) => Ok(table::head(report)),
-        ("headline", _) => Ok(headline(report)),
-        (_, Some(_)) if !report.sections.contains_key(name) => Ok("Not measured in this result set.".to_owned()),
-        (_, Some(section)) => {
-            let image =
-                plot::svg(report, section).map(|_| format!("![{}](performance/{name}.svg)\n", section.spec().title));
-            Ok(image.unwrap_or_default() + &table::section(report, section))
-        }
-        (_, None) => Err(format!("block {name} is not a section, `machine` or `headline`")),
+        ("machine", _) => Ok(table::machine(report)),
+        ("tables", _) => Ok(table::markdown(report)),
+        (_, Some(section)) => Ok(match plot::svg(report, section) {
+            Some(_) => format!("![{}](performance/{name}.svg)", section.spec().title),
+            None => "Not measured in this result set.".to_owned(),
+        }),
+        (_, None) => summary::markdown(name, report).ok_or_else(|| format!("there is no block {name}")),
     }
-}
-
-fn headline(report: &Report) -> String {
-    let mut text = format!("| setup | {} |\n|---|---|---|---|\n", SIZES.map(|size| format!("{size} B")).join(" | "));
-    for setup in &SETUPS {
-        let ratio = |size| report.rows_of(Section::Setups.key()).find(|row| row.name == setup.row_name(size))?.ratio;
-        let cell =
-            |size| ratio(size).map_or("–".to_owned(), |ratio| format!("{ratio:.*}", usize::from(ratio < 9.95)));
-        text += &format!("| {} | {} |\n", setup.name, SIZES.map(cell).join(" | "));
-    }
-    text
 }
 
 #[cfg(test)]
@@ -122,9 +113,7 @@ mod tests {
             assert!(read(&path) == Ok(text), "{} is out of date: run `make bench-docs`", path.display());
         }
         let page = read(&root.join(PAGES[0])).expect("the page");
-        for key in Section::all().map(Section::key) {
-            assert!(page.contains(&format!("{BEGIN}{key} -->")), "{} has no block for {key}", PAGES[0]);
-        }
+        assert!(page.len() < 10_000, "{} has {} bytes", PAGES[0], page.len());
     }
 
     #[test]

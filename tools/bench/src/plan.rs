@@ -11,7 +11,7 @@ pub const CPG_SPEC: Spec = Spec {
     title: "cpgbench: one sender that receives its own messages",
     programs: &[],
     needs: &[],
-    paces: [Pace(1, 0.05, 2.0), Pace(1, 0.3, 7.0), Pace(3, 0.3, 20.0), Pace(5, 3.0, 280.0)],
+    paces: [Pace(1, 0.05, 2.0), Pace(1, 0.3, 7.0), Pace(5, 2.0, 210.0), Pace(5, 3.0, 280.0)],
     all_cases_by_default: false,
     axis: Some(Axis::BYTES),
     measure: |session, extent, report| session.run(&cpg(extent), report),
@@ -22,7 +22,7 @@ pub const SERIES_SPEC: Spec = Spec {
     title: "cpgbench: the 100 to 1400 byte series",
     programs: &[],
     needs: &[],
-    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.1, 4.0), Pace(3, 0.1, 13.0), Pace(3, 1.0, 90.0)],
+    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.1, 4.0), Pace(5, 2.0, 300.0), Pace(3, 1.0, 90.0)],
     all_cases_by_default: true,
     axis: Some(Axis { logarithmic: false, ..Axis::BYTES }),
     measure: |session, extent, report| session.run(&series(extent), report),
@@ -33,7 +33,7 @@ pub const MULTI_SPEC: Spec = Spec {
     title: "cpgmulti: many processes, many groups",
     programs: &["cpgmulti", "cpgbeside"],
     needs: &[],
-    paces: [Pace(1, 0.3, 8.0), Pace(1, 0.7, 13.0), Pace(3, 0.7, 38.0), Pace(5, 3.0, 180.0)],
+    paces: [Pace(1, 0.3, 8.0), Pace(1, 0.7, 13.0), Pace(5, 2.0, 130.0), Pace(5, 3.0, 180.0)],
     all_cases_by_default: false,
     axis: None,
     measure: |session, extent, report| session.run(&many(extent), report),
@@ -44,7 +44,7 @@ pub const LAT_SPEC: Spec = Spec {
     title: "cpglat: round trip of 100 bytes, one message outstanding",
     programs: &["cpglat"],
     needs: &[],
-    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.5, 6.0), Pace(3, 0.5, 7.0), Pace(5, 3.0, 60.0)],
+    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.5, 6.0), Pace(5, 2.0, 45.0), Pace(5, 3.0, 60.0)],
     all_cases_by_default: false,
     axis: None,
     measure: |session, extent, report| session.run(&[latency("poll", extent), latency("spin", extent)], report),
@@ -55,7 +55,7 @@ pub const PLAIN_SPEC: Spec = Spec {
     title: "plainloop: compiled with corosync's headers",
     programs: &["plainloop"],
     needs: &[Need::File("/usr/include/corosync/cpg.h")],
-    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.15, 2.0), Pace(5, 0.15, 9.0), Pace(15, 1.0, 125.0)],
+    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.15, 2.0), Pace(5, 2.0, 90.0), Pace(15, 1.0, 125.0)],
     all_cases_by_default: false,
     axis: None,
     measure: |session, extent, report| session.run(&[64, 1400].map(|size| plain(size, extent)).concat(), report),
@@ -124,6 +124,11 @@ pub struct Extent {
 }
 
 impl Extent {
+    /// Whether only the cases of the documentation run, as in a plain `make bench`.
+    pub fn is_selective(self) -> bool {
+        matches!(self.level, Level::Default | Level::Publish)
+    }
+
     /// Whether the slowest cases and repetitions run too.
     pub fn is_full(self) -> bool {
         self.level == Level::Full

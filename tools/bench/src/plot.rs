@@ -1,4 +1,4 @@
-//! The plot of a section as SVG: a grid of panels, drawn from the rows that have a position.
+//! The plot of a section as SVG: a grid of panels, drawn from the rows that have a position. Bars span all runs.
 
 use crate::report::Report;
 use crate::section::Section;
@@ -33,6 +33,8 @@ struct Point<'a> {
     unit: &'a str,
     x: f64,
     y: f64,
+    /// The lowest and the highest run.
+    range: [f64; 2],
 }
 
 /// The plot, or none if there is nothing to draw.
@@ -44,8 +46,15 @@ pub fn svg(report: &Report, section: Section) -> Option<String> {
         for (line, samples) in
             [(&*at.line, &row.ours), (&*row.reference_name, &row.reference), ("baseline", &row.baseline)]
         {
-            let y = samples.value().filter(|y| *y > 0.0);
-            points.extend(y.map(|y| Point { panel: &at.panel, line, unit: &row.unit, x: at.x.max(1) as f64, y }));
+            let Some(y) = samples.value().filter(|y| *y > 0.0) else { continue };
+            let (unit, scale) = match &*row.unit {
+                "ms" => ("s", 1e-3),
+                "KiB" => ("MiB", 1.0 / 1024.0),
+                unit => (unit, 1.0),
+            };
+            let (low, high) = samples.range();
+            let range = [if low > 0.0 { low } else { y }, high].map(|value| value * scale);
+            points.push(Point { panel: &at.panel, line, unit, x: at.x.max(1) as f64, y: y * scale, range });
         }
     }
     if points.is_empty() {
@@ -93,7 +102,7 @@ fn panel(points: &[&Point], lines: &[&str], axis: Axis) -> String {
         2..=5 => Scale { ticks: xs, logarithmic: axis.logarithmic },
         count => Scale::around(xs[0], xs[count - 1], axis.logarithmic),
     };
-    let (low, high) = points.iter().fold((f64::MAX, 0.0), |(low, high), p| (p.y.min(low), p.y.max(high)));
+    let (low, high) = points.iter().fold((f64::MAX, 0.0), |(low, high), p| (p.range[0].min(low), p.range[1].max(high)));
     let y_scale = Scale::around(low, high, high > 10.0 * low);
     let x = |value| LEFT + x_scale.fraction(value) * (RIGHT - LEFT);
     let y = |value| BOTTOM - y_scale.fraction(value) * (BOTTOM - TOP);
@@ -115,6 +124,10 @@ fn panel(points: &[&Point], lines: &[&str], axis: Axis) -> String {
         if !path.is_empty() {
             let list = Vec::from_iter(path.iter().map(|(x, y)| format!("{x:.1},{y:.1}"))).join(" ");
             svg += &format!("<polyline points='{list}' fill='none' stroke='{colour}' stroke-width='2'/>\n");
+        }
+        for Point { x: at, range: [low, high], .. } in points.iter().filter(|point| point.line == *line) {
+            let (left, low, high) = (x(*at) - 4.0, y(*low), y(*high));
+            svg += &format!("<path d='M{left:.1} {low:.1}h8m-4 0V{high:.1}m-4 0h8' fill='none' stroke='{colour}'/>\n");
         }
         for (x, y) in path.iter().filter(|_| path.len() < 20) {
             svg += &format!("<circle cx='{x:.1}' cy='{y:.1}' r='3' fill='{colour}'/>\n");

@@ -138,6 +138,11 @@ impl Samples {
         self.mean.or(self.median)
     }
 
+    /// The lowest and the highest result.
+    pub fn range(&self) -> (f64, f64) {
+        self.values.iter().fold((f64::INFINITY, 0.0), |(low, high), value| (value.min(low), value.max(high)))
+    }
+
     /// Reports the mean of the values so far.
     pub fn use_mean(&mut self) {
         self.mean = self.median.map(|_| self.values.iter().sum::<f64>() / self.values.len() as f64);
@@ -228,6 +233,15 @@ impl Report {
         row.reference.values.iter().for_each(|value| known.reference.push(*value));
         known.disturbed += row.disturbed;
         known.judge(goal);
+    }
+
+    /// Without goals and other builds of evensong, which concern only its developers.
+    pub fn for_readers(mut self) -> Report {
+        self.daemons.remove(Build::Baseline.name());
+        for row in &mut self.rows {
+            (row.goal, row.met, row.baseline) = Default::default();
+        }
+        self
     }
 
     pub fn rows_of<'a>(&'a self, section: &'a str) -> impl Iterator<Item = &'a Row> {

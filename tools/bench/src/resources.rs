@@ -18,7 +18,7 @@ pub const SPEC: Spec = Spec {
     title: "Resources",
     programs: &[],
     needs: &[],
-    paces: [Pace(1, 0.2, 4.0), Pace(1, 1.5, 17.0), Pace(3, 1.5, 16.0), Pace(5, 3.0, 90.0)],
+    paces: [Pace(1, 0.2, 4.0), Pace(1, 1.5, 17.0), Pace(5, 2.0, 25.0), Pace(5, 3.0, 90.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

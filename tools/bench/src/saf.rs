@@ -15,7 +15,7 @@ pub const SPEC: Spec = Spec {
     title: "ckptbench and evtbench: the SA Forum services",
     programs: &["ckptbench", "evtbench", "cpglat", "ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.05, 3.0), Pace(1, 0.15, 6.0), Pace(5, 0.15, 30.0), Pace(5, 0.25, 40.0)],
+    paces: [Pace(1, 0.05, 3.0), Pace(1, 0.15, 6.0), Pace(5, 2.0, 260.0), Pace(5, 0.25, 40.0)],
     all_cases_by_default: true,
     axis: None,
     measure,

@@ -1,5 +1,4 @@
-//! The list of sections. To add one, write a module with a [`Spec`], list it here, and give it a block in
-//! `docs/PERFORMANCE.md`.
+//! The list of sections. To add one, write a module with a [`Spec`], and list it here.
 
 use clap::ValueEnum;
 
@@ -11,7 +10,7 @@ use crate::session::Session;
 /// A part of the benchmark that can be chosen by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Section {
-    /// one sender: alone, with more members, on three nodes, without offload, encrypted
+    /// one sender: the usual deployment, 1 Gbit/s, and best cases
     Setups,
     /// evsbench of 2005 on four nodes, and each evs API on one
     Evs,
@@ -73,6 +72,17 @@ impl Section {
             Section::Saf => &crate::saf::SPEC,
             Section::Scale => &crate::scale::SPEC,
             Section::Failover => &crate::failover::SPEC,
+        }
+    }
+
+    /// Whether it runs without `--only`. The others repeat cases of these, or serve development.
+    pub fn runs_at(self, level: Level) -> bool {
+        use Section::{Chat, Copy, Cpg, Evs, Failover, Knet, Lat, Libqb, Network, Resources, Scale, Setups, Zc};
+        match self {
+            Setups | Evs | Zc | Copy | Chat | Resources | Lat | Libqb | Network | Knet => true,
+            Scale | Failover => level >= Level::Publish,
+            Cpg => level != Level::Publish,
+            _ => matches!(level, Level::Quick | Level::Full),
         }
     }
 

@@ -1,103 +1,146 @@
-//! The `setups` section: one flooding sender, from the most favourable setup to the least. It is the README's headline.
+//! The `setups` section: one flooding sender, in the usual deployment and in more favourable setups.
 
-use evensong_lab::lab::Config;
+use evensong_lab::lab::{Config, DEEP_QUEUE};
 
-use crate::knet::ENCRYPTED;
+use crate::bare;
+use crate::knet::{Suite, ENCRYPTED, PLAIN};
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
-use crate::report::{Report, Row};
+use crate::report::{Column, Report, Row};
 use crate::section::{Pace, Spec};
 use crate::session::Session;
-use crate::target::Target;
+use crate::target::{Build, Target};
 
 pub const SPEC: Spec = Spec {
     key: "setups",
-    title: "One sender: more members, more nodes, no offload, encryption",
-    programs: &["ringbench"],
+    title: "One sender: the usual deployment, and best cases",
+    programs: &["ringbench", "udpflood"],
     needs: &[],
-    paces: [Pace(1, 0.05, 7.0), Pace(1, 0.3, 21.0), Pace(5, 0.5, 150.0), Pace(5, 1.5, 300.0)],
+    paces: [Pace(1, 0.05, 12.0), Pace(1, 0.5, 50.0), Pace(5, 2.0, 520.0), Pace(5, 3.0, 1000.0)],
     all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,
 };
 
-pub const SIZES: [usize; 3] = [64, 1400, 40_000];
+const SIZES: [usize; 3] = [64, 1400, 40_000];
+
+/// Options of `ringbench` for the sender. corosync's rate depends on them, so it gets the best for each size.
+const PACINGS: [&str; 4] = ["-p 50", "-p 1000", "-p 50 -w 50", "-p 200 -w 1000"];
+const PACING_SECONDS: f64 = 0.25;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Network {
     None,
+    /// veth links, which pass a GSO batch as one packet.
     Offload,
+    /// The kernel cuts batches into packets, as for a physical card.
     NoOffload,
-    Encrypted,
+    /// The same, and each node sends at most 1 Gbit/s.
+    Gigabit,
 }
 
-/// Ratios are multiples of corosync's rate at each size.
-pub struct Setup {
-    pub name: &'static str,
+/// A further reference, measured in turn with the builds.
+#[derive(Clone, Copy, PartialEq)]
+enum Extra {
+    /// Another ring of the same build.
+    Noise,
+    /// Another ring of the same build, without encryption.
+    Plain,
+    /// What the network carries.
+    Bare,
+}
+
+struct Setup {
+    name: &'static str,
     members: usize,
     network: Network,
-    /// What release 0.1.0 reached on the machine for which the goals were set.
+    /// Over knet, or else udpu.
+    encrypted: bool,
+    /// Part of the documentation and of a plain `make bench`.
+    published: bool,
+    extras: &'static [Extra],
+    /// Multiples of corosync's rate at each size: what release 0.1.0 reached on the machine for which the goals were
+    /// set, and the floors and aims.
     release: Option<[f64; 3]>,
-    floors: [f64; 3],
-    aims: [f64; 3],
+    goals: Option<[[f64; 3]; 2]>,
 }
 
-pub const SETUPS: [Setup; 6] = [
+const ONE_NODE: Setup = Setup {
+    name: "one node, sender alone",
+    members: 1,
+    network: Network::None,
+    encrypted: false,
+    published: true,
+    extras: &[],
+    release: Some([31.0, 95.0, 150.0]),
+    goals: Some([[31.0, 95.0, 150.0]; 2]),
+};
+
+const USUAL: Setup = Setup {
+    name: "three nodes, encrypted knet without offload",
+    members: 3,
+    network: Network::NoOffload,
+    encrypted: true,
+    published: true,
+    extras: &[Extra::Noise, Extra::Bare],
+    release: None,
+    goals: Some([[40.0, 5.0, 4.0], [80.0, 8.0, 6.0]]),
+};
+
+const SETUPS: [Setup; 8] = [
+    USUAL,
     Setup {
-        name: "one node, sender alone",
-        members: 1,
-        network: Network::None,
-        release: Some([31.0, 95.0, 150.0]),
-        floors: [31.0, 95.0, 150.0],
-        aims: [31.0, 95.0, 150.0],
+        name: "three nodes, encrypted knet at 1 Gbit/s",
+        network: Network::Gigabit,
+        extras: &[],
+        goals: None,
+        ..USUAL
     },
+    Setup {
+        name: "three nodes, encrypted knet with offload",
+        network: Network::Offload,
+        extras: &[Extra::Plain],
+        goals: Some([[25.0, 8.0, 6.0], [60.0, 14.0, 11.0]]),
+        ..USUAL
+    },
+    ONE_NODE,
     Setup {
         name: "one node, one more member",
         members: 2,
-        network: Network::None,
+        published: false,
         release: Some([24.0, 74.0, 47.0]),
-        floors: [35.0, 80.0, 55.0],
-        aims: [60.0, 120.0, 100.0],
+        goals: Some([[35.0, 80.0, 55.0], [60.0, 120.0, 100.0]]),
+        ..ONE_NODE
     },
     Setup {
         name: "one node, 8 more members",
         members: 9,
-        network: Network::None,
+        published: false,
         release: Some([31.0, 20.0, 11.0]),
-        floors: [35.0, 25.0, 12.0],
-        aims: [60.0, 40.0, 20.0],
+        goals: Some([[35.0, 25.0, 12.0], [60.0, 40.0, 20.0]]),
+        ..ONE_NODE
     },
     Setup {
         name: "three nodes, udpu with offload",
         members: 3,
         network: Network::Offload,
+        published: false,
         release: Some([40.0, 40.0, 36.0]),
-        floors: [40.0, 40.0, 36.0],
-        aims: [70.0, 55.0, 45.0],
+        goals: Some([[40.0, 40.0, 36.0], [70.0, 55.0, 45.0]]),
+        ..ONE_NODE
     },
     Setup {
         name: "three nodes, udpu without offload",
         members: 3,
         network: Network::NoOffload,
+        published: false,
         release: Some([20.0, 8.0, 4.0]),
-        floors: [25.0, 8.0, 4.0],
-        aims: [40.0, 12.0, 6.0],
-    },
-    Setup {
-        name: "three nodes, encrypted knet with offload",
-        members: 3,
-        network: Network::Encrypted,
-        release: None,
-        floors: [25.0, 8.0, 6.0],
-        aims: [60.0, 14.0, 11.0],
+        goals: Some([[25.0, 8.0, 4.0], [40.0, 12.0, 6.0]]),
+        ..ONE_NODE
     },
 ];
 
 impl Setup {
-    pub fn row_name(&self, size: usize) -> String {
-        format!("{}, {size} B", self.name)
-    }
-
     fn nodes(&self) -> usize {
         if self.network == Network::None {
             1
@@ -110,48 +153,102 @@ impl Setup {
     fn goal(&self, index: usize, release_here: Option<f64>) -> Goal {
         let scale = self.release.zip(release_here).map_or(1.0, |(there, here)| here / there[index]);
         let scaled = |ratios: [f64; 3]| (ratios[index] * scale * 10.0).round() / 10.0;
-        Goal::RatioAtLeast { must: scaled(self.floors), aim: scaled(self.aims) }
+        self.goals.map_or(Goal::None, |[floors, aims]| Goal::RatioAtLeast { must: scaled(floors), aim: scaled(aims) })
     }
 
-    fn form<'a>(&self, session: &'a Session) -> Result<Vec<Target<'a>>, String> {
-        let base = Config::default();
-        let config = if self.network == Network::Encrypted { ENCRYPTED.config(base) } else { base };
-        let targets = Target::form(session, &session.builds(), self.nodes(), &config)?;
+    fn form<'a>(
+        &self,
+        session: &'a Session,
+        builds: &[Build],
+        suite: Option<&Suite>,
+    ) -> Result<Vec<Target<'a>>, String> {
+        let config = suite.map_or_else(Config::default, |suite| suite.config(Config::default()));
+        let targets = Target::form(session, builds, self.nodes(), &config)?;
         for lab in targets.iter().filter_map(Target::lab) {
-            match self.network {
-                Network::NoOffload => lab.single(),
-                Network::Encrypted => ENCRYPTED.wait_for_mtu(lab),
-                Network::None | Network::Offload => {}
+            suite.inspect(|suite| suite.wait_for_mtu(lab));
+            if matches!(self.network, Network::NoOffload | Network::Gigabit) {
+                lab.single();
+            }
+            if self.network == Network::Gigabit {
+                (1..=self.members).for_each(|node| lab.uplink(node).shape(1000, DEEP_QUEUE));
             }
         }
         Ok(targets)
     }
 
-    fn rates(&self, target: &Target, seconds: f64) -> Result<Vec<f64>, String> {
-        let (_receivers, sender) = match (self.members, self.network) {
-            (1, _) => (Vec::new(), "cpgbench".to_owned()),
-            (members, Network::None) => target.receivers(members, "-H", seconds),
-            (members, _) => target.receivers(members, "", seconds),
+    fn rate(&self, target: &Target, pacing: &str, size: usize, seconds: f64) -> Result<f64, String> {
+        let checks = if self.network == Network::None { "-H" } else { "" };
+        let (_receivers, sender) = target.receivers(self.members, &format!("{checks} {pacing}"), seconds);
+        Ok(target.rates(target.build.name(), &sender, &[size], seconds)?[0])
+    }
+
+    /// The sender's options for each size.
+    fn pacings(&self, target: &Target, extent: Extent) -> [&'static str; 3] {
+        let best = |size| {
+            // A pacing that fails is not the best.
+            let rates = PACINGS.map(|pacing| (self.rate(target, pacing, size, PACING_SECONDS).unwrap_or(0.0), pacing));
+            rates.into_iter().max_by(|one, other| one.0.total_cmp(&other.0)).map_or(PACINGS[0], |(_, pacing)| pacing)
         };
-        target.rates(target.build.name(), &sender, &SIZES, seconds)
+        SIZES.map(|size| if target.build == Build::Corosync && !extent.quick { best(size) } else { PACINGS[0] })
+    }
+
+    fn rows(&self, prefix: &str, reference: &str) -> [Row; 3] {
+        SIZES.map(|size| Row::new(SPEC.key, &format!("{prefix}{}, {size} B", self.name), "msg/s", reference))
+    }
+
+    fn measure(&self, session: &Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+        let rates = |target: &Target, pacings: [&str; 3]| {
+            SIZES
+                .into_iter()
+                .zip(pacings)
+                .map(|(size, pacing)| self.rate(target, pacing, size, extent.seconds))
+                .collect()
+        };
+        let targets = self.form(session, &session.builds(), self.encrypted.then_some(&ENCRYPTED))?;
+        let pacings = Vec::from_iter(targets.iter().map(|target| self.pacings(target, extent)));
+        let mut rows = self.rows("", "corosync");
+        let mut extras = Vec::new();
+        for extra in self.extras {
+            let twin = |suite| self.form(session, &[Build::Evensong], Some(suite)).map(|mut one| one.pop());
+            extras.push(match extra {
+                Extra::Noise => (self.rows("noise: ", "the same build"), twin(&ENCRYPTED)?, Goal::None),
+                Extra::Plain => {
+                    (self.rows("cost: ", "plain knet"), twin(&PLAIN)?, Goal::RatioAtLeast { must: 0.7, aim: 0.9 })
+                }
+                Extra::Bare => (self.rows("limit: ", bare::NAME), None, Goal::None),
+            });
+        }
+        for _ in 0..extent.runs {
+            for (target, pacings) in targets.iter().zip(&pacings) {
+                session.sample(&mut rows, target.build, report, || rates(target, *pacings))?;
+            }
+            for (rows, twin, _) in &mut extras {
+                session.sample(rows, Column::Reference, report, || match twin {
+                    Some(twin) => rates(twin, [PACINGS[0]; 3]),
+                    None => bare::rate(session, targets[0].lab().ok_or("no lab")?, extent.seconds)
+                        .map(|bytes| SIZES.map(|size| bytes / size as f64).into()),
+                })?;
+            }
+        }
+        for (index, (row, size)) in rows.iter().zip(SIZES).enumerate() {
+            let release_here = row.baseline.ratio_to(&row.reference).filter(|_| session.baseline_is_first_release());
+            session.add(row.clone().plotted(self.name, "evensong", size), self.goal(index, release_here), report);
+        }
+        for (extra, _, goal) in extras {
+            for (extra, row) in extra.into_iter().zip(&rows) {
+                session.add(Row { ours: row.ours.clone(), ..extra }, goal, report);
+            }
+        }
+        Ok(())
     }
 }
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    for setup in &SETUPS {
-        if !session.begin_case(setup.name, setup.nodes(), report) {
-            continue;
-        }
-        let targets = setup.form(session)?;
-        let row =
-            |size| Row::new(SPEC.key, &setup.row_name(size), "msg/s", "corosync").plotted(setup.name, "evensong", size);
-        let mut rows = SIZES.map(row);
-        for target in (0..extent.runs).flat_map(|_| &targets) {
-            session.sample(&mut rows, target.build, report, || setup.rates(target, extent.seconds))?;
-        }
-        for (index, row) in rows.into_iter().enumerate() {
-            let release_here = row.baseline.ratio_to(&row.reference).filter(|_| session.baseline_is_first_release());
-            session.add(row, setup.goal(index, release_here), report);
+    // `--case` can name any of them.
+    let all = !extent.is_selective() || !session.cases.is_empty();
+    for setup in SETUPS.iter().filter(|setup| setup.published || all) {
+        if session.begin_case(setup.name, setup.nodes(), report) {
+            setup.measure(session, extent, report)?;
         }
     }
     Ok(())
@@ -163,8 +260,8 @@ mod tests {
 
     #[test]
     fn goals_scale_with_the_ratio_of_the_first_release() {
-        assert_eq!(SETUPS[1].goal(0, None), Goal::RatioAtLeast { must: 35.0, aim: 60.0 });
-        assert_eq!(SETUPS[1].goal(0, Some(12.0)), Goal::RatioAtLeast { must: 17.5, aim: 30.0 });
-        assert_eq!(SETUPS[5].goal(0, Some(12.0)), SETUPS[5].goal(0, None));
+        assert_eq!(SETUPS[4].goal(0, None), Goal::RatioAtLeast { must: 35.0, aim: 60.0 });
+        assert_eq!(SETUPS[4].goal(0, Some(12.0)), Goal::RatioAtLeast { must: 17.5, aim: 30.0 });
+        assert_eq!(USUAL.goal(0, Some(12.0)), USUAL.goal(0, None));
     }
 }

@@ -1,4 +1,4 @@
-//! Figures for people: the summary on the terminal and the table in `docs/PERFORMANCE.md`.
+//! Figures for people: one line for each result, and the tables of all rows.
 
 use crate::others::DISTURBED;
 use crate::plan::BESIDE;
@@ -6,8 +6,10 @@ use crate::plot::distinct;
 use crate::report::{Report, Row, Samples};
 use crate::section::Section;
 
+const VERDICT_RUNS: usize = 5;
+
 /// The display form of a row or reference name. The names identify rows in saved reports, so they cannot change.
-fn label(name: &str) -> String {
+pub fn label(name: &str) -> String {
     const TERMS: [(&str, &str); 9] = [
         ("processor time of all daemons per message of 1400 B", "CPU time of all daemons per 1400 B message"),
         ("processor time of a daemon at rest in a ring", "CPU time of an idle daemon"),
@@ -34,7 +36,8 @@ pub fn summary(row: &Row) -> String {
     if let Some(ratio) = row.ours.ratio_to(&row.baseline) {
         text += &format!("; baseline {}, ratio {}", figure(&row.baseline, &row.unit), short(ratio));
     }
-    if !row.goal.is_empty() {
+    // The verdict on fewer runs would be noise.
+    if !row.goal.is_empty() && row.ours.values.len() >= VERDICT_RUNS {
         text += &format!("; goal {}", row.goal);
         text += match row.met {
             Some(true) => ": met",
@@ -58,7 +61,7 @@ pub fn markdown(report: &Report) -> String {
 }
 
 /// One table for each reference of a section, then how it was measured.
-pub fn section(report: &Report, section: Section) -> String {
+fn section(report: &Report, section: Section) -> String {
     let rows = || report.rows_of(section.key()).filter(|row| !row.plot_only);
     let mut text = String::new();
     for reference in distinct(rows().map(|row| &row.reference_name)) {
@@ -130,10 +133,15 @@ fn plain_deviation(report: &Report) -> String {
     text
 }
 
-/// The machine, the daemons, and notes that belong to no section.
-pub fn head(report: &Report) -> String {
+/// One line about the machine.
+pub fn machine(report: &Report) -> String {
     let fact = |name: &str| report.machine.get(name).map_or("?", String::as_str);
-    let mut text = format!("Machine: {}, {} CPUs, Linux {}.\n", fact("cpu"), fact("processors"), fact("kernel"));
+    format!("Machine: {}, {} CPUs, Linux {}.\n", fact("cpu"), fact("processors"), fact("kernel"))
+}
+
+/// The machine, the daemons, and notes that belong to no section.
+fn head(report: &Report) -> String {
+    let mut text = machine(report);
     if report.sections.is_empty() {
         text += &format!("Commit {}. {}.\n", report.commit, runs(report.runs, report.seconds_per_size));
     } else {
@@ -167,12 +175,22 @@ pub fn head(report: &Report) -> String {
     text
 }
 
+/// The median with its unit, for a short table.
+pub fn value(samples: &Samples, unit: &str) -> String {
+    match (samples.value(), unit) {
+        (None, _) => "–".to_owned(),
+        (Some(value), "msg/s") => format!("{} {unit}", scaled(value)),
+        (Some(value), "KiB") => format!("{} MiB", short(value / 1024.0)),
+        (Some(value), "us") => format!("{} µs", short(value)),
+        (Some(value), _) => format!("{} {unit}", short(value)),
+    }
+}
+
 /// The median with its unit, and the spread where there is one.
 fn figure(samples: &Samples, unit: &str) -> String {
     let Some(median) = samples.value() else { return "–".to_owned() };
     let number = |value: f64| if unit == "msg/s" { scaled(value) } else { short(value) };
-    let low = samples.values.iter().copied().fold(f64::INFINITY, f64::min);
-    let high = samples.values.iter().copied().fold(0.0, f64::max);
+    let (low, high) = samples.range();
     let spread = if low < high { format!(" ({}–{})", number(low), number(high)) } else { String::new() };
     let unit = if unit.is_empty() { String::new() } else { format!(" {unit}") };
     format!("{}{unit}{spread}", number(median))
@@ -188,7 +206,7 @@ fn scaled(value: f64) -> String {
 }
 
 /// Three digits.
-fn short(value: f64) -> String {
+pub fn short(value: f64) -> String {
     match value.abs() {
         v if v >= 99.95 => format!("{value:.0}"),
         v if v >= 9.995 => format!("{value:.1}"),
@@ -219,6 +237,8 @@ mod tests {
         assert!(markdown(&report).contains("| 64 B | 8.00 M msg/s | – |  | ratio >= 10 (aim 16) |  |"));
         row.reference.push(4e5);
         row.judge(Goal::RatioAtLeast { must: 10.0, aim: 16.0 });
+        assert!(summary(&row).ends_with("ratio 20.0"));
+        (1..VERDICT_RUNS).for_each(|_| row.ours.push(8e6));
         assert!(summary(&row).ends_with("ratio 20.0; goal ratio >= 10 (aim 16): met"));
     }
 }

@@ -12,6 +12,13 @@ use crate::side::{Daemon, Side};
 /// How long a client may take beyond its measuring time.
 const GRACE_SECONDS: f64 = 60.0;
 
+const WARM_UP_SECONDS: f64 = 0.25;
+
+/// The options of `bench.h` for a run of `seconds`. A run of a second or more gets a warm-up.
+pub fn duration(seconds: f64) -> String {
+    format!("-t {seconds} -u {}", if seconds >= 1.0 { WARM_UP_SECONDS } else { 0.0 })
+}
+
 /// Whose daemon and libraries run.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Build {
@@ -145,7 +152,8 @@ impl<'a> Target<'a> {
     /// Messages per second at each size, from a program with the options of `bench.h`.
     pub fn rates(&self, label: &str, line: &str, sizes: &[usize], seconds: f64) -> Result<Vec<f64>, String> {
         let list = Vec::from_iter(sizes.iter().map(usize::to_string)).join(",");
-        let values = self.run(label, &format!("{line} -d -J -t {seconds} -s {list}"), seconds * sizes.len() as f64)?;
+        let line = &format!("{line} -d -J {} -s {list}", duration(seconds));
+        let values = self.run(label, line, (seconds + WARM_UP_SECONDS) * sizes.len() as f64)?;
         let rates: Vec<f64> = values.iter().filter_map(|value| value["per_second"].as_f64()).collect();
         if rates.len() != sizes.len() {
             return Err(format!("{line}: {} results for {} sizes", rates.len(), sizes.len()));

@@ -23,7 +23,7 @@ pub const SPEC: Spec = Spec {
     title: "Send workers with aes256/sha256",
     programs: &["ringbench"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.05, 3.0), Pace(1, 0.15, 6.0), Pace(5, 0.15, 18.0), Pace(15, 0.5, 130.0)],
+    paces: [Pace(1, 0.05, 3.0), Pace(1, 0.15, 6.0), Pace(5, 2.0, 900.0), Pace(15, 0.5, 130.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

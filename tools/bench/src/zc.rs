@@ -14,7 +14,7 @@ pub const SPEC: Spec = Spec {
     title: "cpgbenchzc: zero-copy buffers",
     programs: &["cpgbenchzc", "ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.05, 2.0), Pace(1, 0.1, 7.0), Pace(9, 0.15, 75.0), Pace(9, 0.7, 320.0)],
+    paces: [Pace(1, 0.05, 2.0), Pace(1, 0.1, 7.0), Pace(5, 2.0, 120.0), Pace(9, 0.7, 320.0)],
     all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,
@@ -26,8 +26,12 @@ const GROUPS: [(&str, usize, usize); 3] =
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     beside_corosync(session, extent, report)?;
-    let sizes: &[usize] = if extent.quick { &[1400, 262_144] } else { &[1400, 16_384, 65_536, 262_144, 1_000_000] };
-    for (case, nodes, members) in GROUPS {
+    let sizes: &[usize] = if extent.quick || extent.is_selective() {
+        &[1400, 262_144]
+    } else {
+        &[1400, 16_384, 65_536, 262_144, 1_000_000]
+    };
+    for (case, nodes, members) in GROUPS.into_iter().skip(if extent.is_selective() { 2 } else { 0 }) {
         if !session.begin_case(case, nodes, report) {
             continue;
         }
@@ -62,10 +66,13 @@ fn beside_corosync(session: &Session, extent: Extent, report: &mut Report) -> Re
     if !session.begin_case(case, 1, report) {
         return Ok(());
     }
-    let sizes = &[200, 600, 1000, 1400, 4000, 8000, 12_000];
+    let sizes: &[usize] =
+        if extent.is_selective() { &[200, 1400, 12_000] } else { &[200, 600, 1000, 1400, 4000, 8000, 12_000] };
     let targets = Target::form(session, &session.builds(), 1, &Config::default())?;
     let mut rows =
-        sizes.map(|size| Row::new(SPEC.key, &format!("{size} B"), "msg/s", "corosync").plotted(case, "evensong", size));
+        Vec::from_iter(sizes.iter().map(|size| {
+            Row::new(SPEC.key, &format!("{size} B"), "msg/s", "corosync").plotted(case, "evensong", *size)
+        }));
     for target in (0..extent.runs).flat_map(|_| &targets) {
         let rates = || target.rates(target.build.name(), "cpgbenchzc", sizes, extent.seconds);
         session.sample(&mut rows, target.build, report, rates)?;

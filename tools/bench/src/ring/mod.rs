@@ -19,7 +19,7 @@ pub const SPEC: Spec = Spec {
     title: "Three nodes, each verifying every message",
     programs: &["ringbench", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.05, 20.0), Pace(1, 0.15, 40.0), Pace(3, 0.4, 150.0), Pace(3, 1.5, 680.0)],
+    paces: [Pace(1, 0.05, 20.0), Pace(1, 0.15, 40.0), Pace(5, 2.0, 900.0), Pace(3, 1.5, 680.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

@@ -1,0 +1,109 @@
+//! The short tables: chosen rows under names that explain themselves.
+
+use crate::report::{Report, Row};
+use crate::table::{label, short, value};
+
+/// A name for readers, a section, and the name of a row in it.
+type Line = (&'static str, &'static str, &'static str);
+
+const FAILOVER: &[Line] = &[
+    ("A crashed daemon is out after", "failover", "3 nodes, defaults: daemon killed, new membership"),
+    ("A silent host is out after", "failover", "3 nodes, defaults: silent host, new membership"),
+    ("The same with `failure_timeout_ms: 1000`", "failover", "3 nodes, 1 s timeout: silent host, new membership"),
+    ("Messages on time beside a flapping node", "failover", "3 nodes, defaults: flapping node, service"),
+    ("Messages on time beside a node with 30 % loss", "failover", "3 nodes, defaults: node with 30 % loss, service"),
+];
+
+const USUAL: &[Line] = &[
+    ("Peak memory of a sending daemon", "knet", "aes256/sha256, peak RSS of the sender"),
+    ("Round trip of a message", "knet", "aes256/sha256, round trip p50"),
+    ("Throughput, 64 B", "setups", "three nodes, encrypted knet without offload, 64 B"),
+    ("Throughput, 1400 B", "setups", "three nodes, encrypted knet without offload, 1400 B"),
+    ("Throughput, 40 kB", "setups", "three nodes, encrypted knet without offload, 40000 B"),
+    ("On 1 Gbit/s links, 1400 B", "setups", "three nodes, encrypted knet at 1 Gbit/s, 1400 B"),
+    ("On 1 Gbit/s links, 40 kB", "setups", "three nodes, encrypted knet at 1 Gbit/s, 40000 B"),
+];
+
+const BEST_CASES: &[Line] = &[
+    ("Best case: links that pass GSO batches, 1400 B", "setups", "three nodes, encrypted knet with offload, 1400 B"),
+    ("Best case: one node, sender alone, 1400 B", "setups", "one node, sender alone, 1400 B"),
+];
+
+const NOISE: &[Line] = &[
+    ("64 B", "setups", "noise: three nodes, encrypted knet without offload, 64 B"),
+    ("1400 B", "setups", "noise: three nodes, encrypted knet without offload, 1400 B"),
+    ("40 kB", "setups", "noise: three nodes, encrypted knet without offload, 40000 B"),
+];
+
+const LIMITS: &[Line] = &[
+    ("Without offload, 40 kB", "setups", "limit: three nodes, encrypted knet without offload, 40000 B"),
+    ("Encrypted with offload, 1400 B", "setups", "cost: three nodes, encrypted knet with offload, 1400 B"),
+    ("Encrypted with offload, 40 kB", "setups", "cost: three nodes, encrypted knet with offload, 40000 B"),
+    ("100 Mbit/s links", "network", "100 Mbit/s, deep queue: throughput"),
+    ("Round trip beside another node's flood", "network", "light group, round trip p50: flood from another node"),
+    ("corosync's libcpg, three nodes, 64 B", "libqb", "three nodes, 64 B"),
+];
+
+const CLASSIC: &[Line] = &[
+    ("evsbench, four nodes, 1 B", "evs", "four nodes, udpu, 1 B"),
+    ("The same, static binary of 2005", "evs", "four nodes, udpu, static binary, 1 B"),
+    ("Zero-copy buffers, 1400 B", "zc", "1400 B"),
+    ("Copy routine, 40 kB", "copy", "evsbench, evensong, 40000 B"),
+    ("Chat, 10 rooms", "chat", "10 rooms, 300 messages, boost 0"),
+    ("Chat, 10 rooms", "chat", "10 rooms, 300 messages, boost 0, beside TCP"),
+];
+
+/// The names of the tables in the documentation.
+const TABLES: [(&str, &[&[Line]]); 4] =
+    [("headline", &[FAILOVER, USUAL, BEST_CASES]), ("noise", &[NOISE]), ("limits", &[LIMITS]), ("classic", &[CLASSIC])];
+
+fn rows<'a>(report: &'a Report, groups: &'a [&[Line]]) -> impl Iterator<Item = (&'static str, Option<&'a Row>)> {
+    let lines = groups.iter().copied().flatten();
+    lines.map(|(title, section, name)| (*title, report.rows_of(section).find(|row| row.name == *name)))
+}
+
+/// Title, result, reference and ratio. A reference other than corosync is named.
+fn cells(title: &str, row: &Row) -> [String; 4] {
+    let reference = match (&*row.reference_name, value(&row.reference, &row.unit)) {
+        (name, figure) if name == "corosync" || row.reference.is_empty() => figure,
+        (name, figure) => format!("{figure} ({})", label(name)),
+    };
+    let ratio = row.ratio.map(|ratio| if ratio < 0.005 { format!("{ratio:.3}") } else { short(ratio) });
+    [title.to_owned(), value(&row.ours, &row.unit), reference, ratio.unwrap_or_default()]
+}
+
+/// A table of the documentation, if one has this name.
+pub fn markdown(name: &str, report: &Report) -> Option<String> {
+    let (_, groups) = TABLES.iter().find(|(known, _)| *known == name)?;
+    let rows = Vec::from_iter(rows(report, groups).filter_map(|(title, row)| Some((title, row?))));
+    let reference = if rows.iter().all(|(_, row)| row.reference_name == "corosync") { "corosync" } else { "reference" };
+    let lines = rows.iter().map(|(title, row)| format!("| {} |\n", cells(title, row).join(" | ")));
+    Some(format!("| | evensong | {reference} | ratio |\n|---|---|---|---|\n{}", String::from_iter(lines)))
+}
+
+/// The table that ends a run.
+pub fn screen(report: &Report) -> String {
+    let header = ["three encrypted nodes, unless stated", "evensong", "corosync", "ratio"].map(str::to_owned);
+    let rows =
+        rows(report, &[FAILOVER, USUAL, BEST_CASES, CLASSIC]).filter_map(|(title, row)| Some(cells(title, row?)));
+    let line = |[title, ours, reference, ratio]: [String; 4]| {
+        format!("{:<46} {ours:>12} {ratio:>6}  {reference}\n", title.replace('`', ""))
+    };
+    std::iter::once(header).chain(rows).map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::output::{load, JSON, PUBLISHED};
+
+    #[test]
+    fn every_chosen_row_is_published_and_the_summary_fits_a_screen() {
+        let report = load(&evensong_lab::stage::root().join(PUBLISHED).join(JSON)).expect("a published report");
+        for (title, row) in TABLES.iter().flat_map(|(_, groups)| rows(&report, groups)) {
+            assert!(row.is_some_and(|row| row.ours.values.len() >= 5), "{title} needs five runs");
+        }
+        let text = screen(&report);
+        assert!(text.lines().count() <= 22 && text.lines().all(|line| line.chars().count() <= 100), "{text}");
+    }
+}
