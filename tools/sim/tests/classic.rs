@@ -192,19 +192,26 @@ fn case_r01_the_others_go_on_beside_corosync() {
     each(cases.filter(|(_, (inbound, outbound))| *inbound.max(outbound) <= 90), |(case, loss)| lossy(case, loss));
 }
 
-/// With libknet the links go down, and the node is excluded as if it had crashed.
+/// With libknet the links go down, and the node is excluded as if it had crashed. Until then each token that gets
+/// through restarts the token timeout, so the start of the recovery is a matter of chance.
 #[test]
 fn case_r01_over_knet_a_lossy_node_that_does_not_withdraw_costs_one_recovery() {
-    let losses = [(90, 90), (95, 95), (99, 99), (95, 0), (0, 95)];
-    let cases = Case::all(3, 4).filter(|case| case.knet).map(|case| case.with_corosync(0));
-    each(cases.flat_map(|case| losses.map(|loss| (case, loss))), |(case, loss)| {
-        let mut scenario = case.start();
-        case.lose(&mut scenario, loss);
-        let recovery = recovery_ms(&scenario);
-        let gap = case.watch(&mut scenario, 4 * recovery);
-        assert!(gap <= recovery + 700, "{case:?}, {loss:?}: no delivery for {gap} ms");
-        case.assert_excluded(&scenario);
-    });
+    for loss in [(90, 90), (95, 95), (99, 99), (95, 0), (0, 95)] {
+        let cases = Case::all(3, 80).filter(|case| case.knet).map(|case| case.with_corosync(0));
+        let mut delays = Vec::from_iter(cases.map(|case| {
+            let mut scenario = case.start();
+            let rings = |scenario: &Scenario| Vec::from_iter(case.healthy().map(|host| scenario.rings(host)));
+            let expected = Vec::from_iter(rings(&scenario).iter().map(|rings| rings + 1));
+            case.lose(&mut scenario, loss);
+            let recovery = recovery_ms(&scenario);
+            let gap = case.watch(&mut scenario, 4 * recovery);
+            assert_eq!(rings(&scenario), expected, "{case:?}, {loss:?}");
+            case.assert_excluded(&scenario);
+            gap.saturating_sub(recovery)
+        }));
+        delays.sort_unstable();
+        assert!(delays[(delays.len() - 1) * 4 / 5] <= 700, "{loss:?}: delays in ms: {delays:?}");
+    }
 }
 
 #[test]
