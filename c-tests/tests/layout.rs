@@ -36,6 +36,9 @@ mod msg;
 #[allow(dead_code, non_camel_case_types, non_snake_case)]
 #[path = "../../ffi/saf/shared/src/tmr/types.rs"]
 mod tmr;
+#[allow(dead_code, non_camel_case_types)]
+#[path = "../../ffi/votequorum/so8/src/model.rs"]
+mod votequorum_model;
 mod quorum {
     pub use evensong_quorum::model::*;
     pub use evensong_quorum::types::*;
@@ -102,6 +105,10 @@ fn ours() -> Facts {
             node_id, node_state, node_votes, node_expected_votes, highest_expected, total_votes, quorum, flags,
             qdevice_votes, qdevice_name
         }
+        votequorum_model::votequorum_model_v1_data_t {
+            model, votequorum_quorum_notify_fn, votequorum_expectedvotes_notify_fn, votequorum_nodelist_notify_fn,
+            votequorum_qdevice_extra_info_fn
+        }
         votequorum::votequorum_node_t { nodeid, state }
         votequorum::votequorum_ring_id_t { nodeid, seq }
         votequorum::votequorum_callbacks_t {
@@ -139,6 +146,7 @@ fn ours() -> Facts {
             CMAP_VALUETYPE_FLOAT, CMAP_VALUETYPE_DOUBLE, CMAP_VALUETYPE_STRING, CMAP_VALUETYPE_BINARY
         }
         cmap::cmap_map_t { CMAP_MAP_ICMAP, CMAP_MAP_STATS }
+        votequorum_model::votequorum_model_t { VOTEQUORUM_MODEL_V1 }
         quorum::quorum_model_t { QUORUM_MODEL_V0, QUORUM_MODEL_V1 }
         evs::evs_guarantee_t { EVS_TYPE_UNORDERED, EVS_TYPE_FIFO, EVS_TYPE_AGREED, EVS_TYPE_SAFE }
     }
@@ -168,6 +176,8 @@ fn ours() -> Facts {
         votequorum::VOTEQUORUM_INFO_QDEVICE_ALIVE
         votequorum::VOTEQUORUM_INFO_QDEVICE_CAST_VOTE
         votequorum::VOTEQUORUM_INFO_QDEVICE_MASTER_WINS
+        votequorum_model::VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO
+        votequorum_model::VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE
         votequorum::VOTEQUORUM_QDEVICE_NODEID
         votequorum::VOTEQUORUM_QDEVICE_MAX_NAME_LEN
         votequorum::VOTEQUORUM_QDEVICE_DEFAULT_TIMEOUT

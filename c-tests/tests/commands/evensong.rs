@@ -61,7 +61,10 @@ fn knet_links_and_encryption_are_shown() {
     lab.configure(Config::default().token(3000).knet().crypto("aes256", "sha256").links(&[0, 2]));
     lab.form(&[Engine::Evensong; 2]);
     let shown = status(&lab, 0, "\n   2  node2  10.88.2.2  up ").stdout;
-    assert!(shown.contains("\nCrypto    encrypted (aes256), authenticated (sha256)\n"), "{shown}");
+    assert!(
+        shown.contains("\nCrypto    encrypted (aes256), authenticated (sha256); session keys (aes256-gcm)\n"),
+        "{shown}"
+    );
     lab.wait_until("latency and MTU are measured", || {
         let shown: Value = serde_json::from_str(&evensong(&lab, "status --json").run().stdout).expect("JSON");
         let link = &shown["nodes"][1]["links"][1];

@@ -184,7 +184,7 @@ pub fn keys_stay_out_of_logs_reports_and_the_blackbox() {
 fn wait_for_session_keys(cluster: &Cluster, nodes: &[usize], used: bool) {
     for node in nodes {
         let status = cluster.node(*node).client(stage::usr().join("bin/evensong")).arg("status");
-        let shown = || status.run().stdout.contains("encrypted (aes256-gcm;");
+        let shown = || status.run().stdout.contains("session keys (aes256-gcm)");
         cluster.lab.wait_until(&format!("node {node} uses session keys: {used}"), || shown() == used);
     }
 }

@@ -233,7 +233,7 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
     if ring.transport == "knet" {
         let crypto = match (&ring.cipher, &ring.hash) {
             (Some(cipher), Some(hash)) => match &ring.session_cipher {
-                Some(session) => format!("encrypted ({session}; {cipher}/{hash} for membership and pings)"),
+                Some(session) => format!("encrypted ({cipher}), authenticated ({hash}); session keys ({session})"),
                 None => format!("encrypted ({cipher}), authenticated ({hash})"),
             },
             (None, Some(hash)) => format!("not encrypted, authenticated ({hash})"),

@@ -71,7 +71,7 @@ impl Traffic {
             set(format!("internal_configuration.service.{id}.name"), Value::text(format!("corosync_{name}")));
             set(format!("internal_configuration.service.{id}.ver"), Value::U32(0));
             set(format!("{PREFIX}{name}.service_id"), Value::U16(id));
-            for function in 0..entry.functions.len() {
+            for function in 0..entry.listed {
                 set(format!("{PREFIX}{name}.{function}.tx"), Value::U64(0));
                 set(format!("{PREFIX}{name}.{function}.rx"), Value::U64(0));
             }
@@ -83,7 +83,7 @@ impl Traffic {
         if !PREFIX.starts_with(prefix) && !prefix.starts_with(PREFIX) {
             return;
         }
-        for (name, functions) in ENTRIES.iter().filter_map(|entry| Some((entry.name?, entry.functions.len()))) {
+        for (name, functions) in ENTRIES.iter().filter_map(|entry| Some((entry.name?, entry.listed))) {
             for key in (0..functions).flat_map(|n| ["tx", "rx"].map(|way| format!("{PREFIX}{name}.{n}.{way}"))) {
                 if let Some(value) = self.value(&key) {
                     map.refresh(&key, value);

@@ -36,6 +36,8 @@ pub struct Entry {
     pub wire_id: u32,
     /// The function ids of its ring messages.
     pub functions: Range<u32>,
+    /// How many of them have counters under `runtime.services`: those of corosync 3.1.
+    pub listed: u32,
     /// Whether clients may use it in this configuration.
     pub enabled: fn(&NodeConfig) -> bool,
     create: Option<Constructor>,
@@ -47,7 +49,8 @@ impl Entry {
     }
 
     const fn without_instance(name: &'static str, id: u16, functions: Range<u32>) -> Entry {
-        Entry { name: Some(name), id, wire_id: id as u32, functions, enabled: |_| true, create: None }
+        let listed = functions.end - functions.start;
+        Entry { name: Some(name), id, wire_id: id as u32, functions, listed, enabled: |_| true, create: None }
     }
 }
 
@@ -64,6 +67,7 @@ pub const ENTRIES: &[Entry] = &[
     },
     Entry {
         enabled: |config| config.quorum.votequorum,
+        listed: 4,
         ..Entry::new("votequorum", Service::Votequorum, 0..5, |config| Box::new(votequorum::Votequorum::new(config)))
     },
     // One instance does the work of corosync's mon and wd.
