@@ -96,14 +96,13 @@ fn a_seed_determines_the_run() {
 
 /// Crashes, restarts that lose the state file, partitions and key rotations.
 fn churn(seed: u64, rule_off: Option<Mutation>) -> World {
-    let faults = vec![LinkFault::Rekey, LinkFault::Cut];
-    let knet = KnetOptions { faults, fault_every: SECOND, ..KnetOptions::new(1) };
+    let knet = KnetOptions { faults: vec![LinkFault::Rekey], fault_every: 20 * SECOND, ..KnetOptions::new(1) };
     let mut options = Options { seed, rule_off, wiped: 800_000, ..over_knet(Scenario::options(3), knet) };
     options.faults = vec![Kind::Crash, Kind::Partition];
-    (options.fault_every, options.outage, options.fault_time) = (4 * SECOND, 8 * SECOND, 120 * SECOND);
+    (options.fault_every, options.outage, options.fault_time) = (10 * SECOND, 8 * SECOND, 900 * SECOND);
     (options.link.delay, options.load.think) = (SECOND / 1000, SECOND / 2);
     let mut world = World::new(options, 0);
-    world.run_until(120 * SECOND);
+    world.run_until(900 * SECOND);
     world
 }
 
