@@ -669,8 +669,9 @@ impl Supervisor {
 
     fn check(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (env, kept_out) = (call.env, self.admission.on_probation(call.env.now).len());
-        let Supervisor { rule, exchange, position: Position { phase, .. }, .. } = self;
-        let mut scene = Scene { env, outputs: call.outputs, rule, exchange, phase: *phase, high: call.high, kept_out };
+        let Supervisor { rule, exchange, position: Position { phase, members, protected, .. }, .. } = self;
+        let (phase, hosts) = (*phase, protected.then_some(&members[..]));
+        let mut scene = Scene { env, outputs: call.outputs, rule, exchange, phase, high: call.high, kept_out, hosts };
         let (poll, demand) = self.monitor.check(&mut scene);
         let news = self.report_news(call);
         if poll != Poll::None && news.is_none() {

@@ -58,6 +58,15 @@ pub struct Scene<'a> {
     pub high: (Seq, NodeId),
     /// Running nodes on probation.
     pub kept_out: usize,
+    /// The members of the installed ring, if it is protected.
+    pub hosts: Option<&'a [NodeId]>,
+}
+
+impl Scene<'_> {
+    /// Whether a member of the watched ring is still being admitted.
+    fn is_guest(&self, node: NodeId) -> bool {
+        self.hosts.is_some_and(|hosts| !hosts.contains(&node))
+    }
 }
 
 /// The supervision of the members.
@@ -358,11 +367,14 @@ impl Monitor {
         })
     }
 
-    /// Follows a member's verdict on a node that is silent here too. Otherwise waits for the other members' reports, and
+    /// Follows a member's verdict on a guest, or on a node that is silent here too. Otherwise waits for the other members' reports, and
     /// gives up one of each pair. Members may judge a single pair differently, so the lowest other one decides first,
     /// and its report breaks the tie for the rest.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
+        if self.reports().any(|(by, _, node)| scene.is_guest(node) && !scene.is_guest(by)) {
+            self.abandon_merge(scene);
+        }
         let silent = self.leases.late(Span(terms.lease().0 / 2), now);
         let confirmed = self.reports().filter(|(by, _, node)| silent.contains(node) && !silent.contains(by));
         for node in confirmed.map(|(.., node)| node).collect::<Vec<_>>() {
@@ -429,7 +441,15 @@ impl Monitor {
         self.budget.restart_wait(now);
         let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.0 / 1_000_000);
         log(scene.outputs, LogLevel::Warning, text);
-        Some(demand)
+        // Another attempt with the same guests could stall just as long.
+        (!self.abandon_merge(scene)).then_some(demand)
+    }
+
+    /// Gives up the members that the installed ring does not have. Returns whether there were any.
+    fn abandon_merge(&mut self, scene: &mut Scene<'_>) -> bool {
+        let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
+        guests.iter().for_each(|guest| self.reject(*guest, Cause::Omitted, scene.env.now, scene.outputs));
+        !guests.is_empty()
     }
 
     /// The next instant at which time alone changes a verdict.
