@@ -115,6 +115,12 @@ fn ours() -> Facts {
             votequorum_quorum_notify_fn, votequorum_expectedvotes_notify_fn, votequorum_nodelist_notify_fn
         }
     }
+    facts.extend(our_values());
+    facts
+}
+
+fn our_values() -> Facts {
+    let mut facts = Facts::new();
     enums! { facts:
         corotypes::cs_dispatch_flags_t {
             CS_DISPATCH_ONE, CS_DISPATCH_ALL, CS_DISPATCH_BLOCKING, CS_DISPATCH_ONE_NONBLOCKING
