@@ -262,3 +262,32 @@ fn seeds_that_once_failed() {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
     }
 }
+
+#[test]
+fn a_cut_between_a_host_and_a_guest_during_installation_keeps_the_other_hosts_in_the_majority() {
+    let merging = || {
+        let mut options = options(5, None);
+        (options.link.delay, options.totem.seqno_unchanged_const) = (1_000_000, Some(3));
+        let mut scenario = Scenario::with(options);
+        [1, 3].into_iter().for_each(|host| scenario.kill(host));
+        scenario.wait_for_members(0, &[1, 3, 5], 30_000);
+        scenario.run(1000);
+        [1, 3].into_iter().for_each(|host| scenario.start(host));
+        scenario
+    };
+    let (mut first, mut installed) = (merging(), 0);
+    while (0..5).all(|host| first.members(host).len() < 5) {
+        first.run(1);
+        installed += 1;
+        assert!(installed < 30_000, "the rings merge");
+    }
+    for at in installed - 3..installed + 3 {
+        let mut scenario = merging();
+        scenario.run(at);
+        scenario.cut(3, 4);
+        for _ in 0..200 {
+            scenario.run(100);
+            assert!([0, 2].iter().all(|host| scenario.members(*host).len() >= 3), "cut after {at} ms");
+        }
+    }
+}

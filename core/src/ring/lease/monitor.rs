@@ -372,8 +372,9 @@ impl Monitor {
     /// and its report breaks the tie for the rest.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
-        if self.reports().any(|(by, _, node)| scene.is_guest(node) && !scene.is_guest(by)) {
-            self.abandon_merge(scene);
+        let on_guests = self.reports().filter(|(by, _, node)| scene.is_guest(*node) && !scene.is_guest(*by));
+        for guest in Vec::from_iter(on_guests.map(|(.., node)| node)) {
+            self.reject(guest, Cause::Omitted, now, scene.outputs);
         }
         let silent = self.leases.late(Span(terms.lease().0 / 2), now);
         let confirmed = self.reports().filter(|(by, _, node)| silent.contains(node) && !silent.contains(by));
