@@ -99,7 +99,7 @@ impl Supervisor {
             monitor: Monitor::new(config.seed ^ u64::from(config.node.0)),
             admission: Admission::default(),
             rule: QuorumRule::default(),
-            position: Position { open: true, ..Position::default() },
+            position: Position::new(),
             permit: Timer::default(),
         }
     }
@@ -133,7 +133,7 @@ impl Supervisor {
     /// Gather begins or continues. It is open if `classic`, and stays so until a ring is installed.
     pub fn on_gather(&mut self, classic: bool, env: &Env) {
         self.position.open |= classic || !self.negotiation.trusted;
-        if std::mem::replace(&mut self.position.phase, Phase::Gather) == Phase::Forming || self.position.open {
+        if self.position.gather(env.now) == Phase::Forming || self.position.open {
             self.abort_merge(env);
         }
         (self.negotiation.agreement, self.monitor.gather_began) = (None, env.now);
@@ -217,6 +217,7 @@ impl Supervisor {
             return;
         }
         self.position.phase = Phase::Settled;
+        self.position.padding *= usize::from(!self.position.protected);
         if let Some(terms) = self.monitor.leases.terms {
             let former = self.monitor.leases.take_rejected();
             self.dismiss(former, terms, env);
@@ -290,6 +291,11 @@ impl Supervisor {
             ring_seq: self.position.ring.seq,
         };
         self.negotiation.trusted.then_some(mark)
+    }
+
+    /// The least size of a join or merge-detect that concerns `nodes`.
+    pub fn padding(&mut self, nodes: usize, call: &Call<'_>) -> usize {
+        self.position.pad(nodes, call) * usize::from(self.negotiation.trusted)
     }
 
     fn role(&self, now: Instant) -> u16 {
@@ -642,9 +648,9 @@ impl Supervisor {
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
         let mut frame =
             StatusFrame { from: env.me, to, incarnation, ring: self.position.ring, body }.encode(Order::NATIVE);
-        if flags & flag::PADDED != 0 {
-            frame.resize(frame.len().max(call.full_frame), 0);
-        }
+        let nodes = (is_member && self.position.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
+        let padding = nodes.map_or(0, |nodes| self.padding(nodes, call));
+        frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
         send(call.outputs, to, Bytes::from(frame));
     }
 
@@ -761,18 +767,12 @@ impl Supervisor {
 
     /// Whether a member was given up that has not left in order.
     pub fn has_failures(&self) -> bool {
-        let is_planned = |cause: Cause| matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
-        self.monitor.leases.all().any(|(node, member)| {
-            self.position.members.contains(&node) && member.rejected.is_some_and(|cause| !is_planned(cause))
-        })
+        self.monitor.leases.has_failed(&self.position.members)
     }
 
     /// The members that do not answer, or whose promise this node waits out.
     pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
-        let mut nodes = self.monitor.leases.late(budget::STALL, now);
-        nodes.extend(self.monitor.leases.nodes(|member| member.rejected.is_some() && !member.released));
-        nodes.sort_unstable();
-        nodes
+        self.monitor.leases.unresponsive(now)
     }
 
     /// The higher `config_version` of the first ring that this node has tried to join.

@@ -333,6 +333,10 @@ impl Membership {
             self.backoff.stalled(peers.into_iter(), now);
         }
         let before = std::mem::replace(&mut self.state, State::Gather);
+        if let (State::Commit(members), 1..) = (&before, self.supervisor.padding(0, call)) {
+            // Whichever of them stays outside may have lost the commit token for its size.
+            self.supervisor.suspect_paths(members);
+        }
         let failed = matches!(before, State::Commit(_) | State::Recovery { .. });
         self.supervisor.on_gather(open, call.env);
         self.round.begin(&self.members, self.ring.seq, failed, self.supervisor.is_closed(), call.env);
@@ -541,12 +545,13 @@ impl Membership {
         let mut frame = frame::merge_detect(call.env.me, self.ring);
         self.exclusions.append_report(&self.members, call.env.now, &mut frame);
         let mark = self.supervisor.mark(call.env.now);
-        match self.backoff.announce(call.env.now) {
+        let size = match self.backoff.announce(call.env.now) {
             _ if self.loss.is_withdrawn() => return,
-            Announce::Normal => {}
-            Announce::Probe => frame.resize(frame.len().max(call.full_frame - mark.map_or(0, |_| Mark::SIZE)), 0),
+            Announce::Normal => self.supervisor.padding(self.members.len(), call),
+            Announce::Probe => call.full_frame,
             Announce::Silent => return,
-        }
+        };
+        frame.resize(frame.len().max(size.saturating_sub(mark.map_or(0, |_| Mark::SIZE))), 0);
         mark.inspect(|mark| mark.encode(&mut frame));
         send(call.outputs, ALL, Bytes::from(frame));
     }

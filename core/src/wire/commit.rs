@@ -90,6 +90,11 @@ pub struct CommitEntry {
 }
 
 impl CommitToken {
+    /// Bytes of the frame for this many members, with its [`LeaseOffer`].
+    pub fn leased_size(members: usize) -> usize {
+        COMMIT + (4 + COMMIT_ENTRY) * members + LEASE_MAGIC.len() + 2 * 4 + 4 * members
+    }
+
     /// Appends the frame of this hop.
     pub fn encode(&self, from: NodeId, target: NodeId, order: Order, out: &mut Vec<u8>) {
         debug_assert!(self.addrs.len() == self.entries.len() && self.addrs.len() <= NODES_MAX);

@@ -291,3 +291,30 @@ fn a_cut_between_a_host_and_a_guest_during_installation_keeps_the_other_hosts_in
         }
     }
 }
+
+#[test]
+fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
+    // With two guests, the ring of three hosts has no node to spare.
+    for (nodes, guests, passes, within_ms) in [(5, 0, 170, 15_000), (5, 2, 200, 35_000), (16, 0, 400, 31_000)] {
+        for (bad, inbound, outbound) in [0, 1].map(|bad| [(bad, true, false), (bad, false, true)]).concat() {
+            let mut scenario = Scenario::with(Case { nodes, setting: None, bad }.options());
+            scenario.wait_for_one_ring(3000);
+            (nodes - guests..nodes).for_each(|host| scenario.kill(host));
+            scenario.run(2000);
+            scenario.world.network.set_cut(0, 0, true);
+            for host in (0..nodes).filter(|host| *host != bad) {
+                let limit = Some((passes, u64::MAX / 4));
+                scenario.world.network.link_mut(host, bad).long_late = limit.filter(|_| inbound);
+                scenario.world.network.link_mut(bad, host).long_late = limit.filter(|_| outbound);
+            }
+            (nodes - guests..nodes).for_each(|host| scenario.start(host));
+            let running = if guests == 0 { nodes - 1 } else { nodes };
+            (running..nodes).for_each(|host| scenario.kill(host));
+            let healthy = Vec::from_iter((1..=running as u32).filter(|node| *node != bad as u32 + 1));
+            scenario.wait_for_members(2, &healthy, within_ms);
+            let rings = scenario.rings(2);
+            scenario.run(60_000);
+            assert_eq!(scenario.rings(2), rings, "{nodes} nodes, {guests} guests, host {bad}, inbound: {inbound}");
+        }
+    }
+}

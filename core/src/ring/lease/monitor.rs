@@ -367,9 +367,9 @@ impl Monitor {
         })
     }
 
-    /// Follows a member's verdict on a guest, or on a node that is silent here too. Otherwise waits for the other members' reports, and
-    /// gives up one of each pair. Members may judge a single pair differently, so the lowest other one decides first,
-    /// and its report breaks the tie for the rest.
+    /// Follows a host's verdict on a guest, and any on a node that is silent here too. Otherwise waits for the other
+    /// members' reports, and gives up one of each pair. Members may judge a single pair differently, so the lowest
+    /// other one decides first, and its report breaks the tie for the rest.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
         let on_guests = self.reports().filter(|(by, _, node)| scene.is_guest(*node) && !scene.is_guest(*by));

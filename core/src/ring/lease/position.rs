@@ -2,6 +2,10 @@
 
 use evensong_proto::ids::{NodeId, RingId};
 
+use crate::ring::env::Env;
+use crate::ring::membership::Call;
+use crate::time::Instant;
+use crate::wire::commit::CommitToken;
 use crate::wire::status::{flag, Mark};
 
 /// The state of the membership protocol, as far as leases depend on it.
@@ -53,11 +57,42 @@ pub struct Position {
     /// The sequence number of the last ring that this node has committed to.
     pub committed: u64,
     pub phase: Phase,
+    /// When the last installed ring ended.
+    ended: Instant,
+    /// The largest commit token that a slow change has needed since this node was last on a protected ring.
+    pub padding: usize,
     /// The next ring is being formed by the classic protocol.
     pub open: bool,
 }
 
 impl Position {
+    /// A node that has not started.
+    pub fn new() -> Position {
+        Position { open: true, ..Position::default() }
+    }
+
+    /// Enters gather, and returns the phase before.
+    pub fn gather(&mut self, now: Instant) -> Phase {
+        if !self.is_forming() {
+            self.ended = now;
+        }
+        std::mem::replace(&mut self.phase, Phase::Gather)
+    }
+
+    /// Whether the change of the ring has lasted a token timeout.
+    pub fn is_slow(&self, env: &Env) -> bool {
+        self.is_forming() && env.now.since(self.ended) >= env.base_token()
+    }
+
+    /// The least size of a membership frame that concerns `nodes`. A path that passes these frames but not the larger
+    /// commit token would fail every attempt. So they become as large, and the node behind that path falls silent.
+    pub fn pad(&mut self, nodes: usize, call: &Call<'_>) -> usize {
+        if self.is_slow(call.env) {
+            self.padding = self.padding.max(CommitToken::leased_size(nodes));
+        }
+        self.padding.min(call.full_frame)
+    }
+
     pub fn is_forming(&self) -> bool {
         matches!(self.phase, Phase::Gather | Phase::Forming)
     }

@@ -194,6 +194,20 @@ impl Leases {
         self.all().any(|(_, member)| member.rejected.is_some())
     }
 
+    /// Whether one of `nodes` was given up that has not left in order.
+    pub fn has_failed(&self, nodes: &[NodeId]) -> bool {
+        let is_planned = |cause: Cause| matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
+        self.all().any(|(node, it)| nodes.contains(&node) && it.rejected.is_some_and(|cause| !is_planned(cause)))
+    }
+
+    /// The members that do not answer, or whose promise this node waits out.
+    pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
+        let mut nodes = self.late(STALL, now);
+        nodes.extend(self.nodes(|member| member.rejected.is_some() && !member.released));
+        nodes.sort_unstable();
+        nodes
+    }
+
     /// The selected members.
     pub fn nodes(&self, selected: impl Fn(&Member) -> bool) -> Vec<NodeId> {
         self.all().filter(|(_, member)| selected(member)).map(|(node, _)| node).collect()

@@ -148,7 +148,7 @@ impl Round {
         true
     }
 
-    fn send_join(&mut self, supervisor: &Supervisor, call: &mut Call<'_>) {
+    fn send_join(&mut self, supervisor: &mut Supervisor, call: &mut Call<'_>) {
         let Env { me, now, has_peers, .. } = *call.env;
         self.join.set(now.after(self.join_interval(call.env)));
         let (join, hearing) = match &self.closed {
@@ -161,7 +161,8 @@ impl Round {
         };
         self.join_sent = now;
         if has_peers {
-            broadcast_join(&join, Some((&hearing, supervisor.mark(now))), call.outputs);
+            let size = supervisor.padding(join.proc.len(), call);
+            broadcast_join(&join, Some(Trailers { hearing, mark: supervisor.mark(now), size }), call.outputs);
         }
     }
 
@@ -233,12 +234,21 @@ impl Round {
     }
 }
 
-/// Sends a join, with the trailers that only evensong reads.
-pub fn broadcast_join(join: &Join, trailers: Option<(&Hearing, Option<Mark>)>, outputs: &mut Outputs) {
+/// The end of a join, which only evensong reads.
+pub struct Trailers {
+    hearing: Hearing,
+    mark: Option<Mark>,
+    /// Zeros before the mark pad the frame to this size.
+    size: usize,
+}
+
+/// Sends a join to all nodes.
+pub fn broadcast_join(join: &Join, trailers: Option<Trailers>, outputs: &mut Outputs) {
     let mut frame = Vec::new();
     join.encode(Order::NATIVE, &mut frame);
-    if let Some((hearing, mark)) = trailers {
+    if let Some(Trailers { hearing, mark, size }) = trailers {
         hearing.encode(&join.proc, &mut frame);
+        frame.resize(frame.len().max(size.saturating_sub(Mark::SIZE)), 0);
         mark.inspect(|mark| mark.encode(&mut frame));
     }
     send(outputs, ALL, Bytes::from(frame));
