@@ -50,7 +50,7 @@ help:
 	@echo 'make               build everything into $(STAGE)/usr (the same as make stage)'
 	@echo 'make bench         throughput and latency, compared with corosync if it is installed; about two minutes'
 	@echo '                   (BENCH_ARGS=--full for the long run, BENCH_ARGS=--help for all options)'
-	@echo 'make bench-publish measure the cases of docs/PERFORMANCE.md beside corosync; about 50 minutes'
+	@echo 'make bench-publish measure the cases of docs/PERFORMANCE.md beside corosync; about 80 minutes'
 	@echo 'make bench-docs    regenerate docs/PERFORMANCE.md, its plots and the README table from the saved results'
 	@echo 'make check         unit, golden-frame and short simulator tests; no root, under a minute once built'
 	@echo 'make test          the whole test suite, then a list of skipped tests; multi-node tests need root'

@@ -8,7 +8,7 @@
  *   -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
  *                    thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
  *   -d               stop the clock at the last delivery, not the last write (cpgbench, cpgbenchzc, evsbench)
- *   -u SECONDS       an unreported warm-up before each size (the same programs, and ringbench)
+ *   -u SECONDS       an unreported warm-up before each size (the same programs, ringbench and cpglat)
  *   -j               one JSON line per size instead of the classic line
  *   -J               one after it
  * An error is one line on stderr and exit status 1; wrong usage is status 2.

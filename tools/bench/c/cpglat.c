@@ -1,6 +1,6 @@
 /*
- * cpglat -m poll|spin [-t SECONDS] [-s SIZE[,SIZE]...] [-j] - round trips of one cpg member with one
- * message outstanding: from the call that sends it to the callback that delivers it.
+ * cpglat -m poll|spin [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-j] - round trips of one cpg member
+ * with one message outstanding: from the call that sends it to the callback that delivers it.
  *
  * poll: waits in poll() on the descriptor and dispatches, as event loops do. spin: dispatches
  * without ever sleeping. Times go into a histogram whose steps are a thousandth of the value.
@@ -162,6 +162,8 @@ static void run(const struct bench_options *options, cpg_handle_t handle, int fd
 		if (took > longest)
 			longest = took;
 	}
+	if (bench_warming)
+		return;
 	if (options->classic)
 		printf("%5llu round trips %5zu bytes per write, %s: p50 %.1f p90 %.1f p99 %.1f p99.9 %.1f max %.1f us\n",
 		       (unsigned long long)count, size, spin ? "spin" : "poll", percentile(500), percentile(900),
@@ -196,7 +198,8 @@ int main(int argc, char **argv)
 	int fd, i;
 
 	bench_options(&options, argc, argv, "", "m:p:", own_option);
-	if (options.size_count == 0)
+	/* twice with a warm-up */
+	for (i = options.size_count > 0 ? 0 : 1 + (bench_warm_up > 0); i > 0; i--)
 		bench_add_size(&options, 100);
 	data = calloc(1, bench_largest(&options));
 	if (data == NULL)

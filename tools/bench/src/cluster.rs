@@ -84,7 +84,7 @@ impl Cluster {
     /// Runs `cpglat` with 100 bytes on node 1 and returns its percentiles.
     pub fn round_trips(&self, session: &Session, seconds: f64) -> Result<Value, String> {
         let program = self.lab.node(1).client(session.program("cpglat"));
-        let done = program.args(["-m", "poll", "-s", "100", "-j", "-t", &seconds.to_string()]).run();
+        let done = program.args(format!("-m poll -s 100 -j {}", crate::target::duration(seconds)).split(' ')).run();
         let mut value: Value = serde_json::from_str(done.stdout.trim())
             .map_err(|e| format!("cpglat on {}: {e}: {}{}", self.name, done.stdout, done.stderr))?;
         latency::summarize(&mut value).map_err(|e| format!("cpglat on {}: {e}", self.name))?;

@@ -12,6 +12,7 @@ use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
 use crate::section::{Need, Pace, Spec};
 use crate::session::Session;
+use crate::target::duration;
 use crate::{latency, ring, table};
 
 pub const SPEC: Spec = Spec {
@@ -159,7 +160,7 @@ impl Run<'_> {
         let mut members = self.flood(FLOOD_SIZE)?;
         let p50 = |node: usize| {
             let program = self.lab.node(node).client(self.session.program("cpglat"));
-            let mut light = program.args(["-p", "4000", "-j", "-t", &self.seconds.to_string()]).spawn();
+            let mut light = program.args(format!("-p 4000 -j {}", duration(self.seconds)).split(' ')).spawn();
             field(&self.line(&mut light)?, "p50_us")
         };
         let (other, own) = (p50(NODES)?, p50(SENDER)?);

@@ -5,6 +5,7 @@
 
 use crate::plot::Axis;
 use crate::section::{Level, Need, Pace, Section, Spec};
+use crate::target::duration;
 
 pub const CPG_SPEC: Spec = Spec {
     key: "cpg",
@@ -167,10 +168,12 @@ fn many(extent: Extent) -> [Test; 4] {
 fn throughput(section: Section, program: &'static str, size: usize, extent: Extent, goal: Goal) -> Test {
     // Both lines, the classic one to be seen; the plain loop runs too often for that.
     let lines = if section == Section::Plain { "-j" } else { "-J" };
+    // The plain loop shares no code with the other programs, and has no warm-up.
+    let time = if section == Section::Plain { format!("-t {}", extent.seconds) } else { duration(extent.seconds) };
     Test {
         section,
         program,
-        arguments: arguments(&["-t", &extent.seconds.to_string(), "-s", &size.to_string(), "-d", lines]),
+        arguments: words(&format!("{time} -s {size} -d {lines}")),
         seconds: extent.seconds,
         runs: extent.runs,
         figures: vec![Figure { field: "per_second", row: format!("{size} B"), unit: "msg/s", goal }],
@@ -202,17 +205,7 @@ fn multi(size: usize, processes: usize, groups: usize, extent: Extent) -> Test {
     Test {
         section: Section::Multi,
         program: "cpgmulti",
-        arguments: arguments(&[
-            "-t",
-            &extent.seconds.to_string(),
-            "-s",
-            &size.to_string(),
-            "-p",
-            &processes.to_string(),
-            "-g",
-            &groups.to_string(),
-            "-J",
-        ]),
+        arguments: words(&format!("-t {} -s {size} -p {processes} -g {groups} -J", extent.seconds)),
         seconds: extent.seconds + processes as f64 * 0.01,
         runs: extent.runs,
         figures: vec![
@@ -229,7 +222,7 @@ fn beside(size: usize, extent: Extent) -> Test {
     Test {
         section: Section::Multi,
         program: "cpgbeside",
-        arguments: arguments(&["-t", &seconds.to_string(), "-s", &size.to_string(), "-J"]),
+        arguments: words(&format!("-t {seconds} -s {size} -J")),
         seconds: seconds * 2.0 + 0.5,
         runs: extent.runs,
         figures: vec![Figure {
@@ -251,7 +244,7 @@ fn latency(mode: &'static str, extent: Extent) -> Test {
     Test {
         section: Section::Lat,
         program: "cpglat",
-        arguments: arguments(&["-m", mode, "-t", &extent.seconds.to_string(), "-s", "100", "-J"]),
+        arguments: words(&format!("-m {mode} {} -s 100 -J", duration(extent.seconds))),
         seconds: extent.seconds,
         runs: extent.runs,
         figures: vec![
@@ -268,6 +261,6 @@ fn field_name(field: &str) -> &str {
     field.strip_suffix("_us").unwrap_or(field)
 }
 
-fn arguments(words: &[&str]) -> Vec<String> {
-    words.iter().map(|word| (*word).to_owned()).collect()
+fn words(line: &str) -> Vec<String> {
+    line.split(' ').map(str::to_owned).collect()
 }

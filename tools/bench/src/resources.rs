@@ -1,6 +1,6 @@
 //! What a daemon costs while nothing happens: time to start, wake-ups, memory before and after work.
 //!
-//! Each side is measured with daemons of its own, one side after the other.
+//! Each run has a new daemon, and the sides alternate.
 
 use crate::plan::{Extent, Goal};
 use crate::process::{self, Owned};
@@ -18,7 +18,7 @@ pub const SPEC: Spec = Spec {
     title: "Resources",
     programs: &[],
     needs: &[],
-    paces: [Pace(1, 0.2, 4.0), Pace(1, 1.5, 17.0), Pace(5, 2.0, 25.0), Pace(5, 3.0, 90.0)],
+    paces: [Pace(1, 0.2, 4.0), Pace(1, 1.5, 17.0), Pace(5, 2.0, 85.0), Pace(3, 3.0, 240.0)],
     all_cases_by_default: false,
     axis: None,
     measure,
@@ -35,10 +35,10 @@ struct Idle {
     lines: BufReader<ChildStdout>,
 }
 
-/// One side's figures.
+/// The figures of one run.
 #[derive(Default)]
 struct Figures {
-    start_ms: Vec<f64>,
+    start_ms: f64,
     wakeups: f64,
     rss_start: f64,
     rss_first: f64,
@@ -48,59 +48,49 @@ struct Figures {
 
 /// Measures both sides and adds the rows.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    let ours = one_side(session, &session.ours, extent)?;
-    let theirs = match &session.original {
-        Some(side) => Some(one_side(session, side, extent)?),
-        None => None,
-    };
-    for row in rows(&ours, theirs.as_ref()) {
+    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    for _ in 0..extent.runs {
+        ours.push(one_run(session, &session.ours, extent)?);
+        theirs.extend(session.original.as_ref().map(|side| one_run(session, side, extent)).transpose()?);
+    }
+    for row in rows(&ours, &theirs) {
         session.screen.line(&format!("         {}", crate::table::summary(&row)));
         report.rows.push(row);
     }
-    for (name, figures) in [("evensong", Some(&ours)), ("corosync", theirs.as_ref())] {
-        if let Some(figures) = figures {
-            report
-                .notes
-                .push(format!("memory of {name} was read after {:.1} million messages", figures.messages / 1e6));
+    for (name, runs) in [("evensong", &ours), ("corosync", &theirs)] {
+        if let Some(messages) = runs.iter().map(|figures| figures.messages / 1e6).reduce(f64::min) {
+            report.notes.push(format!("memory of {name} was read after at least {messages:.1} million messages"));
         }
     }
     Ok(())
 }
 
-fn rows(ours: &Figures, theirs: Option<&Figures>) -> Vec<Row> {
-    type Read = fn(&Figures) -> Vec<f64>;
+fn rows(ours: &[Figures], theirs: &[Figures]) -> Vec<Row> {
+    type Read = fn(&Figures) -> f64;
     let table: [(&str, &str, Read, Goal); 5] = [
-        ("exec to first cpg_join", "ms", |f| f.start_ms.clone(), Goal::ValueAtMost(30.0)),
-        ("wake-ups with 10 idle clients", "/s", |f| vec![f.wakeups], Goal::ValueAtMost(5.0)),
-        ("RSS at start", "KiB", |f| vec![f.rss_start], Goal::RatioAtMost { must: 0.7, aim: 0.5 }),
-        ("RSS after many messages", "KiB", |f| vec![f.rss_after], Goal::None),
-        ("RSS after many / after few", "", |f| vec![f.rss_after / f.rss_first.max(1.0)], Goal::ValueAtMost(1.05)),
+        ("exec to first cpg_join", "ms", |f| f.start_ms, Goal::ValueAtMost(30.0)),
+        ("wake-ups with 10 idle clients", "/s", |f| f.wakeups, Goal::ValueAtMost(5.0)),
+        ("RSS at start", "KiB", |f| f.rss_start, Goal::RatioAtMost { must: 0.7, aim: 0.5 }),
+        ("RSS after many messages", "KiB", |f| f.rss_after, Goal::None),
+        ("RSS after many / after few", "", |f| f.rss_after / f.rss_first.max(1.0), Goal::ValueAtMost(1.05)),
     ];
     table
         .into_iter()
         .map(|(name, unit, read, goal)| {
             let mut row = Row::new(SPEC.key, name, unit, "corosync");
-            read(ours).into_iter().for_each(|value| row.ours.push(value));
-            theirs.map(read).into_iter().flatten().for_each(|value| row.reference.push(value));
+            ours.iter().map(read).for_each(|value| row.ours.push(value));
+            theirs.iter().map(read).for_each(|value| row.reference.push(value));
             row.judge(goal);
             row
         })
         .collect()
 }
 
-fn one_side(session: &Session, side: &Side, extent: Extent) -> Result<Figures, String> {
-    let mut figures = Figures::default();
-    let mut daemon = None;
-    for run in 1..=extent.runs {
-        session.screen.now(&format!("{} start {run} of {}", side.name, extent.runs));
-        session.interrupt.check()?;
-        // the one before must have ended: the original cannot run twice
-        drop(daemon.take());
-        let (started, ms) = timed_start(session, side)?;
-        figures.start_ms.push(ms);
-        daemon = Some(started);
-    }
-    let daemon = daemon.ok_or("no run")?;
+fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Figures, String> {
+    session.screen.now(&format!("{} start", side.name));
+    session.interrupt.check()?;
+    let (daemon, start_ms) = timed_start(session, side)?;
+    let mut figures = Figures { start_ms, ..Figures::default() };
     let pid = daemon.process.pid();
     let gone = || format!("{}: the daemon exited{}", side.name, side.log_tail());
     session.interrupt.sleep(extent.seconds.min(0.5))?;

@@ -67,7 +67,8 @@ impl Cluster<'_> {
                 Ok(target.rates("ckpt", "ckptbench", &sizes, *seconds)?.iter().map(|rate| 1e6 / rate).collect())
             })?;
             session.sample(&mut rows, Column::Reference, report, || {
-                let line = format!("cpglat -m poll -j -t {seconds} -s {},{}", sizes[0], sizes[1]);
+                let line =
+                    format!("cpglat -m poll -j {} -s {},{}", crate::target::duration(*seconds), sizes[0], sizes[1]);
                 target.run("cpg", &line, seconds * 2.0)?.iter().map(mean_round_trip).collect()
             })?;
         }

@@ -21,7 +21,7 @@ pub const SPEC: Spec = Spec {
     title: "4 to 64 daemons on encrypted knet",
     programs: &["cpgflood"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 180.0), Pace(5, 2.0, 420.0), Pace(3, 3.0, 480.0)],
+    paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 180.0), Pace(5, 2.0, 900.0), Pace(3, 3.0, 480.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "nodes", logarithmic: true }),
     measure,
@@ -51,10 +51,6 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     let mut builds = session.builds();
     builds.retain(|build| *build != Build::Baseline);
     let limit = Duration::from_secs(if extent.is_full() { 60 } else { 25 });
-    if extent.is_selective() && extent.runs > 1 {
-        let (runs, seconds) = (extent.runs, extent.seconds);
-        report.method = Some(format!("Median of {runs} alternating runs of {seconds} s, and one run above 16 nodes"));
-    }
     let sizes = [4, 8, 16, 32, 64].into_iter().filter(|nodes| *nodes != 8 || !extent.is_selective());
     for nodes in sizes.take(if extent.quick { 1 } else { 5 }) {
         let case = format!("ring of {nodes}");
@@ -65,7 +61,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             reference_optional: true,
             ..Row::new(SPEC.key, &format!("{case}: {name}"), unit, "corosync").plotted(name, "evensong", nodes)
         });
-        for build in builds.repeat(if nodes > 16 && extent.is_selective() { 1 } else { extent.runs }) {
+        for build in builds.repeat(extent.runs) {
             let mut run = Run { session, seconds: extent.seconds, limit, ring: None, figures: Vec::new() };
             let outcome = catch_panic(|| run.measure(build, nodes)).flatten();
             // A run that fails still has its earlier figures.

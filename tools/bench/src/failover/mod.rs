@@ -25,7 +25,7 @@ pub const SPEC: Spec = Spec {
     title: "Failover: one node fails, flaps or loses packets",
     programs: &[],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 16.0, 130.0), Pace(1, 60.0, 480.0), Pace(5, 60.0, 1000.0), Pace(3, 60.0, 1440.0)],
+    paces: [Pace(1, 16.0, 130.0), Pace(1, 60.0, 480.0), Pace(5, 60.0, 2400.0), Pace(3, 60.0, 1440.0)],
     all_cases_by_default: true,
     axis: None,
     measure,
@@ -41,11 +41,6 @@ const BATCHES: [&[Case]; 8] = [
     &[Case::Lossy],
     &[Case::Deaf],
     &[Case::Idle],
-];
-/// The same for rings of three alone.
-const SMALL_BATCHES: [&[Case]; 2] = [
-    &[Case::Killed, Case::Silent, Case::Rejecting, Case::TwoSilent, Case::ShortCut, Case::Stopped, Case::Idle],
-    &[Case::Flapping, Case::Lossy, Case::Deaf],
 ];
 /// Seconds between the formation of the last ring and the first fault.
 const SETTLE: f64 = 1.0;
@@ -70,22 +65,12 @@ struct Results {
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     report.method = Some(match extent.runs {
         1 => format!("One run, with service measured for {} s", extent.seconds),
-        runs if extent.is_selective() => {
-            format!(
-                "Median of {runs} runs with 3 nodes and one with 16, with service measured for {} s",
-                extent.seconds
-            )
-        }
         runs => format!("Median of {runs} runs, with service measured for {} s", extent.seconds),
     });
     let mut results = Results { window: extent.seconds, ..Results::default() };
+    let sizes: &[usize] = if extent.quick { &[3] } else { &[3, 16] };
     for run in 0..extent.runs {
-        let (sizes, batches): (&[usize], &[&[Case]]) = match extent {
-            Extent { quick: true, .. } => (&[3], &BATCHES),
-            _ if extent.is_selective() && run > 0 => (&[3], &SMALL_BATCHES),
-            _ => (&[3, 16], &BATCHES),
-        };
-        for cases in batches {
+        for cases in BATCHES {
             let plans = plans(session, sizes, cases, report);
             for (plan, outcome) in plans.iter().zip(run_batch(session, &plans, extent.seconds)?) {
                 results.record(session, *plan, run, outcome, report);
