@@ -110,10 +110,7 @@ impl FailureDetector {
             None => self.on_progress(now),
         }
         let (rotations, lasted) = (self.aru_count, now.since(self.lagging_since));
-        // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.
-        let unpaced = self.unpaced.map_or(0, |rotation| lasted.0 / rotation.0.max(1)).max(rotations.into());
-        let exceeded = unpaced > config.fail_recv_const.into() && now.since(self.progress_at) > config.fail_recv_time;
-        if exceeded && lagging == Some(env.me) {
+        if lagging == Some(env.me) && self.has_lagged(16, env) {
             return Some(Suspicion::FailedToReceive { rotations });
         }
         if rotations <= 1 {
@@ -132,10 +129,18 @@ impl FailureDetector {
     /// Whether the member that lags has used up 15/16 of both limits for its failure to receive.
     #[inline]
     pub fn is_near_failure(&self, env: &Env) -> bool {
-        let Some(rotation) = self.unpaced else { return false };
-        let rotations = env.now.since(self.lagging_since).0 / rotation.0.max(1);
-        rotations.max(self.aru_count.into()) > u64::from(env.config.fail_recv_const) * 15 / 16
-            && env.now.since(self.progress_at).0 > env.config.fail_recv_time.0 / 16 * 15
+        self.is_stalled() && self.has_lagged(15, env)
+    }
+
+    /// Whether it has used up this many sixteenths. On a leased ring, slow rotations must not outlast the stall limit,
+    /// after which a new ring would start the count again.
+    fn has_lagged(&self, sixteenths: u64, env: &Env) -> bool {
+        let (lasted, part) = (env.now.since(self.lagging_since), |limit: u64| limit.saturating_mul(sixteenths) / 16);
+        // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.
+        let rotations = self.unpaced.map_or(0, |rotation| lasted.0 / rotation.0.max(1)).max(self.aru_count.into());
+        let is_late = self.is_stalled() && env.terms.is_some_and(|terms| lasted.0 > part(terms.stall_limit.0 / 8 * 7));
+        (is_late || rotations > part(env.config.fail_recv_const.into()))
+            && env.now.since(self.progress_at).0 > part(env.config.fail_recv_time.0)
     }
 
     /// The token's aru has advanced, or the ring was installed.

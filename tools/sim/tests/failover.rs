@@ -318,3 +318,26 @@ fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
         }
     }
 }
+
+#[test]
+fn slow_rotations_do_not_keep_a_node_whose_path_drops_large_frames() {
+    for (passes, one_way_ms, outbound) in
+        [(110, 1, false), (200, 1, true), (400, 1, true), (600, 1, false), (400, 10, false)]
+    {
+        let mut options = Case { nodes: 5, setting: None, bad: 3 }.options();
+        options.link.delay = one_way_ms * MILLI;
+        let mut scenario = Scenario::with(options);
+        // Synchronization is still to come.
+        scenario.wait_for_members(0, &[1, 2, 3, 4, 5], 3000);
+        scenario.world.network.set_cut(0, 0, true);
+        for host in [0, 1, 2, 4] {
+            let (from, to) = if outbound { (3, host) } else { (host, 3) };
+            scenario.world.network.link_mut(from, to).long_late = Some((passes, u64::MAX / 4));
+        }
+        scenario.wait_for_members(0, &[1, 2, 3, 5], 11_000);
+        scenario.run(1000);
+        let rings = scenario.rings(0);
+        scenario.run(30_000);
+        assert_eq!(scenario.rings(0), rings, "{passes} bytes, {one_way_ms} ms, outbound: {outbound}");
+    }
+}
