@@ -252,7 +252,7 @@ fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
 #[test]
 fn seeds_that_once_failed() {
     // A healthy node lost a conflict with the bad one.
-    let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 29_822];
+    let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 27_189, 29_822];
     // A tie-breaker kept a single node of three from stepping down.
     let ties = [7474, 7671, 9694];
     // Periodic faults hit no status; loss passed for two pauses; a node with a long round trip was admitted.

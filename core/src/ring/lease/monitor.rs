@@ -376,7 +376,9 @@ impl Monitor {
         for guest in Vec::from_iter(on_guests.map(|(.., node)| node)) {
             self.reject(guest, Cause::Omitted, now, scene.outputs);
         }
-        let silent = self.leases.late(Span(terms.lease().0 / 2), now);
+        let mut silent = self.leases.late(Span(terms.lease().0 / 2), now);
+        // One delayed status must not hide a broken path.
+        silent.extend(self.leases.nodes(|member| member.unanswered.is_evident() && member.is_overdue(STALL, now)));
         let confirmed = self.reports().filter(|(by, _, node)| silent.contains(node) && !silent.contains(by));
         for node in confirmed.map(|(.., node)| node).collect::<Vec<_>>() {
             let cause =
