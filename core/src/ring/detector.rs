@@ -16,6 +16,8 @@ use crate::time::{Instant, Span};
 
 /// Rotations with a retransmit request for one frame that random loss does not explain.
 const FUTILE_ROTATIONS: u32 = 48;
+/// Rotations for a last retransmission, since a pause can use up the time limits without any.
+const LAST_CHANCES: u32 = 3;
 /// A frame may be this late on a healthy network.
 const STALL_AFTER: Span = Span::from_millis(20);
 /// A stall is confirmed after this time, or earlier if the member would leave first.
@@ -48,6 +50,8 @@ pub struct FailureDetector {
     /// The first of those visits. The member that held the aru down in the latest one, and its time.
     lagging_since: Instant,
     lagging: Option<(NodeId, Instant)>,
+    /// The visits since that member has used up 15/16 of its limits.
+    last_chances: u32,
     /// During a stall, the rotation time before the token was paced.
     unpaced: Option<Span>,
     confirmed: Option<NodeId>,
@@ -109,8 +113,9 @@ impl FailureDetector {
             Some(_) => self.aru_count += 1,
             None => self.on_progress(now),
         }
+        self.last_chances = if lagging.is_some() && self.has_lagged(15, env) { self.last_chances + 1 } else { 0 };
         let (rotations, lasted) = (self.aru_count, now.since(self.lagging_since));
-        if lagging == Some(env.me) && self.has_lagged(16, env) {
+        if lagging == Some(env.me) && self.last_chances > 2 * LAST_CHANCES && self.has_lagged(16, env) {
             return Some(Suspicion::FailedToReceive { rotations });
         }
         if rotations <= 1 {
@@ -128,8 +133,8 @@ impl FailureDetector {
 
     /// Whether the member that lags has used up 15/16 of both limits for its failure to receive.
     #[inline]
-    pub fn is_near_failure(&self, env: &Env) -> bool {
-        self.is_stalled() && self.has_lagged(15, env)
+    pub fn is_near_failure(&self) -> bool {
+        self.is_stalled() && self.last_chances > LAST_CHANCES
     }
 
     /// Whether it has used up this many sixteenths. On a leased ring, slow rotations must not outlast the stall limit,

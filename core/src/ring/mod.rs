@@ -435,7 +435,7 @@ impl<M> Ring<M> {
         self.ordering.update_aru(&mut token, env);
         let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
         let suspicion = self.detector.on_visit(lagging, env);
-        let is_unheard = self.detector.is_near_failure(env) && self.membership.supervisor.is_spare(env.me);
+        let is_unheard = self.detector.is_near_failure() && self.membership.supervisor.is_spare(env.me);
         match suspicion.or((is_unheard && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
             Some(Suspicion::Stalled(member)) => {
                 let evidence = self.ordering.evidence(token.aru.next(), member, env.me);

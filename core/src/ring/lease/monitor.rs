@@ -368,17 +368,15 @@ impl Monitor {
     }
 
     /// Follows a host's verdict on a guest, and any on a node that is silent here too. Otherwise waits for the other
-    /// members' reports, and gives up one of each pair. Members may judge a single pair differently, so the lowest
-    /// other one decides first, and its report breaks the tie for the rest.
+    /// members' reports, and gives up one of each pair. Members may judge a single pair differently, so one that
+    /// misses a party too decides first, or else the lowest, and its report breaks the tie for the rest.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
         let on_guests = self.reports().filter(|(by, _, node)| scene.is_guest(*node) && !scene.is_guest(*by));
         for guest in Vec::from_iter(on_guests.map(|(.., node)| node)) {
             self.reject(guest, Cause::Omitted, now, scene.outputs);
         }
-        let mut silent = self.leases.late(Span(terms.lease().0 / 2), now);
-        // One delayed status must not hide a broken path.
-        silent.extend(self.leases.nodes(|member| member.unanswered.is_evident() && member.is_overdue(STALL, now)));
+        let silent = self.leases.late(Span(terms.lease().0 / 2), now);
         let confirmed = self.reports().filter(|(by, _, node)| silent.contains(node) && !silent.contains(by));
         for node in confirmed.map(|(.., node)| node).collect::<Vec<_>>() {
             let cause =
@@ -390,7 +388,12 @@ impl Monitor {
         let parties = [one, other];
         let is_single = pairs().all(|(by, _, node)| parties.contains(&by) && parties.contains(&node));
         let precedes = |node: NodeId| node < scene.env.me && !parties.contains(&node) && !silent.contains(&node);
-        let margins = if is_single && self.leases.active().any(|(node, _)| precedes(node)) { 5 } else { 2 };
+        let is_failing = |member: &Member| member.unanswered.is_evident() && member.is_overdue(STALL, now);
+        let margins = match is_single {
+            true if parties.iter().filter_map(|node| self.leases.get(*node)).any(is_failing) => 1,
+            true if self.leases.active().any(|(node, _)| precedes(node)) => 5,
+            _ => 2,
+        };
         if pairs().any(|(_, member, _)| now.since(member.rejects_since).0 >= margins * terms.margin().0) {
             let unanswered = |node| self.leases.get(node).map(|member| member.unanswered).unwrap_or_default();
             let losers = conflict::losers(pairs().map(|(by, _, node)| (by, node)), unanswered);

@@ -1,0 +1,68 @@
+//! A pause or a join beside a broken path must cost no healthy node its membership.
+
+use evensong_sim::failover::options;
+use evensong_sim::options::Options;
+use evensong_sim::scenario::Scenario;
+use evensong_sim::workload::{Spec, FLOOD};
+
+const MILLI: u64 = 1_000_000;
+
+fn five(one_way_ms: u64, programs: Vec<Spec>) -> Scenario {
+    let mut options = Options { programs, steady: false, ..options(5, None) };
+    (options.totem.seqno_unchanged_const, options.link.delay) = (Some(3), one_way_ms * MILLI);
+    let mut scenario = Scenario::with(options);
+    scenario.wait_for_one_ring(3000);
+    scenario.world.run_until(4990 * MILLI);
+    scenario
+}
+
+#[test]
+fn a_node_with_two_broken_paths_does_not_take_a_paused_peer_with_it() {
+    for (bad, one, paused) in [(1, 0, 2), (2, 1, 3), (3, 2, 4)] {
+        for (before_ms, pause_ms) in [(1200, 1500), (1500, 2000), (2500, 3000)] {
+            let mut scenario = five(1, Vec::new());
+            let failure_ms = (scenario.totem().token.0 + scenario.totem().consensus.0) / MILLI;
+            scenario.cut(bad, one);
+            scenario.cut(bad, paused);
+            scenario.run(failure_ms - before_ms);
+            scenario.pause(paused, pause_ms);
+            let rings = scenario.rings(one);
+            scenario.run(25_000);
+            assert_eq!(scenario.members(one), Vec::from_iter((1..=5).filter(|node| *node != bad as u32 + 1)));
+            assert_eq!(scenario.rings(one), rings + 1, "host {bad}, a pause of {pause_ms} ms");
+        }
+    }
+}
+
+#[test]
+fn a_pause_during_a_stall_removes_a_node_only_if_its_path_stays_broken() {
+    let paths = [(true, true), (true, false), (false, true), (false, false)];
+    for ((outbound, heals), paused) in paths.into_iter().flat_map(|path| (0..5).map(move |host| (path, host))) {
+        let sender = Spec::sender(if outbound { 2 } else { 0 }, 1, FLOOD, 1000);
+        let mut scenario = five(2, vec![Spec { start: 5000 * MILLI, count: 3, ..sender }]);
+        let rings = scenario.rings(0);
+        scenario.world.network.set_cut(0, 0, true);
+        for host in [0, 1, 3, 4] {
+            let (from, to) = if outbound { (2, host) } else { (host, 2) };
+            scenario.world.network.link_mut(from, to).long_late = Some((600, u64::MAX / 4));
+        }
+        scenario.run(4000);
+        scenario.pause(paused, 6000);
+        scenario.run(1000);
+        scenario.world.network.for_all(|link| link.long_late = link.long_late.filter(|_| !heals));
+        scenario.run(20_000);
+        let expected = if heals { (rings, vec![1, 2, 3, 4, 5]) } else { (rings + 1, vec![1, 2, 4, 5]) };
+        assert_eq!((scenario.rings(0), scenario.members(0)), expected, "host {paused}, outbound: {outbound}");
+    }
+}
+
+#[test]
+fn a_member_that_does_not_hear_the_representative_learns_of_a_merge() {
+    let mut scenario = Scenario::with(options(7, None));
+    scenario.wait_for_one_ring(3000);
+    scenario.kill(6);
+    scenario.run(2000);
+    [2, 3].into_iter().for_each(|host| scenario.cut_one_way(0, host));
+    scenario.start(6);
+    scenario.wait_for_members(2, &[1, 2, 3, 4, 5, 6, 7], 1000);
+}
