@@ -63,6 +63,8 @@ use network::Network;
 
 /// Turns between two looks at the descriptors while there is work.
 const TURNS_PER_LOOK: u32 = 64;
+/// The same in time. On a starved host those turns take seconds, for which the timers of the transport would stand still.
+const LOOK_INTERVAL: Duration = Duration::from_millis(5);
 /// Turns without a request after which a client is no longer looked at every turn.
 const IDLE_TURNS: u32 = 512;
 /// Longest sleep while a request waits for a reader, for synchronization or for the token.
@@ -221,7 +223,7 @@ impl<S: Surroundings> EventLoop<S> {
         }
         self.around.ready()?;
         self.watchdog = Watchdog::begin(self.node.map(), self.errands.bell());
-        let mut turns = 0;
+        let mut turns = (0, Instant::now());
         let status = loop {
             if let Some(status) = self.stop {
                 break status;
@@ -243,8 +245,8 @@ impl<S: Surroundings> EventLoop<S> {
         Ok(status)
     }
 
-    /// One turn, and what is to be waited for after it. `turns` counts those that did something.
-    fn step(&mut self, turns: &mut u32) -> io::Result<()> {
+    /// One turn, and what is to be waited for after it. `turns`: those since the last poll, and when the first began.
+    fn step(&mut self, turns: &mut (u32, Instant)) -> io::Result<()> {
         let now = self.now();
         self.outputs.iterations.start(now.system);
         if let Some(sentinel) = &self.sentinel {
@@ -252,11 +254,12 @@ impl<S: Surroundings> EventLoop<S> {
         }
         let worked = self.turn(now);
         self.pause(now.system);
-        *turns += 1;
-        if worked && *turns < TURNS_PER_LOOK && self.resume_at.is_none() {
+        *turns = (turns.0 + 1, if turns.0 == 0 { now.system } else { turns.1 });
+        let is_due = turns.0 >= TURNS_PER_LOOK || now.system.saturating_duration_since(turns.1) >= LOOK_INTERVAL;
+        if worked && !is_due && self.resume_at.is_none() {
             return Ok(());
         }
-        *turns = 0;
+        turns.0 = 0;
         if worked {
             return self.look(Some(Duration::ZERO));
         }
