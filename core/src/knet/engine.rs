@@ -7,7 +7,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::batch::{advance, Batch};
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
-use super::heartbeat::Restraint;
+use super::heartbeat::{Restraint, FULL_RATE_PEERS};
 use super::host::{Arrival, Host};
 use super::link::Link;
 use super::session::Serial;
@@ -151,11 +151,14 @@ impl Engine {
         let (broadcast, before) = (to.0 == 0, self.local.seq);
         let status = compression == 0 && is_status(frames.frame(0));
         // A retransmitted token is the first sign of a failed link.
-        let urgent = !broadcast && !status && self.repeats(to, frames.bytes());
+        let urgent =
+            !broadcast && !status && is_token(frames.frame(0), compression) && self.repeats(to, frames.bytes());
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
         let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
         let (packets, bytes) = batch.size(overhead);
-        let mut ping = urgent;
+        // Early pings serve to choose among links. With many peers and no choice, they would only add to the delay.
+        let is_crowded = self.hosts.len() > FULL_RATE_PEERS as usize && self.local.settings.links.len() == 1;
+        let mut is_hurried = false;
         for host in self.hosts.iter_mut().filter(|host| broadcast || host.node == to) {
             let route = if status { host.status_route() } else { host.route(self.local.settings.policy, urgent) };
             let known = paths.len();
@@ -163,13 +166,16 @@ impl Engine {
                 link.on_data_sent(packets, bytes, &mut self.local);
                 link.sent_large |= batch.frames.stride() > SMALL;
                 paths.push(link.path);
-                if status {
+                if status && !(is_crowded && link.heartbeat.is_up()) {
                     link.heartbeat.on_late_token(now);
                     self.deadline = self.deadline.min(Some(link.deadline(&self.local.settings).max(now)));
                 }
             }
             // libknet notices the next restart only after a ping with a sequence number other than 0.
-            ping |= paths.len() > known && host.on_data_sent();
+            if paths.len() > known && host.on_data_sent() {
+                host.links.iter_mut().filter(|link| link.heartbeat.is_up()).for_each(|link| link.heartbeat.hurry());
+                is_hurried = true;
+            }
         }
         if paths.is_empty() {
             return None;
@@ -180,8 +186,11 @@ impl Engine {
             let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
             links.for_each(|link| link.announce(&mut self.local));
         }
-        if ping {
+        if urgent && !is_crowded {
             self.links_mut().filter(|link| link.heartbeat.is_up()).for_each(|link| link.heartbeat.hurry());
+            is_hurried = true;
+        }
+        if is_hurried {
             self.summarize(now);
         }
         Some(batch)
@@ -290,7 +299,7 @@ impl Engine {
             let due = host.deadline(all);
             mtus == host.data_mtus(all) && (due == earliest || due.min(was_due) > earliest)
         });
-        if !unaffected || earliest <= Some(now) {
+        if !unaffected || earliest < Some(now) {
             self.summarize(now);
         }
         Ok(Arrival::Nothing)
@@ -343,8 +352,13 @@ impl Engine {
     pub fn tick(&mut self, now: Instant) {
         if self.deadline.is_some_and(|due| due <= now) {
             self.excuse_pause(now);
-            self.links_mut().for_each(|link| link.heartbeat.tick(&link.settings, now));
-            self.advance(now);
+            for host in &mut self.hosts {
+                if host.deadline(&self.local.settings).is_some_and(|due| due <= now) {
+                    host.links.iter_mut().for_each(|link| link.heartbeat.tick(&link.settings, now));
+                    host.advance(&mut self.local, now);
+                }
+            }
+            self.summarize(now);
         }
     }
 
@@ -443,4 +457,12 @@ impl Engine {
 fn is_classic_join(frame: &[u8]) -> bool {
     FrameHeader::decode(frame).is_ok_and(|header| header.kind == FrameType::Join && header.node != NodeId(0))
         && Mark::decode(frame).is_none()
+}
+
+/// Whether a frame for one peer may be a token, rather than relayed data.
+#[inline]
+fn is_token(frame: &[u8], compression: u8) -> bool {
+    compression != 0
+        || !FrameHeader::decode(frame)
+            .is_ok_and(|header| matches!(header.kind, FrameType::Mcast | FrameType::HoldCancel))
 }

@@ -12,7 +12,7 @@ const OVERDUE_MIN: Span = Span::from_millis(50);
 /// A link under observation is pinged this many times per ping interval, but at most once in [`OVERDUE_MIN`].
 const WATCH_RATE: u64 = 32;
 /// Peers that can get extra pings at the full rate.
-const FULL_RATE_PEERS: u64 = 16;
+pub(super) const FULL_RATE_PEERS: u64 = 16;
 /// A series of lost pings counts as at most this many, so that a clean outage does not look like a lossy link.
 const GAP_MAX: u32 = 12;
 /// Each lost ping adds one to a link's debt and each pong repays this much, so it grows above a loss of two thirds.
@@ -26,7 +26,7 @@ const DEBT_MAX: u32 = 2 * GAP_MAX;
 pub(super) struct Restraint {
     /// Added to the shortest interval of repeated pings.
     repeated: Span,
-    /// The least time between two early pings on a link that is up.
+    /// The least time between two early pings on one link.
     early: Span,
 }
 
@@ -34,8 +34,9 @@ impl Restraint {
     /// For a node with this many `peers`, of which it pings the `busy` ones more often than configured.
     pub fn new(peers: usize, busy: usize) -> Restraint {
         let full = FULL_RATE_PEERS.pow(2);
-        let excess = |count: usize| OVERDUE_MIN.0 * (count as u64).pow(2).saturating_sub(full) / full;
-        Restraint { repeated: Span(excess(busy)), early: Span(2 * excess(peers)) }
+        let excess = |count: usize| OVERDUE_MIN.0 * ((count * peers) as u64).saturating_sub(full) / full;
+        let crowd = (peers as u64 / (2 * FULL_RATE_PEERS)).max(1);
+        Restraint { repeated: Span(crowd * excess(busy)), early: Span(2 * excess(peers)) }
     }
 }
 
@@ -67,6 +68,8 @@ pub(super) struct Heartbeat {
     needed: bool,
     /// The next ping is wanted early.
     hurried: bool,
+    /// That is because the peer has sent something on a link that is down.
+    prompted: bool,
     /// When the token was last late.
     token_late: Option<Instant>,
     overdue: bool,
@@ -85,7 +88,7 @@ pub(super) struct Heartbeat {
     failing: bool,
     watched: bool,
     restraint: Restraint,
-    /// Until then, a link that is up gets no further early ping.
+    /// Until then, the link gets no further early ping, unless it is down and the last one is answered.
     restrained_until: Instant,
 }
 
@@ -150,13 +153,13 @@ impl Heartbeat {
     /// A packet from the peer arrived on the link.
     pub fn on_activity(&mut self) {
         self.hurried |= self.needed;
+        self.prompted |= self.needed;
     }
 
     pub fn next_ping(&self, settings: &LinkSettings) -> Instant {
         let Some(last) = self.last_ping else { return Instant(0) };
         let mut interval = match self.hurried {
-            true if self.up => self.restrained_until.since(last).min(settings.ping_interval),
-            true => SPACING,
+            true => self.restrained_until.since(last).min(settings.ping_interval),
             false => settings.ping_interval,
         };
         let shortest = Span(OVERDUE_MIN.0 + self.restraint.repeated.0);
@@ -171,7 +174,7 @@ impl Heartbeat {
     }
 
     pub fn on_ping_sent(&mut self, now: Instant) -> Stamp {
-        if self.hurried && self.up {
+        if std::mem::take(&mut self.prompted) || self.hurried && self.up {
             self.restrained_until = now.after(self.restraint.early);
         }
         (self.last_ping, self.hurried) = (Some(now), false);
@@ -197,6 +200,7 @@ impl Heartbeat {
         if answer.round_trip <= settings.ping_timeout {
             (self.round_trip, self.overdue) = (answer.round_trip, false);
             self.pongs = self.pongs.saturating_add(1);
+            self.restrained_until = if self.up { self.restrained_until } else { now };
             self.up |= self.pongs > settings.pong_count && !self.failing && self.debt < GAP_MAX;
             self.needed &= !self.up;
             self.on_activity();

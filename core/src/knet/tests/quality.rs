@@ -337,9 +337,28 @@ fn pings_per_second(peers: u8, silent: bool) -> usize {
 fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
     assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [20, 320]);
     assert!(pings_per_second(16, false) >= 1500);
-    for silent in [true, false] {
-        assert!((63..=126).contains(&pings_per_second(63, silent)), "silent: {silent}");
+    assert!((63..=126).contains(&pings_per_second(63, true)));
+    assert!(pings_per_second(63, false) <= 63, "a late token leaves no other link to try");
+}
+
+#[test]
+fn pings_of_many_peers_get_one_in_return_until_that_is_answered() {
+    let host = |number: u8| IpAddr::from([10, 0, 0, number]);
+    let engine = |node: u8, others: std::ops::RangeInclusive<u8>| {
+        let peer = |other| PeerSettings { node: NodeId(u32::from(other)), addresses: [Some(host(other)); LINKS_MAX] };
+        let links = vec![LinkSettings::new(LinkId(0), Span::from_millis(80_000))];
+        let settings = Settings { links, peers: others.map(peer).collect(), ..Settings::default() };
+        Engine::new(NodeId(node.into()), settings, 0, Instant(0))
+    };
+    let (mut hub, ping) = (engine(1, 2..=128), engine(2, 1..=1).poll_control().expect("a ping").packet);
+    while hub.poll_control().is_some() {}
+    let mut pings = 0;
+    for now in (1..=100).map(|step| Instant(step * 20 * MS)) {
+        hub.receive(LinkId(0), host(2), &ping, now).expect("valid");
+        hub.tick(now);
+        pings += std::iter::from_fn(|| hub.poll_control()).filter(|control| control.kind == Kind::Ping).count();
     }
+    assert_eq!(pings, 1);
 }
 
 #[test]
