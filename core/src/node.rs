@@ -156,11 +156,7 @@ impl Node {
                 multicast.disconnect(client, shared);
             }
             Input::Map(edits) => control.call(shared, |_, context| context.maps.edit(&edits)),
-            Input::Links(links) => {
-                stats::show_links(shared.config.node, &links, &mut control.maps.stats);
-                control.links = links;
-                control.call_each(shared, |service, context| service.on_links(context));
-            }
+            Input::Links(links) => control.set_links(links, shared),
             Input::SocketBuffers { receive, send } => shared.ring.set_socket_buffers(receive, send),
             Input::DatagramPayload(bytes) => shared.ring.set_datagram_payload(bytes),
             Input::Crypto(phase) => control.call_each(shared, |service, context| service.on_crypto(phase, context)),

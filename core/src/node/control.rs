@@ -13,6 +13,7 @@ use crate::seq::Seq;
 use crate::service::context::{Context, ControlService, Maps, Outcome, Outgoing};
 use crate::service::registry::Registry;
 use crate::service::Message;
+use crate::stats;
 use crate::time::Instant;
 use crate::wire::service::Incoming;
 
@@ -72,6 +73,20 @@ impl Control {
             self.send(message, shared);
         }
         result
+    }
+
+    /// Takes the links. A large ring reports hundreds of state changes as it starts, which concern only those links.
+    pub fn set_links(&mut self, links: Vec<Link>, shared: &mut Shared) {
+        let (me, before) = (shared.config.node, std::mem::replace(&mut self.links, links));
+        let layout = |link: &Link| (link.node, link.number, link.address, link.enabled, link.connected.is_some());
+        if before.iter().map(layout).eq(self.links.iter().map(layout)) {
+            let changed = self.links.iter().zip(&before).filter(|(link, before)| link != before).map(|(link, _)| link);
+            if changed.clone().all(|link| link.node != me) {
+                return changed.for_each(|link| stats::show_link_state(link, &mut self.maps.stats));
+            }
+        }
+        stats::show_links(me, &self.links, &mut self.maps.stats);
+        self.call_each(shared, |service, context| service.on_links(context));
     }
 
     /// Calls every service.

@@ -47,13 +47,23 @@ pub fn show(own: NodeId, links: &[Link], map: &mut Map) {
         if map.next(&prefix, None).is_none() {
             set(map, &prefix, of_link(&LinkCounters { up_count: connected.into(), ..LinkCounters::default() }));
         }
-        let state = vec![
-            ("enabled".to_owned(), Value::U8(link.enabled.into())),
-            ("connected".to_owned(), Value::U8(connected.into())),
-            ("mtu".to_owned(), Value::U32(link.mtu.unwrap_or_default())),
-        ];
-        set(map, &prefix, state);
+        set(map, &prefix, of_state(link));
     }
+}
+
+/// Sets the state of a peer's link that [`show`] has seen.
+pub fn show_state(link: &Link, map: &mut Map) {
+    if link.connected.is_some() {
+        set(map, &prefix(link.node, link.number), of_state(link));
+    }
+}
+
+fn of_state(link: &Link) -> Values {
+    vec![
+        ("enabled".to_owned(), Value::U8(link.enabled.into())),
+        ("connected".to_owned(), Value::U8((link.connected == Some(true)).into())),
+        ("mtu".to_owned(), Value::U32(link.mtu.unwrap_or_default())),
+    ]
 }
 
 /// Edits that update the counters whose keys start with `wanted`. Calls `fetch` only if there can be any.

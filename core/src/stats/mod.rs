@@ -8,7 +8,7 @@ mod links;
 pub mod membership;
 
 pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS, TOKEN_ROTATION};
-pub use self::links::{refresh as refresh_knet, show as show_links};
+pub use self::links::{refresh as refresh_knet, show as show_links, show_state as show_link_state};
 use crate::time::Span;
 
 /// A snapshot of the ring's statistics. Clearing statistics through cmap restarts the averages but never

@@ -51,6 +51,8 @@ use crate::net::{Transport, TransportKind};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The delay of a review after an event, and the least time between two.
 const SOON: Duration = Duration::from_millis(100);
+/// The pairs of nodes that add as much again. A review takes time for each pair, and so does a round of summaries.
+const PAIRS_PER_SOON: usize = 1024;
 /// A summary in which only measurements have changed is sent at most this often.
 const REFRESH: Duration = Duration::from_secs(5);
 /// How long a scheduling pause remains a problem.
@@ -128,7 +130,12 @@ impl Health {
     }
 
     fn hurry(&mut self, now: Instant) {
-        (self.due, self.urgent) = (self.due.min(now + SOON), self.setup.has_peers);
+        (self.due, self.urgent) = (self.due.min(now + SOON + self.slack()), self.setup.has_peers);
+    }
+
+    /// What a cluster of more than 45 nodes adds to the delays.
+    fn slack(&self) -> Duration {
+        SOON * (self.setup.layout.nodes.len().pow(2) / PAIRS_PER_SOON).saturating_sub(1) as u32
     }
 
     /// Whether [`Health::review`] is due.
@@ -251,7 +258,7 @@ impl Health {
             }
         });
         // A client may be waiting for the result.
-        self.reviewed = None;
+        (self.reviewed, self.due) = (None, self.due.min(now + SOON));
         self.hurry(now);
     }
 
@@ -274,7 +281,7 @@ impl Health {
         now: (Instant, CoreInstant),
     ) {
         let (report, now) = (node.health(now.1), now.0);
-        (self.reviewed, self.due, self.urgent) = (Some(now), now + INTERVAL, false);
+        (self.reviewed, self.due, self.urgent) = (Some(now), now + INTERVAL + self.slack(), false);
         let used = node.links().iter().filter_map(|link| Some(((link.node.0, link.number.0), link.address?)));
         let mut findings = self.inspector.compare_with(&self.setup, used.collect());
         self.recognize_outdated(node, now);
@@ -367,7 +374,9 @@ impl Health {
     /// Offers the summary to the other members if they lack it.
     fn publish(&mut self, now: Instant) {
         let is_news = |(sent, at): &(Summary, Instant)| {
-            !sent.is_like(&self.summary) || (*sent != self.summary && now - *at >= REFRESH)
+            let is_awaited = (sent.ring, &sent.reload) != (self.summary.ring, &self.summary.reload);
+            let gap = if sent.is_like(&self.summary) { REFRESH } else { Duration::ZERO } + 8 * self.slack();
+            is_awaited || *sent != self.summary && now - *at >= gap
         };
         if self.synchronized && self.setup.has_peers && self.sent.as_ref().is_none_or(is_news) {
             (self.outgoing, self.sent) = (Some(self.summary.encode()), Some((self.summary.clone(), now)));
