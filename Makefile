@@ -22,7 +22,7 @@ SOAK_SECONDS ?= 14400
 # nodes:depth:depth without interrupted synchronization
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
-VERIFY = deny loom mutations sim-failover quorum-search fuzz test-slow test-upgrade test-packages
+VERIFY = deny loom mutations sim-failover sim-relay sim-large quorum-search fuzz test-slow test-upgrade test-packages
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -42,7 +42,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
 
 .PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean bench-publish bench-docs \
-        verify deny test-slow sim-hashes sim-failover
+        verify deny test-slow sim-hashes sim-failover sim-relay sim-large
 
 all: stage
 
@@ -63,6 +63,8 @@ help:
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, fixed seeds, seeds from the commit id'
 	@echo 'make sim-failover  50,000 simulated clusters with one bad node'
+	@echo 'make sim-relay     20,000 simulated clusters that relay bulk data under faults'
+	@echo 'make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
 	@echo 'make sim-hashes    a hash of 200 simulated runs per profile, which a pure restructuring keeps'
 	@echo 'make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
 	@echo 'make soak          the quorum search, real daemons under restarts and partitions for STORM_SECONDS=1800,'
@@ -167,9 +169,17 @@ sim-check:
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seeds 400 --time 10 --keep-going
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile saf --seeds 100 --time 4 --keep-going
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile failover --seeds 300 --time 4 --keep-going
+	$(CARGO) run -q --profile plain -p evensong-sim -- --profile relay --seeds 200 --time 4 --keep-going
 
 sim-failover:
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile failover --seeds 50000 --keep-going
+
+sim-relay:
+	$(CARGO) run -q --profile plain -p evensong-sim -- --profile relay --seeds 20000 --keep-going
+
+sim-large:
+	$(CARGO) test --profile plain -p evensong-sim --test large --test relay -- --ignored
+	$(CARGO) run -q --profile plain -p evensong-sim -- --profile large --seeds 500 --keep-going
 
 sim-hashes:
 	@for profile in mixed membership plain hostile links saf failover $(LOAD_PROFILES); do \

@@ -110,6 +110,8 @@ pub struct TotemConfig {
     pub heartbeat: Option<Span>,
     /// The timeouts of fast membership; none: off.
     pub failure: Option<FailureConfig>,
+    /// Large visits may be relayed from member to member.
+    pub relay: bool,
 }
 
 /// The `totem` values as they stand in a file: milliseconds and counts, 0 and `None` both for
@@ -139,6 +141,7 @@ pub struct TotemOptions {
     pub downcheck: Option<u32>,
     pub fast_membership: Option<bool>,
     pub failure_timeout: Option<u32>,
+    pub relay: Option<bool>,
 }
 
 impl TotemOptions {
@@ -168,6 +171,7 @@ impl TotemOptions {
             downcheck: number("totem.downcheck"),
             fast_membership: number("evensong.fast_membership").map(|yes| yes == 1),
             failure_timeout: number("evensong.failure_timeout_ms"),
+            relay: number("evensong.relay").map(|yes| yes == 1),
         }
     }
 }
@@ -224,6 +228,7 @@ impl TotemConfig {
             cancel_hold_on_retransmit: options.cancel_token_hold_on_retransmit.unwrap_or(false),
             heartbeat: heartbeat.map(ms),
             failure: options.fast_membership.unwrap_or(true).then_some(failure),
+            relay: options.relay.unwrap_or(true),
         }
     }
 }

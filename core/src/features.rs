@@ -9,6 +9,8 @@ pub struct RingFeatures {
     pub compact_cpg: bool,
     /// If every member has congestion control: the frames per rotation that all can receive.
     pub adaptive_window: Option<u32>,
+    /// There are three or more members, and all relay frames.
+    pub relay: bool,
     /// Some other member obeys backpressure messages.
     pub peer_obeys_backpressure: bool,
     /// Some other member ignores them.

@@ -22,7 +22,16 @@ pub fn run(data: &[u8]) -> bool {
             taken = true;
         }
         let (addrs, entries) = (vec![from, to], vec![CommitEntry { ring, ..CommitEntry::default() }; 2]);
-        let token = CommitToken { token_seq: Seq(1), ring, retrans: 0, memb_index: 2, addrs, entries, lease: None };
+        let token = CommitToken {
+            token_seq: Seq(1),
+            ring,
+            retrans: 0,
+            memb_index: 2,
+            addrs,
+            entries,
+            lease: None,
+            compact: false,
+        };
         let (mut bytes, mut again) = (Vec::new(), Vec::new());
         token.encode(from, to, order, &mut bytes);
         bytes.extend_from_slice(data);

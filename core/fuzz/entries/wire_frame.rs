@@ -5,6 +5,7 @@
 
 use evensong_core::pack::{check_mcast, Assembler, ASSEMBLY_MAX};
 use evensong_core::service::{cpg, evs};
+use evensong_core::wire::bundle;
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER};
 use evensong_core::wire::join::Join;
@@ -57,6 +58,9 @@ fn frame_of(data: &[u8]) -> bool {
             }
         }
         FrameType::MergeDetect => return frame::decode_merge_detect(data, order).is_ok(),
+        FrameType::HoldCancel if bundle::is_bundle(data) => {
+            return bundle::decode(&data.to_vec().into(), order).is_some()
+        }
         FrameType::HoldCancel => return frame::decode_hold_cancel(data, order).is_ok(),
     }
     true

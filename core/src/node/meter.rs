@@ -2,13 +2,12 @@
 
 use crate::stats::{FrameCounts, RingCounters, Stats};
 use crate::time::{Instant, Span};
+use crate::wire::bundle;
 use crate::wire::status::is_status;
 
 /// Types of frames, by their numbers.
 const TYPES: usize = 6;
 const TOKEN: usize = 0;
-/// Where the type stands in a frame.
-const TYPE_AT: usize = 3;
 /// Visits over which means are taken, roughly.
 const VISITS: u64 = 64;
 
@@ -33,7 +32,7 @@ fn mean(before: u64, now: u64) -> u64 {
 /// The type that a frame counts as. Status frames only look like hold cancels.
 #[inline]
 fn counted_type(frame: &[u8]) -> Option<usize> {
-    frame.get(TYPE_AT).map(|kind| usize::from(*kind)).filter(|kind| *kind < TYPES && !is_status(frame))
+    bundle::counted_type(frame).map(usize::from).filter(|kind| *kind < TYPES && !is_status(frame))
 }
 
 impl Meter {

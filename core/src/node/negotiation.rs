@@ -6,7 +6,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use crate::features::RingFeatures;
 use crate::output::{Salt, SessionStep};
-use crate::service::capability::{Capability, BACKPRESSURE, COMPACT_CPG, CONGESTION_CONTROL};
+use crate::service::capability::{Capability, BACKPRESSURE, COMPACT_CPG, CONGESTION_CONTROL, RELAY};
 
 /// Collects the members' announcements during service synchronization.
 #[derive(Debug, Default)]
@@ -81,6 +81,7 @@ impl Negotiation {
             compact_cpg: self.members.iter().all(|node| self.supports(*node, COMPACT_CPG)),
             // `None` sorts first.
             adaptive_window: self.members.iter().map(window).min().flatten(),
+            relay: self.members.len() > 2 && self.members.iter().all(|node| self.supports(*node, RELAY)),
             peer_obeys_backpressure: peers().any(|node| self.supports(*node, BACKPRESSURE)),
             peer_ignores_backpressure: peers().any(|node| !self.supports(*node, BACKPRESSURE)),
         };

@@ -12,6 +12,7 @@ use evensong_proto::TotemConfchg;
 
 use super::control::Control;
 use super::shared::Shared;
+use crate::config::DataPath;
 use crate::flow::Flow;
 use crate::output::{LogLevel, SessionStep};
 use crate::service::capability::{self, Capability};
@@ -197,7 +198,9 @@ fn process(service: u32, cpg: &mut Cpg, control: &mut Control, shared: &mut Shar
     match service {
         cpg::wire::SERVICE | capability::SERVICE if shared.ring.members().len() == 1 => {}
         cpg::wire::SERVICE => {
-            cpg.sync_messages().into_iter().for_each(|message| shared.send_sync(&message));
+            // Only corosync reads downlists, and a leased ring has none.
+            let downlist = shared.ring.supervisor().terms().is_none().then(|| cpg.downlist());
+            downlist.into_iter().chain(cpg.joinlists()).for_each(|message| shared.send_sync(&message));
             if let Some(own) = shared.negotiation.own_salt() {
                 let ring = shared.negotiation.ring();
                 send(shared, |out| salt::encode(ring, &own, out));
@@ -213,12 +216,15 @@ fn process(service: u32, cpg: &mut Cpg, control: &mut Control, shared: &mut Shar
 
 /// What this node announces for the current ring.
 pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
+    // A multicast leaves its sender once anyway.
+    let relays = shared.config.totem.relay && shared.config.data_path != DataPath::Multicast;
     Capability {
         version: capability::VERSION,
         flags: registry.iter().fold(0, |flags, service| flags | service.capabilities())
             | capability::BACKPRESSURE
             | capability::CONGESTION_CONTROL
-            | capability::COMPACT_CPG,
+            | capability::COMPACT_CPG
+            | if relays { capability::RELAY } else { 0 },
         ring: shared.negotiation.ring(),
         window: shared.ring.receive_window(),
         max_messages: 0,

@@ -27,7 +27,7 @@ use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
 /// Time that the load may add to a rotation.
-const DELAY_TARGET: Span = Span::from_millis(5);
+pub const DELAY_TARGET: Span = Span::from_millis(5);
 /// A short path forgets a window that is not used for this long. Its rotations regain it within milliseconds.
 const VALID_FOR: Span = Span::from_millis(100);
 /// Bytes per second (10 Mbit/s) to which a link may drop without warning before the token is late.
@@ -75,6 +75,9 @@ pub trait Controller: Debug + Send {
 
     /// The token has arrived.
     fn on_rotation(&mut self, _rotation: &Rotation, _path: &mut Path, _bounds: &Bounds, _now: Instant) {}
+
+    /// Relaying has ended, so each frame needs a copy for every receiver again.
+    fn on_direct(&mut self, _bounds: &Bounds) {}
 
     /// Forgets a rate that has not been used for too long.
     fn expire(&mut self, _path: &Path, _bounds: &Bounds, _now: Instant) {}

@@ -17,6 +17,17 @@ pub type Outputs = VecDeque<Output>;
 /// The destination of a broadcast.
 pub const ALL: NodeId = NodeId(0);
 
+/// Nodes above which frames from all to all are avoided.
+pub const LARGE_RING: usize = 16;
+/// The time between merge-detects for each node that they are for.
+const MERGE_PER_NODE: Span = Span::from_millis(25);
+/// The pairs of listed nodes whose joins take one `join` interval.
+const PAIRS_PER_JOIN: u64 = 256;
+/// The token hops after the last frame from which a leased ring is idle, if its rotations have not made it so before.
+const IDLE_HOPS: usize = 512;
+/// The rotations by which all members know that every frame has arrived everywhere.
+const IDLE_ROTATIONS_MIN: usize = 2;
+
 /// Configuration, negotiated features, and the time of the current input.
 #[derive(Debug)]
 pub struct Env {
@@ -70,14 +81,37 @@ impl Env {
 
     /// Adapts the timers to a ring's leases, which its token must renew in time. Returns whether they changed.
     pub fn set_terms(&mut self, terms: Option<Terms>) -> bool {
-        let config = self.configured;
+        let (config, rotations) = (self.configured, (IDLE_HOPS / self.nodes.max(1)).max(IDLE_ROTATIONS_MIN));
         self.config = terms.map_or(config, |terms| TotemConfig {
             hold: config.hold.min(terms.hold()),
             token_retransmit: config.token_retransmit.min(Span(terms.hold().0 + terms.ticks(1).0)),
             heartbeat: None,
+            seqno_unchanged_const: config.seqno_unchanged_const.min(rotations as u32),
             ..config
         });
         std::mem::replace(&mut self.terms, terms) != terms
+    }
+
+    /// The nodes outside the sorted `members`, if all are known and need a copy each.
+    pub fn absent(&self, members: &[NodeId]) -> Option<Vec<NodeId>> {
+        let listed = self.listed.as_ref().filter(|_| self.data_path != DataPath::Multicast)?;
+        Some(listed.iter().copied().filter(|node| members.binary_search(node).is_err()).collect())
+    }
+
+    /// The time between the merge-detects of a ring of so many `members`.
+    pub fn merge_interval(&self, members: usize) -> Span {
+        let absent = self.config.failure.map_or(0, |_| self.nodes.saturating_sub(members) as u64);
+        self.config.merge.max(Span(MERGE_PER_NODE.0 * absent))
+    }
+
+    /// The time that joins from all listed nodes to all others are given. It keeps their total rate constant.
+    pub fn join_round(&self) -> Span {
+        Span(self.config.join.0 * ((self.nodes * self.nodes.saturating_sub(1)) as u64 / PAIRS_PER_JOIN))
+    }
+
+    /// The time after which a closed gather is late, and its joins go to all nodes.
+    pub fn gather_patience(&self) -> Span {
+        Span(self.base_token().0 + self.join_round().0)
     }
 
     /// The time that one rotation must not reach.
@@ -89,6 +123,16 @@ impl Env {
     /// `totem.token` without the coefficient.
     pub fn base_token(&self) -> Span {
         self.config.failure.map_or(self.config.token, |failure| failure.token)
+    }
+
+    /// Whether the ring is leased, so that all members relay, and too large for frames from all to all.
+    pub fn is_large(&self) -> bool {
+        self.nodes > LARGE_RING && self.terms.is_some()
+    }
+
+    /// Whether this node may ask others to relay its frames. A multicast leaves its sender once anyway.
+    pub fn may_relay(&self) -> bool {
+        self.config.relay && self.data_path != DataPath::Multicast
     }
 
     /// Whether every member has congestion control.

@@ -240,7 +240,11 @@ impl TokenHold {
 
     pub fn send_cancel(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
         (self.requested, self.rests_elsewhere, self.idle) = (true, false, false);
-        self.repeat_cancel(false, ring, env, outputs);
+        // In a large ring, many members may ask at once. The others need to know only if the token is lost.
+        let to = if env.is_large() { ring.rep } else { ALL };
+        if to != env.me {
+            send(outputs, to, Bytes::from(frame::hold_cancel(env.me, ring)));
+        }
     }
 
     /// The token was retransmitted, and its holder may have missed the hold cancel. `queued`: messages wait.

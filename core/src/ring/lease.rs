@@ -14,6 +14,7 @@ mod admission;
 mod budget;
 mod cause;
 mod conflict;
+mod demand;
 mod exchange;
 mod monitor;
 mod pacer;
@@ -30,6 +31,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use self::admission::Admission;
 use self::cause::Cause;
+pub use self::demand::Demand;
 use self::exchange::{Exchange, Receipt};
 pub use self::monitor::SyncWait;
 use self::monitor::{Monitor, Poll, Scene};
@@ -56,23 +58,6 @@ use crate::wire::status::{flag, Body, Incarnation, Mark, Status, StatusFrame};
 const HANDSHAKE: u8 = 3;
 /// The time to agree on a merged ring, beyond four join intervals.
 const MERGE_PATIENCE: Span = Span::from_millis(1000);
-
-/// What the membership protocol must do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Demand {
-    /// Leave the current ring or attempt, if any, and propose [`Supervisor::proposal`].
-    Gather,
-    /// The same with the classic protocol.
-    Open,
-    /// Merge with this node's ring by the classic protocol.
-    Merge(NodeId),
-    /// Install a ring of one now.
-    Singleton,
-    /// A proposal that had to wait may be permitted now.
-    Review,
-    /// A late member has answered.
-    RetransmitToken,
-}
 
 /// The lease protocol of one node.
 #[derive(Debug)]
@@ -259,6 +244,11 @@ impl Supervisor {
         let mut members = self.monitor.leases.nodes(|member| member.rejected.is_none());
         members.insert(members.partition_point(|node| *node < me), me);
         members
+    }
+
+    /// The lowest of these nodes that is on this node's ring, if that is protected.
+    pub fn first_host(&self, nodes: &[NodeId]) -> Option<NodeId> {
+        nodes.iter().copied().find(|node| self.position.protected && self.position.members.binary_search(node).is_ok())
     }
 
     fn permitted_from(&self, members: &[NodeId], env: &Env) -> Instant {
@@ -604,7 +594,7 @@ impl Supervisor {
             return None;
         }
         let guests = Some(self.admission.select(waited, env.now)).filter(|guests| !guests.is_empty())?;
-        let patience = Span(MERGE_PATIENCE.0 + 4 * env.config.join.0 + env.config.send_join.0);
+        let patience = Span(MERGE_PATIENCE.0 + 4 * env.config.join.0 + env.config.send_join.0 + env.join_round().0);
         self.admission.begin_merge([guests, self.position.members.clone()].concat(), Some(patience), env.now);
         Some(Demand::Gather)
     }
@@ -656,7 +646,10 @@ impl Supervisor {
 
     /// Asks the members whose status is due, or `all` that run.
     fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
-        let asked = self.monitor.leases.ask(all, self.monitor.budget.is_stalled(call.env.now), call.env.now);
+        // A busy large ring takes some time to rotate, and longer to change. A round of requests would prolong both.
+        let usual = self.monitor.leases.slack().0 * if self.position.phase == Phase::Settled { 1 } else { 2 };
+        let stalled = self.monitor.budget.is_stalled(Instant(call.env.now.0.saturating_sub(usual)));
+        let asked = self.monitor.leases.ask(all, stalled, call.env.now);
         asked.into_iter().for_each(|node| self.request_status(node, call));
     }
 
@@ -689,7 +682,10 @@ impl Supervisor {
     /// Asks the foreign nodes for their status, and advances admission.
     fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (env, now) = (call.env, call.env.now);
-        self.admission.due(now).into_iter().for_each(|node| self.request_status(node, call));
+        self.admission
+            .due(self.position.members.len(), now)
+            .into_iter()
+            .for_each(|node| self.request_status(node, call));
         if let Some(merge) = &self.admission.merge {
             if !merge.has_failed(&self.position, |node| self.admission.is_in_contact(node, now), env) {
                 return None;

@@ -9,6 +9,7 @@ mod backoff;
 mod exclusions;
 mod gather;
 mod loss;
+mod origin;
 mod round;
 
 use bytes::Bytes;
@@ -20,6 +21,7 @@ use self::backoff::{Announce, Backoff};
 use self::exclusions::{Exclusions, PROBE};
 use self::gather::GatherState;
 use self::loss::{Action, LossMonitor, Situation};
+use self::origin::Origin;
 use self::round::{broadcast_join, Round};
 use super::detector::Suspicion;
 use super::env::{log, send, Env, Outputs, View, ALL};
@@ -219,7 +221,7 @@ impl Membership {
             }
             join.proc.retain(|node| *node != env.me);
             join.failed.push(env.me);
-            broadcast_join(&Join { from: env.me, leaves: true, ..join }, None, outputs);
+            broadcast_join(&Join { from: env.me, leaves: true, ..join }, outputs);
         }
         (self.state, self.timers) = (State::Left, Timers::default());
         self.loss.stop();
@@ -297,7 +299,7 @@ impl Membership {
     fn withdraw(&mut self, call: &mut Call<'_>) -> Transition {
         let (me, seq) = (call.env.me, self.ring.seq);
         let join = Join { from: me, leaves: false, proc: self.members.clone(), failed: vec![me], ring_seq: seq };
-        broadcast_join(&join, None, call.outputs);
+        broadcast_join(&join, call.outputs);
         self.shift_to_gather(true, call);
         self.install_singleton(call)
     }
@@ -363,9 +365,7 @@ impl Membership {
             self.loss.doubts(&self.round.open, call.env, call.outputs);
             return Some(self.install_singleton(call));
         }
-        let (ring, addrs, entries) =
-            (self.next_ring(me), members.to_vec(), vec![CommitEntry::default(); members.len()]);
-        let token = CommitToken { token_seq: Seq(0), ring, retrans: 0, memb_index: 0, addrs, entries, lease: None };
+        let token = CommitToken::new(self.next_ring(me), members.to_vec(), self.round.is_marked());
         self.shift_to_commit(token, call)
     }
 
@@ -406,6 +406,7 @@ impl Membership {
             call.outputs.push_back(self.leaves.record(join.from).into());
         }
         let mark = frame.get(join.size()..).and_then(Mark::decode);
+        self.round.on_mark(join.from, mark.is_some());
         let demand = join.leaves.then(|| self.supervisor.on_leave(&join, call)).flatten();
         if join.leaves && self.supervisor.is_closed() {
             return self.on_demand(demand?, call);
@@ -553,10 +554,14 @@ impl Membership {
         };
         frame.resize(frame.len().max(size.saturating_sub(mark.map_or(0, |_| Mark::SIZE))), 0);
         mark.inspect(|mark| mark.encode(&mut frame));
-        send(call.outputs, ALL, Bytes::from(frame));
+        let frame = Bytes::from(frame);
+        match call.env.absent(&self.members).filter(|absent| mark.is_some() && absent.len() < self.members.len()) {
+            Some(absent) => absent.into_iter().for_each(|node| send(call.outputs, node, frame.clone())),
+            None => send(call.outputs, ALL, frame),
+        }
     }
 
-    /// The representative sends merge-detects while the ring has no other traffic, unless every node is a member.
+    /// The representative sends merge-detects while the ring multicasts nothing else, unless every node is a member.
     pub fn set_idle(&mut self, idle: bool, env: &Env) {
         if !idle {
             self.timers.merge_detect.stop();
@@ -565,7 +570,7 @@ impl Membership {
             && !self.timers.merge_detect.is_running()
             && env.listed.as_ref() != Some(&self.members)
         {
-            self.timers.merge_detect.set(env.now.after(env.config.merge));
+            self.timers.merge_detect.set(env.now.after(env.merge_interval(self.members.len())));
         }
     }
 
@@ -590,14 +595,13 @@ impl Membership {
             self.ring_seq_max = followed;
             return None;
         }
-        // An entry with another ring was written before this node restarted.
-        let complete = token.memb_index as usize == nodes && token.entries[own].ring == self.installed;
+        let complete = self.origin(call).is_complete(&token, own);
         match &mut self.state {
             State::Gather if self.round.proposed() == token.addrs && token.ring.seq > self.ring.seq => {
                 self.supervisor.permits(&token.addrs, call).then(|| self.shift_to_commit(token, call)).flatten()
             }
             State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
-                Some(self.shift_to_recovery(token))
+                Some(self.shift_to_recovery(token, call))
             }
             // A retransmission of the first rotation means that the second was lost, and must be sent again.
             State::Recovery { started: started @ false, .. }
@@ -619,12 +623,7 @@ impl Membership {
     fn shift_to_commit(&mut self, mut token: CommitToken, call: &mut Call<'_>) -> Option<Transition> {
         let at = token.memb_index as usize;
         token.addrs.get(at).filter(|node| **node == call.env.me && !call.installing)?;
-        token.entries[at] = CommitEntry { ring: self.installed, ..call.entry };
-        token.memb_index += 1;
-        // Members of the old ring whose aru is below the highest one need recovery.
-        let mut old: Vec<_> = token.entries[..=at].iter_mut().filter(|entry| entry.ring == self.installed).collect();
-        let highest = old.iter().map(|entry| entry.aru).reduce(Seq::later)?;
-        old.iter_mut().filter(|entry| entry.aru.is_before(highest)).for_each(|entry| entry.received = 0);
+        self.origin(call).sign(&mut token, at);
         self.adopt(token.ring, call);
         self.supervisor.on_commit(&mut token, at, call.env);
         self.counters.committed += 1;
@@ -632,11 +631,12 @@ impl Membership {
         Some(Transition::Commit(token))
     }
 
-    fn shift_to_recovery(&mut self, token: CommitToken) -> Transition {
-        // A member that restarted, or was on another ring meanwhile, reports another ring id.
-        let entries = token.addrs.iter().copied().zip(token.entries.iter().copied());
-        let (transitional, entries) =
-            entries.filter(|(node, entry)| entry.ring == self.installed && self.members.contains(node)).unzip();
+    fn origin(&self, call: &Call<'_>) -> Origin<'_> {
+        Origin { me: call.env.me, members: &self.members, entry: CommitEntry { ring: self.installed, ..call.entry } }
+    }
+
+    fn shift_to_recovery(&mut self, token: CommitToken, call: &Call<'_>) -> Transition {
+        let (transitional, entries) = self.origin(call).transitional(&token);
         self.counters.recovered += 1;
         self.supervisor.on_recovery(&token);
         self.state = State::Recovery { members: token.addrs.clone(), transitional, started: false };

@@ -1,17 +1,7 @@
 //! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers and
 //! rules of corosync 3.1. `docs/PROTOCOL.md` lists the differences from both.
 //!
-//! [`Ring`] only routes between these parts:
-//!
-//! | part | decides |
-//! |---|---|
-//! | `Membership` | which ring to form |
-//! | `FailureDetector` | when the ring is suspected to have failed |
-//! | `Supervisor` | within it, which nodes leave and join a leased ring |
-//! | `Ordering` | sequence numbers, retransmission, recovery and delivery |
-//! | `SendPolicy` | how much of the `Outbox` a token visit sends |
-//! | `TokenHold` | when the token stays at this node |
-//! | `TokenSender` | when the token is retransmitted |
+//! [`Ring`] only routes between its parts, which `docs/ARCHITECTURE.md` lists.
 //!
 //! Messages are opaque: values of type `M` if they stay on the node, and bytes otherwise.
 
@@ -28,6 +18,7 @@ pub mod number;
 mod ordering;
 mod outbox;
 mod queue;
+mod relay;
 mod send_policy;
 mod timer;
 mod token_sender;
@@ -62,8 +53,9 @@ use crate::seq::Seq;
 pub use crate::stats::RingCounters;
 use crate::stats::WindowStats;
 use crate::time::Instant;
+use crate::wire::bundle;
 use crate::wire::commit::CommitToken;
-use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY};
+use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY, RELAYED};
 use crate::wire::probe::Probe;
 use crate::wire::status::is_status;
 use crate::wire::token::Token;
@@ -157,6 +149,7 @@ impl<M> Ring<M> {
         if resize_frames {
             self.outbox.set_limit(self.policy.payload_limit());
         }
+        self.ordering.forwarder.limit = self.outbox.full_frame();
         let queue = &mut self.outbox.regular;
         queue.set_target(self.policy.queued_share(queue.limit(), &self.env));
     }
@@ -208,7 +201,7 @@ impl<M> Ring<M> {
         self.detector.on_input(&self.env);
         let mut at = 0;
         while at < run.len() {
-            if let Some(taken) = self.ordering.receive_run(run, at, self.membership.view(), &self.env) {
+            if let Some(taken) = self.ordering.receive_run(run, at, self.membership.view(), &self.env, outputs) {
                 self.detector.on_heartbeat(&self.env);
                 self.hold.on_frames(self.env.is_adaptive());
                 at += taken;
@@ -230,6 +223,9 @@ impl<M> Ring<M> {
             FrameType::CommitToken => {
                 let token = CommitToken::decode(&bytes, order).ok()?;
                 self.with_membership(outputs, |it, call| it.on_commit_token(token, call));
+            }
+            FrameType::HoldCancel if bundle::is_bundle(&bytes) => {
+                bundle::decode(&bytes, order)?.into_iter().try_for_each(|frame| self.on_frame(frame, outputs))?
             }
             FrameType::HoldCancel => {
                 let (ring, view) = (frame::decode_hold_cancel(&bytes, order).ok()?, self.membership.view());
@@ -253,15 +249,15 @@ impl<M> Ring<M> {
             // Another member has answered a retransmit request before it got here.
             if mcast.ring == view.ring {
                 self.policy.on_lost(mcast.seq);
-                self.ordering.on_relayed(mcast.seq);
+                self.ordering.on_repaired(mcast.seq);
             }
-        } else if ![ORDINARY, RECOVERY].contains(&header.encapsulated) {
+        } else if ![ORDINARY, RECOVERY, RELAYED].contains(&header.encapsulated) {
             return None;
         } else if !self.membership.accepts_frames(mcast.ring, &self.env) {
             self.with_membership(outputs, |it, call| it.on_foreign_frame(mcast.from, mcast.ring, call));
         } else if view.members.contains(&mcast.from) {
             self.hold.on_frames(true);
-            self.ordering.receive(mcast, frame, header.encapsulated == RECOVERY, &self.env);
+            self.ordering.receive(mcast, frame, view, &self.env, outputs);
         }
         Some(())
     }
@@ -356,8 +352,8 @@ impl<M> Ring<M> {
 
     fn prepare_ring(&mut self, members: usize) {
         self.stop_token();
-        // The new members have not announced a window yet.
-        self.env.features.adaptive_window = None;
+        // The new members have not announced these yet.
+        (self.env.features.adaptive_window, self.env.features.relay) = (None, false);
         self.sender.reset(members == 1, &self.env);
         self.policy.reset(members, &self.env);
         self.configure(false);
@@ -397,18 +393,18 @@ impl<M> Ring<M> {
         let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), env.now);
         log_any(outputs, LogLevel::Warning, took.and_then(|took| notices::late_token(took, &env.config)));
         let (new, quiet) = self.hold.on_token(token.seq);
-        self.membership.set_idle(new == 0, env);
+        self.membership.set_idle(new == 0 || token.relay, env);
         self.policy.correct(token, new, quiet);
         self.ordering.correct_flag(token, quiet);
 
-        let (hold, loss) = (self.hold.possible_hold(env), self.ordering.count_missing(token.seq));
+        let (hold, loss) = (self.hold.possible_hold(env), self.ordering.count_missing(token.seq, took, env));
         let rotation = took.map(|took| Rotation { took, hold, loss, ..Rotation::default() });
         self.policy.on_requests(token, self.ordering.stable());
         let received = self.ordering.received_after(self.policy.arrived_seq());
         if let Some((took, lossless)) = took.zip(self.policy.on_rotation(token, rotation, received, env)) {
             self.sender.on_loaded_rotation(took, lossless && !self.hold.is_idle());
         }
-        self.policy.exchange_feedback(token, self.membership.view(), env);
+        self.policy.exchange_feedback(token, self.ordering.missing(), self.membership.view(), env);
         if let Some((_, payload)) = self.policy.budget(env) {
             self.outbox.regular.resize(payload);
         }
@@ -474,7 +470,9 @@ impl<M> Ring<M> {
         if limit.bytes != u64::MAX && self.is_operational() {
             limit = self.outbox.fit(limit.frames, limit.bytes).map_or(limit, |frames| Sent { frames, bytes: u64::MAX });
         }
-        let new = self.ordering.originate(token, limit, &mut self.outbox, env, outputs);
+        let frames = limit.frames.min(self.outbox.backlog() as u32);
+        let to = self.policy.destination(frames, self.outbox.syncing, self.membership.view(), env);
+        let new = self.ordering.originate(token, limit, to, &mut self.outbox, env, outputs);
         self.policy.on_sent(token, earlier, new, self.sends_regular(), env);
         new.frames
     }
@@ -482,6 +480,7 @@ impl<M> Ring<M> {
     /// Forwards the token unless it is held.
     fn end_visit(&mut self, token: Option<Token>, outputs: &mut Outputs) {
         let members = self.membership.view().members;
+        self.ordering.forwarder.flush(&self.env, outputs);
         match token {
             Some(token) => self.sender.forward(&token, members, self.activity(), &self.env, outputs),
             None => self.sender.stop(),

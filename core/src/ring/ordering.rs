@@ -3,6 +3,7 @@
 //! A ring of one numbers its messages as soon as they are queued. It may skip building frames, but consumes the
 //! sequence numbers that they would take.
 
+mod forwarder;
 mod reassembler;
 mod recovery;
 mod window;
@@ -14,13 +15,14 @@ use bytes::Bytes;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
+use self::forwarder::Forwarder;
 pub use self::reassembler::Delivery;
 use self::reassembler::Reassembler;
 use self::recovery::Recovery;
 pub use self::window::WINDOW;
 use self::window::{Content, Entry, Window};
-use super::congestion::Loss;
-use super::env::{send, Env, Outputs, View, ALL};
+use super::congestion::{Loss, DELAY_TARGET};
+use super::env::{send, successor, Env, Outputs, View, ALL};
 use super::mutation::Mutation;
 use super::notices::Evidence;
 use super::outbox::Outbox;
@@ -28,8 +30,9 @@ use crate::pack::Packed;
 use crate::run::Run;
 use crate::seq::Seq;
 use crate::stats::RingCounters;
+use crate::time::Span;
 use crate::wire::commit::CommitEntry;
-use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, SAFE};
+use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, RECOVERY, RELAYED, SAFE};
 use crate::wire::token::{Token, RTR_MAX};
 
 /// Most missing frames that are tracked at a time.
@@ -76,12 +79,15 @@ pub struct Ordering<M> {
     last_aru: Seq,
     /// Missing frames, and for how many visits.
     missing: Vec<(Seq, u32)>,
+    /// The visits after which a missing frame is requested.
+    request_after: u32,
     /// Frames that the last visit retransmitted.
     retransmitted: Vec<Seq>,
     /// The first frame that a member missed, if it is this node's and another member has retransmitted it.
-    relayed: Option<Seq>,
+    repaired: Option<Seq>,
     /// Frames that this node has originated on any ring.
     originated: u32,
+    pub forwarder: Forwarder,
     pending: VecDeque<Pending<M>>,
     pub reassembler: Reassembler,
     counters: RingCounters,
@@ -94,9 +100,11 @@ impl<M> Ordering<M> {
             recovery: None,
             last_aru: env.rules.start(),
             missing: Vec::new(),
+            request_after: env.config.miss_count_const,
             retransmitted: Vec::new(),
-            relayed: None,
+            repaired: None,
             originated: 0,
+            forwarder: Forwarder::default(),
             pending: VecDeque::new(),
             reassembler: Reassembler::default(),
             counters: RingCounters::default(),
@@ -114,19 +122,33 @@ impl<M> Ordering<M> {
         self.recovery.as_mut().map_or(&mut self.window, |recovery| &mut recovery.window)
     }
 
-    /// Stores a received frame, a recovery copy if `is_copy`. Returns whether it is new.
+    /// Stores a received frame.
     #[inline]
-    pub fn receive(&mut self, mcast: Mcast, frame: Bytes, is_copy: bool, env: &Env) -> bool {
+    pub fn receive(&mut self, mcast: Mcast, frame: Bytes, view: View<'_>, env: &Env, outputs: &mut Outputs) {
+        let is_copy = mcast.encapsulated == RECOVERY;
         if let Some(recovery) = self.recovery.as_mut().filter(|_| is_copy) {
             recovery.on_copy(&frame);
         }
+        // The first members to install a ring begin to synchronize while the others still recover.
+        let circulates = view.operational || self.recovery.is_some();
+        let relayed = next_hop(mcast, view, env).filter(|_| circulates).map(|to| (to, frame.clone()));
         let content = if is_copy { Content::Copy(frame) } else { Content::Frames(frame.into()) };
-        self.live_mut().insert(Entry::received(mcast, content, env))
+        let is_new = self.live_mut().insert(Entry::received(mcast, content, env));
+        if let Some((to, frame)) = relayed.filter(|_| is_new) {
+            self.forwarder.push(to, frame.into(), env, outputs);
+        }
     }
 
     /// The fast path: stores consecutive agreed frames of a member, from frame `at` on, as one entry if no earlier
     /// frame is missing. Returns their number.
-    pub fn receive_run(&mut self, run: &Run, at: usize, view: View<'_>, env: &Env) -> Option<usize> {
+    pub fn receive_run(
+        &mut self,
+        run: &Run,
+        at: usize,
+        view: View<'_>,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) -> Option<usize> {
         if !view.operational || run.len() - at < 2 {
             return None;
         }
@@ -135,14 +157,18 @@ impl<M> Ordering<M> {
         let mcast = Mcast::decode(first, order).ok()?;
         let is_next = mcast.seq == self.window.my_aru().next() && self.window.my_aru() == self.window.high();
         let of_peer = mcast.ring == view.ring && mcast.from != env.me && view.members.contains(&mcast.from);
-        if !of_peer || mcast.encapsulated != ORDINARY || mcast.guarantee == SAFE || !is_next {
+        if !of_peer || ![ORDINARY, RELAYED].contains(&mcast.encapsulated) || mcast.guarantee == SAFE || !is_next {
             return None;
         }
         let follows = |(nth, frame): &(usize, &[u8])| {
             frame::follows(first, frame, order, *nth as u32) && Packed::decode(&frame[MCAST_HEADER..], order).is_ok()
         };
         let count = (at..run.len()).map(|at| run.frame(at)).enumerate().take_while(follows).count();
-        let (frames, content) = (count as u32, Content::Frames((count > 0).then(|| run.part(at..at + count))?));
+        let part = (count > 0).then(|| run.part(at..at + count))?;
+        if let Some(to) = next_hop(mcast, view, env) {
+            self.forwarder.push(to, part.clone(), env, outputs);
+        }
+        let (frames, content) = (count as u32, Content::Frames(part));
         self.window.insert(Entry { first: mcast.seq, frames, origin: mcast.from, safe: false, content });
         Some(count)
     }
@@ -160,8 +186,9 @@ impl<M> Ordering<M> {
     }
 
     /// Counts this visit for the frames up to `last` that are missing. A frame is lost at its second visit: at the
-    /// first, the token may just have overtaken it.
-    pub fn count_missing(&mut self, last: Seq) -> Loss {
+    /// first, the token may just have overtaken it. The rotation `took` so long, unless it is the first.
+    pub fn count_missing(&mut self, last: Seq, took: Option<Span>, env: &Env) -> Loss {
+        self.request_after = request_after(took.filter(|_| env.is_adaptive()), env.config.miss_count_const);
         let (mut loss, mut burst, mut missing) = (Loss::default(), 0, Vec::new());
         let mut old = self.missing.iter().peekable();
         self.live().each_missing(last, MISSING_MAX, |seq| {
@@ -175,6 +202,11 @@ impl<M> Ordering<M> {
         });
         self.missing = missing;
         loss
+    }
+
+    /// The frames that were missing at the last count.
+    pub fn missing(&self) -> usize {
+        self.missing.len()
     }
 
     /// Origin, frames and bytes of the entries after `seq`, newest first.
@@ -239,7 +271,7 @@ impl<M> Ordering<M> {
         self.counters.resent += u64::from(sent.frames);
         for &(seq, visits) in self.missing.iter().filter(|_| env.rules.on(Mutation::Asking)) {
             let request = (view.ring, seq);
-            if visits >= env.config.miss_count_const && token.rtr.len() < RTR_MAX && !token.rtr.contains(&request) {
+            if visits >= self.request_after && token.rtr.len() < RTR_MAX && !token.rtr.contains(&request) {
                 token.rtr.push(request);
                 self.counters.asked += 1;
             }
@@ -253,18 +285,20 @@ impl<M> Ordering<M> {
         u32::try_from(frames).unwrap_or(u32::MAX)
     }
 
-    /// Sends new frames within `limit`, at least one if it allows any.
+    /// Sends new frames within `limit`, at least one if it allows any. A single destination relays them.
     pub fn originate(
         &mut self,
         token: &mut Token,
         limit: Sent,
+        to: NodeId,
         outbox: &mut Outbox,
         env: &Env,
         outputs: &mut Outputs,
     ) -> Sent {
         let mut sent = Sent::default();
         while sent.frames < limit.frames && (sent.frames == 0 || sent.bytes < limit.bytes) {
-            let header = self.header(token.seq.next(), token.ring, env);
+            let encapsulated = if to == ALL { ORDINARY } else { RELAYED };
+            let header = Mcast { encapsulated, ..self.header(token.seq.next(), token.ring, env) };
             let (content, run, safe) = if let Some(recovery) = &mut self.recovery {
                 let Some(copy) = recovery.next_copy(header) else { break };
                 (Content::Copy(copy.clone()), copy.into(), false)
@@ -277,7 +311,10 @@ impl<M> Ordering<M> {
             token.seq = token.seq.plus(frames);
             self.originated = self.originated.wrapping_add(frames);
             self.live_mut().insert(Entry { first: header.seq, frames, origin: env.me, safe, content });
-            send(outputs, ALL, run);
+            match to {
+                ALL => send(outputs, ALL, run),
+                _ => self.forwarder.push(to, run, env, outputs),
+            }
         }
         sent
     }
@@ -296,15 +333,15 @@ impl<M> Ordering<M> {
     }
 
     /// Another member has retransmitted a frame of this node.
-    pub fn on_relayed(&mut self, seq: Seq) {
-        self.relayed = Some(seq).filter(|seq| *seq == self.last_aru.next()).or(self.relayed);
+    pub fn on_repaired(&mut self, seq: Seq) {
+        self.repaired = Some(seq).filter(|seq| *seq == self.last_aru.next()).or(self.repaired);
     }
 
     /// Whether the first frame that a member misses is this node's, and no other member seems to have it.
     pub fn is_only_holder(&self, me: NodeId) -> bool {
         let missing = self.last_aru.next();
         let entry = self.live().entries().take_while(|entry| entry.first.is_up_to(missing)).last();
-        self.relayed != Some(missing)
+        self.repaired != Some(missing)
             && entry.is_some_and(|it| it.origin == me && missing.distance_from(it.first) < it.frames)
     }
 
@@ -353,9 +390,10 @@ impl<M> Ordering<M> {
 
     /// The token has stopped. An incomplete recovery is abandoned.
     pub fn stop(&mut self, env: &Env) {
-        (self.recovery, self.relayed, self.last_aru) = (None, None, env.rules.start());
+        (self.recovery, self.repaired, self.last_aru) = (None, None, env.rules.start());
         self.missing.clear();
         self.retransmitted.clear();
+        self.forwarder.clear();
     }
 
     /// This node's entry for the commit token, without the ring id.
@@ -489,4 +527,16 @@ impl<M> Ordering<M> {
         self.recovery.iter().for_each(|recovery| recovery.window.check());
         assert!(self.missing.len() <= MISSING_MAX && self.retransmitted.len() <= RTR_MAX);
     }
+}
+
+/// The member to which a received frame is relayed. The chain ends before the frame's origin.
+#[inline]
+fn next_hop(mcast: Mcast, view: View<'_>, env: &Env) -> Option<NodeId> {
+    (mcast.encapsulated == RELAYED).then(|| successor(view.members, env.me)).filter(|to| *to != mcast.from)
+}
+
+/// `miss_count_const` is time for a late frame to arrive. Slow rotations give it that in fewer visits.
+fn request_after(rotation: Option<Span>, miss_count: u32) -> u32 {
+    let visits = rotation.map_or(u64::MAX, |took| (u64::from(miss_count) * DELAY_TARGET.0).div_ceil(took.0.max(1)));
+    visits.max(2).min(miss_count.into()) as u32
 }

@@ -3,12 +3,13 @@
 use evensong_proto::ids::NodeId;
 
 use super::congestion::{AdaptiveWindow, Bounds, Budget, Controller, Path, Rotation, RotationLoad, FRAME_MIN};
-use super::env::{Env, View};
+use super::env::{successor, Env, View, ALL, LARGE_RING};
 use super::frame_size::FrameSize;
 use super::lease::Terms;
 use super::mutation::Mutation;
 use super::ordering::{Sent, WINDOW};
 use super::outbox::Outbox;
+use super::relay::{Relay, LARGE_VISIT};
 use crate::config::{ADAPTIVE_MAX, MAX_MESSAGES};
 use crate::seq::Seq;
 use crate::stats::WindowStats;
@@ -65,11 +66,14 @@ pub struct SendPolicy {
     /// The argument with which the controller was selected.
     large_frames: bool,
     path: Path,
+    relay: Relay,
     /// The lowest overflow limit of any member, in bytes per rotation.
     limit: u64,
     /// The token's sequence number on its last arrival, and the load of the rotation that ended then.
     arrived_seq: Seq,
     load: RotationLoad,
+    /// That rotation lost nothing, and had small visits of many members.
+    many_small_visits: bool,
     /// Until then, other nodes count as sending heavily.
     contended_until: Instant,
     /// The latest visit and the backlog that it found: this node's part of the token's sums.
@@ -99,9 +103,11 @@ impl SendPolicy {
             bounds,
             large_frames,
             path: Path::default(),
+            relay: Relay::default(),
             limit: u64::MAX,
             arrived_seq: env.rules.start(),
             load: RotationLoad::default(),
+            many_small_visits: false,
             contended_until: Instant(0),
             sent: Sent::default(),
             backlog: 0,
@@ -215,19 +221,28 @@ impl SendPolicy {
             self.contended_until = env.now.after(CONTENDED_FOR);
         }
         self.load = load;
+        self.many_small_visits = lossless && load.frames as usize > LARGE_RING && load.largest < LARGE_VISIT;
         let (number, shared) =
             (token.token_seq.0 / (self.bounds.receivers as u32 + 1), env.now < self.light.shared_until);
-        let rotation = Rotation { number, load, lossless, shared, ..rotation };
+        let rotation = Rotation { number, load, lossless, shared, relayed: self.relay.is_on(), ..rotation };
         let was_long = self.path.is_long();
         self.controller.on_rotation(&rotation, &mut self.path, &self.bounds, env.now);
+        if env.features.relay && env.config.relay {
+            self.relay.on_rotation(&rotation, self.path.base(), env.now);
+        }
         if self.path.is_long() != was_long {
             self.configure(env);
         }
         (load.frames >= LOADED).then_some(lossless)
     }
 
-    /// Applies the other members' feedback in the token, and replaces this node's.
-    pub fn exchange_feedback(&mut self, token: &mut Token, view: View<'_>, env: &Env) {
+    /// Applies the other members' feedback in the token, and replaces this node's. It lacks `missing` frames.
+    pub fn exchange_feedback(&mut self, token: &mut Token, missing: usize, view: View<'_>, env: &Env) {
+        let was_relayed = self.relay.is_on();
+        token.relay = self.relay.exchange(token.relay && env.features.relay && env.config.relay, missing, env.now);
+        if was_relayed && !token.relay {
+            self.controller.on_direct(&self.bounds);
+        }
         let is_peer = |node: NodeId| node != env.me && view.members.contains(&node);
         if is_peer(token.light) {
             self.light.on_message(env.now);
@@ -256,6 +271,17 @@ impl SendPolicy {
         }
         let guaranteed = self.controller.guaranteed(env.config.window_size, view.members.len() as u32);
         allowed.min(env.config.window_size.saturating_sub(token.fcc).max(guaranteed))
+    }
+
+    /// Where so many new frames go: to all members, or to the successor, which relays them.
+    pub fn destination(&self, frames: u32, syncing: bool, view: View<'_>, env: &Env) -> NodeId {
+        // Each member has a small visit in every step of synchronization.
+        let is_large = view.operational && view.members.len() > LARGE_RING && env.is_large();
+        let is_bundled = is_large && (syncing || self.many_small_visits);
+        match if frames >= LARGE_VISIT { self.relay.is_on() } else { is_bundled && env.may_relay() } {
+            true => successor(view.members, env.me),
+            false => ALL,
+        }
     }
 
     /// Forgets a rate that has become stale while this node held the token.
@@ -349,7 +375,7 @@ impl SendPolicy {
             false => (self.bounds.frames(self.controller.window()), self.controller.share(1, &self.bounds)),
         };
         let frame = self.controller.budget(visit_frames).map_or(u64::MAX, |(_, frame)| frame).min(self.bounds.frame);
-        WindowStats { bytes: u64::from(frames) * frame, frames, visit_frames }
+        WindowStats { bytes: u64::from(frames) * frame, frames, visit_frames, relayed: self.relay.is_on() }
     }
 
     /// Asserts the invariants.

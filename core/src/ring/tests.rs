@@ -57,7 +57,10 @@ fn safe_frames_wait_unless_that_is_switched_off() {
             let header =
                 Mcast { encapsulated: 0, from: NodeId(9), seq: Seq(1), sent: 0, ring: RingId::default(), guarantee };
             let mut ordering = Ordering::<()>::new(&env);
-            ordering.receive(header, Bytes::from_static(b"frame"), false, &env) && ordering.awaits_safe()
+            let view = super::env::View { ring: header.ring, members: &[], operational: true };
+            ordering.receive(header, Bytes::from_static(b"frame"), view, &env, &mut Outputs::new());
+            assert_eq!(ordering.high(), header.seq);
+            ordering.awaits_safe()
         };
         assert_eq!((waits(3), waits(2)), (honour_safe, false));
     }
@@ -79,8 +82,10 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
             ring.packets(&Bytes::from(frame).into(), now, &mut outputs);
             ring.tick(now, &mut outputs);
         }
-        let joins = outputs.iter().filter(|output| matches!(output, Output::Send { .. })).count();
-        assert!((2..=5).contains(&joins), "{joins} joins among {count} nodes");
+        let joins = |outputs: &Outputs| outputs.iter().filter(|it| matches!(it, Output::Send { .. })).count();
+        assert!(joins(&outputs) <= 5, "{} joins among {count} nodes", joins(&outputs));
+        ring.tick(now.after(crate::time::Span(ring.env.join_round().0 / 2)), &mut outputs);
+        assert!(joins(&outputs) >= 2, "the changes are announced");
     }
 }
 

@@ -38,6 +38,8 @@ pub const CONGESTION_CONTROL: u64 = 1 << 8;
 pub const COMPACT_CPG: u64 = 1 << 3;
 /// Flag: the node exchanges [health summaries](super::summary).
 pub const SUMMARY: u64 = 1 << 9;
+/// Flag: the node relays frames to its successor. It implies [`CONGESTION_CONTROL`].
+pub const RELAY: u64 = 1 << 10;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

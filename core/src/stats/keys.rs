@@ -93,6 +93,7 @@ impl RingKeys {
             (TOKEN_ROTATION.to_owned(), Value::U64(stats.token_rotation.0)),
             ("stats.window.bytes".to_owned(), Value::U64(stats.window.bytes)),
             ("stats.window.frames".to_owned(), Value::U32(stats.window.frames)),
+            ("stats.window.relayed".to_owned(), Value::U8(stats.window.relayed.into())),
             ("stats.window.visit_frames".to_owned(), Value::U32(stats.window.visit_frames)),
         ]
     }

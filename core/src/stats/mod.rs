@@ -44,6 +44,8 @@ pub struct WindowStats {
     pub frames: u32,
     /// Frames per token visit.
     pub visit_frames: u32,
+    /// Whether large visits are relayed.
+    pub relayed: bool,
 }
 
 /// Frames by type.

@@ -12,6 +12,14 @@
 //! | 41+4n | 24n | their entries: previous ring id 12, aru 4, high delivered 4, received flag 4 |
 //! | 41+28n | 12+4n | optional [`LeaseOffer`]: `evl1`, two timeouts in milliseconds, the incarnations |
 //!
+//! A compact token has 1 in the header's `encapsulated` field, and in place of the members and their entries:
+//!
+//! | width | field |
+//! |---|---|
+//! | 2 | number s of distinct entries that are not empty |
+//! | 24s | these entries |
+//! | 8 each | runs of members with consecutive ids and one entry: first id 4, count 2, number of the entry 2 (0: empty) |
+//!
 //! The original does not convert an entry whose previous ring has the representative 0 when the
 //! frame comes from a machine of the other byte order (nobody has filled it in yet); the same
 //! here. Other bytes after the entries are ignored.
@@ -27,6 +35,7 @@ use crate::seq::Seq;
 
 /// The range of a ring's failure timeout, and so of `evensong.failure_timeout_ms`.
 pub const FAILURE_TIMEOUT_MS: RangeInclusive<u32> = 500..=3_600_000;
+const COMPACT: u8 = 1;
 const LEASE_MAGIC: [u8; 4] = *b"evl1";
 
 /// Size of a commit token without members.
@@ -52,6 +61,8 @@ pub struct CommitToken {
     pub entries: Vec<CommitEntry>,
     /// Present while every member that has forwarded the token uses fast membership.
     pub lease: Option<LeaseOffer>,
+    /// Its encoding, which only members with fast membership read.
+    pub compact: bool,
 }
 
 /// The terms of a leased ring: the highest timeouts of the members so far.
@@ -90,7 +101,13 @@ pub struct CommitEntry {
 }
 
 impl CommitToken {
-    /// Bytes of the frame for this many members, with its [`LeaseOffer`].
+    /// The token that a representative creates.
+    pub fn new(ring: RingId, addrs: Vec<NodeId>, compact: bool) -> CommitToken {
+        let entries = vec![CommitEntry::default(); addrs.len()];
+        CommitToken { token_seq: Seq(0), ring, retrans: 0, memb_index: 0, addrs, entries, lease: None, compact }
+    }
+
+    /// Bytes of the classic frame for this many members, with its [`LeaseOffer`].
     pub fn leased_size(members: usize) -> usize {
         COMMIT + (4 + COMMIT_ENTRY) * members + LEASE_MAGIC.len() + 2 * 4 + 4 * members
     }
@@ -99,19 +116,19 @@ impl CommitToken {
     pub fn encode(&self, from: NodeId, target: NodeId, order: Order, out: &mut Vec<u8>) {
         debug_assert!(self.addrs.len() == self.entries.len() && self.addrs.len() <= NODES_MAX);
         out.reserve(COMMIT + (4 + COMMIT_ENTRY) * self.addrs.len());
-        FrameHeader { order, kind: FrameType::CommitToken, encapsulated: 0, node: from, target }.encode(out);
+        let encapsulated = if self.compact { COMPACT } else { 0 };
+        FrameHeader { order, kind: FrameType::CommitToken, encapsulated, node: from, target }.encode(out);
         let mut writer = Writer::new(out, order);
         writer.u32(self.token_seq.0);
         write_ring(&mut writer, self.ring);
         writer.u32(self.retrans);
         writer.u32(self.memb_index);
         writer.count(self.addrs.len());
-        write_nodes(&mut writer, &self.addrs);
-        for entry in &self.entries {
-            write_ring(&mut writer, entry.ring);
-            writer.u32(entry.aru.0);
-            writer.u32(entry.high_delivered.0);
-            writer.u32(entry.received);
+        if self.compact {
+            write_compact(&mut writer, &self.addrs, &self.entries);
+        } else {
+            write_nodes(&mut writer, &self.addrs);
+            self.entries.iter().for_each(|entry| entry.encode(&mut writer));
         }
         if let Some(offer) = &self.lease {
             writer.bytes(&LEASE_MAGIC);
@@ -131,31 +148,83 @@ impl CommitToken {
         let at_index = reader.clone();
         let memb_index = reader.u32("memb_index")?;
         let at_count = reader.clone();
-        let count = reader.count(4 + COMMIT_ENTRY, NODES_MAX, "addr_entries")?;
+        let compact = FrameHeader::decode(bytes).is_ok_and(|header| header.encapsulated == COMPACT);
+        let count = reader.count(if compact { 0 } else { 4 + COMMIT_ENTRY }, NODES_MAX, "addr_entries")?;
         if count == 0 {
             return Err(at_count.error("addr_entries", Fault::Value));
         }
         if memb_index as usize > count {
             return Err(at_index.error("memb_index", Fault::TooMany));
         }
-        let addrs = read_nodes(&mut reader, count, "addr")?;
-        let mut entries = Vec::with_capacity(count);
-        for _ in 0..count {
-            entries.push(CommitEntry::decode(reader.take(COMMIT_ENTRY, "memb_list")?, order)?);
-        }
-        Ok(CommitToken {
-            token_seq,
-            ring,
-            retrans,
-            memb_index,
-            addrs,
-            entries,
-            lease: LeaseOffer::decode(reader, count),
-        })
+        let (addrs, entries) = match compact {
+            true => read_compact(&mut reader, count, order)?,
+            false => (read_nodes(&mut reader, count, "addr")?, read_entries(&mut reader, count, order)?),
+        };
+        let lease = LeaseOffer::decode(reader, count);
+        Ok(CommitToken { token_seq, ring, retrans, memb_index, addrs, entries, lease, compact })
     }
 }
 
+fn read_entries(reader: &mut Reader<'_>, count: usize, order: Order) -> Result<Vec<CommitEntry>, DecodeError> {
+    let bytes = reader.take(count * COMMIT_ENTRY, "memb_list")?;
+    let mut entries = Vec::with_capacity(count);
+    for entry in bytes.chunks(COMMIT_ENTRY) {
+        entries.push(CommitEntry::decode(entry, order)?);
+    }
+    Ok(entries)
+}
+
+fn write_compact(writer: &mut Writer<'_>, addrs: &[NodeId], entries: &[CommitEntry]) {
+    let (mut distinct, mut runs) = (vec![CommitEntry::default()], Vec::<(u32, u16, u16)>::new());
+    for (node, entry) in addrs.iter().zip(entries) {
+        let number = distinct.iter().position(|other| other == entry).unwrap_or_else(|| {
+            distinct.push(*entry);
+            distinct.len() - 1
+        }) as u16;
+        match runs.last_mut() {
+            Some((first, count, of)) if *of == number && first.checked_add((*count).into()) == Some(node.0) => {
+                *count += 1
+            }
+            _ => runs.push((node.0, 1, number)),
+        }
+    }
+    writer.u16(distinct.len() as u16 - 1);
+    distinct[1..].iter().for_each(|entry| entry.encode(writer));
+    for (first, count, number) in runs {
+        writer.u32(first);
+        writer.u16(count);
+        writer.u16(number);
+    }
+}
+
+fn read_compact(
+    reader: &mut Reader<'_>,
+    members: usize,
+    order: Order,
+) -> Result<(Vec<NodeId>, Vec<CommitEntry>), DecodeError> {
+    let count = reader.u16("distinct entries")?.into();
+    let distinct = [vec![CommitEntry::default()], read_entries(reader, count, order)?].concat();
+    let (mut addrs, mut entries) = (Vec::new(), Vec::new());
+    while addrs.len() < members {
+        let invalid = reader.error("run of members", Fault::Value);
+        let (first, count, number) = (reader.u32("first id")?, reader.u16("count")?, reader.u16("entry number")?);
+        let fits = (1..=members - addrs.len()).contains(&count.into());
+        let last = fits.then(|| first.checked_add(u32::from(count) - 1)).flatten();
+        let (last, entry) = last.zip(distinct.get(usize::from(number))).ok_or(invalid)?;
+        addrs.extend((first..=last).map(NodeId));
+        entries.resize(addrs.len(), *entry);
+    }
+    Ok((addrs, entries))
+}
+
 impl CommitEntry {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        write_ring(writer, self.ring);
+        writer.u32(self.aru.0);
+        writer.u32(self.high_delivered.0);
+        writer.u32(self.received);
+    }
+
     fn decode(bytes: &[u8], order: Order) -> Result<CommitEntry, DecodeError> {
         let is_empty = Reader::new(bytes, order).u32("memb_list.ring_id")? == 0;
         let mut reader = Reader::new(bytes, if is_empty { Order::NATIVE } else { order });

@@ -8,7 +8,7 @@
 //! | 0 | 2 | magic 0xC070; which way round it stands tells the sender's byte order |
 //! | 2 | 1 | version, 3 |
 //! | 3 | 1 | type |
-//! | 4 | 1 | encapsulated: 2 = ordinary, 1 = recovery copy; 0 in other types than mcast |
+//! | 4 | 1 | encapsulated: 2 = ordinary, 1 = recovery copy, 3 = relayed (evensong); 0 in other types than mcast |
 //! | 5 | 4 | node id: originator of a mcast, else who sent the frame |
 //! | 9 | 4 | target node id, 0 = all |
 //!
@@ -18,6 +18,7 @@
 //! Hold cancel (type 5): ring id @13; 25 in all. Receivers of the original compare its ring id
 //! as bytes, so between machines of unlike byte order it never fits there; here it is converted.
 
+use bytes::Bytes;
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId};
 
@@ -142,13 +143,25 @@ pub fn ring_of(frame: &[u8]) -> Option<RingId> {
 pub const ORDINARY: u8 = 2;
 /// Value of `encapsulated` in a recovery copy: the payload is a whole frame of an earlier ring.
 pub const RECOVERY: u8 = 1;
+/// Value of `encapsulated` in an ordinary frame that each member forwards to its successor.
+pub const RELAYED: u8 = 3;
 /// The guarantee of a safe frame; that of an agreed one is 0.
 pub const SAFE: u32 = 3;
+
+/// A multicast frame as it is retransmitted: its receivers do not relay it.
+pub fn direct(frame: Bytes) -> Bytes {
+    if frame.get(ENCAPSULATED_AT) != Some(&RELAYED) {
+        return frame;
+    }
+    let mut copy = frame.to_vec();
+    copy[ENCAPSULATED_AT] = ORDINARY;
+    copy.into()
+}
 
 /// Header of a multicast frame behind the common one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mcast {
-    /// [`ORDINARY`] or [`RECOVERY`]; the original takes anything but 1 for ordinary.
+    /// [`ORDINARY`], [`RECOVERY`] or [`RELAYED`]; corosync takes anything but 1 for ordinary.
     pub encapsulated: u8,
     /// Originator.
     pub from: NodeId,

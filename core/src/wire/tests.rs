@@ -86,7 +86,20 @@ fn token() -> impl Strategy<Value = Token> {
     let numbers = (seq(), seq(), seq(), node(), ring(), any::<[u32; 3]>());
     (numbers, vec((ring(), seq()), 0..=RTR_MAX)).prop_map(|((seq, token_seq, aru, aru_addr, ring, rest), rtr)| {
         let [backlog, fcc, retrans] = rest;
-        Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit: None, light: NodeId(0) }
+        Token {
+            seq,
+            token_seq,
+            aru,
+            aru_addr,
+            ring,
+            backlog,
+            fcc,
+            retrans,
+            rtr,
+            limit: None,
+            light: NodeId(0),
+            relay: false,
+        }
     })
 }
 
@@ -107,7 +120,7 @@ fn commit() -> impl Strategy<Value = CommitToken> {
         |(token_seq, ring, retrans, members, index)| {
             let memb_index = index.index(members.len() + 1) as u32;
             let (addrs, entries) = members.into_iter().unzip();
-            CommitToken { token_seq, ring, retrans, memb_index, addrs, entries, lease: None }
+            CommitToken { token_seq, ring, retrans, memb_index, addrs, entries, lease: None, compact: false }
         },
     )
 }
@@ -156,6 +169,38 @@ proptest! {
 }
 
 proptest! {
+    #[test]
+    fn compact_commit_tokens_round_trip_and_survive_damage(
+        token in commit(),
+        alike in 1usize..50,
+        at in any::<prop::sample::Index>(),
+        value in any::<u8>(),
+    ) {
+        let mut token = CommitToken { compact: true, ..token };
+        for member in (0..token.addrs.len()).filter(|member| member % alike != 0) {
+            token.addrs[member] = NodeId(token.addrs[member - 1].0.wrapping_add(1));
+            token.entries[member] = token.entries[member - 1];
+        }
+        for order in ORDERS {
+            let mut bytes = Frame::Commit(token.clone()).encode(order);
+            prop_assert_eq!(CommitToken::decode(&bytes, order), Ok(token.clone()));
+            let at = at.index(bytes.len());
+            prop_assert!(CommitToken::decode(&bytes[..at], order).is_err());
+            bytes[at] = value;
+            if let Ok(token) = CommitToken::decode(&bytes, order) {
+                prop_assert!(token.addrs.len() == token.entries.len() && token.addrs.len() <= NODES_MAX);
+            }
+        }
+    }
+
+    #[test]
+    fn the_relay_flag_round_trips(token in token()) {
+        let frame = Frame::Token(Token { relay: true, ..token });
+        for order in ORDERS {
+            prop_assert_eq!(Frame::decode(&frame.encode(order)), Ok(frame.clone()));
+        }
+    }
+
     #[test]
     fn hostile_bytes(bytes in vec(any::<u8>(), 0..2000), kind in 0u8..6, order in 0usize..2) {
         let kinds = [
@@ -241,7 +286,8 @@ fn members_of_a_commit_token_at_their_limits() {
         let entries = vec![CommitEntry::default(); NODES_MAX];
         let addrs = vec![NodeId(1); NODES_MAX];
         let (token_seq, ring) = (Seq(1), RingId::default());
-        let full = CommitToken { token_seq, ring, retrans: 0, memb_index: 384, addrs, entries, lease: None };
+        let full =
+            CommitToken { token_seq, ring, retrans: 0, memb_index: 384, addrs, entries, lease: None, compact: false };
         let mut bytes = Vec::new();
         full.encode(NodeId(1), NodeId(2), order, &mut bytes);
         assert_eq!(CommitToken::decode(&bytes, order), Ok(full));
@@ -271,6 +317,7 @@ fn entries_without_a_ring_stay_as_they_are() {
         addrs,
         entries,
         lease: None,
+        compact: false,
     };
     let mut bytes = Vec::new();
     commit.encode(NodeId(1), NodeId(2), order, &mut bytes);

@@ -15,7 +15,8 @@
 //! | 57 | 16 each | requests: ring id, seq |
 //!
 //! On a ring whose members all announce congestion control, 16 bytes of feedback may follow: the tag 0x45564c31,
-//! the node (0: none) and bytes of a [`Limit`], and the node with a light sender (0: none).
+//! the node (0: none) and bytes of a [`Limit`], and the node with a light sender (0: none). While the ring relays, a further
+//! word with the value 1 follows.
 //!
 //! Other bytes behind the requests are passed over, as the original does; a frame above 1500 bytes is
 //! refused, as its later versions do.
@@ -47,11 +48,11 @@ pub struct Limit {
     pub bytes: u32,
 }
 
-fn read_feedback(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId)> {
+fn read_feedback(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId, bool)> {
     let mut field = || reader.u32("feedback").ok();
     field().filter(|tag| *tag == FEEDBACK_TAG)?;
     let limit = Limit { node: NodeId(field()?), bytes: field()? };
-    Some(((limit.node != NodeId(0)).then_some(limit), NodeId(field()?)))
+    Some(((limit.node != NodeId(0)).then_some(limit), NodeId(field()?), field() == Some(1)))
 }
 
 /// The circulating right to send.
@@ -79,6 +80,8 @@ pub struct Token {
     pub limit: Option<Limit>,
     /// Likewise: the member whose light sender asks for short rotations; 0 for none.
     pub light: NodeId,
+    /// Likewise: large visits are relayed.
+    pub relay: bool,
 }
 
 impl Token {
@@ -96,6 +99,7 @@ impl Token {
             rtr: Vec::new(),
             limit: None,
             light: NodeId(0),
+            relay: false,
         }
     }
 
@@ -118,12 +122,15 @@ impl Token {
             write_ring(&mut writer, *ring);
             writer.u32(seq.0);
         }
-        if self.limit.is_some() || self.light != NodeId(0) {
+        if self.limit.is_some() || self.light != NodeId(0) || self.relay {
             let limit = self.limit.unwrap_or(Limit { node: NodeId(0), bytes: 0 });
             writer.u32(FEEDBACK_TAG);
             writer.u32(limit.node.0);
             writer.u32(limit.bytes);
             writer.u32(self.light.0);
+        }
+        if self.relay {
+            writer.u32(1);
         }
     }
 
@@ -147,7 +154,7 @@ impl Token {
         for _ in 0..count {
             rtr.push((read_ring(&mut reader)?, Seq(reader.u32("rtr_list.seq")?)));
         }
-        let (limit, light) = read_feedback(&mut reader).unwrap_or((None, NodeId(0)));
-        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit, light })
+        let (limit, light, relay) = read_feedback(&mut reader).unwrap_or_default();
+        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit, light, relay })
     }
 }

@@ -256,6 +256,7 @@ const EVENSONG: &[(&str, Kind)] = &[
     ("fast_membership", YES_NO),
     ("failure_timeout_ms", Int(*FAILURE_TIMEOUT_MS.start() as i64, *FAILURE_TIMEOUT_MS.end() as i64)),
     ("offload", YES_NO),
+    ("relay", YES_NO),
     ("aes_gcm", YES_NO),
     ("rt", YES_NO),
     ("lock_memory", YES_NO),

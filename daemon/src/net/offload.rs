@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use evensong_core::output::LogLevel;
 use evensong_core::run::Run;
 use evensong_core::seq::Seq;
-use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast};
+use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast, RELAYED};
 use evensong_core::wire::token::Token;
 use evensong_proto::ids::RingId;
 
@@ -99,9 +99,10 @@ impl Tracker {
             self.enter(token.ring);
             return follows_batch;
         }
-        let Some(Mcast { ring, seq, .. }) = data_header(run.frame(0)) else { return false };
+        let Some(Mcast { ring, seq, encapsulated, .. }) = data_header(run.frame(0)) else { return false };
         self.enter(ring);
-        let is_new = self.highest.is_none_or(|highest| highest.is_before(seq));
+        // The token behind a relayed frame may have been read already.
+        let is_new = encapsulated == RELAYED || self.highest.is_none_or(|highest| highest.is_before(seq));
         if is_new {
             self.advance(seq.plus(run.len() as u32 - 1));
         } else if let Some(sample) = self.samples.iter_mut().find(|sample| sample.first == seq) {

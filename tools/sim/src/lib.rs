@@ -9,6 +9,7 @@
 //! - [`clients`], [`payload`], [`quorum_device`]: programs and their messages
 //! - [`submission`], [`recorder`]: the calls into a node, and their replay
 //! - [`shaper`], [`workload`], [`measure`]: link bandwidth, programs with set rates, and what they achieve
+//! - [`growth`]: the costs of large rings
 //! - [`saf`]: programs that use the SA Forum services, and their checks
 //! - [`check`]: what must hold, with references
 //! - [`run`]: a run from beginning to end, and what became of it
@@ -22,6 +23,7 @@ pub mod check;
 pub mod clients;
 pub mod failover;
 pub mod faults;
+pub mod growth;
 pub mod host;
 pub mod knet;
 mod lists;

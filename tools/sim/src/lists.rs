@@ -25,6 +25,7 @@ impl World {
         let mut nodes: Vec<NodeId> = on_list.map(|(id, _)| NodeId(*id)).collect();
         nodes.sort_unstable();
         let fast_membership = if host.is_capable() { self.options.totem.fast_membership } else { Some(false) };
+        let relay = if host.is_capable() && !self.options.multicast { self.options.totem.relay } else { Some(false) };
         NodeConfig {
             data_path: if self.options.knet.is_some() { DataPath::Probed } else { DataPath::Unicast },
             node: host.id,
@@ -36,7 +37,7 @@ impl World {
             config_version: host.config_version,
             quorum: self.options.quorum.options(&all, host.votes),
             seed: crate::rng::mix(self.options.seed ^ u64::from(host.life) << 32 ^ at as u64),
-            totem: TotemConfig::derive(&TotemOptions { fast_membership, ..self.options.totem }, nodes.len()),
+            totem: TotemConfig::derive(&TotemOptions { fast_membership, relay, ..self.options.totem }, nodes.len()),
             readers: self.options.readers,
             saf: Default::default(),
             nodes,

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
+use evensong_sim::growth::Growth;
 use evensong_sim::knet::{over_knet, overloaded_by_corosync, KnetOptions};
 use evensong_sim::measure::Measurement;
 use evensong_sim::options::{Corosync, Options, Profile};
@@ -73,7 +74,9 @@ struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// Flood a shaped network and print throughput, drops and latency.
-    Measure(Measurement),
+    Measure(Box<Measurement>),
+    /// Print how the costs of membership changes and of an idle ring grow with the nodes.
+    Growth(Growth),
 }
 
 /// Sums over all seeds.
@@ -85,6 +88,8 @@ struct Sums {
     configs: u64,
     lives: u64,
     link_faults: u64,
+    /// Seeds in which frames were relayed.
+    relaying: u64,
     failed: u64,
     /// Seconds in virtual time.
     time: u64,
@@ -101,14 +106,20 @@ impl Sums {
         self.configs += report.configs;
         self.lives += report.lives;
         self.link_faults += report.link_faults;
+        self.relaying += u64::from(report.relayed > 0);
         self.time += report.time / 1_000_000_000;
     }
 }
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    if let Some(Command::Measure(measurement)) = &args.command {
-        return ExitCode::from(if measurement.run() { 0 } else { 10 });
+    match &args.command {
+        Some(Command::Measure(measurement)) => return ExitCode::from(if measurement.run() { 0 } else { 10 }),
+        Some(Command::Growth(growth)) => {
+            growth.run();
+            return ExitCode::SUCCESS;
+        }
+        None => {}
     }
     run::catch_panics();
     let first = args.seed.parse().unwrap_or_else(|_| hash_of(&args.seed));
@@ -147,6 +158,9 @@ fn main() -> ExitCode {
     println!("trace hash {:016x}", sums.hash);
     if sums.link_faults > 0 {
         println!("{} link faults", sums.link_faults);
+    }
+    if sums.relaying > 0 {
+        println!("{} seeds relayed frames", sums.relaying);
     }
     ExitCode::from(code)
 }

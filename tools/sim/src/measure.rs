@@ -44,6 +44,9 @@ pub struct Measurement {
     /// Send each frame once (udp) instead of once per peer (udpu).
     #[arg(long)]
     multicast: bool,
+    /// Never relay.
+    #[arg(long)]
+    direct: bool,
     /// Use knet, with one encrypted link.
     #[arg(long, conflicts_with = "multicast")]
     knet: bool,
@@ -120,7 +123,7 @@ impl Measurement {
         options.link.delay = u64::from(self.delay_us) * 1000;
         options.link.jitter = u64::from(self.jitter_us) * 1000;
         options.link.loss = self.loss;
-        options.totem.token = Some(self.token);
+        (options.totem.token, options.totem.relay) = (Some(self.token), Some(!self.direct));
         (options.totem.window_size, options.totem.max_messages) = (self.window_size, self.max_messages);
         // Token losses are counted, not fatal.
         options.steady = false;

@@ -76,6 +76,8 @@ pub struct Network {
     rng: Rng,
     /// What became of the frames.
     pub counters: Counters,
+    /// The copies that each host has sent.
+    pub sent_by: Vec<u64>,
     /// Copies of frames that are lost on purpose, by their number, and when the first of them was.
     lose: (Range<u64>, Option<u64>),
 }
@@ -84,7 +86,8 @@ impl Network {
     /// A network of so many hosts, all pairs alike.
     pub fn new(hosts: usize, link: Link, rng: Rng) -> Network {
         let pair = Pair { link, ..Pair::default() };
-        Network { hosts, pairs: vec![pair; hosts * hosts], rng, counters: Counters::default(), lose: (0..0, None) }
+        let (pairs, sent_by) = (vec![pair; hosts * hosts], vec![0; hosts]);
+        Network { hosts, pairs, rng, counters: Counters::default(), sent_by, lose: (0..0, None) }
     }
 
     /// The direction `from` → `to`.
@@ -148,6 +151,7 @@ impl Network {
     /// The same on one of several knet links, which keep no order among each other.
     pub fn send_on(&mut self, number: usize, queue: &mut Queue, now: u64, from: usize, to: usize, frame: &Bytes) {
         self.counters.sent += 1;
+        self.sent_by[from] += 1;
         let loses = self.loses(now);
         let pair = &mut self.pairs[from * self.hosts + to];
         if pair.cut {

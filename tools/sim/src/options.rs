@@ -49,12 +49,16 @@ pub enum Profile {
     Readers,
     /// The same with partitions, crashes and pauses.
     ReaderFaults,
+    /// Heavy senders behind slow uplinks, so that frames are relayed, with loss, partitions, crashes and pauses.
+    Relay,
     /// knet with 1 to 8 links that fail, flap, lose packets, change their MTU, and are added and removed.
     Links,
     /// Checkpoints, events, locks and messages under all kinds of faults.
     Saf,
     /// One bad node of any kind in a ring with fast membership, and sometimes a second failure.
     Failover,
+    /// The same with 64 to 256 nodes.
+    Large,
 }
 
 /// Load of the clients.
@@ -197,8 +201,10 @@ impl Corosync {
 impl Options {
     /// Draws the options of a run.
     pub fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options {
-        if profile == Profile::Failover {
-            return crate::failover::draw(seed, nodes);
+        match profile {
+            Profile::Failover => return crate::failover::draw(seed, nodes),
+            Profile::Large => return crate::failover::draw_large(seed, nodes),
+            _ => {}
         }
         let mut options = Options::draw_profile(seed, profile, nodes);
         match Rng::new(seed, 30).below(8) {
@@ -217,6 +223,9 @@ impl Options {
     }
 
     fn draw_profile(seed: u64, profile: Profile, nodes: Option<usize>) -> Options {
+        if profile == Profile::Relay {
+            return crate::workload::draw_relay(seed, nodes);
+        }
         if matches!(profile, Profile::Congestion | Profile::Readers | Profile::ReaderFaults) {
             return crate::workload::draw(seed, profile, nodes);
         }
@@ -469,6 +478,8 @@ fn draw_faults(rng: &mut Rng, profile: Profile) -> Vec<Kind> {
         | Profile::Congestion
         | Profile::Readers
         | Profile::ReaderFaults
+        | Profile::Relay
+        | Profile::Large
         | Profile::Failover => &[],
         Profile::Partition | Profile::Plain => &[Partition, OneWay, Pair, Isolate],
         Profile::Crash => &[Crash, Stop, Trap],

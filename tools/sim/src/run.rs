@@ -58,6 +58,8 @@ pub struct Report {
     pub lives: u64,
     /// Link faults injected.
     pub link_faults: u64,
+    /// Frames that were sent to be relayed, at every hop.
+    pub relayed: u64,
     /// Virtual time that passed, in nanoseconds.
     pub time: u64,
     /// Hash of everything that happened.
@@ -98,6 +100,7 @@ pub fn report(world: &World, outcome: Outcome) -> Report {
         configs: world.checker.configs.len() as u64,
         lives: world.lives,
         link_faults: world.knet.as_ref().map_or(0, |knet| knet.injector.faults),
+        relayed: world.checker.relayed,
         time: world.now,
         hash: world.trace.hash,
         lines: world.trace.lines().map(str::to_owned).collect(),

@@ -53,6 +53,7 @@ pub fn frame(bytes: &[u8]) -> String {
             format!("commit token of {}, hop {}, entry {} of {}", ring(17), number(13), number(33), number(37))
         }
         Some(5) if is_status(bytes) => StatusFrame::decode(bytes).map_or("truncated status".to_owned(), status),
+        Some(5) if evensong_core::wire::bundle::is_bundle(bytes) => format!("bundle of {length} bytes"),
         Some(5) => format!("hold cancel for {}", ring(13)),
         _ => format!("{length} bytes of noise"),
     }

@@ -295,7 +295,7 @@ fn a_cut_between_a_host_and_a_guest_during_installation_keeps_the_other_hosts_in
 #[test]
 fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
     // With two guests, the ring of three hosts has no node to spare.
-    for (nodes, guests, passes, within_ms) in [(5, 0, 170, 15_000), (5, 2, 200, 35_000), (16, 0, 400, 31_000)] {
+    for (nodes, guests, passes, within_ms) in [(5, 0, 110, 15_000), (5, 2, 114, 35_000), (16, 0, 160, 31_000)] {
         for (bad, inbound, outbound) in [0, 1].map(|bad| [(bad, true, false), (bad, false, true)]).concat() {
             let mut scenario = Scenario::with(Case { nodes, setting: None, bad }.options());
             scenario.wait_for_one_ring(3000);

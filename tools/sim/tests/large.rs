@@ -1,6 +1,7 @@
 //! Rings of many nodes, on virtual time: they form, deliver, lose a member and take it in again, fall
 //! apart and heal. A debug build has an eighth of the nodes.
 
+use evensong_sim::growth::Costs;
 use evensong_sim::options::ClientLoad;
 use evensong_sim::scenario::{rounds, Scenario};
 
@@ -54,4 +55,23 @@ fn as_many_nodes_as_a_ring_may_have_form_one_and_lose_a_member() {
     scenario.run(1000);
     scenario.wait_for_one_ring(scenario.settle_ms());
     delivers(&mut scenario);
+}
+
+fn assert_targets(costs: Costs) {
+    assert!(costs.start.ms <= 10_000 && costs.crash.ms <= 1000 && costs.silence_ms <= 31_000, "{costs:?}");
+    assert!(costs.before_sync <= 20 && costs.idle.max(costs.idle_incomplete) <= 60, "{costs:?}");
+}
+
+#[test]
+fn a_crash_costs_each_node_a_few_datagrams() {
+    assert_targets(Costs::of(32));
+}
+
+#[test]
+#[ignore = "minutes of simulation: make sim-large runs it"]
+fn no_cost_of_a_node_grows_faster_than_the_ring() {
+    let [small, large] = [16, 256].map(Costs::of);
+    assert_targets(large);
+    let each = |it: Costs| [it.start.datagrams, it.idle, it.idle_incomplete, it.crash.datagrams, it.restart.datagrams];
+    assert!(each(small).into_iter().zip(each(large)).all(|(small, large)| large <= 16 * small), "{small:?} {large:?}");
 }

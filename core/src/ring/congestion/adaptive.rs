@@ -11,6 +11,10 @@ use crate::time::{Instant, Span};
 
 /// The delay target while a light sender shares the ring with a heavy one.
 pub(super) const DELAY_TARGET_SHARED: Span = Span(150_000);
+/// The delay that a relayed rotation may have for each receiver: that of corosync's visit at 100 Mbit/s.
+const RELAY_DELAY: Span = Span::from_millis(2);
+/// If a member fails, recovery sends a relayed rotation directly. That may take this long.
+const RELAY_RECOVERY: Span = Span::from_millis(200);
 /// Most bytes per rotation on a path that has not been measured: corosync's default in jumbo frames.
 const UNMEASURED_MAX: u64 = WINDOW_SIZE as u64 * 9216;
 
@@ -75,6 +79,10 @@ impl Controller for AdaptiveWindow {
         self.window = scale(self.window, new.frame, old.frame);
     }
 
+    fn on_direct(&mut self, bounds: &Bounds) {
+        self.window = self.window.min((self.window / bounds.receivers.max(1)).max(unmeasured(bounds)));
+    }
+
     fn expire(&mut self, path: &Path, bounds: &Bounds, now: Instant) {
         if !path.is_long() && now.since(self.validated) > VALID_FOR {
             self.window = self.window.min(unmeasured(bounds));
@@ -82,7 +90,7 @@ impl Controller for AdaptiveWindow {
     }
 
     fn on_rotation(&mut self, rotation: &Rotation, path: &mut Path, bounds: &Bounds, now: Instant) {
-        let Rotation { took, hold, load, loss, shared, .. } = *rotation;
+        let Rotation { took, hold, load, loss, shared, relayed, .. } = *rotation;
         let Bounds { frame, timeout, receivers, .. } = *bounds;
         // The smallest window that allows this load.
         let for_visit = (u64::from(load.largest) * bounds.initial()).div_ceil(MAX_MESSAGES.into());
@@ -106,10 +114,16 @@ impl Controller for AdaptiveWindow {
         let delay = took.0.saturating_sub(path.base().0).max(1);
         let least_delay = delay.saturating_sub(hold.0).max(1);
         let target = delay_target(path.base(), shared).min(timeout.0 / 8);
+        // Every hop idles the sender's link, so a relayed visit may take as long as corosync's direct one.
+        let relay_target = match relayed && !shared {
+            true => (RELAY_DELAY.0 * receivers).min(RELAY_RECOVERY.0 / receivers).min(timeout.0 / 8),
+            false => 0,
+        };
         let fits = |delay: u64| {
             // Delay takes the window below corosync's only when the token timeout is at risk.
             let floor = if filled { scale(used, timeout.0 / 4, delay) } else { self.window };
-            scale(used, target, delay).max(floor.min(bounds.initial()))
+            let relay_floor = scale(used, relay_target, delay).min(bounds.initial() * receivers);
+            scale(used, target, delay).max(floor.min(bounds.initial())).max(relay_floor)
         };
         // Time for which the token may have been held neither grows nor shrinks the window.
         let fitting = self.window.clamp(fits(delay), fits(least_delay));

@@ -20,6 +20,8 @@ pub struct Rotation {
     pub lossless: bool,
     /// A light sender is expected to wait for a heavy one.
     pub shared: bool,
+    /// Its large visits were relayed.
+    pub relayed: bool,
 }
 
 /// The new frames of one rotation.

@@ -74,7 +74,7 @@ impl Link {
         let load = RotationLoad { frames, largest: frames, ..RotationLoad::default() };
         self.rotations += 1;
         let Link { hold, shared, rotations: number, .. } = *self;
-        let rotation = Rotation { took, hold, number, load, loss, shared, lossless: lost == 0 };
+        let rotation = Rotation { took, hold, number, load, loss, shared, lossless: lost == 0, relayed: false };
         self.congestion.on_rotation(&rotation, &mut self.path, &self.bounds, self.now);
         self.congestion.set_limit(self.congestion.overflow_limit().unwrap_or(u64::MAX));
         (self.sent, self.dropped) = (self.sent + frames, self.dropped + lost);

@@ -23,6 +23,10 @@ use crate::wire::status::{flag, Incarnation, Mark, Status};
 pub const PERIOD: Span = Span::from_millis(200);
 /// A longer gap breaks the contact.
 const GAP: Span = Span(3 * PERIOD.0);
+/// The pairs of nodes that ask each other at that interval. More wait longer, or a large ring that starts would not form.
+const FULL_RATE_PAIRS: u64 = 512;
+/// The most periods between two requests.
+const PERIODS_MAX: u64 = 32;
 /// A foreign node is asked for this long after its last frame.
 const INTEREST: Span = Span::from_millis(3000);
 /// How long its flags are remembered.
@@ -40,6 +44,10 @@ struct Foreign {
     running: Option<(Instant, Instant)>,
     reported: bool,
     poll_until: Instant,
+    /// The periods between its last request and the next, and how many of them remain.
+    periods: (u64, u64),
+    /// What the pause between requests adds to the limits above.
+    slack: Span,
     flags: u16,
     flags_at: Instant,
     members: Vec<NodeId>,
@@ -48,14 +56,28 @@ struct Foreign {
 
 impl Foreign {
     fn contact_since(&self, now: Instant) -> Option<Instant> {
-        self.contact.filter(|(_, last)| now.since(*last) <= GAP).map(|(since, _)| since)
+        self.contact.filter(|(_, last)| now.since(*last).0 <= GAP.0 + self.slack.0).map(|(since, _)| since)
     }
 
     /// Whether it has been running for a while without any two-way contact.
     fn is_unreachable(&self, now: Instant) -> bool {
+        let (patience, interest) = (Span(PATIENCE.0 + self.slack.0), Span(INTEREST.0 + self.slack.0));
         let running =
-            self.running.is_some_and(|(since, last)| now.since(since) > PATIENCE && now.since(last) <= INTEREST);
-        running && self.contact.is_none_or(|(_, last)| now.since(last) > PATIENCE)
+            self.running.is_some_and(|(since, last)| now.since(since) > patience && now.since(last) <= interest);
+        running && self.contact.is_none_or(|(_, last)| now.since(last) > patience)
+    }
+
+    /// Counts a period, and returns whether a request is due. The intervals double up to `most` periods.
+    fn take_turn(&mut self, most: u64) -> bool {
+        let (interval, remaining) = self.periods;
+        let is_due = remaining.min(most) <= 1;
+        let next = (2 * interval).clamp(1, most);
+        self.periods = if is_due { (next, next) } else { (interval, remaining.min(most) - 1) };
+        if is_due {
+            // The contact must last until the answer to this request.
+            self.slack = Span(GAP.0 * (most.max(interval) - 1));
+        }
+        is_due
     }
 
     fn says(&self, flag: u16, now: Instant) -> bool {
@@ -117,14 +139,24 @@ impl Admission {
         }
     }
 
-    /// The nodes to ask now. The timer runs while there are any.
-    pub fn due(&mut self, now: Instant) -> Vec<NodeId> {
-        self.foreign.retain(|_, foreign| now < foreign.poll_until.max(foreign.flags_at.after(MEMORY)));
-        let nodes: Vec<NodeId> = self.nodes(|foreign| now < foreign.poll_until);
-        if !nodes.is_empty() || self.merge.is_some() {
+    /// The nodes to ask now, by one of so many `members`. The timer runs while there are any to ask.
+    pub fn due(&mut self, members: usize, now: Instant) -> Vec<NodeId> {
+        let is_polled = |foreign: &Foreign| now < foreign.poll_until.after(foreign.slack);
+        self.foreign.retain(|_, foreign| is_polled(foreign) || now < foreign.flags_at.after(MEMORY));
+        let polled = self.nodes(is_polled).len();
+        if polled > 0 || self.merge.is_some() {
             self.timer.set(now.after(PERIOD));
         }
-        nodes
+        // The nodes outside the largest ring exchange statuses with all others.
+        let largest = self.foreign.values().map(|foreign| foreign.members.len()).fold(members, usize::max);
+        let pairs = (members + polled).saturating_sub(largest) * (members + polled);
+        let periods = (pairs as u64 / FULL_RATE_PAIRS).clamp(1, PERIODS_MAX);
+        let is_due = |(node, foreign): (&NodeId, &mut Foreign)| {
+            // The representative of a protected ring decides from the latest statuses.
+            let decides = foreign.flags & flag::PROTECTED != 0 && foreign.members.first() == Some(node);
+            (is_polled(foreign) && (foreign.take_turn(periods) || decides)).then_some(*node)
+        };
+        self.foreign.iter_mut().filter_map(is_due).collect()
     }
 
     fn nodes(&self, selected: impl Fn(&Foreign) -> bool) -> Vec<NodeId> {

@@ -248,7 +248,8 @@ impl Monitor {
         let previous = std::mem::replace(&mut self.polled, now);
         // A member also holds up the ring if its joins are lost. While one is being removed, joins wait for that.
         let gathering = scene.phase == Phase::Gather && !self.leases.has_rejected() && self.reports().next().is_none();
-        let joins_due = Some(self.gather_began).filter(|began| gathering && now.since(*began) > STALL);
+        let to_all = self.gather_began.after(scene.env.gather_patience());
+        let joins_due = Some(self.gather_began).filter(|_| gathering && now.since(to_all) > STALL);
         for (node, member) in self.leases.all_mut() {
             let Some(asked) = member.awaited.take() else { continue };
             let missed =

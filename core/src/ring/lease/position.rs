@@ -8,6 +8,9 @@ use crate::time::Instant;
 use crate::wire::commit::CommitToken;
 use crate::wire::status::{flag, Mark};
 
+/// The further rounds of joins from all to all that an open gather may take.
+const JOIN_ROUNDS: u64 = 5;
+
 /// The state of the membership protocol, as far as leases depend on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
@@ -79,9 +82,10 @@ impl Position {
         std::mem::replace(&mut self.phase, Phase::Gather)
     }
 
-    /// Whether the change of the ring has lasted a token timeout.
+    /// Whether the change of the ring has lasted a token timeout, beyond the joins of a large ring.
     pub fn is_slow(&self, env: &Env) -> bool {
-        self.is_forming() && env.now.since(self.ended) >= env.base_token()
+        let joins = if self.open { JOIN_ROUNDS * env.join_round().0 } else { 0 };
+        self.is_forming() && env.now.since(self.ended).0 >= env.gather_patience().0 + joins
     }
 
     /// The least size of a membership frame that concerns `nodes`. A path that passes these frames but not the larger

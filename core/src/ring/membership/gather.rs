@@ -114,6 +114,8 @@ pub(super) struct GatherState {
     proposal: Proposal,
     /// The set of nodes that this one receives from has changed since its last join.
     changed: bool,
+    /// The nodes that were added to it.
+    unanswered: BTreeSet<NodeId>,
     /// Pairs of live nodes that cannot share a ring.
     conflicts: Vec<(NodeId, NodeId)>,
     /// The member that prevented consensus at the last check.
@@ -168,6 +170,7 @@ impl GatherState {
         }
         let is_first = self.heard.insert(node, now).is_none();
         self.changed |= is_first;
+        self.unanswered.extend(is_first.then_some(node));
         is_first || is_back || is_new
     }
 
@@ -454,6 +457,15 @@ impl GatherState {
         let join = Join { from: self.me, leaves: false, proc: self.proposal.proc.clone(), failed, ring_seq };
         let hears = self.heard.keys().copied().collect();
         (join, Hearing { hears, misses: misses.into_iter().collect() })
+    }
+
+    /// The nodes that need a changed join: the representative, and those that were heard for the first time.
+    /// `None`: all do, because this node is the representative or some node is missed.
+    pub fn take_audience(&mut self) -> Option<BTreeSet<NodeId>> {
+        let mut audience = std::mem::take(&mut self.unanswered);
+        let first = self.proposal.members.first().filter(|first| **first != self.me)?;
+        audience.insert(*first);
+        (self.is_undisputed() && !self.listening).then_some(audience)
     }
 
     /// The live nodes outside `members`, each with the members that it conflicts with.

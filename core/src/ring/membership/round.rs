@@ -2,16 +2,20 @@
 //!
 //! An open gather is the classic one, and finds the members from the joins. In a closed gather, leases and admission
 //! decide the proposal, and joins only confirm it. A node sends its closed join when the safety rule permits that ring.
+//!
+//! Joins from all to all are a quadratic cost, and only the representative needs every one. So the others get a closed
+//! join only if the ring is late, and in a large open gather not every change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::gather::GatherState;
 use super::Call;
-use crate::ring::env::{send, Env, Outputs, ALL};
+use crate::config::DataPath;
+use crate::ring::env::{send, successor, Env, Outputs, ALL, LARGE_RING};
 use crate::ring::lease::Supervisor;
 use crate::ring::mutation::Mutation;
 use crate::ring::timer::{Jitter, Timer};
@@ -49,7 +53,12 @@ pub struct Round {
     ended: BTreeSet<NodeId>,
     /// The number of this node's ring, for its joins.
     ring_seq: u64,
+    began: Instant,
+    /// The last join of this gather, and the last one to all nodes.
     join_sent: Instant,
+    broadcast_at: Option<Instant>,
+    /// The nodes whose last join had no mark.
+    unmarked: BTreeSet<NodeId>,
     join: Timer,
     consensus: Timer,
     jitter: Jitter,
@@ -70,8 +79,9 @@ impl Round {
             true => self.open.restart(env.now),
             false => self.open.begin(env.me, members, env.now),
         }
-        (self.closed, self.ring_seq) = (closed.then(Closed::default), ring_seq);
+        (self.closed, self.ring_seq, self.began) = (closed.then(Closed::default), ring_seq, env.now);
         self.ended.clear();
+        self.broadcast_at = None;
         self.stop();
         self.join.set(env.now.after(env.config.join));
         self.consensus.set(env.now.after(env.config.consensus));
@@ -101,8 +111,12 @@ impl Round {
         self.closed.as_ref().map_or(self.open.known_nodes(), |closed| closed.proposal.len()) as u64
     }
 
+    fn all_to_all(&self, env: &Env) -> Span {
+        Span(if self.is_closed() { 0 } else { env.join_round().0 })
+    }
+
     pub fn join_interval(&self, env: &Env) -> Span {
-        let interval = env.config.join.0 * (self.nodes() / NODES_PER_INTERVAL);
+        let interval = self.all_to_all(env).0.max(env.config.join.0 * (self.nodes() / NODES_PER_INTERVAL));
         Span(interval.min(env.config.consensus.0 / JOINS_MIN).max(env.config.join.0))
     }
 
@@ -133,7 +147,8 @@ impl Round {
     pub fn review(&mut self, supervisor: &mut Supervisor, call: &mut Call<'_>) -> bool {
         let (env, nodes) = (call.env, self.nodes());
         // Without a gap, each peer's first join would trigger one to all. A round of joins takes quadratic time.
-        let gap = Span((JOIN_COST.0 * nodes * (nodes / 2).max(1)).min(self.join_interval(env).0 / 4));
+        let round = (JOIN_COST.0 * nodes * (nodes / 2).max(1)).max(self.all_to_all(env).0);
+        let gap = Span(round.min(self.join_interval(env).0 / 4));
         let earliest = self.join_sent.after(gap);
         if self.open.has_many_conflicts() {
             // The join timer reviews everything that has arrived by then at once.
@@ -150,7 +165,8 @@ impl Round {
 
     fn send_join(&mut self, supervisor: &mut Supervisor, call: &mut Call<'_>) {
         let Env { me, now, has_peers, .. } = *call.env;
-        self.join.set(now.after(self.join_interval(call.env)));
+        let interval = self.join_interval(call.env);
+        self.join.set(now.after(interval));
         let (join, hearing) = match &self.closed {
             None => self.open.join_message(self.ring_seq),
             Some(Closed { permitted: false, .. }) => return,
@@ -162,8 +178,49 @@ impl Round {
         self.join_sent = now;
         if has_peers {
             let size = supervisor.padding(join.proc.len(), call);
-            broadcast_join(&join, Some(Trailers { hearing, mark: supervisor.mark(now), size }), call.outputs);
+            let frame = encode(&join, &hearing, supervisor.mark(now), size);
+            match self.audience(supervisor, call.env) {
+                Some(nodes) => nodes.into_iter().for_each(|node| send(call.outputs, node, frame.clone())),
+                None => {
+                    self.broadcast_at = Some(now);
+                    send(call.outputs, ALL, frame);
+                }
+            }
+            self.join.hasten(self.broadcast_at.filter(|_| !self.is_closed()).unwrap_or(now).after(interval));
         }
+    }
+
+    /// The nodes that get this node's join; `None` for all.
+    fn audience(&mut self, supervisor: &Supervisor, env: &Env) -> Option<BTreeSet<NodeId>> {
+        let Some(Closed { proposal, .. }) = &self.closed else {
+            let is_repeat = self.broadcast_at.is_none_or(|at| env.now.since(at) >= self.join_interval(env));
+            let is_large = env.nodes > LARGE_RING && supervisor.mark(env.now).is_some() && self.is_marked();
+            return self
+                .open
+                .take_audience()
+                .filter(|_| is_large && !is_repeat && env.data_path != DataPath::Multicast);
+        };
+        // The representative's join starts the gather, and the first host's invites the guests of a merge.
+        // A member that hears neither learns of it from its predecessor.
+        let first = *proposal.first().filter(|first| **first != env.me)?;
+        let is_late = env.now.since(self.began) >= env.gather_patience();
+        (!is_late && supervisor.first_host(proposal) != Some(env.me))
+            .then(|| [first, successor(proposal, env.me)].into())
+    }
+
+    /// Records whether a node's join had a mark.
+    pub fn on_mark(&mut self, node: NodeId, is_marked: bool) {
+        if is_marked {
+            self.unmarked.remove(&node);
+        } else if self.unmarked.len() < NODES_MAX {
+            self.unmarked.insert(node);
+        }
+    }
+
+    /// Whether no proposed member has sent a join without a mark. Once all agree, all read a compact commit token.
+    pub fn is_marked(&self) -> bool {
+        let is_proposed = |node: &NodeId| self.proposed().binary_search(node).is_ok();
+        self.is_closed() || self.unmarked.len() < NODES_MAX && !self.unmarked.iter().any(is_proposed)
     }
 
     /// Records a member's or guest's closed join.
@@ -234,22 +291,19 @@ impl Round {
     }
 }
 
-/// The end of a join, which only evensong reads.
-pub struct Trailers {
-    hearing: Hearing,
-    mark: Option<Mark>,
-    /// Zeros before the mark pad the frame to this size.
-    size: usize,
-}
-
-/// Sends a join to all nodes.
-pub fn broadcast_join(join: &Join, trailers: Option<Trailers>, outputs: &mut Outputs) {
+/// A join with the trailers that only evensong reads. Zeros before the mark pad it to `size`.
+fn encode(join: &Join, hearing: &Hearing, mark: Option<Mark>, size: usize) -> Bytes {
     let mut frame = Vec::new();
     join.encode(Order::NATIVE, &mut frame);
-    if let Some(Trailers { hearing, mark, size }) = trailers {
-        hearing.encode(&join.proc, &mut frame);
-        frame.resize(frame.len().max(size.saturating_sub(Mark::SIZE)), 0);
-        mark.inspect(|mark| mark.encode(&mut frame));
-    }
+    hearing.encode(&join.proc, &mut frame);
+    frame.resize(frame.len().max(size.saturating_sub(Mark::SIZE)), 0);
+    mark.inspect(|mark| mark.encode(&mut frame));
+    frame.into()
+}
+
+/// Sends a join without trailers to all nodes.
+pub fn broadcast_join(join: &Join, outputs: &mut Outputs) {
+    let mut frame = Vec::new();
+    join.encode(Order::NATIVE, &mut frame);
     send(outputs, ALL, Bytes::from(frame));
 }

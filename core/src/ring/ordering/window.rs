@@ -15,7 +15,7 @@ use crate::ring::env::Env;
 use crate::ring::mutation::Mutation;
 use crate::run::Run;
 use crate::seq::Seq;
-use crate::wire::frame::{Mcast, SAFE};
+use crate::wire::frame::{direct, Mcast, SAFE};
 
 /// Most numbers that may be under way.
 pub const WINDOW: u32 = 16384;
@@ -64,10 +64,12 @@ impl<M> Entry<M> {
         Entry { first: mcast.seq, frames: 1, origin: mcast.from, safe, content }
     }
 
-    /// One of its frames.
+    /// One of its frames, to be sent to all members.
     pub fn frame(&self, seq: Seq) -> Option<Bytes> {
         match &self.content {
-            Content::Frames(run) => Some(run.bytes().slice_ref(run.frame(seq.distance_from(self.first) as usize))),
+            Content::Frames(run) => {
+                Some(direct(run.bytes().slice_ref(run.frame(seq.distance_from(self.first) as usize))))
+            }
             Content::Copy(frame) => Some(frame.clone()),
             Content::Local(_) => None,
         }

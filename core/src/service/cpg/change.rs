@@ -64,10 +64,15 @@ impl Cpg {
     }
 
     /// What this node tells the others.
-    pub fn sync_messages(&self) -> Vec<Vec<u8>> {
+    pub fn downlist(&self) -> Vec<u8> {
         let old_members = u32::try_from(self.config.members.len()).unwrap_or(u32::MAX);
         let mut downlist = Vec::new();
         wire::encode_downlist(&Downlist { old_members, left: self.lost() }, &mut downlist);
+        downlist
+    }
+
+    /// The messages that list this node's processes.
+    pub fn joinlists(&self) -> Vec<Vec<u8>> {
         let own: Vec<(u32, GroupName)> = self
             .groups
             .processes()
@@ -80,7 +85,7 @@ impl Cpg {
             wire::encode_joinlist(chunk, &mut out);
             out
         });
-        std::iter::once(downlist).chain(joinlists).collect()
+        joinlists.collect()
     }
 
     /// Processes of a node, told while the change is worked off.

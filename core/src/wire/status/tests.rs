@@ -74,7 +74,7 @@ proptest! {
         let (addrs, ring) = (vec![NodeId(1), NodeId(2)], RingId { rep: NodeId(1), seq: 8 });
         let lease = Some(LeaseOffer { timeout_ms, stall_limit_ms, incarnations: vec![Incarnation(7); 2] });
         let entries = vec![CommitEntry::default(); 2];
-        let (token, mut bytes) = (CommitToken { token_seq: Seq(1), ring, retrans: 0, memb_index: 1, addrs, entries, lease }, Vec::new());
+        let (token, mut bytes) = (CommitToken { token_seq: Seq(1), ring, retrans: 0, memb_index: 1, addrs, entries, lease, compact: false }, Vec::new());
         token.encode(NodeId(1), NodeId(2), Order::Big, &mut bytes);
         let offer = |len: usize| CommitToken::decode(&bytes[..len], Order::Big).map(|token| token.lease);
         prop_assert_eq!(offer(bytes.len()), Ok(token.lease.filter(|_| (500..=stall_limit_ms).contains(&timeout_ms))));

@@ -8,14 +8,6 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::{Traffic, Way};
 
-/// Where the type of a frame stands.
-const KIND_AT: usize = 3;
-
-/// The type of a frame; none of what is no frame.
-pub fn kind(frame: &[u8]) -> Option<u8> {
-    frame.get(KIND_AT).copied()
-}
-
 /// What is kept of a token.
 #[derive(Clone, Copy, Debug)]
 pub struct Token {

@@ -14,6 +14,7 @@ use std::sync::{mpsc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use evensong_core::flight::Entry;
+use evensong_core::wire::bundle;
 use evensong_core::wire::frame::FrameType;
 use evensong_proto::ids::NodeId;
 use evensong_proto::text::printable;
@@ -124,7 +125,7 @@ impl Traffic {
     /// Notes a frame. Messages are only counted.
     pub fn note(&mut self, way: Way, frame: &[u8]) {
         const TOKEN: u8 = FrameType::Token as u8;
-        match frames::kind(frame) {
+        match bundle::counted_type(frame) {
             Some(TOKEN) => {
                 let traffic = std::mem::take(self);
                 let Some(token) = Token::read(frame) else { return };
@@ -214,6 +215,7 @@ mod tests {
             rtr,
             limit: None,
             light: NodeId(0),
+            relay: false,
         };
         let mut frame = Vec::new();
         token.encode(NodeId(1), NodeId(2), Order::NATIVE, &mut frame);

@@ -61,6 +61,7 @@ impl Harness {
             rtr: requests.iter().map(|seq| (RING, *seq)).collect(),
             limit: None,
             light: NodeId(0),
+            relay: false,
         };
         let mut bytes = Vec::new();
         token.encode(ME, NodeId(2), Order::NATIVE, &mut bytes);

@@ -246,6 +246,8 @@ pub struct Checker {
     pub channels: usize,
     /// Messages delivered, over all clients.
     pub delivered: u64,
+    /// Frames that were sent to be relayed, at every hop.
+    pub relayed: u64,
     /// Most bytes of a multicast frame.
     pub frame_size: usize,
     /// Whether safe messages are safe.
@@ -291,6 +293,7 @@ impl Checker {
             content: Content::new(),
             channels: groups + 1,
             delivered: 0,
+            relayed: 0,
             frame_size: usize::MAX,
             honour_safe,
             wiping,
@@ -393,6 +396,7 @@ impl Checker {
             let text = format!("node {} sends a frame of {} bytes", self.views[host].node.0, frame.len());
             return wrong(Property::FrameSize, text);
         }
+        self.relayed += u64::from(frame.get(3) == Some(&MCAST) && to != NodeId(0));
         self.tokens.on_frame(self.views[host].node, to, frame)
     }
 }

@@ -53,6 +53,20 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     }
 }
 
+/// The options of a run of [`Profile::Large`]. Events grow with the square of the nodes, so most rings are at the small end.
+pub(crate) fn draw_large(seed: u64, nodes: Option<usize>) -> Options {
+    let rng = &mut Rng::new(seed, 34);
+    let (least, most) = rng.pick(&[[(64, 72); 16].as_slice(), &[(64, 128); 3], &[(128, 256)]].concat());
+    let nodes = nodes.unwrap_or(if rng.one_in(100) { 256 } else { rng.between(least, most) as usize });
+    let mut options = Options { seed, ..options(nodes, rng.one_in(2).then_some(5000)) };
+    (options.link.jitter, options.drift) = (rng.pick(&[0, 20]) * MICRO, rng.pick(&[0, DRIFT]));
+    let timeouts = Timeouts::of(&TotemConfig::derive(&options.totem, nodes)).expect("fast membership is on");
+    options.outage = timeouts.failure;
+    let plan = draw_plan(rng, nodes, &timeouts);
+    options.plan = Some(Plan { lasts: plan.lasts.min(2 * timeouts.stall_limit), message_every: 1000 * MILLI, ..plan });
+    options
+}
+
 fn draw_plan(rng: &mut Rng, nodes: usize, timeouts: &Timeouts) -> Plan {
     let bad = rng.index(nodes);
     let fault = draw_fault(rng, bad, nodes, timeouts);
@@ -98,7 +112,10 @@ fn draw_fault(rng: &mut Rng, bad: usize, nodes: usize, timeouts: &Timeouts) -> N
         }
         7..=10 => NodeFault::Flap { off, on, direction },
         11..=13 => NodeFault::Cut(direction),
-        14 => NodeFault::Partial { peers: rng.below(1 << nodes.min(16)) as u32 & !(1 << bad), direction },
+        14 => NodeFault::Partial {
+            peers: rng.below(1 << nodes.min(16)) as u32 & !1u32.checked_shl(bad as u32).unwrap_or(0),
+            direction,
+        },
         15 => NodeFault::Latency(off.min(2 * failure), direction),
         16 | 17 => NodeFault::Overload { stalls: off, runs: on / rng.pick(&[1, 20]) },
         18 => NodeFault::Crash,

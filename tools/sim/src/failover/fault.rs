@@ -93,7 +93,11 @@ impl NodeFault {
     /// Whether the fault affects the packets from one host to another.
     fn affects(self, bad: usize, from: usize, to: usize) -> bool {
         let direction = match self {
-            NodeFault::Partial { peers, .. } if peers & (1 << from | 1 << to) == 0 => return false,
+            NodeFault::Partial { peers, .. }
+                if [from, to].iter().all(|host| peers.checked_shr(*host as u32).unwrap_or(0) & 1 == 0) =>
+            {
+                return false
+            }
             NodeFault::Loss(_, direction)
             | NodeFault::PeriodicLoss { direction, .. }
             | NodeFault::Flap { direction, .. }

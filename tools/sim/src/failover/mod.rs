@@ -5,8 +5,8 @@ mod fault;
 mod replays;
 mod trial;
 
-pub(crate) use draw::draw;
 pub use draw::options;
+pub(crate) use draw::{draw, draw_large};
 pub use fault::{Direction, NodeFault};
 pub use replays::Replays;
 pub use trial::Trial;
@@ -42,7 +42,8 @@ impl Plan {
 
     /// Whether a host is none that the others may blame. Nobody can tell which end of a single broken path is bad.
     pub fn is_healthy(&self, host: usize) -> bool {
-        let is_other_end = matches!(self.fault, NodeFault::Partial { peers, .. } if peers == 1 << host);
+        let is_other_end =
+            matches!(self.fault, NodeFault::Partial { peers, .. } if Some(peers) == 1u32.checked_shl(host as u32));
         host != self.bad && !is_other_end && self.second.is_none_or(|(second, _)| second != host)
     }
 }

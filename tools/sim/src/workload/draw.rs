@@ -5,6 +5,7 @@ use evensong_core::time::Span;
 
 use super::{End, Spec};
 use crate::faults::Kind;
+use crate::knet::{over_knet, KnetOptions};
 use crate::options::{Options, Profile, Reshape};
 use crate::rng::Rng;
 use crate::shaper::{Shape, Side};
@@ -52,6 +53,37 @@ pub(crate) fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options
         options.steady = false;
     }
     options
+}
+
+/// The options of a run of [`Profile::Relay`]. The faults come quickly, so that a seed takes few events.
+pub(crate) fn draw_relay(seed: u64, nodes: Option<usize>) -> Options {
+    let rng = &mut Rng::new(seed, 14);
+    let (nodes, mbit) = (nodes.unwrap_or(rng.pick(&[3, 3, 3, 4, 4, 5, 6, 8])), rng.pick(&[10u64, 30, 30, 100]));
+    let (safe, size) = (rng.one_in(4), rng.pick(&[1000, 5000, 20_000, 100_000]));
+    let heavy = |host| Spec { safe, ..Spec::sender(host, 1, (mbit * 150_000).div_ceil(size), size as u32) };
+    let mut programs = Vec::from_iter((0..rng.pick(&[1, 1, 2, 3])).map(|_| heavy(rng.index(nodes))));
+    programs.extend((0..nodes).map(|host| Spec::reader(host, 1)));
+    programs.extend(rng.one_in(3).then(|| Spec::sender(rng.index(nodes), 2, 20, 100)));
+    let mut options =
+        Options { seed, profile: Profile::Relay, steady: false, ..Options::with_programs(nodes, programs) };
+    (options.fault_time, options.events_max) = (Spec::START + DURATION, 25_000);
+    let shape = Shape { mbit, queue: rng.pick(&[256, 20_000]) * KIB, burst: rng.pick(&[0, 16]) * KIB };
+    options.shapes.push(Reshape { at: 0, host: None, side: Side::Uplink, shape });
+    options.link.delay = rng.pick(&[50, 200, 1000]) * 1000;
+    options.link.jitter = rng.pick(&[0, 100]) * 1000;
+    options.link.loss = rng.pick(&[0, 0, 300, 2000]);
+    if rng.one_in(4) {
+        (options.link.duplicate, options.link.reorder, options.link.held_up) = (10_000, 2000, 3 * MILLI);
+    }
+    options.totem.seqno_unchanged_const = Some(3);
+    options.wrap = rng.pick(&[0, 0, 200, 1000]);
+    let kinds = [Kind::Partition, Kind::Isolate, Kind::OneWay, Kind::Crash, Kind::Stop, Kind::Pause, Kind::Trap];
+    options.faults = (0..3).map(|_| rng.pick(&kinds)).collect();
+    (options.fault_every, options.outage) = (rng.pick(&[500, 1500]) * MILLI, rng.pick(&[50, 50, 500, 3000]) * MILLI);
+    match rng.one_in(4) {
+        true => over_knet(options, KnetOptions::new(rng.pick(&[1, 2]))),
+        false => options,
+    }
 }
 
 /// Heavy senders, each of which offers up to twice the link's rate, and light ones.

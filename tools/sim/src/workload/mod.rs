@@ -5,7 +5,7 @@ mod program;
 mod server;
 mod unread;
 
-pub(crate) use self::draw::draw;
+pub(crate) use self::draw::{draw, draw_relay};
 pub use self::program::{End, Program, Spec, Stats, FLOOD};
 pub(crate) use self::server::Server;
 use crate::host::NEVER;

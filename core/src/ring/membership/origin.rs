@@ -1,0 +1,63 @@
+//! What a node contributes to a commit token, and what it takes from it.
+//!
+//! Recovery needs only the lowest aru of an old ring, its highest delivered frame, and whether a member lacks frames.
+//! So in a compact token all members of an old ring share one entry, and a node that comes alone has an empty one.
+
+use evensong_proto::ids::NodeId;
+
+use crate::seq::Seq;
+use crate::wire::commit::{CommitEntry, CommitToken};
+
+/// The ring that this node comes from.
+#[derive(Clone, Copy, Debug)]
+pub struct Origin<'a> {
+    pub me: NodeId,
+    /// Sorted.
+    pub members: &'a [NodeId],
+    /// Its id, and this node's state on it.
+    pub entry: CommitEntry,
+}
+
+impl Origin<'_> {
+    fn needs_no_entry(&self, token: &CommitToken) -> bool {
+        token.compact && !self.members.iter().any(|node| *node != self.me && token.addrs.binary_search(node).is_ok())
+    }
+
+    /// Fills in the entry at index `at` of a token in its first rotation.
+    pub fn sign(&self, token: &mut CommitToken, at: usize) {
+        token.memb_index += 1;
+        if self.needs_no_entry(token) {
+            return;
+        }
+        token.entries[at] = self.entry;
+        let mut old = Vec::from_iter(token.entries[..=at].iter_mut().filter(|entry| entry.ring == self.entry.ring));
+        // Members whose aru is below the highest one need recovery.
+        let highest = old.iter().map(|entry| entry.aru).fold(self.entry.aru, Seq::later);
+        old.iter_mut().filter(|entry| entry.aru.is_before(highest)).for_each(|entry| entry.received = 0);
+        if token.compact {
+            let summary = old.iter().fold(self.entry, |all, entry| CommitEntry {
+                aru: all.aru.earlier(entry.aru),
+                high_delivered: all.high_delivered.later(entry.high_delivered),
+                received: all.received.min(entry.received),
+                ..all
+            });
+            old.into_iter().for_each(|entry| *entry = summary);
+        }
+    }
+
+    /// Whether all entries are filled in, the one at index `at` by this run of the daemon.
+    pub fn is_complete(&self, token: &CommitToken, at: usize) -> bool {
+        let ring = if self.needs_no_entry(token) { Default::default() } else { self.entry.ring };
+        token.memb_index as usize == token.addrs.len() && token.entries[at].ring == ring
+    }
+
+    /// The members that come from the same ring, and their entries. One that restarted, or was on another ring
+    /// meanwhile, reports another ring id.
+    pub fn transitional(&self, token: &CommitToken) -> (Vec<NodeId>, Vec<CommitEntry>) {
+        let is_empty = self.needs_no_entry(token);
+        let entries = token.addrs.iter().zip(&token.entries);
+        let entries =
+            entries.map(|(node, entry)| (*node, if is_empty && *node == self.me { self.entry } else { *entry }));
+        entries.filter(|(node, entry)| entry.ring == self.entry.ring && self.members.contains(node)).unzip()
+    }
+}

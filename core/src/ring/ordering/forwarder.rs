@@ -1,0 +1,53 @@
+//! Sends relayed frames to the successor. Small ones wait for the token, so that they share datagrams.
+
+use bytes::Bytes;
+use evensong_proto::ids::NodeId;
+
+use crate::ring::env::{send, Env, Outputs};
+use crate::run::Run;
+use crate::wire::bundle::{self, HEADER, PREFIX};
+
+/// The frames that wait, at most one bundle.
+#[derive(Debug, Default)]
+pub struct Forwarder {
+    /// Most bytes of a bundle.
+    pub limit: usize,
+    to: NodeId,
+    frames: Vec<Bytes>,
+    bytes: usize,
+}
+
+impl Forwarder {
+    /// Sends frames in the order of the calls.
+    #[inline]
+    pub fn push(&mut self, to: NodeId, run: Run, env: &Env, outputs: &mut Outputs) {
+        let (len, room) = (PREFIX + run.bytes().len(), self.limit.min(u16::MAX.into()).saturating_sub(HEADER));
+        let waits = run.len() == 1 && 2 * len <= room;
+        if !waits || self.bytes + len > room {
+            self.flush(env, outputs);
+        }
+        if waits {
+            self.frames.push(run.bytes().clone());
+            (self.to, self.bytes) = (to, self.bytes + len);
+        } else {
+            send(outputs, to, run);
+        }
+    }
+
+    /// Sends what waits.
+    #[inline]
+    pub fn flush(&mut self, env: &Env, outputs: &mut Outputs) {
+        match &self.frames[..] {
+            [] => return,
+            [frame] => send(outputs, self.to, frame.clone()),
+            frames => send(outputs, self.to, bundle::encode(env.me, frames)),
+        }
+        self.clear();
+    }
+
+    /// Drops what waits.
+    pub fn clear(&mut self) {
+        self.frames.clear();
+        self.bytes = 0;
+    }
+}

@@ -1,0 +1,141 @@
+//! Chooses how large visits reach the members: directly, or relayed from each member to its successor.
+//!
+//! A direct sender transmits every frame once per peer, so a ring of n nodes carries 1 / (n - 1) of its link's rate.
+//! Relaying costs each link one copy, but adds every hop to the rotation and passes one member's loss on to the rest.
+//! So a heavy sender tries it when its load delays the token, and keeps it only while it is clearly faster.
+//!
+//! The choice is a flag in the token. It is the same for all members, because they share one window.
+
+use super::congestion::{Rotation, DELAY_TARGET};
+use crate::time::{Instant, Span};
+use crate::wire::token::RTR_MAX;
+
+/// Frames from which a visit is relayed.
+pub const LARGE_VISIT: u32 = 3;
+/// Rotations with a large visit of this node from which a rate is taken.
+const SAMPLE_ROTATIONS: u32 = 4;
+/// A pause of the load after which its rates no longer apply.
+const IDLE: Span = Span::from_millis(1000);
+/// The wait after a failed trial, which quadruples with each further one.
+const BACKOFF_MIN: Span = Span::from_millis(1000);
+const BACKOFF_MAX: Span = Span::from_millis(64_000);
+
+/// The latest rotations with a large visit of this node.
+#[derive(Clone, Copy, Debug, Default)]
+struct Sample {
+    rotations: u32,
+    /// Frames per second of the fastest. A busy CPU delays only some.
+    rate: u64,
+    /// One of them lost frames, or was hardly delayed by its load.
+    unfit: bool,
+}
+
+/// One node's part in the choice.
+#[derive(Debug, Default)]
+pub struct Relay {
+    /// The token's flag when it last left.
+    on: bool,
+    /// What this node wants it to be at this visit.
+    wish: Option<bool>,
+    sample: Sample,
+    /// The rate of the last direct sample.
+    direct_rate: u64,
+    /// The last rotation with a large visit of any node, and the last change of the flag.
+    loaded_at: Instant,
+    changed_at: Instant,
+    backoff: Span,
+}
+
+impl Relay {
+    pub fn is_on(&self) -> bool {
+        self.on
+    }
+
+    /// Takes a rotation, of which an unloaded one would take `base`.
+    pub fn on_rotation(&mut self, rotation: &Rotation, base: Span, now: Instant) {
+        let Rotation { took, hold, load, lossless, .. } = *rotation;
+        if self.is_idle(took, now) {
+            (self.sample, self.direct_rate, self.wish) = (Sample::default(), 0, Some(false));
+        }
+        if load.largest >= LARGE_VISIT {
+            self.loaded_at = now;
+        }
+        if load.own < LARGE_VISIT || hold.0 > 0 {
+            return;
+        }
+        let sample = Sample {
+            rotations: self.sample.rotations + 1,
+            rate: self.sample.rate.max(u64::from(load.frames) * 1_000_000_000 / took.0.max(1)),
+            unfit: self.sample.unfit || !lossless || took.0.saturating_sub(base.0) < DELAY_TARGET.0 / 2,
+        };
+        let is_hopeless = self.on && sample.rotations > 1 && 2 * sample.rate < self.direct_rate;
+        if sample.rotations < SAMPLE_ROTATIONS && !is_hopeless {
+            self.sample = sample;
+            return;
+        }
+        self.sample = Sample::default();
+        if self.on {
+            self.wish = (2 * sample.rate < 3 * self.direct_rate).then_some(false);
+        } else {
+            self.direct_rate = sample.rate;
+            self.wish = (!sample.unfit && now.since(self.changed_at) >= self.backoff).then_some(true);
+        }
+    }
+
+    fn is_idle(&self, rotation: Span, now: Instant) -> bool {
+        now.since(self.loaded_at) > Span(IDLE.0.saturating_add(rotation.0))
+    }
+
+    /// Takes the token's flag, and returns the one to pass on. This node lacks `missing` frames; a member that lacks
+    /// more than one token can request ends relaying, since its successors lack them too.
+    pub fn exchange(&mut self, flag: bool, missing: usize, now: Instant) -> bool {
+        // A wish is void if another member has just changed the flag.
+        let wish = self.wish.take().filter(|_| flag == self.on);
+        let on = wish.unwrap_or(flag) && missing <= RTR_MAX;
+        if on != self.on || on != flag {
+            let has_failed = !on && now.since(self.loaded_at) < Span(IDLE.0 / 2);
+            let earlier = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span(0) };
+            self.backoff = match (on, has_failed) {
+                (true, _) => self.backoff,
+                (false, true) => Span(4 * earlier.0).clamp(BACKOFF_MIN, BACKOFF_MAX),
+                (false, false) => Span(0),
+            };
+            (self.on, self.changed_at, self.sample) = (on, now, Sample::default());
+        }
+        on
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::congestion::RotationLoad;
+
+    /// A flood for `ms`, in rotations of 10 ms that carry `frames`, direct and relayed. Returns the times of the changes.
+    fn flood(relay: &mut Relay, from_ms: u64, ms: u64, frames: [u32; 2], missing: usize) -> Vec<u64> {
+        let visit = |ms: &u64| {
+            let (was_on, now) = (relay.is_on(), Instant(ms * 1_000_000));
+            let frames = frames[usize::from(was_on)];
+            let load = RotationLoad { frames, own: frames, largest: frames, ..RotationLoad::default() };
+            let rotation = Rotation { took: Span::from_millis(10), load, lossless: true, ..Rotation::default() };
+            relay.on_rotation(&rotation, Span(0), now);
+            relay.exchange(was_on, if was_on { missing } else { 0 }, now) != was_on
+        };
+        (from_ms..from_ms + ms).step_by(10).filter(visit).collect()
+    }
+
+    #[test]
+    fn faster_relaying_lasts_as_long_as_the_load() {
+        let mut relay = Relay::default();
+        assert_eq!(flood(&mut relay, 0, 5000, [20, 40], RTR_MAX), [30]);
+        assert_eq!(flood(&mut relay, 5000, 2000, [0, 0], 0), [6010]);
+        assert_eq!(flood(&mut relay, 7000, 1000, [20, 40], 0), [7030]);
+    }
+
+    #[test]
+    fn trials_that_gain_little_or_lose_frames_become_rare() {
+        assert_eq!(flood(&mut Relay::default(), 0, 6000, [20, 25], 0), [30, 70, 1070, 1110, 5110, 5150]);
+        assert_eq!(flood(&mut Relay::default(), 0, 1000, [20, 9], 0), [30, 50]);
+        assert_eq!(flood(&mut Relay::default(), 0, 6000, [20, 40], RTR_MAX + 1), [30, 40, 1040, 1050, 5050, 5060]);
+    }
+}

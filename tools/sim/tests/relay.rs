@@ -1,0 +1,126 @@
+//! Bulk data that members relay along the ring, beside the same load sent directly.
+
+use evensong_sim::failover::{self, Direction, NodeFault};
+use evensong_sim::options::{Options, Reshape};
+use evensong_sim::scenario::Scenario;
+use evensong_sim::shaper::{Shape, Side};
+use evensong_sim::workload::{Spec, FLOOD};
+
+const MILLI: u64 = 1_000_000;
+
+fn link(mbit: u64) -> Shape {
+    Shape { mbit, queue: 20 << 20, burst: 0 }
+}
+
+/// Host 0 floods a group whose other member is on the last host. Timeouts are the defaults.
+fn flood(nodes: usize, mbit: u64, relay: bool) -> Options {
+    let programs = vec![Spec::sender(0, 1, FLOOD, 20_000), Spec::reader(nodes - 1, 1)];
+    let mut options = Options {
+        steady: false,
+        totem: failover::options(nodes, None).totem,
+        ..Options::with_programs(nodes, programs)
+    };
+    options.shapes = vec![Reshape { at: 0, host: None, side: Side::Uplink, shape: link(mbit) }];
+    (options.totem.relay, options.quorum) = (Some(relay), failover::options(nodes, None).quorum);
+    options
+}
+
+/// The bytes that reach the reader in the next `ms`, and the longest time without any.
+fn delivery(scenario: &mut Scenario, ms: u64) -> (u64, u64) {
+    let (start, mut gap, mut longest) = (scenario.program(1).stats.received, 0, 0);
+    for _ in 0..ms / 10 {
+        let before = scenario.program(1).stats.received;
+        scenario.run(10);
+        gap = if scenario.program(1).stats.received == before { gap + 10 } else { 0 };
+        longest = gap.max(longest);
+    }
+    (scenario.program(1).stats.received - start, longest)
+}
+
+#[test]
+fn one_sender_fills_most_of_its_link_however_many_receive() {
+    for (nodes, percent) in [(3, 80), (8, 80), (16, 70)] {
+        let mut scenario = Scenario::loaded(flood(nodes, 100, true), 400);
+        let (bytes, _) = delivery(&mut scenario, 400);
+        assert!(bytes * 100 >= 5_000_000 * percent, "{nodes} nodes: {bytes} of 5 MB");
+        scenario.end();
+    }
+}
+
+#[test]
+#[ignore = "three million frames: make sim-large runs it"]
+fn the_largest_transfer_of_pmxcfs_reaches_32_nodes_in_four_seconds() {
+    let mut options = flood(32, 1000, true);
+    options.programs[0] = Spec { count: 128, ..Spec::sender(0, 1, FLOOD, 1 << 20) };
+    options.link.delay = 100_000;
+    let mut scenario = Scenario::loaded(options, 0);
+    let ms = scenario.wait_for("128 MiB", 4000, |it| (it.program(1).stats.received < 128 << 20).then(String::new));
+    println!("128 MiB in {ms} ms");
+}
+
+#[test]
+fn nothing_is_relayed_where_it_gains_nothing_or_a_member_cannot() {
+    let relayed = |options| Scenario::loaded(options, 400).world.checker.relayed;
+    assert_eq!(relayed(flood(4, 100, false)), 0);
+    assert_eq!(relayed(Options { multicast: true, ..flood(4, 100, true) }), 0);
+    assert_eq!(relayed(Options { plain_hosts: 1, ..flood(4, 100, true) }), 0);
+    assert_eq!(relayed(Options { incapable: Some(2), ..flood(4, 100, true) }), 0);
+    assert_eq!(relayed(flood(2, 100, true)), 0);
+}
+
+/// The bytes and the longest gap in the `ms` after a fault of host 2, directly and relayed.
+fn harm(seed: u64, ms: u64, fault: impl Fn(&mut Scenario)) -> [(u64, u64); 2] {
+    [false, true].map(|relay| {
+        let mut scenario = Scenario::loaded(Options { seed, ..flood(6, 30, relay) }, 800);
+        assert_eq!(scenario.world.checker.relayed > 0, relay);
+        // The auditor of the programs excuses stalls only during a cut, and this one drops nothing.
+        scenario.world.network.set_cut(0, 0, true);
+        fault(&mut scenario);
+        let delivered = delivery(&mut scenario, ms);
+        assert!([0, 1, 3, 4, 5].iter().all(|host| scenario.members(*host).len() >= 5));
+        delivered
+    })
+}
+
+fn assert_no_more_harm(name: &str, seeds: u64, fault: impl Fn(&mut Scenario)) {
+    let runs = Vec::from_iter((1..=seeds).map(|seed| harm(seed, 8000, &fault)));
+    let total = |side: usize| runs.iter().fold((0, 0), |all, run| (all.0 + run[side].0, all.1 + run[side].1));
+    let [(direct, direct_gap), (relayed, gap)] = [0, 1].map(total).map(|(bytes, gap)| (bytes / seeds, gap / seeds));
+    let text = format!("{name}: {direct} and {relayed} bytes, gaps of {direct_gap} and {gap} ms");
+    println!("{text}");
+    assert!(relayed * 10 >= direct * 9 && gap <= direct_gap + 200, "{text}");
+}
+
+fn loss(percent: u32, direction: Direction) -> impl Fn(&mut Scenario) {
+    move |it| NodeFault::Loss(percent, direction).begin(&mut it.world, 2, 60_000 * MILLI)
+}
+
+#[test]
+fn a_bad_member_in_the_chain_does_no_more_harm_than_with_direct_sending() {
+    assert_no_more_harm("crash", 1, |it| it.kill(2));
+    assert_no_more_harm("5 % loss in", 1, loss(5, Direction::In));
+    assert_no_more_harm("slow uplink", 1, |it| it.world.hosts[2].uplink.shape = Some(link(2)));
+    assert_no_more_harm("slow port", 1, |it| it.world.hosts[2].port.shape = Some(link(2)));
+    assert_no_more_harm("no large frames", 1, |it| {
+        it.world.network.link_mut(2, 3).long_late = Some((500, u64::MAX / 4))
+    });
+}
+
+#[test]
+#[ignore = "even the mean of six runs varies by a quarter: make sim-large runs it"]
+fn neither_does_one_with_heavy_loss() {
+    assert_no_more_harm("30 % loss in", 48, loss(30, Direction::In));
+    assert_no_more_harm("30 % loss out", 48, loss(30, Direction::Out));
+}
+
+#[test]
+fn two_rings_that_relay_find_each_other() {
+    let mut options = flood(6, 30, true);
+    options.programs.push(Spec::sender(3, 1, FLOOD, 20_000));
+    options.totem.failure_timeout = Some(1000);
+    let mut scenario = Scenario::loaded(options, 100);
+    scenario.part(&[&[0, 1, 2]]);
+    scenario.run(6000);
+    scenario.heal();
+    scenario.wait_for_one_ring(2000);
+}
