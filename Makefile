@@ -139,7 +139,7 @@ verify:
 	EVENSONG_REQUIRE_ALL=1 $(MAKE) --no-print-directory -j1 --keep-going $(VERIFY) FUZZ_SECONDS=$(FUZZ_SECONDS)
 
 test-slow: need stage
-	$(RUN_TESTS) $(CARGO) test --workspace --no-fail-fast --test event_loop --test rolling --test stack \
+	$(RUN_TESTS) $(CARGO) test --workspace --no-fail-fast --test commands --test event_loop --test rolling --test stack \
 	    -- --ignored --skip from_a_release --test-threads 1 --show-output
 
 deny:

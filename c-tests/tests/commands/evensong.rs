@@ -7,11 +7,11 @@ use c_tests::lab::{Config, Engine, Group, Lab};
 use c_tests::{stage, Finished, Program};
 use serde_json::Value;
 
-const PROVIDER: &str = "quorum {\n  provider: corosync_votequorum\n}";
+pub const PROVIDER: &str = "quorum {\n  provider: corosync_votequorum\n}";
 /// What terminals understand as: go to the other screen, and back.
 const SCREEN: [&str; 2] = ["\u{1b}[?1049h", "\u{1b}[?1049l"];
 
-fn evensong(lab: &Lab, switches: &str) -> Program {
+pub fn evensong(lab: &Lab, switches: &str) -> Program {
     lab.node(1).program(stage::usr().join("bin/evensong")).args(switches.split(' '))
 }
 
@@ -76,7 +76,7 @@ fn knet_links_and_encryption_are_shown() {
 }
 
 /// `top` with what comes after it on a terminal of its own; `keys` are typed there.
-fn terminal(lab: &Lab, line: &str, keys: &str) -> Finished {
+pub fn terminal(lab: &Lab, line: &str, keys: &str) -> Finished {
     // Until a program takes it over, Ctrl-Z would stop the shell.
     let line = format!("stty rows 24 cols 80 susp undef; echo ready; {line}; echo status $?; stty -a");
     let mut terminal = lab.node(1).program("script").args(["-qec", &line, "/dev/null"]).env("TERM", "xterm").spawn();

@@ -9,6 +9,7 @@ mod escaping;
 mod evensong;
 mod health;
 mod keygen;
+mod many;
 mod metrics;
 mod notifyd;
 mod quorumtool;

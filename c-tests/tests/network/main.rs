@@ -6,6 +6,7 @@
 mod mtu;
 mod offload;
 mod queues;
+mod relay;
 mod slow_links;
 
 use std::time::{Duration, Instant};

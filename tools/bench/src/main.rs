@@ -32,6 +32,7 @@ mod screen;
 mod section;
 mod session;
 mod setups;
+mod shaped;
 mod side;
 mod summary;
 mod table;

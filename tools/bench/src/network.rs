@@ -136,12 +136,11 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn shaped(&self, mbit: u32, queue: Queue) -> Result<Vec<f64>, String> {
-        // With udpu, the sender's uplink carries one copy for each peer.
-        let (links, queue_kb, copies): (Vec<Link>, _, _) = match queue {
-            Queue::Deep => ((1..=NODES).map(|node| self.lab.uplink(node)).collect(), DEEP_QUEUE, NODES - 1),
+        let (links, queue_kb): (Vec<Link>, _) = match queue {
+            Queue::Deep => ((1..=NODES).map(|node| self.lab.uplink(node)).collect(), DEEP_QUEUE),
             Queue::Shallow => {
                 self.lab.single();
-                ((1..=NODES).map(|node| self.lab.switch_port(node)).collect(), SHALLOW_QUEUE, 1)
+                ((1..=NODES).map(|node| self.lab.switch_port(node)).collect(), SHALLOW_QUEUE)
             }
         };
         links.iter().for_each(|link| link.shape(mbit, queue_kb));
@@ -152,7 +151,7 @@ impl Run<'_> {
         }
         let throughput = slowest * BULK_SIZE as f64 * 8.0 / 1e6;
         let dropped = links.iter().map(|link| link.stats().dropped_percent()).fold(0.0, f64::max);
-        let share = 100.0 * throughput * copies as f64 / f64::from(mbit);
+        let share = 100.0 * throughput / f64::from(mbit);
         Ok(vec![throughput, share, dropped, self.lab.token_losses() as f64])
     }
 

@@ -1,4 +1,4 @@
-//! The `scale` section: rings of 4 to 64 daemons on encrypted knet, one ring at a time.
+//! The `scale` section: rings of 4 to 128 daemons on encrypted knet, one ring at a time.
 //!
 //! The daemons run at normal priority: dozens of real-time daemons would starve their clients and the host.
 
@@ -18,7 +18,7 @@ use crate::target::{Build, Target};
 
 pub const SPEC: Spec = Spec {
     key: "scale",
-    title: "4 to 64 daemons on encrypted knet",
+    title: "4 to 128 daemons on encrypted knet",
     programs: &["cpgflood"],
     needs: &[Need::Namespaces],
     paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 180.0), Pace(5, 2.0, 900.0), Pace(3, 3.0, 480.0)],
@@ -30,6 +30,8 @@ pub const SPEC: Spec = Spec {
 const TOKEN_MS: u32 = 1000;
 /// `token_coefficient` until the ring has recovered. With the default, corosync would wait 90 s at 64 nodes.
 const SHORT_COEFFICIENT_MS: u32 = 65;
+/// Larger rings need the default, since knet pings every peer four times per token timeout.
+const SHORT_UP_TO: usize = 64;
 /// The default, for throughput: the token timeout bounds a visit, so a short one would shrink visits as the ring grows.
 const COEFFICIENT_MS: u32 = 650;
 /// Messages before the throughput counts. They pass once through each member's ring buffer, whose pages fault in.
@@ -47,12 +49,15 @@ const FIGURES: [(&str, &str); 6] = [
     ("deliveries on all nodes", "msg/s"),
 ];
 
+/// The most that each figure may be with 128 nodes.
+const FLOORS: [Option<f64>; 6] = [Some(20_000.0), None, Some(24e6 / 1024.0), Some(1000.0), None, None];
+
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let mut builds = session.builds();
     builds.retain(|build| *build != Build::Baseline);
     let limit = Duration::from_secs(if extent.is_full() { 60 } else { 25 });
-    let sizes = [4, 8, 16, 32, 64].into_iter().filter(|nodes| *nodes != 8 || !extent.is_selective());
-    for nodes in sizes.take(if extent.quick { 1 } else { 5 }) {
+    let sizes = [4, 8, 16, 32, 64, 128].into_iter().filter(|nodes| *nodes != 8 || !extent.is_selective());
+    for nodes in sizes.take(if extent.quick { 1 } else { usize::MAX }) {
         let case = format!("ring of {nodes}");
         if !session.begin_case(&case, nodes, report) {
             continue;
@@ -72,7 +77,8 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
                 builds.retain(|other| *other != build || build == Build::Evensong);
             }
         }
-        rows.into_iter().for_each(|row| session.add(row, Goal::None, report));
+        let floor = |floor: Option<f64>| floor.filter(|_| nodes == 128).map_or(Goal::None, Goal::ValueAtMost);
+        rows.into_iter().zip(FLOORS).for_each(|(row, most)| session.add(row, floor(most), report));
     }
     Ok(())
 }
@@ -98,7 +104,7 @@ impl Run<'_> {
         self.session.screen.now(&format!("{} on {nodes} nodes", build.name()));
         let lab = Lab::build(nodes, 1500)?;
         lab.pin_neighbours();
-        lab.configure(config(SHORT_COEFFICIENT_MS));
+        lab.configure(config(if nodes <= SHORT_UP_TO { SHORT_COEFFICIENT_MS } else { COEFFICIENT_MS }));
         let start = Instant::now();
         let target = Target::launch(self.session, build, lab)?;
         let outcome = self.steps(&target, nodes, start);

@@ -44,7 +44,9 @@ pub enum Section {
     Workers,
     /// SA Forum checkpoints and events beside cpg, and state transfer
     Saf,
-    /// 4 to 64 daemons on encrypted knet (part of --full and --publish only)
+    /// 3 to 16 nodes on links of 100 Mbit/s (part of --full and --publish only)
+    Shaped,
+    /// 4 to 128 daemons on encrypted knet (part of --full and --publish only)
     Scale,
     /// 3 and 16 nodes, of which one fails, flaps or loses packets (part of --full and --publish only)
     Failover,
@@ -70,6 +72,7 @@ impl Section {
             Section::Knet => &crate::knet::SPEC,
             Section::Workers => &crate::workers::SPEC,
             Section::Saf => &crate::saf::SPEC,
+            Section::Shaped => &crate::shaped::SPEC,
             Section::Scale => &crate::scale::SPEC,
             Section::Failover => &crate::failover::SPEC,
         }
@@ -80,7 +83,7 @@ impl Section {
         use Section::{Chat, Copy, Cpg, Evs, Failover, Knet, Lat, Libqb, Network, Resources, Scale, Setups, Zc};
         match self {
             Setups | Evs | Zc | Copy | Chat | Resources | Lat | Libqb | Network | Knet => true,
-            Scale | Failover => level >= Level::Publish,
+            Section::Shaped | Scale | Failover => level >= Level::Publish,
             Cpg => level != Level::Publish,
             _ => matches!(level, Level::Quick | Level::Full),
         }

@@ -224,7 +224,10 @@ pub fn address_v6(number: usize) -> String {
 
 /// The IPv4 address of a node on a link.
 pub fn link_address(number: usize, link: u8) -> String {
-    format!("10.88.{link}.{number}")
+    match number {
+        ..=254 => format!("10.88.{link}.{number}"),
+        _ => format!("10.89.{link}.{}", number - 254),
+    }
 }
 
 /// The IPv6 address of a node on a link.

@@ -116,7 +116,7 @@ impl Lab {
 
     /// As `new`, for programs that are no tests: says why it cannot be.
     pub fn build(nodes: usize, mtu: u32) -> Result<Lab, String> {
-        assert!((1..=99).contains(&nodes), "a lab has 1 to 99 nodes");
+        assert!((1..=256).contains(&nodes), "a lab has 1 to 256 nodes");
         if !nix::unistd::geteuid().is_root() {
             return Err("network namespaces need root".to_owned());
         }

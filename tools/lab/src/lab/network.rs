@@ -69,10 +69,13 @@ impl Wires {
         self.ip(&text)?;
         for node in nodes {
             let (v4, v6) = (config::link_address(node.number(), link), config::link_address_v6(node.number(), link));
-            let text = format!(
+            let mut text = format!(
                 "link set lo up\naddr add {v4}/24 broadcast + dev eth{link}\naddr add {v6}/64 dev eth{link} nodad\n\
                  link set eth{link} up\n"
             );
+            if nodes.len() > 254 {
+                text.extend([88, 89].map(|net| format!("route replace 10.{net}.{link}.0/24 dev eth{link}\n")));
+            }
             feed(node.program("ip").args(["-batch", "-"]), &text)?;
         }
         Ok(())
@@ -119,7 +122,7 @@ fn port(number: usize, link: u8) -> String {
 }
 
 fn mac(number: usize, link: u8) -> String {
-    format!("02:00:00:00:{link:02x}:{number:02x}")
+    format!("02:00:00:{:02x}:{link:02x}:{:02x}", number >> 8, number & 0xff)
 }
 
 impl Lab {
