@@ -280,7 +280,8 @@ impl Admission {
     /// Records a sign that a polled node runs, which proves no contact.
     pub fn on_sign(&mut self, node: NodeId, now: Instant) {
         let Some(foreign) = self.foreign.get_mut(&node) else { return };
-        let since = foreign.running.filter(|(_, last)| now.since(*last) <= INTEREST).map(|(since, _)| since);
+        let interest = Span(INTEREST.0 + foreign.slack.0);
+        let since = foreign.running.filter(|(_, last)| now.since(*last) <= interest).map(|(since, _)| since);
         foreign.reported &= since.is_some();
         foreign.running = Some((since.unwrap_or(now), now));
     }
