@@ -467,8 +467,8 @@ impl Membership {
             _ if self.members.contains(&join.from) => is_current && !join.failed.contains(&me),
             _ => {
                 // A foreign node that has marked a member failed either withdraws that or cannot join.
-                let accepts_all = !join.failed.iter().any(|node| self.members.contains(node));
-                accepts_all && !join.leaves && !self.is_settling(call) && !self.exclusions.is_stale_join(join.from, now)
+                let may_join = !join.withdraws() && !join.failed.iter().any(|node| self.members.contains(node));
+                may_join && !self.is_settling(call) && !self.exclusions.is_stale_join(join.from, now)
             }
         }
     }

@@ -115,6 +115,19 @@ fn many_conflicts_are_reviewed_in_batches_and_still_resolve() {
 }
 
 #[test]
+fn a_foreign_node_that_withdraws_ends_no_ring() {
+    let peer = NodeId(9);
+    for (failed, ends) in [(vec![peer], false), (Vec::new(), true)] {
+        let mut ring = started(&NodeConfig { nodes: vec![config(false).node, peer], ..config(false) });
+        let mut frame = Vec::new();
+        Join { from: peer, leaves: false, proc: vec![peer], failed, ring_seq: 5 }
+            .encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
+        ring.packets(&Bytes::from(frame).into(), Instant(60_000_000_000), &mut VecDeque::new());
+        assert_eq!(ring.membership.is_operational(), !ends);
+    }
+}
+
+#[test]
 fn a_node_with_peers_looks_for_them() {
     let mut config = config(false);
     config.nodes.push(NodeId(9));

@@ -37,6 +37,11 @@ pub struct Join {
 }
 
 impl Join {
+    /// Whether the sender declares itself failed: it leaves, or continues alone.
+    pub fn withdraws(&self) -> bool {
+        self.leaves || self.failed.contains(&self.from)
+    }
+
     /// Bytes of the frame, without what ours append.
     pub fn size(&self) -> usize {
         JOIN + 4 * (self.proc.len() + self.failed.len())

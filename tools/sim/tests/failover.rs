@@ -257,8 +257,8 @@ fn seeds_that_once_failed() {
     let ties = [7474, 7671, 9694];
     // Periodic faults hit no status; loss passed for two pauses; a node with a long round trip was admitted.
     let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 48_275, 5849, 5990, 7360, 9603];
-    // A join overtook a commit token; a merged ring stalled in recovery, and was tried again with its guest.
-    for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([12_770, 20_697]) {
+    // A foreign node withdrew; a join overtook a commit token; a merged ring that stalled kept its guest.
+    for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([2177, 12_770, 20_697]) {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
     }
 }

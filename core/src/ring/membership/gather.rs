@@ -231,7 +231,7 @@ impl GatherState {
         if !self.heard.contains_key(&from) {
             return is_new;
         }
-        if join.leaves || join.failed.contains(&from) {
+        if join.withdraws() {
             self.gone.insert(from);
             self.set_join(from, None);
             return true;
