@@ -1,22 +1,26 @@
-//! Every command on a ring of 256 real daemons.
+//! Every command on a cluster of 256 nodes. A bare majority of them runs, which takes a quarter of the CPU time.
 
 use std::time::{Duration, Instant};
 
 use c_tests::lab::{Config, Engine, Lab};
-use c_tests::stage;
+use c_tests::{stage, Program};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use crate::evensong::{evensong, terminal, PROVIDER};
 
 const NODES: usize = 256;
+const RUNNING: usize = NODES / 2 + 1;
+/// For the addresses of nodes 130 to 256, whose packets the bridge would otherwise flood to every port.
+const UNREACHABLE: &str = "ip route replace 10.88.0.128/31 dev eth0 && ip route replace unreachable 10.88.0.128/25 \
+    && ip route replace unreachable 10.89.0.0/24";
 
 /// Reads the first node's log, since a client on every node would compete with the daemons.
 fn wait_for_members(lab: &Lab, count: usize) {
     let (start, members) = (Instant::now(), format!("Members[{count}]"));
     let is_synchronized = |log: &str| log.rsplit("A new membership").next().is_some_and(|last| last.contains(&members));
     while !is_synchronized(&lab.node(1).log()) {
-        assert!(start.elapsed() < Duration::from_secs(300), "no ring of {count}");
+        assert!(start.elapsed() < Duration::from_secs(150), "no ring of {count}:\n{}", lab.node(1).log());
         std::thread::sleep(Duration::from_millis(100));
     }
     println!("{count} members after {:?}", start.elapsed());
@@ -29,29 +33,46 @@ fn status(lab: &Lab) -> Value {
 #[test]
 #[ignore = "minutes of CPU time: make test-slow runs it"]
 fn all_commands_show_256_nodes() {
-    let Some(lab) = Lab::new(NODES) else { return };
+    let Some(lab) = Lab::new(RUNNING) else { return };
     lab.pin_neighbours();
-    lab.configure(Config::default().token(3000).knet().crypto("aes256", "sha256").section(PROVIDER));
+    for node in lab.nodes() {
+        node.shell(UNREACHABLE);
+    }
+    // A command makes thousands of calls. Node 1's programs must not queue behind 128 other daemons for each.
+    let starter = lab.node(1).within(nix::unistd::gettid).to_string();
+    Program::new("renice").args(["-n", "-20", "-p", &starter]).run().expect_success();
+    // Not `knet()`, whose short ping interval would overload the host.
+    lab.configure(
+        Config::default()
+            .members(&Vec::from_iter(1..=NODES))
+            .token(3000)
+            .transport("knet")
+            .crypto("aes256", "sha256")
+            .section(PROVIDER),
+    );
     lab.nodes().iter().for_each(|node| node.launch(Engine::Evensong));
-    wait_for_members(&lab, NODES);
+    wait_for_members(&lab, RUNNING);
 
     let lines = |command: &str, part: &str| lab.node(1).tool(command).lines().filter(|it| it.contains(part)).count();
-    assert_eq!(lines("corosync-quorumtool -l", " node"), NODES);
-    assert_eq!(lines("corosync-cmapctl nodelist.node.", ".ring0_addr "), NODES);
-    assert_eq!(lines("corosync-cmapctl runtime.members.", "= joined"), NODES);
-    assert_eq!(lines("corosync-cmapctl -m stats stats.knet.node", ".connected (u8) = 1"), NODES);
-    assert_eq!(lines("corosync-cfgtool -s", "connected"), NODES - 1);
-    assert_eq!(lines("corosync-cfgtool -n", " reachable"), NODES - 1);
     let metrics = evensong(&lab, "metrics").run().expect_success().stdout.clone();
-    assert_eq!(metrics.lines().filter(|line| line.starts_with("evensong_link_up{")).count(), NODES - 1);
-    assert_eq!(status(&lab)["nodes"].as_array().map(Vec::len), Some(NODES));
-    assert_eq!(status(&lab)["quorum"]["needed_votes"], NODES / 2 + 1);
+    let counts = [
+        ("members", lines("corosync-quorumtool -l", " node"), RUNNING),
+        ("nodelist", lines("corosync-cmapctl nodelist.node.", ".ring0_addr "), NODES),
+        ("runtime.members", lines("corosync-cmapctl runtime.members.", "= joined"), RUNNING),
+        ("statistics", lines("corosync-cmapctl -m stats stats.knet.node", ".connected (u8)"), NODES),
+        ("links", lines("corosync-cfgtool -s", "connected"), NODES - 1),
+        ("reachable nodes", lines("corosync-cfgtool -n", " reachable"), RUNNING - 1),
+        ("metrics", metrics.lines().filter(|line| line.starts_with("evensong_link_up{")).count(), NODES - 1),
+        ("status", status(&lab)["nodes"].as_array().map_or(0, Vec::len), NODES),
+    ];
+    assert!(counts.iter().all(|(_, found, expected)| found == expected), "{counts:?}");
+    assert_eq!(status(&lab)["quorum"]["needed_votes"], RUNNING);
     let top = format!("timeout --foreground 5 {} top", stage::usr().join("bin/evensong").display());
     let shown = terminal(&lab, &top, "").stdout;
-    assert!(shown.contains("256 of 256"), "{shown:?}");
+    assert!(shown.contains("129 of 256"), "{shown:?}");
 
-    lab.node(NODES).signal(Signal::SIGKILL);
-    wait_for_members(&lab, NODES - 1);
+    lab.node(RUNNING).signal(Signal::SIGKILL);
+    wait_for_members(&lab, RUNNING - 1);
     let shown = evensong(&lab, "status").run().stdout;
-    assert!(shown.contains("255 of 256 nodes online") && shown.contains("node256 is offline"), "{shown}");
+    assert!(shown.contains("128 of 256 nodes online") && shown.contains("not quorate"), "{shown}");
 }
