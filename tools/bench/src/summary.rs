@@ -39,9 +39,21 @@ const LIMITS: &[Line] = &[
     ("Without offload, 40 kB", "setups", "limit: three nodes, encrypted knet without offload, 40000 B"),
     ("Encrypted with offload, 1400 B", "setups", "cost: three nodes, encrypted knet with offload, 1400 B"),
     ("Encrypted with offload, 40 kB", "setups", "cost: three nodes, encrypted knet with offload, 40000 B"),
-    ("100 Mbit/s links", "network", "100 Mbit/s, deep queue: throughput"),
     ("Round trip beside another node's flood", "network", "light group, round trip p50: flood from another node"),
     ("corosync's libcpg, three nodes, 64 B", "libqb", "three nodes, 64 B"),
+];
+
+const LARGE: &[Line] = &[
+    ("One sender's share of a 100 Mbit/s link, 3 nodes", "shaped", "3 nodes: one sender's share of the link"),
+    ("The same, 8 nodes", "shaped", "8 nodes: one sender's share of the link"),
+    ("The same, 16 nodes", "shaped", "16 nodes: one sender's share of the link"),
+    ("Round trip on an idle ring of 16", "shaped", "16 nodes: round trip p50 on the idle ring"),
+    ("Cold start, 32 nodes", "scale", "ring of 32: cold start"),
+    ("The same, 128 nodes", "scale", "ring of 128: cold start"),
+    ("Service resumes after a crash, 32 nodes", "scale", "ring of 32: recovery after a kill"),
+    ("The same, 128 nodes", "scale", "ring of 128: recovery after a kill"),
+    ("Memory of an idle daemon, 32 nodes", "scale", "ring of 32: idle RSS per daemon"),
+    ("The same, 128 nodes", "scale", "ring of 128: idle RSS per daemon"),
 ];
 
 const CLASSIC: &[Line] = &[
@@ -54,8 +66,13 @@ const CLASSIC: &[Line] = &[
 ];
 
 /// The names of the tables in the documentation.
-const TABLES: [(&str, &[&[Line]]); 4] =
-    [("headline", &[FAILOVER, USUAL, BEST_CASES]), ("noise", &[NOISE]), ("limits", &[LIMITS]), ("classic", &[CLASSIC])];
+const TABLES: [(&str, &[&[Line]]); 5] = [
+    ("headline", &[FAILOVER, USUAL, BEST_CASES]),
+    ("large", &[LARGE]),
+    ("noise", &[NOISE]),
+    ("limits", &[LIMITS]),
+    ("classic", &[CLASSIC]),
+];
 
 fn rows<'a>(report: &'a Report, groups: &'a [&[Line]]) -> impl Iterator<Item = (&'static str, Option<&'a Row>)> {
     let lines = groups.iter().copied().flatten();
