@@ -261,6 +261,7 @@ const EVENSONG: &[(&str, Kind)] = &[
     ("rt", YES_NO),
     ("lock_memory", YES_NO),
     ("sa_forum", YES_NO),
+    ("local_node", Text),
 ];
 
 const CIPHERS: &[&str] = &[

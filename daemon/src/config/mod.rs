@@ -406,7 +406,7 @@ fn membership(
     if totem::transport(root) != TransportKind::Knet {
         network::derive_ids(nodes, clear, host, problems);
     }
-    let local = nodes::check(nodes, host, problems)?;
+    let local = nodes::check(nodes, root.last("evensong", "local_node"), host, problems)?;
     addresses::check(root, nodes, local, host, problems);
     let node = &nodes[local];
     let id = node.ring_id(clear).map(NodeId);

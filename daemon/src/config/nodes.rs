@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use super::check::{is_address, parse_int};
 use super::host::Host;
 use super::network::id_of;
-use super::parse::{quoted, Section};
+use super::parse::{quoted, Entry, Section};
 use super::problem::{Place, Problems, Severity};
 use evensong_proto::ids::NODES_MAX;
 
@@ -119,7 +119,7 @@ fn fill(node: &mut Node, section: &Section) {
 }
 
 /// Checks the list; returns which node this machine is.
-pub fn check(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usize> {
+pub fn check(nodes: &[Node], chosen: Option<&Entry>, host: &Host, problems: &mut Problems) -> Option<usize> {
     for (n, node) in nodes.iter().enumerate() {
         if node.addresses.iter().all(Option::is_none) {
             problems
@@ -136,7 +136,21 @@ pub fn check(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usi
         }
     }
     links(nodes, problems);
-    local(nodes, host, problems)
+    match chosen {
+        Some(entry) => by_name(nodes, entry, problems),
+        None => local(nodes, host, problems),
+    }
+}
+
+/// The node that `evensong.local_node` names.
+fn by_name(nodes: &[Node], entry: &Entry, problems: &mut Problems) -> Option<usize> {
+    let found =
+        nodes.iter().position(|node| node.name.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(&entry.value)));
+    if found.is_none() {
+        let text = format!("no node is named {}", quoted(&entry.value));
+        problems.error(&entry.at, "evensong.local_node", text).hint("use a name of the nodelist");
+    }
+    found
 }
 
 fn check_name(node: &Node, earlier: &[Node], problems: &mut Problems) {

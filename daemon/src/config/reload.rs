@@ -44,6 +44,7 @@ const FIXED: [(&str, &[&str]); 4] = [
             "rt",
             "lock_memory",
             "sa_forum",
+            "local_node",
         ],
     ),
 ];

@@ -117,6 +117,12 @@ fn a_wrong_membership_setting_is_refused_with_its_range() {
 }
 
 #[test]
+fn the_local_node_can_be_named() {
+    accepted(&verify("#top", "evensong {;local_node: b;}"), &["no interface has the address 10.0.0.2"]);
+    rejected(&verify("#top", "evensong {;local_node: d;}"), &["evensong.local_node", "no node is named"]);
+}
+
+#[test]
 fn sound_variations_cause_no_message() {
     let nodes: String =
         (4..200).map(|id| format!("node {{;nodeid: {id};ring0_addr: 10.0.0.{id}.ip.test;}};")).collect();
