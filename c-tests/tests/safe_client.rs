@@ -1,4 +1,4 @@
-//! A Rust client that uses `evensong-client` without `unsafe`, on a real daemon.
+//! A Rust client that uses `evensong-connection` without `unsafe`, on a real daemon.
 
 #![forbid(unsafe_code)]
 
@@ -6,7 +6,7 @@ use std::io::IoSlice;
 use std::time::{Duration, Instant};
 
 use c_tests::Daemon;
-use evensong_client::{cpg, evs, Connection, Dispatch, Mode, Next, Service};
+use evensong_connection::{cpg, evs, Connection, Dispatch, Mode, Next, Service};
 use evensong_proto::ids::{EvsGroup, GroupName};
 use evensong_proto::{request, Guarantee, Status};
 

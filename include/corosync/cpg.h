@@ -28,7 +28,7 @@ __asm__(".weak evensong_current_cpg_h; .hidden evensong_current_cpg_h; .set even
 #define CPG_MAX_NAME_LENGTH 128
 
 /**
- * Maximum number of members in a group.
+ * Maximum number of entries in a member list. A group may have more members.
  */
 #define CPG_MEMBERS_MAX 128
 

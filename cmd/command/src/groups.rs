@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use evensong_client::Session;
+use evensong_connection::Session;
 use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::{reply, request, IterationKind, Status};
 

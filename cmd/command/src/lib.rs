@@ -17,7 +17,7 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::Parser;
-pub use evensong_client::{Service, Session};
+pub use evensong_connection::{Service, Session};
 use evensong_proto::text::is_unprintable;
 pub use evensong_proto::text::printable;
 use serde::Serialize;

@@ -1,6 +1,6 @@
 //! Reading the daemon's maps.
 
-use evensong_client::{Service, Session};
+use evensong_connection::{Service, Session};
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::{Status, Value};

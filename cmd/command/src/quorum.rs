@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use evensong_client::{Service, Session};
+use evensong_connection::{Service, Session};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::{cfg, quorum, votequorum, Status};

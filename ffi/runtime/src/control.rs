@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::Arc;
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Mode};
+use evensong_connection::{Connection, Mode};
 use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
 use evensong_proto::{Service, Status};
 

@@ -8,7 +8,7 @@ use std::ffi::c_int;
 use std::os::fd::RawFd;
 use std::thread::LocalKey;
 
-use evensong_client::{Connection, Decode, Mode, Next};
+use evensong_connection::{Connection, Decode, Mode, Next};
 use evensong_proto::Status;
 
 use crate::turns::{Active, Turn, Turns};
@@ -102,7 +102,7 @@ pub struct Dispatch<S: Source> {
 struct Running<S: Source> {
     held: Option<S::Held>,
     /// Borrows the connection of `source`.
-    events: evensong_client::Dispatch<'static>,
+    events: evensong_connection::Dispatch<'static>,
     source: Pinned<'static, S>,
 }
 
@@ -110,7 +110,7 @@ impl<S: Source> Dispatch<S> {
     fn new(handle: u64, mode: Mode, finalized: Finalized) -> Result<Dispatch<S>, Status> {
         let source = S::handles().pin(handle).ok_or(Status::BadHandle)?;
         // SAFETY: a pinned source neither moves nor is dropped, and `events` is dropped before the pin.
-        let events = evensong_client::Dispatch::new(unsafe { &*std::ptr::from_ref(source.connection()) }, mode);
+        let events = evensong_connection::Dispatch::new(unsafe { &*std::ptr::from_ref(source.connection()) }, mode);
         Ok(Dispatch { running: Some(Running { held: None, events, source }), finalized })
     }
 

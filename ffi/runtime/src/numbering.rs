@@ -6,7 +6,7 @@
 use std::ffi::CStr;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use evensong_client::secure_env;
+use evensong_connection::secure_env;
 use evensong_proto::Status;
 
 /// The numbering that this process uses with one library.

@@ -1,76 +1,116 @@
-//! Decoding of events, and the parts that several services have in common.
+//! What groups and watches deliver.
 
-use evensong_proto::control::ControlEvent;
-use evensong_proto::ids::{NodeId, RingId};
-use evensong_proto::{event, saf, CpgMember, RecordHeader, Status};
+use std::borrow::Cow;
 
-/// An event that is not decoded yet.
-#[derive(Debug)]
-pub struct Record<'a> {
-    pub(crate) header: RecordHeader,
-    pub(crate) body: &'a mut [u8],
+use evensong_connection::cpg;
+use evensong_proto::ids::{self, NodeId};
+use evensong_proto::CpgMember;
+
+/// A process in a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Member {
+    /// The `nodeid` of its node.
+    pub node: u32,
+    /// Its process id, in its own PID namespace.
+    pub pid: u32,
 }
 
-/// The event type of a service.
-pub trait Decode<'a>: Sized {
-    /// [`Status::Library`] if the record is malformed or belongs to another service.
-    fn decode(record: Record<'a>) -> Result<Self, Status>;
+/// An event of a [`Group`](crate::Group). It borrows the group's buffer until the next one is received.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Event<'a> {
+    /// A message of any member, this one included.
+    Message(Message<'a>),
+    /// Processes have joined or left. The first event of a group is the caller's own join.
+    Membership(Membership),
+    /// The current ring. It follows the caller's own join, and the membership events that a new ring has caused.
+    Ring(Ring),
 }
 
-impl Decode<'_> for ControlEvent {
-    fn decode(record: Record<'_>) -> Result<ControlEvent, Status> {
-        ControlEvent::decode(record.header.kind, record.body).map_err(|_| Status::Library)
+/// A message to a group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Message<'a> {
+    /// The process that sent it.
+    pub sender: Member,
+    /// Its bytes.
+    pub data: Cow<'a, [u8]>,
+}
+
+/// A change of a group. Each list has at most 128 entries, as in corosync; further members still get all messages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Membership {
+    /// The members after the change, sorted.
+    pub members: Vec<Member>,
+    /// The processes that have joined, or whose partition has merged with this one.
+    pub joined: Vec<Member>,
+    /// The processes that have left, exited or become unreachable.
+    pub left: Vec<Member>,
+}
+
+/// Identifies a ring. Each ring that a node joins has a higher `sequence` than its previous one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RingId {
+    /// The ring's number.
+    pub sequence: u64,
+    /// Its lowest node id.
+    pub representative: u32,
+}
+
+/// The nodes that can reach each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Ring {
+    /// Its identity.
+    pub id: RingId,
+    /// Its node ids, sorted.
+    pub nodes: Vec<u32>,
+}
+
+/// The verdict of the quorum provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Quorum {
+    /// Whether the partition has quorum. Always true if no provider is configured.
+    pub quorate: bool,
+    /// The ring that the verdict is for. Without a provider, it has no nodes.
+    pub ring: Ring,
+}
+
+impl Event<'_> {
+    /// Copies the event out of the group's buffer.
+    pub fn into_owned(self) -> Event<'static> {
+        match self {
+            Event::Message(Message { sender, data }) => {
+                Event::Message(Message { sender, data: data.into_owned().into() })
+            }
+            Event::Membership(change) => Event::Membership(change),
+            Event::Ring(ring) => Event::Ring(ring),
+        }
     }
 }
 
-impl Decode<'_> for saf::Event {
-    fn decode(record: Record<'_>) -> Result<saf::Event, Status> {
-        let ControlEvent::Saf(event) = Decode::decode(record)? else { return Err(Status::Library) };
-        Ok(event)
+pub(crate) fn ring(id: ids::RingId, nodes: &[NodeId]) -> Ring {
+    let id = RingId { sequence: id.seq, representative: id.rep.0 };
+    Ring { id, nodes: nodes.iter().map(|node| node.0).collect() }
+}
+
+fn members(list: &[CpgMember]) -> Vec<Member> {
+    list.iter().map(|member| Member { node: member.node.0, pid: member.pid }).collect()
+}
+
+#[inline(always)]
+pub(crate) fn convert(event: cpg::Event<'_>) -> Event<'_> {
+    match event {
+        cpg::Event::Message(cpg::Message { node, pid, data }) => {
+            Event::Message(Message { sender: Member { node: node.0, pid }, data: Cow::Borrowed(data) })
+        }
+        cpg::Event::GroupChange(change) => Event::Membership(Membership {
+            members: members(change.members),
+            joined: members(change.joined),
+            left: members(change.left),
+        }),
+        cpg::Event::RingChange(change) => Event::Ring(ring(change.ring, change.members)),
     }
-}
-
-/// A change of the ring's membership.
-#[derive(Debug, PartialEq, Eq)]
-pub struct RingChange<'a> {
-    /// The new ring.
-    pub ring: RingId,
-    /// Whether the configuration is transitional or regular.
-    pub transitional: bool,
-    /// Its members, sorted.
-    pub members: &'a mut [NodeId],
-    /// The nodes that left.
-    pub left: &'a mut [NodeId],
-    /// The nodes that joined.
-    pub joined: &'a mut [NodeId],
-}
-
-impl<'a> RingChange<'a> {
-    #[cold]
-    pub(crate) fn decode(body: &'a mut [u8]) -> Result<RingChange<'a>, Status> {
-        let change = event::decode_totem_confchg(body).map_err(|_| Status::Library)?;
-        let [members, left, joined] = trailing_lists(body, [&change.members, &change.left, &change.joined])?;
-        Ok(RingChange { ring: change.ring, transitional: change.transitional, members, left, joined })
-    }
-}
-
-/// An entry of a membership list.
-///
-/// # Safety
-/// The type has no padding, and every bit pattern is a valid value.
-pub(crate) unsafe trait Entry {}
-
-// SAFETY: a transparent `u32`.
-unsafe impl Entry for NodeId {}
-// SAFETY: three `u32` in C layout.
-unsafe impl Entry for CpgMember {}
-
-/// Borrows the three lists at the end of `body`, given their decoded copies.
-pub(crate) fn trailing_lists<'a, T: Entry>(body: &'a mut [u8], copies: [&[T]; 3]) -> Result<[&'a mut [T]; 3], Status> {
-    let start = body.len().checked_sub(copies.into_iter().map(size_of_val).sum()).ok_or(Status::Library)?;
-    // SAFETY: the contract of `Entry`.
-    let ([], entries, []) = (unsafe { body[start..].align_to_mut() }) else { return Err(Status::Library) };
-    let (first, rest) = entries.split_at_mut(copies[0].len());
-    let (second, third) = rest.split_at_mut(copies[1].len());
-    Ok([first, second, third])
 }

@@ -1,59 +1,62 @@
-//! The client side of the native IPC.
+//! Totally ordered group messaging, membership, quorum and replicated state on a cluster of evensong, the replacement
+//! for corosync. The crate talks to the local daemon over shared memory, runs on Linux, and needs no C library.
 //!
-//! A [`Connection`] serves one service. [`cpg`] and [`evs`] send messages on it, and a [`Dispatch`] receives its
-//! events, which borrow the shared memory. [`Session`] is a shorthand for the control services. No function is
-//! `unsafe`. The daemon is trusted not to modify an event that it has published, and everything else is validated.
+//! | need | start with |
+//! |---|---|
+//! | send messages that all members receive in the same order | [`Group`] |
+//! | keep a value identical on several nodes, through joins, partitions and merges | [`Replica`] |
+//! | list or follow the nodes and the quorum | [`Daemon`] |
+//! | read, set or follow configuration keys and statistics | [`Map`] |
 //!
-//! ```no_run
-//! use std::io::IoSlice;
+//! ```
+//! # let _daemon = evensong_lab::Daemon::for_example();
+//! use evensong_client::{Daemon, Event, Group};
 //!
-//! use evensong_client::{cpg, Connection, Dispatch, Mode, Next, Service};
-//! use evensong_proto::{ids::GroupName, Guarantee};
-//!
-//! let connection = Connection::connect(Service::Cpg)?;
-//! cpg::join(&connection, &GroupName::new(b"example").unwrap(), 0)?;
-//! cpg::send(&connection, Guarantee::Agreed, &[IoSlice::new(b"hello")])?;
-//! let mut dispatch = Dispatch::new(&connection, Mode::Blocking);
+//! let mut group = Group::join(&Daemon::from_env(), "greetings")?;
+//! group.send(b"hello")?;
 //! loop {
-//!     match dispatch.next_event()? {
-//!         Next::Event(cpg::Event::Message(message)) => break assert_eq!(message.data, b"hello"),
-//!         Next::Wait => connection.wait(std::time::Duration::from_secs(1)),
-//!         _ => {}
+//!     if let Event::Message(message) = group.recv()? {
+//!         assert_eq!(&*message.data, b"hello");
+//!         break;
 //!     }
 //! }
-//! # Ok::<(), evensong_proto::Status>(())
+//! # Ok::<(), evensong_client::Error>(())
 //! ```
 //!
-//! The C libraries link this crate into other programs, so it never starts a thread, installs a signal handler or
-//! prints.
+//! To try it without a cluster and without root, run `evensong sandbox -- cargo run`. On a real node, the user must be root or
+//! be listed in `uidgid` of `corosync.conf`.
+//!
+//! # Blocking, polling and async
+//!
+//! Calls block by default, and a send waits during backpressure. For an event loop, [`Group`] and [`Watch`] have a descriptor to poll,
+//! with `try_recv` and `try_send`. The feature `tokio` adds `AsyncGroup` and `AsyncWatch`, which are streams, and cancel-safe sends.
+//!
+//! # When the daemon goes away
+//!
+//! After the daemon has stopped or restarted, each handle returns its remaining events and then [`Error::Disconnected`].
+//! The process has then left its groups and missed messages, so nothing reconnects by itself: drop the handle and join again.
 
-mod activity;
-mod calls;
-mod channel;
-mod claims;
-mod connect;
-mod connection;
-pub mod cpg;
-mod dispatch;
+#![forbid(unsafe_code)]
+#![deny(missing_docs)]
+
+#[cfg(feature = "tokio")]
+mod asynchronous;
+mod daemon;
+mod error;
 mod event;
-mod events;
-pub mod evs;
-mod fork;
-mod mutex;
-mod readiness;
-mod reassembly;
-mod requests;
-mod session;
-mod sys;
-#[cfg(test)]
-mod tests;
-mod zero_copy;
+mod group;
+mod map;
+mod replica;
+mod sender;
+mod watch;
 
-pub use connection::Connection;
-pub use dispatch::{Dispatch, Mode, Next};
-pub use evensong_proto::Service;
-pub use event::{Decode, Record, RingChange};
-pub use fork::lock_with_timeout;
-pub use mutex::{CheckedGuard, CheckedMutex};
-pub use session::Session;
-pub use sys::secure_env;
+#[cfg(feature = "tokio")]
+pub use asynchronous::{AsyncGroup, AsyncWatch};
+pub use daemon::Daemon;
+pub use error::{Error, Result};
+pub use event::{Event, Member, Membership, Message, Quorum, Ring, RingId};
+pub use group::Group;
+pub use map::{Change, Map, Value};
+pub use replica::{Pending, Replica, State};
+pub use sender::{Sender, MAX_MESSAGE_SIZE};
+pub use watch::Watch;

@@ -169,7 +169,7 @@ fn descriptor_is_never_quiet_while_an_event_is_due() {
     });
 }
 
-/// The client's side of the descriptor, as `ipc/client` keeps it: what was taken is told, then the
+/// The client's side of the descriptor, as `ipc/connection` keeps it: what was taken is told, then the
 /// byte is read back and the descriptor armed; an event that came in between leaves the byte missing.
 struct Descriptor {
     head: u32,

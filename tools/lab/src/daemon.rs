@@ -120,6 +120,13 @@ impl Daemon {
         Setup::default().start()
     }
 
+    /// Starts one and names it in this process's environment. Only for a documentation test, which is a process of its own.
+    pub fn for_example() -> Daemon {
+        let daemon = Daemon::start();
+        std::env::set_var("EVENSONG_RUN_DIR", daemon.run_dir());
+        daemon
+    }
+
     /// Starts it, again if it ran before, in the same directory, and waits until it is ready.
     pub fn restart(&mut self) {
         self.running = None;

@@ -1,27 +1,31 @@
-//! Rules for crates: which may depend on which, and that none is published.
+//! Rules for crates: which may depend on which, and which are published.
 
 use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
 
+/// The public crate, and those that it needs.
+const PUBLISHED: [&str; 4] = ["ipc/client", "ipc/connection", "ipc/proto", "ipc/shm"];
+
 /// Whether the crate in directory `from` may depend on the one in `to`. `None` if `from` belongs to no layer.
 fn may_depend(from: &str, to: &str) -> Option<bool> {
     Some(match from {
         "ipc/proto" | "ipc/notify" => false,
         "ipc/shm" | "core" => to == "ipc/proto",
-        "ipc/client" => matches!(to, "ipc/proto" | "ipc/shm"),
+        "ipc/connection" => matches!(to, "ipc/proto" | "ipc/shm"),
+        "ipc/client" => matches!(to, "ipc/connection" | "ipc/proto" | "tools/lab"),
         "daemon" => matches!(to, "core" | "ipc/notify" | "ipc/proto" | "ipc/shm"),
         "c-tests" => true,
-        _ if from.starts_with("ffi/") => to.starts_with("ffi/") || matches!(to, "ipc/client" | "ipc/proto"),
+        _ if from.starts_with("ffi/") => to.starts_with("ffi/") || matches!(to, "ipc/connection" | "ipc/proto"),
         _ if from.starts_with("cmd/") => match to {
-            "ipc/client" | "ipc/notify" | "ipc/proto" | "ffi/types" | "cmd/command" => true,
+            "ipc/client" | "ipc/connection" | "ipc/notify" | "ipc/proto" | "ffi/types" | "cmd/command" => true,
             "core" => matches!(from, "cmd/blackbox" | "cmd/evensong"),
             "daemon" => from == "cmd/evensong",
             _ => false,
         },
         _ if from.starts_with("tools/") => match to {
-            "ipc/client" | "ipc/proto" | "ffi/types" => true,
+            "ipc/client" | "ipc/connection" | "ipc/proto" | "ffi/types" => true,
             "core" => matches!(from, "tools/sim" | "tools/sendbench"),
             "daemon" => from == "tools/sendbench",
             "tools/lab" => from == "tools/bench",
@@ -52,8 +56,8 @@ fn violations(metadata: &Value) -> Vec<String> {
     for package in metadata["packages"].as_array().into_iter().flatten() {
         let manifest = relative(&package["manifest_path"]).unwrap_or_default();
         let from = manifest.trim_end_matches("/Cargo.toml");
-        if !package["publish"].as_array().is_some_and(Vec::is_empty) {
-            problems.push(format!("{manifest}: crates are internal; set publish = false"));
+        if package["publish"].as_array().is_some_and(Vec::is_empty) == PUBLISHED.contains(&from) {
+            problems.push(format!("{manifest}: set publish = {}", PUBLISHED.contains(&from)));
         }
         if may_depend(from, "").is_none() {
             problems.push(format!("{manifest}: belongs to no layer; add it to {}", file!()));
@@ -85,10 +89,10 @@ mod tests {
     fn dependencies_across_layers_are_rejected() {
         for (from, to) in [
             ("ipc/proto", "ipc/shm"),
-            ("ipc/shm", "ipc/client"),
-            ("ipc/client", "core"),
+            ("ipc/shm", "ipc/connection"),
+            ("ipc/connection", "core"),
             ("core", "ipc/shm"),
-            ("daemon", "ipc/client"),
+            ("daemon", "ipc/connection"),
             ("daemon", "ffi/types"),
             ("ffi/cpg/so4", "core"),
             ("cmd/command", "core"),
@@ -96,13 +100,15 @@ mod tests {
             ("cmd/keygen", "c-tests"),
             ("cmd/cfgtool", "ffi/runtime"),
         ] {
-            assert_eq!(check_one(from, to, &json!([])), format!("{from}/Cargo.toml: must not depend on {to}"));
+            let publish = if PUBLISHED.contains(&from) { Value::Null } else { json!([]) };
+            assert_eq!(check_one(from, to, &publish), format!("{from}/Cargo.toml: must not depend on {to}"));
         }
         assert_eq!(check_one("cmd/evensong", "daemon", &json!([])), "");
     }
 
     #[test]
-    fn every_crate_is_unpublished_and_in_a_layer() {
+    fn only_the_client_is_published_and_every_crate_is_in_a_layer() {
+        assert!(check_one("ipc/shm", "ipc/proto", &json!([])).contains("publish = true"));
         assert!(check_one("core", "ipc/proto", &Value::Null).contains("publish = false"));
         assert!(check_one("ipc/new", "ipc/proto", &json!([])).contains("no layer"));
     }

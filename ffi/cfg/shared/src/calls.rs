@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_int, c_uint, CStr};
 use std::mem::MaybeUninit;
 use std::thread::LocalKey;
 
-use evensong_client::Service;
+use evensong_connection::Service;
 use evensong_proto::cfg::{Answer, Event, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::NodeId;

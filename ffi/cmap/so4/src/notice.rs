@@ -6,7 +6,7 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::Service;
+use evensong_connection::Service;
 use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::ControlEvent;
 use evensong_proto::{Status, Value};

@@ -4,7 +4,7 @@
 use std::ffi::c_void;
 use std::sync::Arc;
 
-use evensong_client::{Service, Session};
+use evensong_connection::{Service, Session};
 use evensong_proto::{cfg, Status, Value, VALUE_MAX};
 use evensong_runtime::control::Instance;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::mem::MaybeUninit;
 use std::thread::LocalKey;
 
-use evensong_client::{Service, Session};
+use evensong_connection::{Service, Session};
 use evensong_proto::cmap::Event;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::Status;

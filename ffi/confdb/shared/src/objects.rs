@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use evensong_client::Connection;
+use evensong_connection::Connection;
 use evensong_proto::Status;
 use once_cell::sync::Lazy;
 use parking_lot::Mutex;

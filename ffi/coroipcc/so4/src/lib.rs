@@ -14,7 +14,7 @@
 
 use std::ffi::{c_char, c_int, c_uint, c_void, CStr};
 
-use evensong_client::{Connection, Service};
+use evensong_connection::{Connection, Service};
 use evensong_proto::Status;
 use evensong_runtime::arguments::{needed, status};
 use evensong_types::cs_error_t;

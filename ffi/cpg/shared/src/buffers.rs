@@ -8,8 +8,8 @@ use std::ffi::c_void;
 use std::ptr::NonNull;
 use std::sync::Arc;
 
-use evensong_client::cpg::SharedBuffer;
-use evensong_client::lock_with_timeout;
+use evensong_connection::cpg::SharedBuffer;
+use evensong_connection::lock_with_timeout;
 use evensong_proto::{Guarantee, Status};
 use evensong_runtime::{guard, guard_quick};
 use parking_lot::Mutex;

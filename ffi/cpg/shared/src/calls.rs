@@ -3,7 +3,7 @@
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 
-use evensong_client::{cpg, Connection, Service};
+use evensong_connection::{cpg, Connection, Service};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{reply, request, Status};
 use evensong_runtime::guard;

@@ -4,7 +4,7 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::Connection;
+use evensong_connection::Connection;
 use evensong_proto::Status;
 use evensong_runtime::{Handles, Turns};
 

@@ -27,7 +27,7 @@ pub use calls::{
     local_get, membership,
 };
 pub use dispatch::{dispatch, Change, List, Message, TotemChange, Turn};
-pub use evensong_client::Mode;
+pub use evensong_connection::Mode;
 pub use instance::{with, Generation, Instance};
 pub use names::c_name;
 pub use send::mcast_joined;

@@ -2,7 +2,7 @@
 
 use std::io::IoSlice;
 
-use evensong_client::{cpg, Connection};
+use evensong_connection::{cpg, Connection};
 use evensong_proto::{Guarantee, Status};
 use evensong_runtime::arguments::done;
 use evensong_runtime::{guard, guard_quick, with_iovecs};

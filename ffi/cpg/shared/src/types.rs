@@ -74,7 +74,7 @@ pub struct cpg_name {
     pub value: [c_char; CPG_MAX_NAME_LENGTH],
 }
 
-/// Maximum number of members in a group.
+/// Maximum number of entries in a member list. A group may have more members.
 pub const CPG_MEMBERS_MAX: usize = 128;
 
 // SAFETY: a `repr(C)` enum of four bytes, checked below.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use evensong_client::lock_with_timeout;
+use evensong_connection::lock_with_timeout;
 use evensong_cpg::{c_name, Generation, Instance};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{reply, request, IterationKind, Status};

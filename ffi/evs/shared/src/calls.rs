@@ -3,7 +3,7 @@
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
 
-use evensong_client::{Connection, Service};
+use evensong_connection::{Connection, Service};
 use evensong_proto::ids::{EvsGroup, NodeId};
 use evensong_proto::{reply, request, Status, MAX_BODY};
 use evensong_runtime::arguments::array;

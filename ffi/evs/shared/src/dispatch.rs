@@ -4,8 +4,8 @@ use std::ffi::c_void;
 use std::sync::atomic::Ordering;
 use std::thread::LocalKey;
 
-use evensong_client::evs::Event;
-use evensong_client::{Connection, Mode, RingChange};
+use evensong_connection::evs::Event;
+use evensong_connection::{Connection, Mode, RingChange};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::Status;
 use evensong_runtime::dispatch::{Dispatch, Finalized, Source};

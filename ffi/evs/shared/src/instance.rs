@@ -4,7 +4,7 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering};
 use std::thread::LocalKey;
 
-use evensong_client::{CheckedMutex, Connection};
+use evensong_connection::{CheckedMutex, Connection};
 use evensong_proto::Status;
 use evensong_runtime::{Handles, Turns};
 

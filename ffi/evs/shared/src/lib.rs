@@ -23,6 +23,6 @@ pub mod types;
 
 pub use calls::{callbacks, context_get, context_set, fd_get, finalize, initialize, join, leave, membership};
 pub use dispatch::{dispatch, Configuration, List, Message, Turn};
-pub use evensong_client::Mode;
+pub use evensong_connection::Mode;
 pub use instance::{Generation, Instance};
 pub use send::{mcast_groups, mcast_joined};

@@ -3,7 +3,7 @@
 use std::io::IoSlice;
 use std::sync::atomic::Ordering;
 
-use evensong_client::evs;
+use evensong_connection::evs;
 use evensong_proto::ids::EvsGroup;
 use evensong_proto::{request, Guarantee, Status};
 use evensong_runtime::{guard_quick, with_iovecs};

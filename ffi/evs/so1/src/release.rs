@@ -4,7 +4,7 @@
 //! Those of the first releases are the default; for the others the environment says it:
 //! `EVENSONG_EVS1_RELEASE=0.74`.
 
-use evensong_client::secure_env;
+use evensong_connection::secure_env;
 
 /// How callbacks name a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

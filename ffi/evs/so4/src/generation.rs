@@ -2,7 +2,7 @@
 
 use std::thread::LocalKey;
 
-use evensong_client::secure_env;
+use evensong_connection::secure_env;
 use evensong_evs::{early, Configuration, Generation, Instance, Message, Turn};
 use evensong_proto::Status;
 use evensong_runtime::{Handles, Turns};

@@ -9,7 +9,7 @@
 use std::ffi::{c_int, c_uint};
 use std::thread::LocalKey;
 
-use evensong_client::Service;
+use evensong_connection::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::pload::Request;
 use evensong_proto::Status;

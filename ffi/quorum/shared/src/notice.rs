@@ -2,7 +2,7 @@
 
 use std::thread::LocalKey;
 
-use evensong_client::Service;
+use evensong_connection::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::quorum::Event;

@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 
-use evensong_client::Mode;
+use evensong_connection::Mode;
 use evensong_proto::Status;
 use evensong_types::saais::*;
 

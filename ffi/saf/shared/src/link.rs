@@ -1,6 +1,6 @@
 //! One connection to the daemon, for requests and answers of any size.
 
-use evensong_client::{CheckedMutex, Connection};
+use evensong_connection::{CheckedMutex, Connection};
 use evensong_proto::saf::{exchange, Answer, Request};
 use evensong_proto::{Service, Status};
 use evensong_runtime::arguments::done;

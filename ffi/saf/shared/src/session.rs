@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::thread::LocalKey;
 
-use evensong_client::{lock_with_timeout, Connection, Mode};
+use evensong_connection::{lock_with_timeout, Connection, Mode};
 use evensong_proto::saf::{Answer, Event, Op, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;

@@ -24,7 +24,7 @@ impl<T> Table<T> {
 
     /// Fails in a forked child that inherited the lock.
     fn lock(&self) -> Result<MutexGuard<'_, BTreeMap<u64, T>>> {
-        evensong_client::lock_with_timeout(&self.0).ok_or(Status::TryAgain)
+        evensong_connection::lock_with_timeout(&self.0).ok_or(Status::TryAgain)
     }
 
     pub fn insert(&self, handle: u64, item: T) -> Result<u64> {

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::os::fd::RawFd;
 use std::thread::LocalKey;
 
-use evensong_client::Service;
+use evensong_connection::Service;
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::{quorum, Status, Value};

@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 use std::thread::LocalKey;
 
-use evensong_client::Service;
+use evensong_connection::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::votequorum::{Event, NodeState};
 use evensong_runtime::control::{Instance, Library, Turn};

@@ -3,7 +3,7 @@
 //! Under this one soname the callbacks changed, and nothing in a program tells which it has. Those of 2.4 are
 //! the default; for the others the environment says it: `EVENSONG_VOTEQUORUM7_RELEASE=2.3.6`.
 
-use evensong_client::secure_env;
+use evensong_connection::secure_env;
 
 /// Which callbacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -26,7 +26,7 @@
 #define CPG_MAX_NAME_LENGTH 128
 
 /**
- * Maximum number of members in a group.
+ * Maximum number of entries in a member list. A group may have more members.
  */
 #define CPG_MEMBERS_MAX 128
 

@@ -7,7 +7,7 @@ pub mod types;
 
 use std::any::TypeId;
 
-use evensong_client::Mode;
+use evensong_connection::Mode;
 use evensong_proto::saf::evt::{Filter, Op, PATTERNS_MAX};
 use evensong_proto::saf::{self, Answer, Event, Kind, Request};
 use evensong_proto::Status;
@@ -43,7 +43,7 @@ impl Api for Events {
 
     fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
         // A signal handler that finalizes may have interrupted the holder of the lock.
-        if let Some(mut inbox) = evensong_client::lock_with_timeout(&self.inbox) {
+        if let Some(mut inbox) = evensong_connection::lock_with_timeout(&self.inbox) {
             inbox.release(is_closed);
         }
         event::release(is_closed);

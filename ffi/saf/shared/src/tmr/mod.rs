@@ -9,7 +9,7 @@ use std::ffi::c_void;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::sync::Arc;
 
-use evensong_client::{lock_with_timeout, Mode};
+use evensong_connection::{lock_with_timeout, Mode};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
 use evensong_runtime::Handles;

@@ -20,28 +20,58 @@ const RETRY_AFTER: Duration = Duration::from_millis(10);
 /// Above [`Connection::max_atomic`] bytes the call waits for the daemon and may sleep, which is a cancellation point.
 #[inline(always)]
 pub fn send(connection: &Connection, guarantee: Guarantee, message: &[IoSlice<'_>]) -> Result<(), Status> {
-    let (channel, len) = (&connection.channel, total_len(message)?);
+    let len = total_len(message)?;
     if len > connection.max_atomic() {
         return send_fragments(connection, guarantee, len, message);
     }
-    let flags = request::mcast_flags(guarantee);
+    send_atomic::<true>(connection, guarantee, len, message)
+}
+
+/// As [`send`], but never waits, and returns [`Status::TooBig`] above [`Connection::max_atomic`] bytes.
+#[inline(always)]
+pub fn try_send(connection: &Connection, guarantee: Guarantee, message: &[IoSlice<'_>]) -> Result<(), Status> {
+    let len = Some(total_len(message)?).filter(|len| *len <= connection.max_atomic()).ok_or(Status::TooBig)?;
+    send_atomic::<false>(connection, guarantee, len, message)
+}
+
+#[inline(always)]
+fn enqueue<const WAITS: bool>(connection: &Connection, request: Request<'_>) -> Result<(), Status> {
+    match WAITS {
+        true => connection.requests.send(&connection.channel, request),
+        false => connection.requests.send_now(&connection.channel, request),
+    }
+}
+
+#[inline(always)]
+fn send_atomic<const WAITS: bool>(
+    connection: &Connection,
+    guarantee: Guarantee,
+    len: u32,
+    message: &[IoSlice<'_>],
+) -> Result<(), Status> {
+    let (channel, flags) = (&connection.channel, request::mcast_flags(guarantee));
     if len >= LOAN_LEAST && channel.control().zero_copy_enabled().load(Ordering::Relaxed) != 0 {
         if let Some(block) = connection.zero_copy.allocate(channel, len) {
-            return send_in_block(connection, flags, block, message);
+            return send_in_block::<WAITS>(connection, flags, block, message);
         }
     }
     let header = RecordHeader { len, kind: kind::CPG_MCAST, flags, a: 0, b: 0 };
-    connection.requests.send(channel, Request { header, arguments: &[], message })
+    enqueue::<WAITS>(connection, Request { header, arguments: &[], message })
 }
 
 /// Copies a message into a zero-copy block, which the daemon returns with an event.
-fn send_in_block(connection: &Connection, flags: u16, block: Block, message: &[IoSlice<'_>]) -> Result<(), Status> {
+fn send_in_block<const WAITS: bool>(
+    connection: &Connection,
+    flags: u16,
+    block: Block,
+    message: &[IoSlice<'_>],
+) -> Result<(), Status> {
     let (channel, mut at) = (&connection.channel, block.at);
     for part in message {
         channel.memory.write(channel.memory.zero_copy(), at, part);
         at += part.len() as u32;
     }
-    let sent = connection.requests.send(channel, block_request(flags, block));
+    let sent = enqueue::<WAITS>(connection, block_request(flags, block));
     // After any other error the daemon may still deliver the block, so it must not be reused.
     if sent == Err(Status::TryAgain) {
         connection.zero_copy.free(channel, block);

@@ -70,6 +70,16 @@ impl Connection {
         sys::poll_in(self.fd(), timeout);
     }
 
+    /// Waits until the daemon has taken requests or `timeout` has passed. It may return early.
+    pub fn wait_for_space(&self, timeout: Duration) {
+        crate::requests::wait_for_space(&self.channel, timeout);
+    }
+
+    /// Whether sends fail until this connection's events have been read.
+    pub fn must_read(&self) -> bool {
+        self.channel.must_read()
+    }
+
     /// Largest message that is sent without fragmentation.
     #[inline]
     pub fn max_atomic(&self) -> u32 {

@@ -61,6 +61,12 @@ impl Channel {
         self.control().event_backlog().load(Ordering::Relaxed) != 0
     }
 
+    /// Whether the backlog is so long that the daemon accepts no message until the client has read.
+    #[inline]
+    pub fn must_read(&self) -> bool {
+        self.control().event_backlog().load(Ordering::Relaxed) > 1
+    }
+
     #[inline]
     pub fn is_disconnected(&self) -> bool {
         self.disconnected.load(Ordering::Relaxed)

@@ -97,6 +97,14 @@ impl RequestQueue {
         Ok(())
     }
 
+    /// As [`RequestQueue::send`], without any waiting.
+    #[inline(always)]
+    pub fn send_now(&self, channel: &Channel, request: Request<'_>) -> Result<(), Status> {
+        self.check_backlog(channel)?;
+        let is_sent = !self.call_waiting.load(Ordering::Relaxed) && self.try_send(channel, request)?;
+        is_sent.then_some(()).ok_or(Status::TryAgain)
+    }
+
     /// Takes the request apart so that the fast path need not store it.
     #[cold]
     fn retry(
@@ -145,7 +153,7 @@ impl RequestQueue {
     /// Fails while the backlog of events is so long that the client must read before it sends.
     #[inline]
     pub fn check_backlog(&self, channel: &Channel) -> Result<(), Status> {
-        if channel.control().event_backlog().load(Ordering::Relaxed) <= 1 {
+        if !channel.must_read() {
             return Ok(());
         }
         self.reject_for_backlog(channel)
@@ -207,7 +215,7 @@ pub fn must_dispatch_first(channel: &Channel) -> bool {
     tail.load(Ordering::Relaxed).wrapping_sub(head.load(Ordering::Relaxed)) >= channel.memory.events().size() / 4
 }
 
-fn wait_for_space(channel: &Channel, timeout: Duration) {
+pub fn wait_for_space(channel: &Channel, timeout: Duration) {
     let control = channel.control();
     let before = control.request_head().load(Ordering::Acquire);
     if signal::announce(control.request_space_wanted(), control.request_head()) == before {

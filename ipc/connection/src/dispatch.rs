@@ -60,7 +60,7 @@ impl<E> Next<E> {
 /// An event borrows the dispatch call, because the next step lets the daemon overwrite it:
 ///
 /// ```compile_fail,E0499
-/// # use evensong_client::{cpg::Event, Dispatch};
+/// # use evensong_connection::{cpg::Event, Dispatch};
 /// fn keep(dispatch: &mut Dispatch<'_>) {
 ///     let first = dispatch.next_event::<Event>();
 ///     let second = dispatch.next_event::<Event>();
@@ -72,7 +72,7 @@ impl<E> Next<E> {
 ///
 /// ```compile_fail,E0277
 /// fn cloned<T: Clone>() {}
-/// cloned::<evensong_client::Dispatch<'_>>();
+/// cloned::<evensong_connection::Dispatch<'_>>();
 /// ```
 pub struct Dispatch<'c> {
     connection: &'c Connection,

@@ -12,7 +12,7 @@ pub use buffers::SharedBuffer;
 use evensong_proto::ids::GroupName;
 use evensong_proto::{request, Status};
 pub use event::{Event, GroupChange, Message};
-pub use send::send;
+pub use send::{send, try_send};
 
 use crate::Connection;
 

@@ -96,14 +96,14 @@ impl<T> CheckedMutex<T> {
 ///
 /// ```compile_fail,E0277
 /// fn shared<T: Sync>() {}
-/// shared::<evensong_client::CheckedGuard<'_, std::cell::Cell<u32>>>();
+/// shared::<evensong_connection::CheckedGuard<'_, std::cell::Cell<u32>>>();
 /// ```
 ///
 /// It stays on the thread that is recorded as the holder:
 ///
 /// ```compile_fail,E0277
 /// fn sent<T: Send>() {}
-/// sent::<evensong_client::CheckedGuard<'_, u32>>();
+/// sent::<evensong_connection::CheckedGuard<'_, u32>>();
 /// ```
 pub struct CheckedGuard<'a, T>(&'a CheckedMutex<T>, PhantomData<*const ()>);
 

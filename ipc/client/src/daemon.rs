@@ -1,0 +1,146 @@
+//! Where the daemon is, and the questions that need no lasting handle.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use evensong_connection::{Connection, Service};
+use evensong_proto::control::ControlEvent;
+use evensong_proto::ids::GroupName;
+use evensong_proto::request::{self, kind};
+use evensong_proto::{quorum, reply, IterationKind, Status, SOCKET_NAME};
+
+use crate::error::from_status;
+use crate::{event, Error, Member, Quorum, Result, Ring, Watch};
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a call is repeated while the ring changes.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
+const RETRY_PAUSE: Duration = Duration::from_millis(2);
+/// `CS_TRACK_CURRENT | CS_TRACK_CHANGES`.
+const TRACK_CURRENT_AND_CHANGES: u32 = 3;
+
+/// The address of a local daemon. Each handle that is made from it has its own connection.
+///
+/// Connecting fails with [`Error::NoDaemon`], [`Error::PermissionDenied`], [`Error::Incompatible`] or, after 10 s
+/// without an answer, [`Error::Timeout`].
+///
+/// ```
+/// # let _daemon = evensong_lab::Daemon::for_example();
+/// let daemon = evensong_client::Daemon::from_env();
+/// assert!(daemon.ring()?.nodes.contains(&daemon.node_id()?));
+/// println!("quorate: {}", daemon.quorum()?.quorate);
+/// # Ok::<(), evensong_client::Error>(())
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Daemon {
+    run_dir: PathBuf,
+}
+
+impl Daemon {
+    /// The daemon in `EVENSONG_RUN_DIR`, or else in `/run/evensong`. Set-user-ID programs ignore the variable.
+    pub fn from_env() -> Daemon {
+        Daemon::at(evensong_connection::run_dir())
+    }
+
+    /// The daemon with this run directory.
+    pub fn at(run_dir: impl Into<PathBuf>) -> Daemon {
+        Daemon { run_dir: run_dir.into() }
+    }
+
+    /// The id of its node.
+    pub fn node_id(&self) -> Result<u32> {
+        node_id(&self.connect(Service::Cpg)?)
+    }
+
+    /// The current ring.
+    pub fn ring(&self) -> Result<Ring> {
+        self.watch_ring()?.recv()
+    }
+
+    /// The current ring, and then each new one.
+    pub fn watch_ring(&self) -> Result<Watch<Ring>> {
+        self.track(|event| match event {
+            ControlEvent::Quorum(quorum::Event::Nodes { ring, members, .. }) => Some(event::ring(ring, &members)),
+            _ => None,
+        })
+    }
+
+    /// The current quorum.
+    pub fn quorum(&self) -> Result<Quorum> {
+        self.watch_quorum()?.recv()
+    }
+
+    /// The current quorum, and then each new verdict. A partition keeps its verdict until it has noticed a failure.
+    pub fn watch_quorum(&self) -> Result<Watch<Quorum>> {
+        self.track(|event| match event {
+            ControlEvent::Quorum(quorum::Event::Quorum { quorate, ring, members }) => {
+                Some(Quorum { quorate, ring: event::ring(ring, &members) })
+            }
+            _ => None,
+        })
+    }
+
+    /// The names of all groups in this partition, with all their members.
+    pub fn groups(&self) -> Result<BTreeMap<Vec<u8>, Vec<Member>>> {
+        let connection = self.connect(Service::Cpg)?;
+        let start = request::cpg_iteration_start(IterationKind::All, &group_name(b"")?);
+        let started = call(&connection, kind::CPG_ITERATION_START, &start).map_err(from_status)?;
+        let next = request::cpg_iteration(reply::decode_iteration(&started).map_err(|_| Error::Incompatible)?);
+        let mut groups: BTreeMap<Vec<u8>, Vec<Member>> = BTreeMap::new();
+        loop {
+            let item = match call(&connection, kind::CPG_ITERATION_NEXT, &next) {
+                Err(Status::NoSections) => return Ok(groups),
+                item => item.map_err(from_status)?,
+            };
+            let (group, node, pid) = reply::decode_iteration_item(&item).map_err(|_| Error::Incompatible)?;
+            groups.entry(group.bytes().to_vec()).or_default().push(Member { node: node.0, pid });
+        }
+    }
+
+    fn track<T>(&self, select: fn(ControlEvent) -> Option<T>) -> Result<Watch<T>> {
+        let connection = self.connect(Service::Quorum)?;
+        for request in
+            [quorum::Request::Model { model: 1 }, quorum::Request::TrackStart { flags: TRACK_CURRENT_AND_CHANGES }]
+        {
+            let request = request.into();
+            retry(|| connection.ask(Service::Quorum, &request)).map_err(from_status)?;
+        }
+        Ok(Watch::new(connection, select))
+    }
+
+    pub(crate) fn connect(&self, service: Service) -> Result<Connection> {
+        retry(|| Connection::connect_to(&self.run_dir, service, Some(HANDSHAKE_TIMEOUT))).map_err(|status| match status
+        {
+            Status::Library => Error::NoDaemon(self.run_dir.join(SOCKET_NAME)),
+            _ => from_status(status),
+        })
+    }
+}
+
+pub(crate) fn group_name(name: &[u8]) -> Result<GroupName> {
+    GroupName::new(name).ok_or(Error::Invalid("a group name has at most 128 bytes"))
+}
+
+pub(crate) fn node_id(connection: &Connection) -> Result<u32> {
+    let body = call(connection, kind::CPG_LOCAL_GET, &[]).map_err(from_status)?;
+    reply::decode_node(&body).map(|node| node.0).map_err(|_| Error::Incompatible)
+}
+
+fn call(connection: &Connection, kind: u16, arguments: &[u8]) -> std::result::Result<Vec<u8>, Status> {
+    retry(|| match connection.call(kind, arguments)? {
+        (Status::Ok, body) => Ok(body),
+        (status, _) => Err(status),
+    })
+}
+
+/// Repeats a call while the daemon answers `CS_ERR_TRY_AGAIN`.
+pub(crate) fn retry<T>(mut call: impl FnMut() -> std::result::Result<T, Status>) -> std::result::Result<T, Status> {
+    let start = Instant::now();
+    loop {
+        match call() {
+            Err(Status::TryAgain) if start.elapsed() < RETRY_TIMEOUT => std::thread::sleep(RETRY_PAUSE),
+            result => return result,
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Membership of one process group.
+
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use evensong_connection::{cpg, Receiver, Service};
+use evensong_proto::event::kind;
+use evensong_proto::ids::GroupName;
+use evensong_proto::Status;
+
+use crate::daemon::{group_name, node_id, retry};
+use crate::error::from_status;
+use crate::watch::{wait, LONGEST_WAIT};
+use crate::{event, Daemon, Error, Event, Member, Result, Sender};
+
+/// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
+const DELIVER_INITIAL_RING: u32 = 1;
+
+/// This process's membership of a group. C programs share it through `cpg_join`. Dropping it leaves the group.
+///
+/// - Members receive messages and membership changes in the same order, their own messages included.
+/// - A new member receives nothing from before its join.
+/// - After a partition, **each side goes on delivering**, with or without quorum, and a merge replays nothing. A message
+///   that was in flight may reach only one side. [`Replica`](crate::Replica) handles all of this.
+///
+/// Keep receiving: a member that falls far behind blocks the senders, and is finally disconnected.
+///
+/// The descriptor becomes readable when there may be an event. Call [`Group::try_recv`] until it returns `None` before
+/// polling again.
+///
+/// ```
+/// # let _daemon = evensong_lab::Daemon::for_example();
+/// use evensong_client::{Daemon, Event, Group};
+///
+/// let mut group = Group::join(&Daemon::from_env(), "chat")?;
+/// let me = group.member();
+/// group.send(b"hello")?;
+/// loop {
+///     match group.recv()? {
+///         Event::Message(message) if message.sender == me => break,
+///         Event::Membership(change) => println!("{} members", change.members.len()),
+///         _ => {}
+///     }
+/// }
+/// # Ok::<(), evensong_client::Error>(())
+/// ```
+pub struct Group {
+    receiver: Receiver,
+    pub(crate) sender: Sender,
+    name: GroupName,
+    member: Member,
+    /// A connection also gets the rings that form before its join is ordered, which are not this group's events.
+    has_joined: bool,
+}
+
+impl Group {
+    /// Joins the group with this name of up to 128 bytes, which exists while it has members.
+    ///
+    /// Waits while the ring changes, and returns [`Error::Timeout`] after two minutes of that.
+    pub fn join(daemon: &Daemon, name: impl AsRef<[u8]>) -> Result<Group> {
+        let name = group_name(name.as_ref())?;
+        let connection = daemon.connect(Service::Cpg)?;
+        let member = Member { node: node_id(&connection)?, pid: std::process::id() };
+        retry(|| cpg::join(&connection, &name, DELIVER_INITIAL_RING)).map_err(|status| match status {
+            Status::Exist => Error::AlreadyJoined,
+            _ => from_status(status),
+        })?;
+        let receiver = Receiver::new(connection);
+        Ok(Group { sender: Sender::new(Arc::clone(receiver.connection())), receiver, name, member, has_joined: false })
+    }
+
+    /// This process, as the other members see it.
+    pub fn member(&self) -> Member {
+        self.member
+    }
+
+    /// A handle for sending from other threads.
+    pub fn sender(&self) -> Sender {
+        self.sender.clone()
+    }
+
+    /// As [`Sender::send`]. Nothing can receive meanwhile, so it returns [`Error::Unread`] if only that would help:
+    /// by default after 256 MiB of unread events.
+    #[inline]
+    pub fn send(&self, message: &[u8]) -> Result<()> {
+        if self.try_send(message)? {
+            return Ok(());
+        }
+        self.sender.wait_and_send(message, false)
+    }
+
+    /// As [`Sender::try_send`].
+    #[inline]
+    #[must_use = "`false` means that the message was not sent"]
+    pub fn try_send(&self, message: &[u8]) -> Result<bool> {
+        self.sender.try_send(message)
+    }
+
+    /// Waits for the next event.
+    #[inline]
+    pub fn recv(&mut self) -> Result<Event<'_>> {
+        while !self.find()? {
+            self.receiver.connection().wait(LONGEST_WAIT);
+        }
+        self.take()
+    }
+
+    /// The next event, or `None` if there is none within `timeout`.
+    #[inline]
+    pub fn recv_timeout(&mut self, timeout: Duration) -> Result<Option<Event<'_>>> {
+        let mut start = None;
+        while !self.find()? {
+            if !wait(&self.receiver, *start.get_or_insert_with(Instant::now), timeout) {
+                return Ok(None);
+            }
+        }
+        self.take().map(Some)
+    }
+
+    /// The next event, if there is one.
+    #[inline]
+    pub fn try_recv(&mut self) -> Result<Option<Event<'_>>> {
+        self.find()?.then(|| self.take()).transpose()
+    }
+
+    /// Leaves the group, and returns once the daemon has taken all queued messages. Unread events are dropped.
+    pub fn leave(self) -> Result<()> {
+        retry(|| cpg::leave(self.receiver.connection(), &self.name)).map_err(from_status)
+    }
+
+    #[inline(always)]
+    pub(crate) fn find(&mut self) -> Result<bool> {
+        if self.has_joined { self.receiver.find() } else { self.find_join() }.map_err(from_status)
+    }
+
+    #[cold]
+    fn find_join(&mut self) -> std::result::Result<bool, Status> {
+        while self.receiver.find()? && self.receiver.kind() == Some(kind::CPG_TOTEM_CONFCHG) {
+            self.receiver.take::<cpg::Event<'_>>()?;
+        }
+        self.has_joined = self.receiver.kind().is_some();
+        Ok(self.has_joined)
+    }
+
+    #[inline(always)]
+    pub(crate) fn take(&mut self) -> Result<Event<'_>> {
+        self.receiver.take().map(event::convert).map_err(from_status)
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        // A remaining `Sender` would otherwise keep a member in the group that never receives.
+        self.receiver.connection().shut_down();
+    }
+}
+
+impl AsFd for Group {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.receiver.connection().as_fd()
+    }
+}
+
+impl AsRawFd for Group {
+    fn as_raw_fd(&self) -> RawFd {
+        self.as_fd().as_raw_fd()
+    }
+}
+
+impl std::fmt::Debug for Group {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Group").field("name", &self.name).field("member", &self.member).finish()
+    }
+}

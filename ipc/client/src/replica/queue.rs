@@ -1,0 +1,88 @@
+//! This replica's own updates and reads, from submission to their results.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Instant;
+
+use super::log::{Entry, Log};
+use crate::Error;
+
+/// An update or read. `T` is how its caller is told.
+pub struct Call<T> {
+    pub entry: Entry,
+    deadline: Option<Instant>,
+    pub caller: T,
+    /// Some replica may have it in its log.
+    was_sent: bool,
+}
+
+/// The calls, in the order of their submission.
+pub struct Queue<T> {
+    next_id: u64,
+    sent: VecDeque<Call<T>>,
+    unsent: VecDeque<Call<T>>,
+    /// Those that have failed, until they are collected.
+    pub failed: Vec<(Call<T>, Error)>,
+}
+
+impl<T> Queue<T> {
+    pub fn new(first_id: u64) -> Queue<T> {
+        Queue { next_id: first_id, sent: VecDeque::new(), unsent: VecDeque::new(), failed: Vec::new() }
+    }
+
+    pub fn push(&mut self, update: Option<Vec<u8>>, deadline: Option<Instant>, caller: T) {
+        self.next_id = self.next_id.wrapping_add(1);
+        self.unsent.push_back(Call { entry: Entry { id: self.next_id, update }, deadline, caller, was_sent: false });
+    }
+
+    pub fn next_unsent(&self) -> Option<&Entry> {
+        self.unsent.front().map(|call| &call.entry)
+    }
+
+    pub fn mark_sent(&mut self) {
+        self.sent.extend(self.unsent.pop_front().map(|call| Call { was_sent: true, ..call }));
+    }
+
+    /// The call of an entry that is being applied, if it is one of these.
+    pub fn take(&mut self, id: u64) -> Option<Call<T>> {
+        (self.sent.front()?.entry.id == id).then(|| self.sent.pop_front())?
+    }
+
+    /// A new view continues `log`. What that lacks was dropped by all its members, and is sent again.
+    pub fn resend_missing(&mut self, log: &Log) {
+        let kept = BTreeSet::from_iter(log.until(u64::MAX).map(|entry| entry.id));
+        let missing = self.sent.iter().position(|call| !kept.contains(&call.entry.id)).unwrap_or(self.sent.len());
+        self.sent.drain(missing..).rev().for_each(|call| self.unsent.push_front(call));
+    }
+
+    /// A snapshot will hide which updates it includes. Reads can be repeated.
+    pub fn give_up_sent_updates(&mut self) {
+        self.sent.drain(..).rev().for_each(|call| self.unsent.push_front(call));
+        self.fail(&Error::UnknownOutcome, |call| call.was_sent && call.entry.update.is_some());
+    }
+
+    pub fn fail_unsent(&mut self, error: &Error) {
+        let calls = self.unsent.drain(..);
+        self.failed.extend(calls.map(|call| failure(call, error)));
+    }
+
+    pub fn fail_all(&mut self, error: &Error) {
+        self.fail(error, |_| true);
+    }
+
+    pub fn expire(&mut self, now: Instant) {
+        self.fail(&Error::Timeout, |call| call.deadline.is_some_and(|deadline| deadline <= now));
+    }
+
+    fn fail(&mut self, error: &Error, selected: impl Fn(&Call<T>) -> bool) {
+        for calls in [&mut self.sent, &mut self.unsent].into_iter().filter(|calls| calls.iter().any(&selected)) {
+            let (failed, kept): (VecDeque<_>, _) = calls.drain(..).partition(&selected);
+            *calls = kept;
+            self.failed.extend(failed.into_iter().map(|call| failure(call, error)));
+        }
+    }
+}
+
+fn failure<T>(call: Call<T>, error: &Error) -> (Call<T>, Error) {
+    let error = if call.was_sent && call.entry.update.is_some() { Error::UnknownOutcome } else { error.clone() };
+    (call, error)
+}
