@@ -40,7 +40,7 @@ TOOL  := $(STAGE)/evensong-stage
 DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbindir '$(SBINDIR)' \
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
-.PHONY: all help deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
+.PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean bench-publish bench-docs \
         verify deny test-slow sim-hashes sim-failover sim-relay sim-large
 
@@ -48,6 +48,7 @@ all: stage
 
 help:
 	@echo 'make               build everything into $(STAGE)/usr (the same as make stage)'
+	@echo 'make demo          three nodes on this host, without root: throughput, a crash, the status; 20 s once built'
 	@echo 'make bench         throughput and latency, compared with corosync if it is installed; about two minutes'
 	@echo '                   (BENCH_ARGS=--full for the long run, BENCH_ARGS=--help for all options)'
 	@echo 'make bench-publish measure the cases of docs/PERFORMANCE.md beside corosync; about 80 minutes'
@@ -104,6 +105,9 @@ lib32:
 # --workspace reuses what make test compiled
 test-lib32: need stage lib32
 	$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS) --test linking --test saf -- --ignored
+
+demo: stage
+	@$(STAGE)/usr/bin/evensong sandbox -- sh tools/demo.sh
 
 bench: need stage
 	$(CARGO) run -q -p evensong-bench -- $(BENCH_ARGS)

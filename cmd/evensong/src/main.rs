@@ -13,6 +13,7 @@ mod examples;
 mod history;
 mod metrics;
 mod report;
+mod sandbox;
 mod source;
 mod support;
 mod table;
@@ -67,6 +68,8 @@ enum What {
     /// Work with configuration files
     #[command(subcommand)]
     Config(config::Command),
+    /// Run a throwaway cluster on this host, without root
+    Sandbox(sandbox::Options),
     /// Print the JSON Schema for the --json output of evensong and the corosync-* commands
     Schema,
     /// Show the cluster status live
@@ -93,6 +96,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
         What::History(options) => history::run(options),
         What::Metrics(options) => metrics::run(&options).map(|()| 0),
         What::Config(command) => config::run(command),
+        What::Sandbox(options) => sandbox::run(options),
         What::Schema => print_json(&output::schema()).map(|()| 0),
         What::Top { interval } => top::run(interval).map(|()| 0),
     }

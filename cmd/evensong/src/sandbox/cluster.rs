@@ -1,0 +1,239 @@
+//! The daemons of a sandbox.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::net::{Ipv4Addr, UdpSocket};
+use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use evensong_client::Daemon;
+use nix::sys::signal::{killpg, Signal};
+use nix::unistd::Pid;
+
+use super::directory::Directory;
+use super::installation::Installation;
+use super::Interrupt;
+
+const KEY_BYTES: u64 = 256;
+const TIMEOUT: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(10);
+const LOG_LINES: usize = 10;
+
+/// A daemon that was started. It leads a process group, with its sentinel.
+struct Process {
+    child: Child,
+    is_paused: bool,
+}
+
+impl Process {
+    fn signal(&self, signal: Signal) {
+        // The group's id is not reused before the child is reaped.
+        let _ = i32::try_from(self.child.id()).map(|pid| killpg(Pid::from_raw(pid), signal));
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        if matches!(self.child.try_wait(), Ok(None)) {
+            self.signal(Signal::SIGKILL);
+            let _ = self.child.wait();
+        }
+    }
+}
+
+pub struct Cluster<'a> {
+    directory: &'a Directory,
+    installation: &'a Installation,
+    interrupt: Interrupt,
+    /// The nodes' addresses differ from this in the last byte.
+    network: [u8; 3],
+    processes: Vec<Option<Process>>,
+}
+
+impl<'a> Cluster<'a> {
+    /// Starts the nodes, and waits for their ring.
+    pub fn start(
+        directory: &'a Directory,
+        nodes: u32,
+        installation: &'a Installation,
+        interrupt: Interrupt,
+    ) -> Result<Cluster<'a>, String> {
+        let [.., high, low] = std::process::id().to_be_bytes();
+        let processes = (0..nodes).map(|_| None).collect();
+        let mut cluster = Cluster { directory, installation, interrupt, network: [127, high | 0x80, low], processes };
+        cluster.configure().map_err(|error| format!("Cannot set up {}: {error}", directory.path().display()))?;
+        (1..=nodes).try_for_each(|node| cluster.launch(node))?;
+        cluster.wait_for_ring().map(|_| cluster)
+    }
+
+    fn numbers(&self) -> std::ops::RangeInclusive<u32> {
+        1..=self.processes.len() as u32
+    }
+
+    fn address(&self, node: u32) -> Ipv4Addr {
+        let [first, second, third] = self.network;
+        Ipv4Addr::new(first, second, third, node as u8)
+    }
+
+    fn configure(&self) -> io::Result<()> {
+        let mut key =
+            File::options().write(true).create_new(true).mode(0o400).open(self.directory.path().join("authkey"))?;
+        io::copy(&mut File::open("/dev/urandom")?.take(KEY_BYTES), &mut key)?;
+        let port = UdpSocket::bind((self.address(1), 0))?.local_addr()?.port();
+        let entry = |node| {
+            format!(
+                "\tnode {{\n\t\tnodeid: {node}\n\t\tname: node{node}\n\t\tring0_addr: {}\n\t}}\n",
+                self.address(node)
+            )
+        };
+        let nodelist = String::from_iter(self.numbers().map(entry));
+        for node in self.numbers() {
+            let own = self.directory.node(node);
+            let text = format!(
+                "totem {{\n\tversion: 2\n\tcluster_name: sandbox\n\ttransport: knet\n\tcrypto_cipher: aes256\n\tcrypto_hash: sha256\n\
+                 \tkeyfile: {}\n\tinterface {{\n\t\tlinknumber: 0\n\t\tmcastport: {port}\n\t}}\n}}\n\
+                 nodelist {{\n{nodelist}}}\n\
+                 quorum {{\n\tprovider: corosync_votequorum\n}}\n\
+                 system {{\n\tsched_rr: no\n\tstate_dir: {}\n}}\n\
+                 logging {{\n\tto_stderr: yes\n\tto_syslog: no\n\ttimestamp: on\n}}\n\
+                 evensong {{\n\tlocal_node: node{node}\n\tfailure_timeout_ms: 3000\n\tlock_memory: no\n}}\n",
+                self.directory.path().join("authkey").display(),
+                own.display()
+            );
+            fs::create_dir(&own)?;
+            fs::set_permissions(&own, std::os::unix::fs::PermissionsExt::from_mode(0o700))?;
+            fs::write(own.join("corosync.conf"), text)?;
+        }
+        Ok(())
+    }
+
+    fn launch(&mut self, node: u32) -> Result<(), String> {
+        let own = self.directory.node(node);
+        let mut command = Command::new(&self.installation.daemon);
+        command.args(["-f", "-c"]).arg(own.join("corosync.conf")).process_group(0);
+        command
+            .env(evensong_proto::RUN_DIR_ENV, &own)
+            .env_remove("NOTIFY_SOCKET")
+            .stdin(Stdio::null())
+            .stdout(Stdio::null());
+        super::end_with_sandbox(&mut command, Signal::SIGKILL);
+        let log = File::options().create(true).append(true).open(own.join("log"));
+        let child = log.and_then(|log| command.stderr(log).spawn());
+        let child = child.map_err(|error| format!("Cannot start {}: {error}", self.installation.daemon.display()))?;
+        *self.slot(node)? = Some(Process { child, is_paused: false });
+        Ok(())
+    }
+
+    /// How to reach the nodes.
+    pub fn describe(&self) -> String {
+        let line = |node| {
+            let (variable, path) = (evensong_proto::RUN_DIR_ENV, self.directory.node(node));
+            format!("  node {node}  {:<15}  {variable}={}\n", self.address(node), path.display())
+        };
+        format!(
+            "The sandbox is ready. Each node's directory has its corosync.conf and log.\n{}\nIn another terminal:\n  \
+             evensong sandbox run 1 evensong status\n  evensong sandbox kill|restart|pause|resume NODE\n",
+            String::from_iter(self.numbers().map(line))
+        )
+    }
+
+    /// Fails unless there is such a node.
+    pub fn check(&mut self, node: u32) -> Result<(), String> {
+        self.slot(node).map(drop)
+    }
+
+    fn slot(&mut self, node: u32) -> Result<&mut Option<Process>, String> {
+        let count = self.processes.len();
+        let slot = self.processes.get_mut((node as usize).wrapping_sub(1));
+        let slot = slot.ok_or_else(|| format!("There is no node {node}: the sandbox has nodes 1 to {count}"))?;
+        // A client may have stopped the daemon.
+        slot.take_if(|process| !matches!(process.child.try_wait(), Ok(None)));
+        Ok(slot)
+    }
+
+    fn process(&mut self, node: u32) -> Result<&mut Process, String> {
+        self.slot(node)?
+            .as_mut()
+            .ok_or_else(|| format!("Node {node} is not running: use `evensong sandbox restart {node}`"))
+    }
+
+    fn active(&mut self) -> Vec<u32> {
+        self.numbers().filter(|node| self.process(*node).is_ok_and(|process| !process.is_paused)).collect()
+    }
+
+    pub fn kill(&mut self, node: u32) -> Result<String, String> {
+        let start = Instant::now();
+        // Only the daemon, as in a crash: its sentinel then tells the others, and exits.
+        let process = self.process(node)?;
+        let _ = process.child.kill().and_then(|()| process.child.wait());
+        self.wait_for_removal(node, "killed", start)
+    }
+
+    pub fn pause(&mut self, node: u32) -> Result<String, String> {
+        let (start, process) = (Instant::now(), self.process(node)?);
+        // The sentinel goes on, so it can still end when the daemon does.
+        let _ =
+            i32::try_from(process.child.id()).map(|pid| nix::sys::signal::kill(Pid::from_raw(pid), Signal::SIGSTOP));
+        process.is_paused = true;
+        self.wait_for_removal(node, "paused", start)
+    }
+
+    pub fn resume(&mut self, node: u32) -> Result<String, String> {
+        let process = self.process(node)?;
+        process.signal(Signal::SIGCONT);
+        process.is_paused = false;
+        self.wait_for_join(node)
+    }
+
+    pub fn restart(&mut self, node: u32) -> Result<String, String> {
+        if self.slot(node)?.is_some() {
+            self.kill(node)?;
+        }
+        self.launch(node)?;
+        self.wait_for_join(node)
+    }
+
+    fn wait_for_removal(&mut self, node: u32, what: &str, start: Instant) -> Result<String, String> {
+        Ok(match self.wait_for_ring()?.as_slice() {
+            [] => format!("Node {node} is {what}, and no node is left.\n"),
+            _ => format!("Node {node} is {what}, and was out of the ring after {} ms.\n", start.elapsed().as_millis()),
+        })
+    }
+
+    fn wait_for_join(&mut self, node: u32) -> Result<String, String> {
+        self.wait_for_ring().map(|nodes| format!("Node {node} is in the ring of {nodes:?}.\n"))
+    }
+
+    /// Waits until exactly the active nodes share a ring, and returns them.
+    fn wait_for_ring(&mut self) -> Result<Vec<u32>, String> {
+        let (start, active) = (Instant::now(), self.active());
+        for &node in &active {
+            let (daemon, mut watch) = (Daemon::at(self.directory.node(node)), None);
+            loop {
+                if self.interrupt.signal().is_some() {
+                    return Err("Interrupted".to_owned());
+                } else if self.process(node).is_err() {
+                    return Err(self.failure(node, "has exited"));
+                } else if start.elapsed() > TIMEOUT {
+                    return Err(self.failure(node, &format!("has no ring of {active:?} after {} s", TIMEOUT.as_secs())));
+                }
+                watch = watch.or_else(|| daemon.watch_quorum().ok());
+                match watch.as_mut().map(|watch| watch.recv_timeout(POLL)) {
+                    Some(Ok(Some(quorum))) if quorum.ring.nodes == active => break,
+                    Some(Ok(_)) => {}
+                    _ => std::thread::sleep(POLL),
+                }
+            }
+        }
+        Ok(active)
+    }
+
+    fn failure(&self, node: u32, what: &str) -> String {
+        let log = fs::read(self.directory.node(node).join("log")).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log);
+        let lines = Vec::from_iter(log.lines());
+        format!("Node {node} {what}. Its log ends with:\n{}", lines[lines.len().saturating_sub(LOG_LINES)..].join("\n"))
+    }
+}

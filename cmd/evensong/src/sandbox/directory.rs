@@ -1,0 +1,102 @@
+//! The files of a sandbox: one directory per node, the key, and the control socket.
+
+use std::fs::DirBuilder;
+use std::io::ErrorKind;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+/// Names the directory of a sandbox.
+pub const VARIABLE: &str = "EVENSONG_SANDBOX";
+
+pub struct Directory(PathBuf);
+
+impl Directory {
+    /// The one that the variable names, or else the one that all terminals of this user find.
+    pub fn shared() -> Directory {
+        let named = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
+        Directory::at(named.unwrap_or_else(|| temporary(&nix::unistd::geteuid().to_string())))
+    }
+
+    /// One for a single command, which finds it through the variable.
+    pub fn private() -> Directory {
+        Directory::at(temporary(&format!("{}-{}", nix::unistd::geteuid(), std::process::id())))
+    }
+
+    fn at(path: PathBuf) -> Directory {
+        Directory(std::path::absolute(&path).unwrap_or(path))
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+
+    pub fn socket(&self) -> PathBuf {
+        self.0.join("control")
+    }
+
+    /// A node's run directory, which also has its configuration, state and log.
+    pub fn node(&self, node: u32) -> PathBuf {
+        self.0.join(node.to_string())
+    }
+
+    pub fn connect(&self) -> Result<UnixStream, String> {
+        let path = self.0.display();
+        if self.0.symlink_metadata().is_ok_and(|found| found.uid() != nix::unistd::geteuid().as_raw()) {
+            return Err(format!("{path} belongs to another user: set {VARIABLE} to another directory"));
+        }
+        UnixStream::connect(self.socket())
+            .map_err(|_| format!("No sandbox runs in {path}: start one with `evensong sandbox`"))
+    }
+}
+
+fn temporary(suffix: &str) -> PathBuf {
+    std::env::temp_dir().join(format!("evensong-sandbox-{suffix}"))
+}
+
+/// A directory that this process has created. It is removed when the process ends, even by SIGKILL.
+pub struct Owned {
+    directory: Directory,
+    /// Removes it at the end of its input.
+    remover: Child,
+}
+
+impl Owned {
+    pub fn create(directory: Directory) -> Result<Owned, String> {
+        let path = directory.0.display();
+        DirBuilder::new().mode(0o700).create(&directory.0).map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists if directory.connect().is_ok() => {
+                format!("A sandbox already runs in {path}: end it with `evensong sandbox stop`, or set {VARIABLE} to a new directory")
+            }
+            ErrorKind::AlreadyExists => format!("{path} exists: remove it, or set {VARIABLE} to a new directory"),
+            _ => format!("Cannot create {path}: {error}"),
+        })?;
+        // Without the marker, the directory has been replaced. A dying daemon may still create a file.
+        let script =
+            r#"trap '' HUP INT TERM; read -r _; [ ! -e "$2" ] || rm -rf -- "$1" || { sleep 1; rm -rf -- "$1"; }"#;
+        let marker = directory.0.join(format!("owner-{}", std::process::id()));
+        let mut remover = Command::new("/bin/sh");
+        remover.args(["-c", script, "sandbox-cleanup"]).arg(&directory.0).arg(&marker).process_group(0);
+        remover.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        match std::fs::write(&marker, "").and_then(|()| remover.spawn()) {
+            Ok(remover) => Ok(Owned { directory, remover }),
+            Err(error) => {
+                let _ = std::fs::remove_dir_all(&directory.0);
+                Err(format!("Cannot set up {path} with /bin/sh: {error}"))
+            }
+        }
+    }
+
+    pub fn directory(&self) -> &Directory {
+        &self.directory
+    }
+}
+
+impl Drop for Owned {
+    fn drop(&mut self) {
+        // This closes its input first.
+        let _ = self.remover.wait();
+    }
+}

@@ -1,0 +1,207 @@
+//! `evensong sandbox`: a cluster of real daemons on loopback addresses.
+//!
+//! The process that starts it owns the daemons (`cluster`) and their files (`directory`). The other subcommands send it
+//! one line over a socket, and print its answer.
+
+mod cluster;
+mod directory;
+mod installation;
+
+use std::ffi::OsString;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::PathBuf;
+use std::process::{Child, Command};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::{value_parser, Args, Subcommand};
+use evensong_command::{print, Failure};
+use nix::sys::signal::Signal;
+
+use self::cluster::Cluster;
+use self::directory::{Directory, Owned};
+use self::installation::Installation;
+
+const POLL: Duration = Duration::from_millis(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const REQUEST_MAX: u64 = 64;
+/// What a shell adds to the number of a signal for the exit status.
+const SIGNALLED: u8 = 128;
+
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Options {
+    #[command(subcommand)]
+    action: Option<Action>,
+    /// Number of nodes
+    #[arg(short, long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..=16))]
+    nodes: u32,
+    /// Run this on node 1, then stop and exit with its status; by default, run until interrupted
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Run a command as a client of a node
+    Run {
+        /// The node's number
+        node: u32,
+        /// The command and its arguments
+        #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+        command: Vec<OsString>,
+    },
+    /// Kill a node's daemon, and wait until the others have removed it
+    Kill {
+        /// The node's number
+        node: u32,
+    },
+    /// Start a node's daemon again, and wait until it has joined
+    Restart {
+        /// The node's number
+        node: u32,
+    },
+    /// Freeze a node's daemon, and wait until the others have removed it; its clients stay connected
+    Pause {
+        /// The node's number
+        node: u32,
+    },
+    /// Continue a paused node, and wait until it has merged
+    Resume {
+        /// The node's number
+        node: u32,
+    },
+    /// Stop the sandbox and remove its files
+    Stop,
+}
+
+pub fn run(options: Options) -> Result<u8, Failure> {
+    let outcome = match options.action {
+        None => serve(options.nodes, &options.command),
+        Some(Action::Run { node, command }) => exec(node, &command),
+        Some(Action::Kill { node }) => ask(&format!("kill {node}")),
+        Some(Action::Restart { node }) => ask(&format!("restart {node}")),
+        Some(Action::Pause { node }) => ask(&format!("pause {node}")),
+        Some(Action::Resume { node }) => ask(&format!("resume {node}")),
+        Some(Action::Stop) => ask("stop"),
+    };
+    outcome.map_err(Failure::new)
+}
+
+/// The signal that has asked the sandbox to stop, if any.
+#[derive(Clone, Default)]
+struct Interrupt(Arc<AtomicUsize>);
+
+impl Interrupt {
+    fn watch() -> Result<Interrupt, String> {
+        let interrupt = Interrupt::default();
+        for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
+            signal_hook::flag::register_usize(signal as i32, Arc::clone(&interrupt.0), signal as usize)
+                .map_err(|error| format!("Cannot handle {signal}: {error}"))?;
+        }
+        Ok(interrupt)
+    }
+
+    fn signal(&self) -> Option<u8> {
+        u8::try_from(self.0.load(Ordering::Relaxed)).ok().filter(|signal| *signal != 0)
+    }
+}
+
+/// Has the kernel signal a program when the sandbox ends, however that happens.
+fn end_with_sandbox(program: &mut Command, signal: Signal) -> &mut Command {
+    // SAFETY: the closure makes one system call, which is allowed between fork and exec.
+    unsafe { program.pre_exec(move || Ok(nix::sys::prctl::set_pdeathsig(signal)?)) }
+}
+
+fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
+    let (interrupt, installation) = (Interrupt::watch()?, Installation::find()?);
+    // Declared first, so that `stop` returns when all is gone.
+    let _stopper: UnixStream;
+    let owned = Owned::create(if command.is_empty() { Directory::shared() } else { Directory::private() })?;
+    let directory = owned.directory();
+    let listener = UnixListener::bind(directory.socket()).and_then(|it| it.set_nonblocking(true).map(|()| it));
+    let listener = listener.map_err(|error| too_long(directory.socket(), &error))?;
+    let mut cluster = Cluster::start(directory, nodes, &installation, interrupt.clone())?;
+    let spawn = |mut program: Command| {
+        end_with_sandbox(&mut program, Signal::SIGTERM).spawn().map_err(|error| not_run(&program, &error))
+    };
+    let mut guest = client(directory, &installation, 1, command).map(spawn).transpose()?;
+    if guest.is_none() {
+        print(&format!("{}\nCtrl-C stops the sandbox and removes its files.\n", cluster.describe()));
+    }
+    loop {
+        if let Some(Ok(Some(status))) = guest.as_mut().map(Child::try_wait) {
+            let code = status.code().or(status.signal().map(|signal| i32::from(SIGNALLED) + signal));
+            return Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1));
+        }
+        if let Some(signal) = interrupt.signal() {
+            return Ok(if guest.is_some() { SIGNALLED + signal } else { 0 });
+        }
+        match listener.accept() {
+            Ok((stream, _)) if !answer(&stream, &mut cluster) => {
+                _stopper = stream;
+                return Ok(0);
+            }
+            Ok(_) => {}
+            Err(_) => std::thread::sleep(POLL),
+        }
+    }
+}
+
+fn too_long(socket: PathBuf, error: &std::io::Error) -> String {
+    format!("Cannot listen on {}: {error}. Use a shorter path in TMPDIR or {}", socket.display(), directory::VARIABLE)
+}
+
+fn not_run(program: &Command, error: &std::io::Error) -> String {
+    format!("Cannot run {}: {error}", program.get_program().display())
+}
+
+/// Serves one request; false if it asks to stop.
+fn answer(mut stream: &UnixStream, cluster: &mut Cluster<'_>) -> bool {
+    let mut line = String::new();
+    let _ = stream.set_read_timeout(Some(REQUEST_TIMEOUT));
+    let _ = BufReader::new(stream.take(REQUEST_MAX)).read_line(&mut line);
+    let (verb, node) = line.trim().split_once(' ').unwrap_or((line.trim(), ""));
+    let node = node.parse().unwrap_or(0);
+    let outcome = match verb {
+        "kill" => cluster.kill(node),
+        "restart" => cluster.restart(node),
+        "pause" => cluster.pause(node),
+        "resume" => cluster.resume(node),
+        "check" => cluster.check(node).map(|()| String::new()),
+        "stop" => Ok(String::new()),
+        _ => Err(format!("The sandbox does not know the request {verb:?}")),
+    };
+    // The requester may have been interrupted.
+    let _ = stream.write_all(outcome.map_or_else(|text| format!("-{text}"), |text| format!("+{text}")).as_bytes());
+    verb != "stop"
+}
+
+fn ask(request: &str) -> Result<u8, String> {
+    let (mut stream, mut answer) = (Directory::shared().connect()?, String::new());
+    let _ = writeln!(stream, "{request}").and_then(|()| stream.read_to_string(&mut answer));
+    match answer.split_at_checked(1) {
+        Some(("+", text)) => print(text),
+        Some((_, text)) => return Err(text.to_owned()),
+        None => return Err("The sandbox has stopped".to_owned()),
+    }
+    Ok(0)
+}
+
+fn exec(node: u32, command: &[OsString]) -> Result<u8, String> {
+    ask(&format!("check {node}"))?;
+    let mut program = client(&Directory::shared(), &Installation::find()?, node, command).ok_or("No command")?;
+    let error = program.exec();
+    Err(not_run(&program, &error))
+}
+
+fn client(directory: &Directory, installation: &Installation, node: u32, command: &[OsString]) -> Option<Command> {
+    let (name, arguments) = command.split_first()?;
+    let mut program = Command::new(name);
+    program.args(arguments).envs(installation.search_paths());
+    program.env(evensong_proto::RUN_DIR_ENV, directory.node(node)).env(directory::VARIABLE, directory.path());
+    Some(program)
+}
