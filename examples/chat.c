@@ -54,7 +54,10 @@ int main(void)
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	must(cpg_initialize(&handle, &callbacks), "cpg_initialize");
 	must(cpg_fd_get(handle, &ready[1].fd), "cpg_fd_get");
-	must(cpg_join(handle, &group), "cpg_join");
+	/* The daemon refuses a join while the ring changes. */
+	while ((error = cpg_join(handle, &group)) == CS_ERR_TRY_AGAIN)
+		usleep(10000);
+	must(error, "cpg_join");
 	for (;;) {
 		if (poll(ready, 2, -1) < 0)
 			continue;

@@ -41,6 +41,21 @@ impl Declaration {
         })
     }
 
+    /// Names each type by its typedef in `headers`, if it has one. Corosync's headers have no tags for those.
+    pub fn prefer_typedefs(&mut self, headers: &str) {
+        let typedefs =
+            headers.lines().filter_map(|line| line.strip_prefix("typedef ")?.strip_suffix(';')?.rsplit_once(' '));
+        for (tagged, name) in
+            typedefs.filter(|(tagged, name)| tagged.split_once(' ').is_some_and(|(_, tag)| tag == *name))
+        {
+            let keyword = tagged.trim_end_matches(name);
+            if let Some(body) = self.code.strip_prefix(&format!("{tagged} {{")).and_then(|it| it.strip_suffix(';')) {
+                self.code = format!("typedef {keyword}{{{body} {name};");
+            }
+            self.code = self.code.replace(&format!("{tagged} "), &format!("{name} "));
+        }
+    }
+
     /// Whether a reader of this declaration needs `other`.
     pub fn uses(&self, other: &Declaration) -> bool {
         self.mentions(&other.name) || identifiers(self.parameters()).any(|word| word == other.name)

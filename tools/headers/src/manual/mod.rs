@@ -4,6 +4,7 @@
 //! `# Errors`. Functions, types and constants that it names in backticks are linked or shown.
 
 mod declarations;
+mod examples;
 mod libraries;
 mod pages;
 mod roff;
@@ -18,7 +19,7 @@ pub fn bring_up_to_date(root: &Path, check: bool) -> Result<(), String> {
     let directory = root.join("man/man3");
     let mut pages = BTreeMap::new();
     for library in libraries::LIBRARIES {
-        for (name, text) in pages::Api::read(&root.join("include"), library)?.pages()? {
+        for (name, text) in pages::Api::read(root, library)?.pages()? {
             pages.insert(directory.join(format!("{name}.3")), text);
         }
     }

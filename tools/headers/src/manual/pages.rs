@@ -1,9 +1,10 @@
 //! Composes the pages of one library.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::declarations::{parse, Declaration, Kind};
+use super::examples;
 use super::libraries::Library;
 use super::roff::Roff;
 
@@ -15,29 +16,34 @@ pub struct Api {
     functions: Vec<Declaration>,
     /// Types and constants, also of the headers that it includes.
     definitions: Vec<Declaration>,
+    examples: PathBuf,
 }
 
 impl Api {
-    /// Reads the library's header below `include`.
-    pub fn read(include: &Path, library: &'static Library) -> Result<Api, String> {
+    /// Reads the library's header in the tree at `root`.
+    pub fn read(root: &Path, library: &'static Library) -> Result<Api, String> {
+        let include = root.join("include");
         let path = include.join(library.header);
         let header = std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", library.header))?;
-        let (functions, mut definitions): (Vec<_>, Vec<_>) =
+        let (mut functions, mut definitions): (Vec<_>, Vec<_>) =
             parse(&header).into_iter().partition(|declaration| declaration.kind == Kind::Function);
+        let mut headers = header.clone();
         for name in header.lines().filter_map(|line| line.strip_prefix("#include ")) {
             let name = name.trim_matches(['<', '>', '"']);
             // System headers are in neither place.
             let text = [include.join(name), path.with_file_name(name)].map(std::fs::read_to_string);
-            let included = parse(&text.into_iter().flatten().next().unwrap_or_default());
-            definitions.extend(included.into_iter().filter(|declaration| declaration.kind != Kind::Function));
+            let text = text.into_iter().flatten().next().unwrap_or_default();
+            definitions.extend(parse(&text).into_iter().filter(|declaration| declaration.kind != Kind::Function));
+            headers += &text;
         }
+        functions.iter_mut().chain(&mut definitions).for_each(|declaration| declaration.prefer_typedefs(&headers));
         let title = header.lines().find_map(|line| line.strip_prefix(" * ")?.split(':').next()).unwrap_or_default();
-        Ok(Api { library, title: title.to_owned(), functions, definitions })
+        Ok(Api { library, title: title.to_owned(), functions, definitions, examples: root.join("examples") })
     }
 
     /// The name and source of each page.
     pub fn pages(&self) -> Result<Vec<(String, String)>, String> {
-        let mut pages = vec![(self.library.overview.to_owned(), self.overview())];
+        let mut pages = vec![(self.library.overview.to_owned(), self.overview()?)];
         for function in &self.functions {
             let page = self.function(function).map_err(|problem| format!("{}: {problem}", function.name))?;
             pages.push((function.name.clone(), page));
@@ -50,25 +56,40 @@ impl Api {
         page.section("SYNOPSIS");
         page.code(&format!("#include <{}>", self.library.header));
         prototype.into_iter().for_each(|code| page.code(code));
-        page.text(&format!("Build with `pkg-config --cflags --libs {}`.", self.library.name), &|_| false);
+        // The pages refer to `cs_strerror`.
+        let common = if self.library.returns.contains("cs_strerror") { " libcorosync_common" } else { "" };
+        page.text(&format!("Build with `pkg-config --cflags --libs {}{common}`.", self.library.name), &|_| false);
         page.section("DESCRIPTION");
         page
     }
 
-    fn end(&self, mut page: Roff, functions: BTreeSet<&str>) -> String {
+    fn end(&self, name: &str, mut page: Roff, functions: BTreeSet<&str>) -> Result<String, String> {
+        if let Some(path) = examples::file(name).map(|file| self.examples.join(file)) {
+            page.section("EXAMPLES");
+            page.example(&std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?);
+        }
         let related = self.library.related.iter().map(ToString::to_string);
         let pages: Vec<String> = functions.iter().map(|name| format!("{name}(3)")).chain(related).collect();
         page.section("SEE ALSO");
         page.text(&pages.join(", "), &|_| false);
-        page.finish()
+        Ok(page.finish())
     }
 
-    fn overview(&self) -> String {
+    fn overview(&self) -> Result<String, String> {
         let mut page = self.begin(self.library.overview, &self.title, None);
+        if let Some(introduction) = examples::introduction(self.library.overview) {
+            let mut parts = introduction.split("\n# ");
+            page.text(parts.next().unwrap_or_default(), &|_| false);
+            for (title, text) in parts.filter_map(|part| part.split_once('\n')) {
+                page.subsection(title);
+                page.text(text, &|_| false);
+            }
+            page.section("FUNCTIONS");
+        }
         for Declaration { name, comment, .. } in &self.functions {
             page.item(&format!("{name}(3)"), comment.lines().next().unwrap_or_default(), &|_| false);
         }
-        self.end(page, BTreeSet::new())
+        self.end(self.library.overview, page, BTreeSet::new())
     }
 
     fn function(&self, function: &Declaration) -> Result<String, String> {
@@ -91,7 +112,11 @@ impl Api {
         self.definitions(&mut page, function);
         let linked = |other: &&Declaration| function.mentions(&other.name) || other.mentions(&function.name);
         let names = self.functions.iter().filter(linked).map(|other| other.name.as_str());
-        Ok(self.end(page, names.filter(|name| *name != function.name).chain([self.library.overview]).collect()))
+        self.end(
+            &function.name,
+            page,
+            names.filter(|name| *name != function.name).chain([self.library.overview]).collect(),
+        )
     }
 
     /// Adds the types and constants that `function` uses, directly or through other types.

@@ -48,6 +48,15 @@ impl Roff {
         self.0 += ".fi\n";
     }
 
+    /// A whole program.
+    pub fn example(&mut self, source: &str) {
+        self.0 += ".EX\n";
+        for line in source.lines() {
+            self.0 += &format!("\\&{}\n", escape(&line.replace('\t', "    ")).replace('\'', "\\(aq"));
+        }
+        self.0 += ".EE\n";
+    }
+
     /// Markdown. Code spans are bold, or italic if they are parameters.
     pub fn text(&mut self, markdown: &str, is_parameter: &dyn Fn(&str) -> bool) {
         for block in markdown.split("\n\n").map(str::trim).filter(|block| !block.is_empty()) {

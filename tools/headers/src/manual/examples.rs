@@ -1,0 +1,25 @@
+//! What the pages show beside the headers' comments.
+
+/// Programs in `examples/`, and the pages that show each.
+const EXAMPLES: [(&str, &[&str]); 4] = [
+    ("hello.c", &["cpg_overview", "cpg_initialize", "cpg_join", "cpg_mcast_joined", "cpg_dispatch", "cpg_finalize"]),
+    ("chat.c", &["cpg_fd_get"]),
+    (
+        "quorum.c",
+        &["quorum_overview", "quorum_initialize", "quorum_trackstart", "quorum_dispatch", "quorum_getquorate"],
+    ),
+    (
+        "keys.c",
+        &["cmap_overview", "cmap_initialize", "cmap_get_uint32", "cmap_set_string", "cmap_iter_init", "cmap_iter_next"],
+    ),
+];
+
+/// The example of a page.
+pub fn file(page: &str) -> Option<&'static str> {
+    EXAMPLES.iter().find(|(_, pages)| pages.contains(&page)).map(|(file, _)| *file)
+}
+
+/// What precedes the list of functions in an overview: Markdown, with `# ` before each further section.
+pub fn introduction(page: &str) -> Option<&'static str> {
+    (page == "cpg_overview").then_some(include_str!("cpg_overview.md"))
+}
