@@ -1,0 +1,167 @@
+//! Replicated state on real daemons, with failing users' code and donors.
+
+use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
+use std::time::Duration;
+
+use c_tests::lab::Lab;
+use evensong_client::{Error, Group, Replica, State};
+
+use crate::{cluster, on, single, TIMEOUT};
+
+/// What the next snapshot does, and how many were taken.
+#[derive(Default)]
+pub struct Script {
+    fails: AtomicUsize,
+    garbles: AtomicUsize,
+    taken: AtomicUsize,
+}
+
+#[derive(Default)]
+pub struct Journal {
+    bytes: Vec<u8>,
+    script: Arc<Script>,
+}
+
+impl State for Journal {
+    type Output = usize;
+
+    fn apply(&mut self, update: &[u8]) -> usize {
+        assert!(update != b"panic", "as the test asks");
+        self.bytes.extend_from_slice(update);
+        self.bytes.len()
+    }
+
+    fn snapshot(&self) -> io::Result<Vec<u8>> {
+        self.script.taken.fetch_add(1, Ordering::Relaxed);
+        if self.script.fails.load(Ordering::Relaxed) > 0 {
+            return Err(io::Error::other("disk full"));
+        }
+        Ok([&self.bytes[..], if self.script.garbles.load(Ordering::Relaxed) > 0 { b"?" } else { b"." }].concat())
+    }
+
+    fn restore(snapshot: &[u8]) -> io::Result<Journal> {
+        let bytes = snapshot.strip_suffix(b".").ok_or_else(|| io::Error::other("no end mark"))?.to_vec();
+        Ok(Journal { bytes, ..Journal::default() })
+    }
+}
+
+fn join(lab: &Lab, node: usize, initial: Journal) -> Replica<Journal> {
+    Replica::join(&on(lab, node), "journal", initial).expect("a replica")
+}
+
+/// Ready replicas on nodes 1 and 2. The first is the donor, and follows the script.
+fn pair(lab: &Lab, bytes: Vec<u8>) -> (Replica<Journal>, Replica<Journal>, Arc<Script>) {
+    let script = Arc::new(Script::default());
+    let first = join(lab, 1, Journal { bytes, script: Arc::clone(&script) });
+    assert_eq!(first.update(b"alone"), Err(Error::NoQuorum));
+    let second = join(lab, 2, Journal { bytes: b"not the lowest".to_vec(), ..Journal::default() });
+    assert_eq!([&first, &second].map(|replica| replica.wait_until_ready(TIMEOUT)), [Ok(()), Ok(())]);
+    (first, second, script)
+}
+
+fn contents(replica: &Replica<Journal>) -> Vec<u8> {
+    assert_eq!(replica.wait_until_ready(TIMEOUT), Ok(()));
+    replica.read(|journal| journal.bytes.clone()).expect("a majority")
+}
+
+#[test]
+fn a_failed_snapshot_or_restore_is_reported_and_retried() {
+    let Some(lab) = cluster() else { return };
+    let (first, _second, script) = pair(&lab, b"initial".to_vec());
+    for (switch, reason) in [(&script.fails, "snapshot: disk full"), (&script.garbles, "restore: no end mark")] {
+        switch.store(1, Ordering::Relaxed);
+        let third = join(&lab, 3, Journal::default());
+        assert_eq!(third.update(b"never"), Err(Error::Transfer(reason.into())));
+        assert!(first.update(b"+").is_ok() && third.read_local(|journal| journal.bytes.is_empty()));
+        switch.store(0, Ordering::Relaxed);
+        assert_eq!(contents(&third), contents(&first));
+    }
+    assert_eq!(contents(&first), b"initial++");
+}
+
+#[test]
+fn updates_continue_during_a_transfer_and_another_donor_takes_over() {
+    let Some(lab) = cluster() else { return };
+    let (first, second, script) = pair(&lab, vec![7; 8 << 20]);
+    assert!(first.update(b"+").is_ok());
+    lab.uplink(1).shape(20, c_tests::lab::DEEP_QUEUE);
+    let taken = script.taken.load(Ordering::Relaxed);
+    let third = join(&lab, 3, Journal::default());
+    lab.wait_until("a snapshot", || script.taken.load(Ordering::Relaxed) > taken);
+    assert!(second.update(b"during").is_ok() && third.wait_until_ready(Duration::ZERO) == Err(Error::Timeout));
+
+    drop(first);
+    assert!(second.update(b"after").is_ok());
+    let expected = [&vec![7; 8 << 20][..], b"+duringafter"].concat();
+    assert!([&second, &third].map(contents) == [&expected[..]; 2]);
+}
+
+#[test]
+fn a_change_of_membership_under_load_fails_no_update_and_needs_one_snapshot() {
+    let Some(lab) = cluster() else { return };
+    let (first, second, script) = pair(&lab, Vec::new());
+    let (mut pending, mut third) = (Vec::new(), None);
+    for number in 0..20_000u32 {
+        pending.push(second.submit(&number.to_le_bytes()).expect("a replica"));
+        match number {
+            5000 => third = Some(join(&lab, 3, Journal::default())),
+            12_000 => assert_eq!(third.take().map(|third| third.wait_until_ready(TIMEOUT)), Some(Ok(()))),
+            _ => {}
+        }
+    }
+    assert!(pending.into_iter().zip(1..).all(|(pending, count)| pending.wait() == Ok(4 * count)));
+    assert!(contents(&first) == Vec::from_iter((0..20_000u32).flat_map(u32::to_le_bytes)));
+    assert_eq!(script.taken.load(Ordering::Relaxed), 2);
+}
+
+#[test]
+fn a_silent_member_makes_calls_time_out() {
+    let Some(lab) = cluster() else { return };
+    let (mut first, _second, _) = pair(&lab, Vec::new());
+    let silent = Group::join(&on(&lab, 3), "replica:journal").expect("a group");
+    lab.wait_until("a new view", || first.wait_until_ready(Duration::ZERO).is_err());
+    first.set_timeout(Duration::from_millis(200));
+    assert_eq!(first.update(b"lost"), Err(Error::Timeout));
+    drop(silent);
+    first.set_timeout(Duration::MAX);
+    assert_eq!(first.update(b"kept"), Ok(4));
+}
+
+#[test]
+fn a_shorter_nodelist_takes_effect_without_a_change_of_membership() {
+    let Some(lab) = cluster() else { return };
+    lab.node(3).stop();
+    lab.wait_for_ring(&[1, 2]);
+    let (first, second, _) = pair(&lab, Vec::new());
+    assert_eq!(first.update(b"kept"), Ok(4));
+    drop(second);
+    lab.node(2).stop();
+    lab.wait_for_ring(&[1]);
+    lab.wait_until("a refusal", || first.wait_until_ready(Duration::ZERO) == Err(Error::NoQuorum));
+    lab.configure(crate::config().members(&[1]));
+    lab.node(1).tool("corosync-cfgtool -R");
+    lab.node(1).tool("corosync-quorumtool -e 1");
+    assert_eq!(contents(&first), b"kept");
+}
+
+#[test]
+fn oversized_updates_a_panic_and_a_lost_daemon_are_errors() {
+    let (mut running, daemon) = single();
+    let max = Replica::<Journal>::MAX_UPDATE_SIZE;
+    let [replica, other] = ["a", "b"].map(|name| Replica::join(&daemon, name, Journal::default()).expect("a replica"));
+    assert_eq!(replica.update(&vec![0; max + 1]), Err(Error::TooBig { len: max + 1, max }));
+    assert_eq!((replica.update(&vec![0; max]), replica.update(b"")), (Ok(max), Ok(max)));
+    assert_eq!(replica.update(b"panic"), Err(Error::UnknownOutcome));
+    assert!(matches!(replica.update(b"later"), Err(Error::Stopped(_))));
+
+    assert_eq!(other.update(b"kept"), Ok(4));
+    running.kill();
+    assert!(matches!(other.update(b"x"), Err(Error::Disconnected | Error::UnknownOutcome)));
+    assert_eq!(
+        (other.update(b"x"), other.wait_until_ready(TIMEOUT)),
+        (Err(Error::Disconnected), Err(Error::Disconnected))
+    );
+    assert_eq!(other.read_local(|journal| journal.bytes.clone()), b"kept");
+}
