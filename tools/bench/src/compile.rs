@@ -28,6 +28,17 @@ pub const STATIC_EVS: &str = "evsbench-static";
 /// Programs that need the SA Forum libraries, which a baseline build may lack.
 pub const SAF: [&str; 2] = ["ckptbench", "evtbench"];
 
+/// Builds the optimized program of a package in this workspace.
+pub fn rust_program(package: &str) -> Result<PathBuf, String> {
+    let mut cargo = std::process::Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let status =
+        cargo.args(["build", "-q", "--release", "-p", package]).current_dir(env!("CARGO_MANIFEST_DIR")).status();
+    if !status.map_err(|e| format!("cargo: {e}"))?.success() {
+        return Err(format!("cargo could not build {package}; see its errors above"));
+    }
+    Ok(std::env::current_exe().map_err(|e| e.to_string())?.with_file_name("../release").join(package))
+}
+
 /// Compiles `<sources>/<name>.c` into `<into>/<name>`.
 pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Result<PathBuf, String> {
     let target = env!("EVENSONG_TARGET");

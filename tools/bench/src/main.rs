@@ -26,6 +26,7 @@ mod process;
 mod report;
 mod resources;
 mod ring;
+mod rust;
 mod saf;
 mod scale;
 mod screen;
@@ -81,7 +82,7 @@ struct Cli {
     /// Up to five long runs of each test, with all cases: about two hours
     #[arg(long)]
     full: bool,
-    /// Measure the documented cases in about 50 minutes, and update docs/performance and the pages generated from it
+    /// Measure the documented cases in about 80 minutes, and update docs/performance and the pages generated from it
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
     /// Keep the other sections of the report in the output directory

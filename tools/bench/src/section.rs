@@ -44,6 +44,8 @@ pub enum Section {
     Workers,
     /// SA Forum checkpoints and events beside cpg, and state transfer
     Saf,
+    /// the Rust crate beside libcpg, and replicated state beside etcd (part of --full and --publish only)
+    Crate,
     /// 3 to 16 nodes on links of 100 Mbit/s (part of --full and --publish only)
     Shaped,
     /// 4 to 128 daemons on encrypted knet (part of --full and --publish only)
@@ -72,6 +74,7 @@ impl Section {
             Section::Knet => &crate::knet::SPEC,
             Section::Workers => &crate::workers::SPEC,
             Section::Saf => &crate::saf::SPEC,
+            Section::Crate => &crate::rust::SPEC,
             Section::Shaped => &crate::shaped::SPEC,
             Section::Scale => &crate::scale::SPEC,
             Section::Failover => &crate::failover::SPEC,
@@ -83,7 +86,7 @@ impl Section {
         use Section::{Chat, Copy, Cpg, Evs, Failover, Knet, Lat, Libqb, Network, Resources, Scale, Setups, Zc};
         match self {
             Setups | Evs | Zc | Copy | Chat | Resources | Lat | Libqb | Network | Knet => true,
-            Section::Shaped | Scale | Failover => level >= Level::Publish,
+            Section::Crate | Section::Shaped | Scale | Failover => level >= Level::Publish,
             Cpg => level != Level::Publish,
             _ => matches!(level, Level::Quick | Level::Full),
         }

@@ -56,6 +56,16 @@ const LARGE: &[Line] = &[
     ("The same, 128 nodes", "scale", "ring of 128: idle RSS per daemon"),
 ];
 
+const RUST: &[Line] = &[
+    ("Flood of 64 B, one node", "crate", "one node, 64 B"),
+    ("Flood of 1400 B, one node", "crate", "one node, 1400 B"),
+    ("Flood of 64 B, three nodes", "crate", "three nodes, 64 B"),
+    ("Flood of 1400 B, three nodes", "crate", "three nodes, 1400 B"),
+    ("A 100 MB snapshot reaches a new replica", "crate", "a snapshot of 100 MB reaches a new replica"),
+    ("Latency of one replicated update", "crate", "one update of 100 B, p50"),
+    ("Pipelined replicated updates", "crate", "512 pipelined updates of 100 B"),
+];
+
 const CLASSIC: &[Line] = &[
     ("evsbench, four nodes, 1 B", "evs", "four nodes, udpu, 1 B"),
     ("The same, static binary of 2005", "evs", "four nodes, udpu, static binary, 1 B"),
@@ -66,9 +76,10 @@ const CLASSIC: &[Line] = &[
 ];
 
 /// The names of the tables in the documentation.
-const TABLES: [(&str, &[&[Line]]); 5] = [
+const TABLES: [(&str, &[&[Line]]); 6] = [
     ("headline", &[FAILOVER, USUAL, BEST_CASES]),
     ("large", &[LARGE]),
+    ("rust", &[RUST]),
     ("noise", &[NOISE]),
     ("limits", &[LIMITS]),
     ("classic", &[CLASSIC]),

@@ -4,7 +4,6 @@
 //! alone, which leaves the other CPUs free.
 
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -36,15 +35,8 @@ const TESTS: [Test; 6] =
     [Test::Ring(64), Test::Ring(1400), Test::Ring(40_000), Test::Memory, Test::Lone(10), Test::Lone(500)];
 
 /// The lone sender's program. Optimizing it takes about as long as the daemon, so it is built on first use.
-static SENDBENCH: LazyLock<Result<PathBuf, String>> = LazyLock::new(|| {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["build", "-q", "--release", "-p", "evensong-sendbench"]);
-    let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status();
-    if !status.map_err(|e| format!("cargo: {e}"))?.success() {
-        return Err("cargo could not build evensong-sendbench; see its errors above".to_owned());
-    }
-    Ok(std::env::current_exe().map_err(|e| e.to_string())?.with_file_name("../release/evensong-sendbench"))
-});
+static SENDBENCH: LazyLock<Result<PathBuf, String>> =
+    LazyLock::new(|| crate::compile::rust_program("evensong-sendbench"));
 
 #[derive(Clone, Copy)]
 enum Test {

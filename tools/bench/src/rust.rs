@@ -1,0 +1,140 @@
+//! The `crate` section: `evensong-client` beside libcpg, and its replicated state beside etcd.
+
+use std::path::Path;
+use std::time::Duration;
+
+use evensong_lab::lab::{address, Config, Lab};
+use evensong_lab::Running;
+
+use crate::knet::ENCRYPTED;
+use crate::plan::{Extent, Goal};
+use crate::report::{Column, Report, Row};
+use crate::section::{Need, Pace, Spec};
+use crate::session::Session;
+use crate::target::{Build, Target};
+
+pub const SPEC: Spec = Spec {
+    key: "crate",
+    title: "The Rust crate, and replicated state on three encrypted nodes",
+    programs: &["ringbench"],
+    needs: &[Need::Namespaces],
+    paces: [Pace(1, 0.3, 20.0), Pace(1, 1.0, 30.0), Pace(5, 2.0, 200.0), Pace(5, 3.0, 260.0)],
+    all_cases_by_default: true,
+    axis: None,
+    measure,
+};
+
+const CLIENT: &str = "evensong-clientbench";
+const ETCD: &str = "/usr/bin/etcd";
+const SIZES: [usize; 2] = [64, 1400];
+const SNAPSHOT_BYTES: usize = 100_000_000;
+/// The message size of the ring's bulk rate.
+const BULK: usize = 262_144;
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
+    let (built, link) = (crate::compile::rust_program(CLIENT)?, session.program(CLIENT));
+    std::os::unix::fs::symlink(built, &link).map_err(|e| format!("{}: {e}", link.display()))?;
+    let single = Target::form(session, &[Build::Evensong], 1, &Config::default())?.remove(0);
+    floods(session, &single, "one node", extent, report)?;
+    drop(single);
+    let target = Target::form(session, &[Build::Evensong], 3, &ENCRYPTED.config(Config::default()))?.remove(0);
+    ENCRYPTED.wait_for_mtu(target.lab().ok_or("no lab")?);
+    floods(session, &target, "three nodes", extent, report)?;
+    snapshot(session, &target, extent, report)?;
+    updates(session, &target, extent, report)
+}
+
+/// Runs the client on node 1, and returns these fields of its result.
+fn figures(target: &Target, arguments: &str, fields: &[&str]) -> Result<Vec<f64>, String> {
+    let values = target.run("crate", &format!("{CLIENT} {arguments}"), TIMEOUT.as_secs_f64() / 4.0)?;
+    let figure = |field: &&str| values.first().and_then(|value| value[field].as_f64()).ok_or(format!("no {field}"));
+    fields.iter().map(figure).collect()
+}
+
+fn floods(session: &Session, target: &Target, case: &str, extent: Extent, report: &mut Report) -> Result<(), String> {
+    for size in SIZES {
+        let mut rows = [Row::new(SPEC.key, &format!("{case}, {size} B"), "msg/s", "libcpg")];
+        for _ in 0..extent.runs {
+            let ours = || figures(target, &format!("flood {} {size}", extent.seconds), &["per_second"]);
+            session.sample(&mut rows, Column::Ours, report, ours)?;
+            session.sample(&mut rows, Column::Reference, report, || {
+                target.rates("libcpg", "cpgbench", &[size], extent.seconds)
+            })?;
+        }
+        rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.9, aim: 1.0 }, report));
+    }
+    Ok(())
+}
+
+/// Starts ready replicas on nodes 2 and 3, and returns them with their name.
+fn holders(session: &Session, target: &Target, bytes: usize) -> Result<(Vec<Running>, String), String> {
+    let name = session.new_group();
+    let spawn = |node| target.client(node, &format!("{CLIENT} hold {name} {bytes}")).timeout(TIMEOUT).spawn();
+    let mut holders = Vec::from([2, 3].map(spawn));
+    for holder in &mut holders {
+        holder.line_within(TIMEOUT).ok_or_else(|| format!("no replica: {}", holder.complaints().trim()))?;
+    }
+    Ok((holders, name))
+}
+
+fn snapshot(session: &Session, target: &Target, extent: Extent, report: &mut Report) -> Result<(), String> {
+    let mut rows = [Row::new(SPEC.key, "a snapshot of 100 MB reaches a new replica", "MB/s", "bulk messages")];
+    for _ in 0..extent.runs {
+        session.sample(&mut rows, Column::Ours, report, || {
+            let (_holders, name) = holders(session, target, SNAPSHOT_BYTES)?;
+            Ok(vec![figures(target, &format!("join {name}"), &["bytes_per_second"])?[0] / 1e6])
+        })?;
+        session.sample(&mut rows, Column::Reference, report, || {
+            let (_receivers, sender) = target.receivers(3, "", extent.seconds);
+            Ok(vec![target.rates("libcpg", &sender, &[BULK], extent.seconds)?[0] * BULK as f64 / 1e6])
+        })?;
+    }
+    rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.5, aim: 0.8 }, report));
+    Ok(())
+}
+
+fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Report) -> Result<(), String> {
+    const FIELDS: [&str; 2] = ["p50_us", "per_second"];
+    let row = |(name, unit)| Row { reference_optional: true, ..Row::new(SPEC.key, name, unit, "etcd") };
+    let mut rows = [("one update of 100 B, p50", "us"), ("512 pipelined updates of 100 B", "msg/s")].map(row);
+    let has_etcd = Path::new(ETCD).exists();
+    if !has_etcd {
+        report.notes.push("no comparison with etcd: install etcd-server".to_owned());
+    }
+    for _ in 0..extent.runs {
+        session.sample(&mut rows, Column::Ours, report, || {
+            let (_holders, name) = holders(session, target, 0)?;
+            figures(target, &format!("update {name} {}", extent.seconds), &FIELDS)
+        })?;
+        if has_etcd {
+            session.sample(&mut rows, Column::Reference, report, || {
+                let (_members, leader) = etcd(target.lab().ok_or("no lab")?, &session.new_group())?;
+                figures(target, &format!("etcd {}:2379 {}", address(leader), extent.seconds), &FIELDS)
+            })?;
+        }
+    }
+    rows.into_iter().for_each(|row| session.add(row, Goal::None, report));
+    Ok(())
+}
+
+/// Starts a member on each node, with its data in the node's tmpfs. Returns them and the leader's node.
+fn etcd(lab: &Lab, name: &str) -> Result<(Vec<Running>, usize), String> {
+    let peer = |node: usize| format!("http://{}:2380", address(node));
+    let cluster = [1, 2, 3].map(|node| format!("n{node}={}", peer(node))).join(",");
+    let spawn = |node: usize| {
+        lab.node(node).shell("rm -rf /dev/shm/etcd");
+        let (peer, client) = (peer(node), format!("http://{}:2379", address(node)));
+        let line = format!(
+            "--name n{node} --data-dir /dev/shm/etcd --initial-cluster {cluster} --initial-cluster-token {name} \
+             --listen-peer-urls {peer} --initial-advertise-peer-urls {peer} \
+             --listen-client-urls {client} --advertise-client-urls {client}"
+        );
+        lab.node(node).program(ETCD).args(line.split(' ')).timeout(TIMEOUT).spawn()
+    };
+    let members = Vec::from([1, 2, 3].map(spawn));
+    let says = |member: &Running, words: &str| member.complaints().contains(words);
+    lab.wait_until("etcd serves", || members.iter().all(|member| says(member, "ready to serve client requests")));
+    let leader = members.iter().position(|member| says(member, "became leader")).ok_or("etcd has no leader")?;
+    Ok((members, leader + 1))
+}
