@@ -34,8 +34,8 @@ impl<const BROKEN: bool> State for Registers<BROKEN> {
         Ok(self.0.to_vec())
     }
 
-    fn restore(snapshot: &[u8]) -> io::Result<Self> {
-        let mut registers = Registers(snapshot.try_into().map_err(io::Error::other)?);
+    fn restore(snapshot: Vec<u8>) -> io::Result<Self> {
+        let mut registers = Registers(snapshot[..].try_into().map_err(io::Error::other)?);
         registers.0[0] *= u8::from(!BROKEN);
         Ok(registers)
     }

@@ -41,7 +41,7 @@ impl State for Journal {
         Ok([&self.bytes[..], if self.script.garbles.load(Ordering::Relaxed) > 0 { b"?" } else { b"." }].concat())
     }
 
-    fn restore(snapshot: &[u8]) -> io::Result<Journal> {
+    fn restore(snapshot: Vec<u8>) -> io::Result<Journal> {
         let bytes = snapshot.strip_suffix(b".").ok_or_else(|| io::Error::other("no end mark"))?.to_vec();
         Ok(Journal { bytes, ..Journal::default() })
     }

@@ -21,8 +21,8 @@ impl State for Counter {
         Ok(self.0.to_le_bytes().to_vec())
     }
 
-    fn restore(snapshot: &[u8]) -> io::Result<Counter> {
-        snapshot.try_into().map(i64::from_le_bytes).map(Counter).map_err(io::Error::other)
+    fn restore(snapshot: Vec<u8>) -> io::Result<Counter> {
+        snapshot[..].try_into().map(i64::from_le_bytes).map(Counter).map_err(io::Error::other)
     }
 }
 

@@ -35,8 +35,8 @@ impl replica::State for History {
         (!TRANSFERS_FAIL.get()).then(|| self.0.clone()).ok_or(io::ErrorKind::Other.into())
     }
 
-    fn restore(snapshot: &[u8]) -> io::Result<History> {
-        (!TRANSFERS_FAIL.get()).then(|| History(snapshot.to_vec())).ok_or(io::ErrorKind::Other.into())
+    fn restore(snapshot: Vec<u8>) -> io::Result<History> {
+        (!TRANSFERS_FAIL.get()).then(|| History(snapshot)).ok_or(io::ErrorKind::Other.into())
     }
 }
 

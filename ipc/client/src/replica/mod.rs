@@ -34,7 +34,7 @@ pub trait State: Sized + Send + 'static {
     fn snapshot(&self) -> io::Result<Vec<u8>>;
 
     /// Decodes a snapshot. The result replaces the state; after an error the state is kept and the transfer repeated.
-    fn restore(snapshot: &[u8]) -> io::Result<Self>;
+    fn restore(snapshot: Vec<u8>) -> io::Result<Self>;
 }
 
 /// One copy of a [`State`], with a thread that keeps it current. Run one on every node. Dropping it leaves the group.
@@ -59,8 +59,8 @@ pub trait State: Sized + Send + 'static {
 ///         Ok(self.0.clone())
 ///     }
 ///
-///     fn restore(snapshot: &[u8]) -> io::Result<Journal> {
-///         Ok(Journal(snapshot.to_vec()))
+///     fn restore(snapshot: Vec<u8>) -> io::Result<Journal> {
+///         Ok(Journal(snapshot))
 ///     }
 /// }
 ///

@@ -139,10 +139,11 @@ impl Reception {
 
     /// The state and its log, once the image is complete and valid.
     pub fn restore<S: State>(&mut self, now: Instant) -> Option<(S, Log)> {
-        let image = self.is_complete.then(|| std::mem::take(&mut self.image))?;
+        let mut image = self.is_complete.then(|| std::mem::take(&mut self.image))?;
         let restored = match parse(&image).filter(|(_, log)| self.log.contains(log.end())) {
-            Some((snapshot, log)) => {
-                S::restore(snapshot).map(|state| (state, log)).map_err(|it| format!("restore: {it}"))
+            Some((len, log)) => {
+                image.truncate(len);
+                S::restore(image).map(|state| (state, log)).map_err(|error| format!("restore: {error}"))
             }
             None => Err("the donor's log does not match".to_owned()),
         };
@@ -157,7 +158,8 @@ impl Reception {
     }
 }
 
-fn parse(image: &[u8]) -> Option<(&[u8], Log)> {
+/// The length of the snapshot, and the log after it.
+fn parse(image: &[u8]) -> Option<(usize, Log)> {
     let (body, len) = image.split_last_chunk()?;
     let (snapshot, mut rest) = body.split_at_checked(usize::try_from(u64::from_le_bytes(*len)).ok()?)?;
     let mut log = Log::new(Position { index: take_u64(&mut rest)?, digest: take_u64(&mut rest)? });
@@ -166,5 +168,5 @@ fn parse(image: &[u8]) -> Option<(&[u8], Log)> {
         let Frame::Entry { id, update } = Frame::decode(frame)? else { return None };
         log.push(Entry { id, update: update.map(<[u8]>::to_vec) });
     }
-    Some((snapshot, log))
+    Some((snapshot.len(), log))
 }
