@@ -21,6 +21,8 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 const UPDATE: [u8; 100] = [7; 100];
 /// Updates in flight while pipelining.
 const WINDOW: usize = 512;
+/// As for the C programs.
+const WARM_UP: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A value that each update replaces.
@@ -37,8 +39,8 @@ impl State for Value {
         Ok(self.0.clone())
     }
 
-    fn restore(snapshot: &[u8]) -> io::Result<Value> {
-        Ok(Value(snapshot.to_vec()))
+    fn restore(snapshot: Vec<u8>) -> io::Result<Value> {
+        Ok(Value(snapshot))
     }
 }
 
@@ -46,7 +48,12 @@ fn main() -> Result<()> {
     let arguments = Vec::from_iter(std::env::args().skip(1));
     let seconds = |text: &str| -> Result<Duration> { Ok(Duration::try_from_secs_f64(text.parse()?)?) };
     match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
-        ["flood", time, size] => flood(seconds(time)?, size.parse()?),
+        ["flood", time, size] => {
+            let (mut group, size) = (Group::join(&Daemon::from_env(), "flood")?, size.parse()?);
+            flood(&mut group, WARM_UP, size)?;
+            println!(r#"{{"per_second": {}}}"#, flood(&mut group, seconds(time)?, size)?);
+            Ok(())
+        }
         ["hold", name, bytes] => {
             let _replica = ready(name, bytes.parse()?)?;
             println!("ready");
@@ -76,9 +83,8 @@ fn ready(name: &str, bytes: usize) -> Result<Replica<Value>> {
     Ok(replica)
 }
 
-/// Counts the messages until the last has come back.
-fn flood(time: Duration, size: usize) -> Result<()> {
-    let mut group = Group::join(&Daemon::from_env(), "flood")?;
+/// Messages per second, until the last has come back.
+fn flood(group: &mut Group, time: Duration, size: usize) -> Result<f64> {
     let (sender, message, start) = (group.sender(), vec![0; size.max(1)], Instant::now());
     let thread = std::thread::spawn(move || {
         while start.elapsed() < time {
@@ -94,8 +100,8 @@ fn flood(time: Duration, size: usize) -> Result<()> {
             _ => {}
         }
     }
-    println!(r#"{{"per_second": {}}}"#, count as f64 / start.elapsed().as_secs_f64());
-    Ok(thread.join().map_err(|_| "the sender has panicked")??)
+    thread.join().map_err(|_| "the sender has panicked")??;
+    Ok(count as f64 / start.elapsed().as_secs_f64())
 }
 
 fn updates<P>(time: Duration, submit: impl Fn() -> Result<P>, wait: impl Fn(P) -> Result<()>) -> Result<()> {
