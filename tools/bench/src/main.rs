@@ -73,6 +73,9 @@ struct Cli {
     /// In setups, evs, zc, copy, chat, scale and failover, run only the cases whose name contains this; can be repeated
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["publish", "update"])]
     case: Vec<String>,
+    /// In failover, let a healthy node flood links of 20 Mbit/s, so that the faulty one relays
+    #[arg(long, conflicts_with_all = ["publish", "update"])]
+    bulk: bool,
     /// Also measure this build in setups, evs and zc: the target/stage of another checkout
     #[arg(long, value_name = "DIR")]
     baseline: Option<PathBuf>,
@@ -294,6 +297,7 @@ fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &m
         compare: cli.vs != Versus::None,
         realtime,
         namespaces: evensong_lab::lab::Lab::build(1, 1500).map(drop),
+        bulk: cli.bulk,
         cases: cli.case.clone(),
         daemons: Default::default(),
         groups: Default::default(),

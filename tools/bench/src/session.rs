@@ -26,6 +26,8 @@ pub struct Session {
     pub realtime: bool,
     /// why this host cannot run several nodes, if it cannot
     pub namespaces: Result<(), String>,
+    /// `--bulk`
+    pub bulk: bool,
     /// the filter of `--case`
     pub cases: Vec<String>,
     /// the daemons that have run so far

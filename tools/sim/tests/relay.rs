@@ -1,10 +1,11 @@
 //! Bulk data that members relay along the ring, beside the same load sent directly.
 
-use evensong_sim::failover::{self, Direction, NodeFault};
+use evensong_sim::failover::{self, Direction, NodeFault, Plan, Trial};
 use evensong_sim::options::{Options, Reshape};
 use evensong_sim::scenario::Scenario;
 use evensong_sim::shaper::{Shape, Side};
 use evensong_sim::workload::{Spec, FLOOD};
+use evensong_sim::world::World;
 
 const MILLI: u64 = 1_000_000;
 
@@ -111,6 +112,36 @@ fn a_bad_member_in_the_chain_does_no_more_harm_than_with_direct_sending() {
 fn neither_does_one_with_heavy_loss() {
     assert_no_more_harm("30 % loss in", 48, loss(30, Direction::In));
     assert_no_more_harm("30 % loss out", 48, loss(30, Direction::Out));
+}
+
+#[test]
+#[ignore = "68 floods of 20 s each: make sim-large runs it"]
+fn a_bad_member_in_the_chain_is_contained() {
+    let directed = [Direction::In, Direction::Out, Direction::Both].map(|direction| {
+        let flap = NodeFault::Flap { off: 1500 * MILLI, on: 1500 * MILLI, direction };
+        [NodeFault::Cut(direction), NodeFault::Loss(30, direction), NodeFault::Loss(80, direction), flap]
+    });
+    let overload = NodeFault::Overload { stalls: 800 * MILLI, runs: 200 * MILLI };
+    let others = [NodeFault::Crash, NodeFault::PowerOff, NodeFault::Stall, NodeFault::Freeze, overload];
+    let mut violations = Vec::new();
+    for fault in directed.into_iter().flatten().chain(others) {
+        for (nodes, bad, failure_timeout) in [(3, 1, None), (3, 1, Some(1000)), (5, 1, None), (5, 3, Some(1000))] {
+            // The last host floods, and the first sends the messages whose delay the invariant bounds.
+            let mut options = flood(nodes, 20, true);
+            options.programs = vec![Spec::sender(nodes - 1, 1, FLOOD, 20_000), Spec::reader(0, 1)];
+            options.totem.failure_timeout = failure_timeout;
+            let mut world = World::new(options, 0);
+            world.network.set_cut(0, 0, true);
+            let plan = Plan { after: 1500 * MILLI, ..Plan::new(bad, fault, 20_000 * MILLI) };
+            let outcome = Trial::prepare(&mut world, plan).and_then(|mut trial| {
+                assert!(trial.world.checker.relayed > 0 && trial.world.membership.containment.is_some());
+                trial.inject();
+                trial.recover()
+            });
+            violations.extend(outcome.err().map(|it| format!("{nodes} nodes, {failure_timeout:?}, {fault:?}: {it:?}")));
+        }
+    }
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
 #[test]

@@ -10,7 +10,8 @@ mod verdict;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use evensong_lab::lab::Lab;
+use evensong_lab::lab::{Lab, DEEP_QUEUE};
+use evensong_lab::Running;
 
 use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
@@ -23,7 +24,7 @@ use verdict::Histories;
 pub const SPEC: Spec = Spec {
     key: "failover",
     title: "Failover: one node fails, flaps or loses packets",
-    programs: &[],
+    programs: &["cpgflood"],
     needs: &[Need::Namespaces],
     paces: [Pace(1, 16.0, 130.0), Pace(1, 60.0, 480.0), Pace(5, 60.0, 2400.0), Pace(3, 60.0, 1440.0)],
     all_cases_by_default: true,
@@ -44,6 +45,7 @@ const BATCHES: [&[Case]; 8] = [
 ];
 /// Seconds between the formation of the last ring and the first fault.
 const SETTLE: f64 = 1.0;
+const BULK_MBIT: u32 = 20;
 
 /// The nodes that break a rule in one trial.
 type Check = fn(&Histories) -> Vec<usize>;
@@ -115,6 +117,13 @@ fn launch(session: &Session, ring: Ring, case: Case) -> Result<Lab, String> {
     Ok(lab)
 }
 
+/// Starts the load of `--bulk`. The victim is the sender's successor.
+fn flood(session: &Session, lab: &Lab) -> Running {
+    (1..=lab.nodes().len()).for_each(|node| lab.uplink(node).shape(BULK_MBIT, DEEP_QUEUE));
+    let sender = lab.node(1).client(session.program("cpgflood")).args(["-m", "send", "-s", "20000"]);
+    sender.spawn()
+}
+
 /// Seconds until the fault of each trial. A stalled ring of 16 takes much of a small host's CPU time, so the trials that
 /// measure fractions of a second come first, one at a time.
 fn delays(plans: &[(Ring, Case)]) -> Vec<f64> {
@@ -129,6 +138,13 @@ type Finished = (Result<Outcome, String>, String);
 fn run_batch(session: &Session, plans: &[(Ring, Case)], window: f64) -> Result<Vec<Finished>, String> {
     let interrupt = &session.interrupt;
     let labs = Vec::from_iter(plans.iter().map(|&(ring, case)| catch_panic(|| launch(session, ring, case)).flatten()));
+    let floods = |lab: &Lab| catch_panic(|| flood(session, lab));
+    let _floods: Vec<Running> = labs
+        .iter()
+        .flatten()
+        .filter(|_| session.bulk && plans.iter().all(|(_, case)| *case != Case::Idle))
+        .map(floods)
+        .collect::<Result<_, _>>()?;
     let mut trials = Vec::from_iter(plans.iter().zip(labs).map(|(&(ring, case), lab)| {
         interrupt.check()?;
         lab.and_then(|lab| catch_panic(|| Trial::prepare(case, ring, lab, interrupt)))
