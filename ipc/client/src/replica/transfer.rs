@@ -12,7 +12,7 @@ use super::State;
 
 const CHUNK: usize = 256 * 1024;
 /// The donor's own updates and acknowledgements queue behind at most this much.
-const IN_FLIGHT: usize = 8 * CHUNK;
+const IN_FLIGHT: usize = 16 * CHUNK;
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LAST_RETRY: Duration = Duration::from_secs(64);
 const REASON_MAX: usize = 500;
