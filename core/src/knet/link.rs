@@ -11,6 +11,8 @@ use super::wire::{Body, Packet, Ping, Probe, HEADER_MAX, PROBE_HEADER};
 use crate::stats::knet::{LinkCounters, PacketCounters};
 use crate::time::{Instant, Span};
 
+/// `knet_pmtud_interval` applies once for each this many peers, which bounds the probes of an idle node.
+const PEERS_PER_MTU_INTERVAL: usize = 64;
 /// For this many ping timeouts after its last data or pong, data is still exchanged with a peer without a usable link.
 /// Pings share their queues with data, and load alone must not cut a peer off.
 const GRACE_TIMEOUTS: u64 = 8;
@@ -201,7 +203,9 @@ impl Link {
     }
 
     fn probe_deadline(&self, all: &Settings) -> Option<Instant> {
-        let deadline = self.pmtu.deadline(all.pmtud_interval, self.heartbeat.answered(), self.heartbeat.allowance());
+        let rounds = (all.peers.len().saturating_sub(1) / PEERS_PER_MTU_INTERVAL).max(1);
+        let interval = Span(all.pmtud_interval.0.saturating_mul(rounds as u64));
+        let deadline = self.pmtu.deadline(interval, self.heartbeat.answered(), self.heartbeat.allowance());
         deadline.filter(|_| self.heartbeat.is_up() && all.mtu.is_none())
     }
 

@@ -71,6 +71,7 @@ fn a_crash_costs_each_node_a_few_datagrams() {
 #[ignore = "minutes of simulation: make sim-large runs it"]
 fn no_cost_of_a_node_grows_faster_than_the_ring() {
     let [small, large] = [16, 256].map(Costs::of);
+    println!("{small:?}\n{large:?}");
     assert_targets(large);
     let each = |it: Costs| [it.start.datagrams, it.idle, it.idle_incomplete, it.crash.datagrams, it.restart.datagrams];
     assert!(each(small).into_iter().zip(each(large)).all(|(small, large)| large <= 16 * small), "{small:?} {large:?}");

@@ -52,7 +52,7 @@ fn one_sender_fills_most_of_its_link_however_many_receive() {
 #[ignore = "three million frames: make sim-large runs it"]
 fn the_largest_transfer_of_pmxcfs_reaches_32_nodes_in_four_seconds() {
     let mut options = flood(32, 1000, true);
-    options.programs[0] = Spec { count: 128, ..Spec::sender(0, 1, FLOOD, 1 << 20) };
+    options.programs[0] = Spec { count: 256, ..Spec::sender(0, 1, FLOOD, 1 << 19) };
     options.link.delay = 100_000;
     let mut scenario = Scenario::loaded(options, 0);
     let ms = scenario.wait_for("128 MiB", 4000, |it| (it.program(1).stats.received < 128 << 20).then(String::new));
