@@ -122,7 +122,7 @@ fn a_foreign_node_that_withdraws_ends_no_ring() {
         let mut frame = Vec::new();
         Join { from: peer, leaves: false, proc: vec![peer], failed, ring_seq: 5 }
             .encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
-        ring.packets(&Bytes::from(frame).into(), Instant(60_000_000_000), &mut VecDeque::new());
+        ring.packets(&Bytes::from(frame).into(), Instant(1), &mut VecDeque::new());
         assert_eq!(ring.membership.is_operational(), !ends);
     }
 }

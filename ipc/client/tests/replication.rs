@@ -36,7 +36,7 @@ impl replica::State for History {
     }
 
     fn restore(snapshot: Vec<u8>) -> io::Result<History> {
-        (!TRANSFERS_FAIL.get()).then(|| History(snapshot)).ok_or(io::ErrorKind::Other.into())
+        (!TRANSFERS_FAIL.get()).then_some(History(snapshot)).ok_or(io::ErrorKind::Other.into())
     }
 }
 
