@@ -14,8 +14,7 @@ use super::parse::Section;
 use super::problem::Problems;
 use crate::ipc::{ForeignIpc, Limits};
 
-/// Where state is kept when the file names no directory. Where the original was installed, its
-/// directory: a node goes on with the ring numbers that it had, and programs find what they look for.
+/// Where state is kept when the file names no directory: corosync's, and one for hosts without corosync.
 const STATE_DIRS: [&str; 2] = ["/var/lib/corosync", "/var/lib/evensong"];
 
 /// The same for an instance with a run directory of its own: several on a host must not share
@@ -25,11 +24,21 @@ fn default_state_dir() -> PathBuf {
     if own.is_some() {
         return crate::config::run_dir().join("state");
     }
-    let [original, ours] = STATE_DIRS.map(PathBuf::from);
-    if original.is_dir() {
-        original
+    last_used(STATE_DIRS.map(PathBuf::from))
+}
+
+/// The directory in which a ring sequence number was stored last, so that installing corosync hides no state.
+/// If there is none, corosync's directory if it exists.
+fn last_used([corosync, evensong]: [PathBuf; 2]) -> PathBuf {
+    let last_ring = |dir: &PathBuf| {
+        let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
+        let rings = files.filter(|file| file.file_name().to_string_lossy().starts_with("ringid_"));
+        rings.filter_map(|file| file.metadata().ok()?.modified().ok()).max()
+    };
+    if corosync.is_dir() && last_ring(&corosync) >= last_ring(&evensong) {
+        corosync
     } else {
-        ours
+        evensong
     }
 }
 
@@ -233,5 +242,28 @@ fn yes(root: &Section, key: &str, default: bool) -> bool {
         Some("yes") => true,
         Some("no") => false,
         _ => default,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::SystemTime;
+
+    #[test]
+    fn the_state_directory_is_the_one_that_was_used_last() {
+        let root = tempfile::tempdir().expect("a temporary directory");
+        let dirs = ["corosync", "evensong"].map(|name| root.path().join(name));
+        let store = |dir: &PathBuf, second: u64| {
+            let file = std::fs::File::create(dir.join("ringid_1")).expect("a file");
+            file.set_modified(SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(second)).expect("a time");
+        };
+        assert_eq!(last_used(dirs.clone()), dirs[1]);
+        dirs.iter().for_each(|dir| std::fs::create_dir(dir).expect("a directory"));
+        assert_eq!(last_used(dirs.clone()), dirs[0]);
+        store(&dirs[1], 1);
+        assert_eq!(last_used(dirs.clone()), dirs[1]);
+        store(&dirs[0], 2);
+        assert_eq!(last_used(dirs.clone()), dirs[0]);
     }
 }
