@@ -1,8 +1,8 @@
 //! Calls cargo for the daemon, the shared objects and the archives, and asks it where they are.
 
-use crate::archive;
 use crate::plan::{Library, Program};
-use std::collections::BTreeMap;
+use crate::{archive, notices, put};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -22,12 +22,17 @@ pub type Built = BTreeMap<String, PathBuf>;
 pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> Result<Built, String> {
     let packages = libraries.iter().map(|library| &*library.package);
     let packages = packages.chain(programs.iter().map(|program| &*program.name)).chain([DAEMON]);
-    let mut built = run(cargo(root, "release", packages).env(COMMIT, commit(root)))?;
+    let (mut built, crates) = run(cargo(root, "release", packages).env(COMMIT, commit(root)))?;
     for library in libraries.iter().filter(|library| library.archive.is_some()) {
         archive::prepare(library, &mut built)?;
     }
     // It is built with the daemon, whose line tables would be most of it.
     archive::strip(SENTINEL, &mut built)?;
+    let generated = root.join("target/stage").join(notices::CRATES);
+    put::write_over(&generated, notices::text(&crates)?.as_bytes(), 0o644)?;
+    built.insert(notices::CRATES.to_owned(), generated);
+    let standard = rustc_path("sysroot")?.join("share/doc/rust").join(notices::STANDARD_LIBRARY);
+    built.insert(notices::STANDARD_LIBRARY.to_owned(), standard);
     Ok(built)
 }
 
@@ -52,9 +57,9 @@ pub fn cargo<'a>(root: &Path, profile: &str, packages: impl IntoIterator<Item = 
     command
 }
 
-/// Runs a cargo command; its diagnostics go to the terminal.
-pub fn run(cargo: &mut Command) -> Result<Built, String> {
-    let mut built = Built::new();
+/// Runs a cargo command; its diagnostics go to the terminal. Also returns the manifests of the third-party crates.
+pub fn run(cargo: &mut Command) -> Result<(Built, BTreeSet<PathBuf>), String> {
+    let (mut built, mut crates) = (Built::new(), BTreeSet::new());
     let mut child = cargo
         .arg("--message-format=json-render-diagnostics")
         .stdout(Stdio::piped())
@@ -67,6 +72,9 @@ pub fn run(cargo: &mut Command) -> Result<Built, String> {
         if message["reason"] != "compiler-artifact" {
             continue;
         }
+        if message["package_id"].as_str().is_some_and(|id| !id.starts_with("path+")) {
+            crates.extend(message["manifest_path"].as_str().map(PathBuf::from));
+        }
         for path in message["filenames"].as_array().into_iter().flatten().filter_map(|f| f.as_str()) {
             let path = PathBuf::from(path);
             if let Some(name) = path.file_name().and_then(|n| n.to_str()) {
@@ -76,8 +84,18 @@ pub fn run(cargo: &mut Command) -> Result<Built, String> {
     }
     let status = child.wait().map_err(|e| format!("cargo: {e}"))?;
     if status.success() {
-        Ok(built)
+        Ok((built, crates))
     } else {
         Err(format!("cargo failed ({status}); see its errors above"))
     }
+}
+
+/// A directory of the toolchain.
+pub fn rustc_path(what: &str) -> Result<PathBuf, String> {
+    let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
+    let output = Command::new(rustc).args(["--print", what]).output().map_err(|e| format!("rustc: {e}"))?;
+    if !output.status.success() {
+        return Err(format!("rustc --print {what}: {}", String::from_utf8_lossy(&output.stderr).trim_end()));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim_end().into())
 }

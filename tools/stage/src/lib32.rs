@@ -4,7 +4,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::build::{self, Built};
+use crate::build::{self, rustc_path, Built};
 use crate::plan::{self, Generations, Library};
 
 const TARGET: &str = "i686-unknown-linux-gnu";
@@ -29,7 +29,7 @@ pub fn build(root: &Path, libraries: &[Library]) -> Result<Built, String> {
     let mut path = env::var_os("PATH").unwrap_or_default();
     path.push(":");
     path.push(rustc_path("target-libdir")?.join("../bin/gcc-ld"));
-    build::run(cargo.env("PATH", path))
+    Ok(build::run(cargo.env("PATH", path))?.0)
 }
 
 /// The sources from which the standard library must be built; `None` if the toolchain has the target.
@@ -53,13 +53,4 @@ fn std_sources() -> Result<Option<PathBuf>, String> {
             sources.display()
         )),
     }
-}
-
-fn rustc_path(what: &str) -> Result<PathBuf, String> {
-    let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
-    let output = Command::new(rustc).args(["--print", what]).output().map_err(|e| format!("rustc: {e}"))?;
-    if !output.status.success() {
-        return Err(format!("rustc --print {what}: {}", String::from_utf8_lossy(&output.stderr).trim_end()));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).trim_end().into())
 }

@@ -11,6 +11,7 @@ mod dist;
 mod foreign;
 mod lib32;
 mod libqb;
+mod notices;
 mod packages;
 mod plan;
 mod put;

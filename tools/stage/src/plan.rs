@@ -4,7 +4,7 @@
 //! from `pkgconfig/`, manual pages from `man/` and units and data files from `dist/`.
 
 use crate::build::{Built, DAEMON, SENTINEL};
-use crate::{dist, libqb, packages, put, Directories};
+use crate::{dist, libqb, notices, packages, put, Directories};
 use clap::ValueEnum;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -166,8 +166,20 @@ pub fn everything(
         items.push(Item::new(*place, name, 0o755, Source::File(program)));
     }
     items.extend(dist::files(root)?);
+    items.extend(licences(root, origin)?);
     push_tree_files(&mut items, root, generations)?;
     Ok(items)
+}
+
+fn licences(root: &Path, origin: Origin<'_>) -> Result<Vec<Item>, String> {
+    let installed = |name: &str| format!("doc/evensong/licences/{name}");
+    let file = |name: &str| origin.file(name, Place::Data, &installed(name));
+    let mut files = vec![("LICENSE", root.join("LICENSE")), (notices::CRATES, file(notices::CRATES)?)];
+    files.extend(Some((notices::STANDARD_LIBRARY, file(notices::STANDARD_LIBRARY)?)).filter(|(_, path)| path.exists()));
+    Ok(files
+        .into_iter()
+        .map(|(name, path)| Item::new(Place::Data, installed(name), 0o644, Source::File(path)))
+        .collect())
 }
 
 /// The libraries with their links and pkg-config files.

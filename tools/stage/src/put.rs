@@ -105,7 +105,8 @@ fn put(item: &Item, target: &Path, directories: &Directories) -> Result<bool, St
     }
 }
 
-fn write_over(target: &Path, bytes: &[u8], mode: u32) -> Result<bool, String> {
+/// Writes a file, by rename; true when it changed.
+pub fn write_over(target: &Path, bytes: &[u8], mode: u32) -> Result<bool, String> {
     let same = target.symlink_metadata().is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o7777 == mode)
         && fs::read(target).is_ok_and(|old| old == bytes);
     if same {
