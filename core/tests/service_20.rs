@@ -15,12 +15,9 @@ fn recorded(name: &str, today: &[u8]) -> Vec<u8> {
     let today: String = today.iter().map(|byte| format!("{byte:02x}")).collect();
     println!("\nfixture: {name} {today}");
     let hex = FIXTURE.lines().find_map(|line| line.strip_prefix(name)).expect("a recorded message").trim();
-    // Nodes send in their own byte order and decode both.
+    // Nodes send in their own byte order and decode both. A big-endian host checks only the decoding.
     if Order::NATIVE == Order::Little {
         assert_eq!(today, hex, "today's encoding (left) differs from that of 0.1.0");
-    } else {
-        let report = format!("\n{name}: SKIPPED: the recorded encoding is little-endian\n");
-        std::io::Write::write_all(&mut std::io::stderr(), report.as_bytes()).expect("standard error is open");
     }
     (GROUP_HEADER..hex.len() / 2).map(|at| u8::from_str_radix(&hex[2 * at..][..2], 16).expect("hex")).collect()
 }

@@ -17,6 +17,7 @@ use evensong_core::service::cpg::wire::Exec;
 use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast, MCAST_HEADER, RECOVERY};
 use evensong_core::wire::service as wire;
 use evensong_core::wire::sync::SyncMessage;
+use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 use proptest::prelude::*;
 
@@ -42,6 +43,7 @@ fn every_frame_decodes_to_its_annotation() {
 }
 
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn every_frame_is_encoded_back() {
     let (mut compared, mut all) = (0, 0);
     for golden in annotation::all().values() {
@@ -93,11 +95,13 @@ fn messages_in_several_frames() {
         let described = Described::whole_message(message, mcast.from, *header).expect("sound");
         if !golden.joined.is_empty() {
             assert_eq!(described.fields, golden.joined, "{}", golden.name);
-            assert_same(&golden.name, &described.again, message, &golden.joined_covered);
+            if header.order == Order::NATIVE {
+                assert_same(&golden.name, &described.again, message, &golden.joined_covered);
+            }
         }
         let pieces: usize =
             chain.iter().map(|payload| Packed::decode(payload, header.order).expect("sound").count()).sum();
-        if pieces == chain.len() {
+        if pieces == chain.len() && header.order == Order::NATIVE {
             assert_eq!(pack(&[message]), chain, "{}", golden.name);
         }
         seen.push(golden.name.as_str());
@@ -145,6 +149,7 @@ fn pack(messages: &[&[u8]]) -> Vec<Vec<u8>> {
 
 /// Frames of whole messages are packed again by our packer into the same payload.
 #[test]
+#[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn whole_messages_are_packed_alike() {
     let all = annotation::all();
     let mut seen = 0;

@@ -17,7 +17,7 @@ fn read(dir: &Path) -> Timeline {
     Timeline::read(&[dir.to_owned()]).expect("readable")
 }
 
-fn wait_for(what: &str, done: impl Fn() -> bool) {
+fn wait_for(what: &str, mut done: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while !done() {
         assert!(Instant::now() < deadline, "{what}");
@@ -82,14 +82,17 @@ fn records_wait_while_writes_fail_and_a_loss_is_recorded() {
     (0..total).for_each(|number| history.add(Record::new(event::STALL, number.to_string())));
     fs::remove_file(&state).expect("it exists");
     wait_for("the first records", || state.is_dir() && read(&state).records.len() >= writer::QUEUE);
-    std::thread::sleep(Duration::from_millis(200));
-    history.add(Record::new(event::STALL, "last"));
     let count = |record: &Record| match record.text.split_once(' ') {
         Some((lost, _)) => lost.parse().expect("a count"),
         None => 1,
     };
+    // A loss is recorded with the first later record that finds space in the queue.
+    let mut added = total;
     wait_for("every record is written or counted", || {
-        read(&state).records.iter().map(count).sum::<usize>() == total + 1
+        history.add(Record::new(event::STALL, "later"));
+        added += 1;
+        std::thread::sleep(Duration::from_millis(200));
+        read(&state).records.iter().map(count).sum::<usize>() == added
     });
     assert_eq!(read(&state).records[0].text, "0");
 }

@@ -161,10 +161,11 @@ fn a_change_that_stands_still_is_begun_anew() {
         while seen <= nth {
             let at = under_way(&mut cluster, FrameType::Mcast);
             let frame = &mut cluster.wire[at].2;
-            let name = frame.windows(8).position(|bytes| bytes == b"\x01\0\x04\0sync").expect("a change is worked off");
+            let group = [&1_u16.to_ne_bytes()[..], &4_u16.to_ne_bytes(), b"sync"].concat();
+            let name = frame.windows(8).position(|bytes| bytes == group).expect("a synchronization message");
             if seen == nth {
                 let mut bytes = frame.to_vec();
-                bytes[name + 8] = 7;
+                bytes[name + 8..][..4].copy_from_slice(&7_u32.to_ne_bytes());
                 *frame = bytes.into();
             } else {
                 cluster.run_for(Span(1));
