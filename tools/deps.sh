@@ -1,5 +1,5 @@
 #!/bin/sh
-# deps.sh [--check] [--corosync | --deb | --containers] - install the Debian packages that building and testing need.
+# deps.sh [--check] [--corosync] [--deb | --rpm | --containers | --emulated] - install the Debian packages that building and testing need.
 #
 # Only missing packages are installed. Without root or apt-get, it prints what to install,
 # and exits with 1 unless only single tests depend on those packages.
@@ -7,7 +7,9 @@
 #   --corosync   also Debian's corosync, for comparisons, and the programs that use it; only on
 #                request, because these packages start daemons (--original is a synonym)
 #   --deb        only what make deb needs
+#   --rpm        only what make rpm and make test-rpm need
 #   --containers only what make test-packages needs
+#   --emulated   only what make test-emulated needs
 set -u
 
 check=no corosync=no purpose=tests
@@ -15,8 +17,8 @@ for arg in "$@"; do
 	case $arg in
 	--check) check=yes ;;
 	--corosync | --original) corosync=yes ;;
-	--deb | --containers) purpose=${arg#--} ;;
-	*) sed -n '2,10s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+	--deb | --rpm | --containers | --emulated) purpose=${arg#--} ;;
+	*) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 	esac
 done
 
@@ -69,6 +71,19 @@ deb)
 	need build-essential 'required by dpkg-buildpackage' test -e /usr/share/build-essential/list
 	need debhelper 'builds the packages' have dh
 	;;
+rpm)
+	need rpm 'builds the packages' have rpmbuild
+	want rpmlint 'checks them' have rpmlint
+	;;
+emulated)
+	gcc=$(cc -dumpversion)
+	for arch in aarch64:arm64 s390x:s390x; do
+		gnu=${arch%:*}-linux-gnu
+		need "gcc-$gcc-$gnu" 'cross compiler' have "$gnu-gcc-$gcc"
+		need "libc6-dev-${arch#*:}-cross" 'its C library' test -e "/usr/$gnu/include/stdio.h"
+	done
+	need qemu-user-static 'runs the cross-built programs' test -e /usr/lib/binfmt.d/qemu-s390x.conf
+	;;
 containers)
 	need lintian 'checks the packages' have lintian
 	need debootstrap 'builds the container image' have_admin debootstrap
@@ -115,6 +130,7 @@ if [ "$corosync" = yes ]; then
 	need dlm-controld 'control daemon of the kernel lock manager' test -x /usr/sbin/dlm_controld
 	need sbd 'storage-based fencing' test -x /usr/sbin/sbd
 	need booth 'ticket manager for multi-site clusters' test -x /usr/sbin/boothd
+	want shellcheck 'the linter of the shell scripts' have shellcheck
 	want prometheus 'promtool, which checks the metrics and alert rules' test -x /usr/bin/promtool
 	want man-db 'lexgrog and groff, which check the manual pages' test -x /usr/bin/lexgrog
 fi

@@ -69,7 +69,7 @@ fn walk(root: &Path, below: &Path) -> Vec<String> {
     for entry in fs::read_dir(root.join(below)).into_iter().flatten().flatten() {
         let name = below.join(entry.file_name());
         if entry.path().is_dir() {
-            if !["target", ".git"].contains(&entry.file_name().to_string_lossy().as_ref()) {
+            if !["target", ".git", "vendor"].contains(&entry.file_name().to_string_lossy().as_ref()) {
                 names.extend(walk(root, &name));
             }
         } else {

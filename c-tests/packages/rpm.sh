@@ -1,0 +1,24 @@
+#!/bin/bash
+# rpm.sh - check the packages that make rpm has built.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+packages=(target/rpm/RPMS/*/*.rpm)
+daemon=$(echo target/rpm/RPMS/*/evensong-[0-9]*.rpm) libs=$(echo target/rpm/RPMS/*/evensong-libs-[0-9]*.rpm)
+root=$(mktemp -d)
+trap 'rm -rf "$root"' EXIT
+set -x
+
+rpmlint --rpmlintrc rpm/evensong.rpmlintrc rpm/evensong.spec "${packages[@]}"
+
+# pacemaker, corosync-qdevice and dlm require these.
+rpm -qp --provides "$daemon" | grep -x 'corosync = 3.1.10'
+rpm -qp --provides "$libs" | grep -x 'corosynclib = 3.1.10'
+rpm -qp --provides "$libs" | grep -F 'libcpg.so.4(COROSYNC_CPG_1.0)'
+for package in "${packages[@]}"; do rpm -qp --licensefiles "$package" | grep '/THIRD-PARTY$'; done
+
+for package in "${packages[@]}"; do rpm2archive - <"$package" | tar -xz -C "$root"; done
+# SELinux would give a link's target, or a file with a second name, another label.
+[ "$(stat -c '%F %h' "$root/usr/sbin/corosync")" = 'regular file 1' ]
+[ -z "$(find "$root" -xtype l ! -lname '/*')" ]
+"$root/usr/sbin/evensongd" -t -c "$root"/usr/share/doc/evensong*/examples/corosync.conf
+"$root/usr/bin/evensong" sandbox -- "$root/usr/bin/evensong" status

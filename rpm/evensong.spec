@@ -1,0 +1,190 @@
+# For the RHEL and SUSE families. Build from the archive of `make dist`: rpmbuild -tb evensong-VERSION.tar.gz
+# With `--with rustup`, the build uses whichever Rust is in PATH.
+%bcond_with rustup
+
+# The release of corosync whose interfaces these packages have.
+%global corosync_version 3.1.10
+%{!?_unitdir:%global _unitdir %{_prefix}/lib/systemd/system}
+# Lists the units that were enabled before a transaction.
+%global enabled_units /run/evensong.rpm-enabled
+# Only three files have debug information, and only line tables.
+%global debug_package %{nil}
+
+Name:           evensong
+Version:        0.3.0
+Release:        1%{?dist}
+Summary:        Cluster engine that replaces corosync
+# Evensong is BSD-3-Clause; the rest are the licences of the linked crates (deny.toml).
+License:        BSD-3-Clause AND Apache-2.0 AND MIT AND ISC AND Unicode-3.0 AND Zlib AND bzip2-1.0.6
+Group:          Productivity/Clustering/HA
+Source0:        %{name}-%{version}.tar.gz
+
+BuildRequires:  binutils
+BuildRequires:  gcc
+BuildRequires:  make
+%if %{without rustup}
+BuildRequires:  cargo >= 1.90
+BuildRequires:  lld
+%endif
+Recommends:     %{name}-libs%{?_isa} = %{version}-%{release}
+Suggests:       logrotate
+Suggests:       /usr/bin/xsltproc
+# No Obsoletes: an update must never switch a node by itself.
+Provides:       corosync = %{corosync_version}
+Provides:       corosync%{?_isa} = %{corosync_version}
+Conflicts:      corosync
+
+%description
+Evensong provides totally ordered multicast, membership and quorum. It reads
+corosync.conf and can share a ring with corosync 3.1.
+
+This package contains the daemon, corosync.service and the commands.
+
+%package libs
+Summary:        Client libraries of the evensong cluster engine
+Group:          System/Libraries
+# These libraries cannot connect to corosync's daemon.
+Requires:       (%{name} if corosync)
+Provides:       corosynclib = %{corosync_version}
+Provides:       corosynclib%{?_isa} = %{corosync_version}
+Provides:       corosync-libs = %{corosync_version}
+Conflicts:      corosynclib
+Conflicts:      corosync-libs
+Conflicts:      libcmap4 libcorosync_common4 libcpg4 libquorum5 libsam4 libvotequorum8
+
+%description libs
+The client libraries with the ABI of corosync 3.1, and libevs.
+
+%package libs-legacy
+Summary:        Legacy client libraries of the evensong cluster engine
+Group:          System/Libraries
+Requires:       %{name}-libs%{?_isa} = %{version}-%{release}
+Conflicts:      libcfg6
+
+%description libs-legacy
+The SA Forum libraries, and the client libraries for programs that were built
+for openais, corosync 1 or corosync 2.
+
+%package devel
+Summary:        Development files of the evensong cluster engine
+Group:          Development/Libraries/C and C++
+Requires:       %{name}-libs%{?_isa} = %{version}-%{release}
+Requires:       %{name}-libs-legacy%{?_isa} = %{version}-%{release}
+Provides:       %{name}-static = %{version}-%{release}
+Provides:       corosynclib-devel = %{corosync_version}
+Provides:       corosync-devel = %{corosync_version}
+Conflicts:      corosynclib-devel
+Conflicts:      corosync-devel
+Conflicts:      libcorosync-devel
+
+%description devel
+The headers, static libraries, pkg-config files and manual pages of all library
+generations.
+
+%prep
+%setup -q
+
+%build
+# The distribution's flags would replace the release profile of Cargo.toml.
+unset RUSTFLAGS
+make stage
+
+%install
+target/stage/evensong-stage install --destdir %{buildroot} --prefix %{_prefix} --libdir %{_libdir} \
+    --sbindir %{_sbindir} --mandir %{_mandir} --unitdir %{_unitdir}
+
+# SELinux labels a file by its own path, so the daemon must be the file that the policy names.
+mv %{buildroot}%{_sbindir}/evensongd %{buildroot}%{_sbindir}/corosync
+ln -sf corosync %{buildroot}%{_sbindir}/evensongd
+ln -sf corosync %{buildroot}%{_sbindir}/aisexec
+ln -s evensongd.8 %{buildroot}%{_mandir}/man8/aisexec.8
+
+mv %{buildroot}%{_sysconfdir}/default %{buildroot}%{_sysconfdir}/sysconfig
+mv %{buildroot}%{_sysconfdir}/dbus-1 %{buildroot}%{_datadir}
+sed -i 's,/var/log/corosync/,%{_localstatedir}/log/cluster/,' \
+    %{buildroot}%{_sysconfdir}/logrotate.d/corosync %{buildroot}%{_datadir}/doc/evensong/examples/corosync.conf
+rmdir %{buildroot}/var/log/corosync
+mkdir -p %{buildroot}%{_sysconfdir}/corosync/uidgid.d %{buildroot}%{_localstatedir}/{lib/corosync,log/cluster}
+
+mv %{buildroot}%{_datadir}/doc/evensong/examples/* examples
+mv %{buildroot}%{_datadir}/doc/evensong/licences .
+rm -r %{buildroot}%{_datadir}/{doc/evensong,evensong/etc,evensong/installed-files}
+
+current='/lib(cfg.so.7|cmap.so.4|corosync_common.so.4|cpg.so.4|evs.so.4|quorum.so.5|sam.so.4|votequorum.so.8)'
+(cd %{buildroot} && ls -d .%{_libdir}/lib*.so.*) | cut -c2- >libraries
+grep -E "$current" libraries >current.files
+grep -vE "$current" libraries >legacy.files
+
+# The scripts never start or restart a service. When this package replaces corosync's, that one disables the units as
+# it is erased, so they are enabled again at the end of the transaction.
+%pre
+if [ "$1" = 1 ]; then
+    for unit in corosync.service corosync-notifyd.service; do
+        if systemctl --quiet is-enabled $unit 2>/dev/null; then echo $unit; fi
+    done >%{enabled_units}
+fi
+
+%posttrans
+if [ -s %{enabled_units} ]; then xargs systemctl --quiet enable <%{enabled_units} || :; fi
+rm -f %{enabled_units}
+if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
+
+%preun
+if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
+    systemctl stop evensong-metrics.service corosync-notifyd.service corosync.service || :
+fi
+
+%postun
+if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
+
+%post libs -p /sbin/ldconfig
+%postun libs -p /sbin/ldconfig
+%post libs-legacy -p /sbin/ldconfig
+%postun libs-legacy -p /sbin/ldconfig
+
+%files
+%license licences/*
+%doc README.md CHANGELOG.md CONTRIBUTING.md docs examples
+%dir %{_sysconfdir}/corosync
+%dir %{_sysconfdir}/corosync/uidgid.d
+%config(noreplace) %{_sysconfdir}/logrotate.d/corosync
+%config(noreplace) %{_sysconfdir}/sysconfig/corosync
+%config(noreplace) %{_sysconfdir}/sysconfig/corosync-notifyd
+%{_bindir}/corosync-blackbox
+%{_bindir}/corosync-xmlproc
+%{_bindir}/evensong
+%{_sbindir}/aisexec
+%{_sbindir}/corosync*
+%{_sbindir}/evensong*
+%{_unitdir}/*.service
+%{_datadir}/augeas
+%{_datadir}/bash-completion
+%{_datadir}/corosync
+%{_datadir}/dbus-1/system.d/evensong.conf
+%{_datadir}/evensong
+%{_datadir}/fish
+%{_datadir}/zsh
+%{_mandir}/man[578]/*
+%dir %{_localstatedir}/lib/corosync
+%dir %{_localstatedir}/log/cluster
+
+%files libs -f current.files
+%license licences/*
+
+%files libs-legacy -f legacy.files
+%license licences/*
+
+%files devel
+%license licences/*
+%{_includedir}/corosync
+%{_includedir}/evensong
+%{_includedir}/openais
+%{_libdir}/evensong
+%{_libdir}/lib*.a
+%{_libdir}/lib*.so
+%{_libdir}/pkgconfig/*.pc
+%{_mandir}/man3/*
+
+%changelog
+* Sun Dec 27 2026 evensong developers <maintainers@evensong.example> - 0.3.0-1
+- See CHANGELOG.md.

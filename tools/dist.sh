@@ -1,0 +1,30 @@
+#!/bin/sh
+# dist.sh - write target/dist/evensong-VERSION.tar.gz: the sources of HEAD with all crates, which build offline.
+set -eu
+cd "$(dirname "$0")/.."
+[ -e .git ] || { echo 'dist: this is not a git checkout' >&2; exit 1; }
+git diff --quiet HEAD || echo 'dist: warning: uncommitted changes are not in the archive' >&2
+umask 022
+
+name=evensong-$(git show HEAD:Cargo.toml | sed -n 's/^version = "\(.*\)"/\1/p')
+tree=target/dist/$name
+rm -rf target/dist
+mkdir -p "$tree"
+git archive HEAD | tar -x -C "$tree"
+${CARGO:-cargo} vendor --quiet --locked --respect-source-config --manifest-path "$tree/Cargo.toml" "$tree/vendor"
+mkdir -p "$tree/.cargo"
+cat >>"$tree/.cargo/config.toml" <<EOF
+[source.crates-io]
+replace-with = "vendor"
+
+[source.vendor]
+directory = "vendor"
+
+[env]
+EVENSONG_COMMIT = "$(git rev-parse --short=12 HEAD)"
+EOF
+# The same commit gives the same bytes.
+tar -C target/dist --sort=name --mtime="@$(git log -1 --format=%ct)" --owner=0 --group=0 --numeric-owner \
+	--mode=u=rwX,go=rX --use-compress-program='gzip -n' -cf "$tree.tar.gz" "$name"
+rm -rf "$tree"
+echo "$tree.tar.gz"
