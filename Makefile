@@ -17,12 +17,15 @@ BENCH_ARGS ?=
 TEST_ARGS  ?=
 SIM_ARGS   ?=
 SCENARIOS  ?=
+RELEASES   ?= bookworm trixie
+ARCHES     ?= aarch64 s390x
 FUZZ_SECONDS ?= 120
 SOAK_SECONDS ?= 14400
 # nodes:depth:depth without interrupted synchronization
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
-VERIFY = deny loom mutations sim-failover sim-relay sim-large quorum-search fuzz test-slow test-upgrade test-packages
+VERIFY = deny loom mutations sim-failover sim-relay sim-large quorum-search fuzz test-slow test-upgrade test-packages \
+         test-rpm test-emulated
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -41,7 +44,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
 .PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
-        stage lib32 test-lib32 install install-lib32 uninstall deb test-packages abi compare clean bench-publish bench-docs \
+        stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-rpm test-emulated abi compare clean bench-publish bench-docs \
         verify deny test-slow sim-hashes sim-failover sim-relay sim-large
 
 all: stage
@@ -78,7 +81,11 @@ help:
 	@echo 'make compare       only the tests that run the same C programs on evensong and on corosync'
 	@echo 'make deps          install missing Debian packages (COROSYNC=1 or ORIGINAL=1: also corosync and pacemaker)'
 	@echo 'make deb           build the Debian packages into target/deb'
-	@echo 'make test-packages switch a pcs cluster to the packages and back, in containers; needs root'
+	@echo 'make dist          write a source archive with all crates into target/dist; the packages build from it offline'
+	@echo 'make rpm           build the RPM packages from that archive into target/rpm'
+	@echo 'make test-packages switch a pcs cluster to the packages and back, in containers; needs root (RELEASES, SCENARIOS)'
+	@echo 'make test-rpm      check the RPM packages with rpmlint, and their contents'
+	@echo 'make test-emulated cross-build for arm64 and s390x, and test under qemu-user; needs root (ARCHES)'
 	@echo 'make install       install (DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR)'
 	@echo '                   (GENERATIONS=current: without the libraries of openais and corosync 1 and 2)'
 	@echo 'make lib32         build the 32-bit x86 shared libraries into $(STAGE)/usr/lib32'
@@ -257,10 +264,30 @@ deb:
 	@$(MAKE) --no-print-directory stage GENERATIONS=all
 	@sh tools/deb.sh
 
-test-packages: deb
+dist:
+	@sh tools/dist.sh
+
+# --nodeps: on Debian, rpm knows no installed packages
+rpm: dist
+	@sh tools/deps.sh --rpm
+	rm -rf target/rpm
+	env -u MAKEFLAGS rpmbuild -ta target/dist/evensong-*.tar.gz --nodeps --with rustup --define '_topdir $(CURDIR)/target/rpm'
+
+target/release-0.2.0/packaged: target/release-0.2.0/built
+	DEB_VERSION=0.1.0+git.8b19d55 sh $(@D)/tools/deb.sh
+	touch $@
+
+test-packages: deb dist target/release-0.2.0/packaged
 	@sh tools/deps.sh --containers
 	lintian --fail-on error target/deb/*.changes
-	bash c-tests/packages/run.sh $(SCENARIOS)
+	for release in $(RELEASES); do bash c-tests/packages/run.sh $$release $(SCENARIOS) || exit; done
+
+test-rpm: rpm
+	bash c-tests/packages/rpm.sh
+
+test-emulated: need stage
+	@sh tools/deps.sh --emulated --corosync
+	for arch in $(ARCHES); do bash c-tests/emulated/run.sh $$arch || exit; done
 
 clean:
 	$(CARGO) clean

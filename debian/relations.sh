@@ -1,5 +1,6 @@
 #!/bin/sh
-# relations.sh LIBDIR - write the Debian packages that each of ours replaces to its substitution variables.
+# relations.sh LIBDIR - write the version of corosync that the packages stand for, and the Debian packages that the
+# legacy and development packages replace, to the substitution variables.
 set -eu
 libdir=$1
 version=$(sed -n 's/^Version: //p' "debian/tmp/$libdir/pkgconfig/corosync.pc")
@@ -16,8 +17,6 @@ replaces() {
 # links PACKAGE: its library links, spelled as in package names
 links() { find "debian/$1/$libdir" -maxdepth 1 -type l -printf '%f\n' | tr 'A-Z_' 'a-z-'; }
 
-printf '%s\n' corosync corosync-notifyd | replaces evensong
-for package in libevensong libevensong-legacy; do
-	links $package | sed 's/\.so\.//' | replaces $package
-done
-links libevensong-dev | sed 's/\.so$/-dev/' | replaces libevensong-dev
+echo "corosync:Version=$version" >>debian/evensong.substvars
+links libevensong-legacy | sed 's/\.so\.//' | replaces libevensong-legacy
+links libevensong-dev | sed -n 's/\.so$/-dev/p' | replaces libevensong-dev

@@ -10,8 +10,11 @@ umask 022
 
 # The commit time makes apt treat a later commit as an upgrade.
 release=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | tr - '~')
-snapshot=$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=+git%cd.%h 2>/dev/null) || snapshot=
-date=$(git log -1 --format=%cD 2>/dev/null) || date=$(date -R)
+snapshot='' date=$(dpkg-parsechangelog -S Date)
+if [ -e .git ]; then
+	snapshot=$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=+git%cd.%h)
+	date=$(git log -1 --format=%cD)
+fi
 
 rm -rf target/deb
 mkdir -p target/deb/source
@@ -25,7 +28,7 @@ if [ -n "${DEBEMAIL:-}" ]; then
 	esac
 	MAINTAINER=$maintainer perl -pi -e 's/^(Maintainer: | -- )[^>]*>/$1$ENV{MAINTAINER}/' debian/control debian/changelog
 fi
-env -u MAKEFLAGS dpkg-buildpackage --build=binary --no-sign --no-pre-clean --check-builddeps
+env -u MAKEFLAGS dpkg-buildpackage --build=binary --no-sign --no-pre-clean --check-builddeps --build-profiles=pkg.evensong.rustup
 cd "$EVENSONG_TREE"
 rm -rf target/deb/source
 ls target/deb/*.deb

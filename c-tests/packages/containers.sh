@@ -12,10 +12,11 @@ prepare_host() {
 	ip link add cluster up type bridge
 }
 
-# create NAME base|cluster
+# create NAME minimal|base|cluster
 create() {
-	local dir=$scratch/$1 lower=$images/base
-	[ "$2" = base ] || lower=$images/$2:$lower
+	local dir=$scratch/$1 lower=$images/minimal
+	[ "$2" = minimal ] || lower=$images/base:$lower
+	[ "$2" != cluster ] || lower=$images/cluster:$lower
 	mkdir -p "$dir"/{upper,scratch,tree}
 	mount -t overlay overlay -o "lowerdir=$lower,upperdir=$dir/upper,workdir=$dir/scratch" "$dir/tree"
 	rm -f "$dir/tree"/{usr/sbin/policy-rc.d,var/lib/dbus/machine-id}
@@ -23,6 +24,7 @@ create() {
 	echo "$1" >"$dir/tree/etc/hostname"
 	: >"$dir/tree/etc/resolv.conf"
 	printf '%s\n' '127.0.0.1 localhost' '192.0.2.1 node1' '192.0.2.2 node2' '192.0.2.3 node3' >"$dir/tree/etc/hosts"
+	echo 'APT::Get::Assume-Yes "true";' >"$dir/tree/etc/apt/apt.conf.d/assume-yes"
 	# dlm needs a kernel module, and there is no quorum device.
 	systemctl --quiet --root "$dir/tree" mask dlm.service corosync-qdevice.service timers.target
 }
@@ -43,6 +45,18 @@ boot() {
 	eventually on "$1" 'systemctl is-active multi-user.target'
 }
 
+# inside NAME USER SCRIPT: runs it without booting the container, and with $scratch/build as its working directory
+inside() {
+	mkdir -p "$cgroup/$1" "$scratch/build"
+	chmod 777 "$scratch/build"
+	(
+		echo 0 >"$cgroup/$1/cgroup.procs"
+		exec systemd-nspawn --quiet --register=no --keep-unit --machine="$1" --directory="$scratch/$1/tree" --pipe --as-pid2 \
+			--private-network --resolv-conf=off --link-journal=no --bind-ro="$scratch/share:/mnt" --bind="$scratch/build:/build" \
+			--user="$2" --chdir=/build --setenv=PATH=/mnt/rust/bin:/usr/sbin:/usr/bin --setenv=HOME=/build bash -exc "$3"
+	) </dev/null
+}
+
 # power_off NAME: keeps its files
 power_off() {
 	if [ -n "${leader[$1]:-}" ]; then
@@ -52,6 +66,14 @@ power_off() {
 	kill -KILL "${leader[$1]:-${supervisor[$1]}}" || true
 	wait "${supervisor[$1]}" || true
 	unset "supervisor[$1]" "leader[$1]"
+}
+
+# restart_container NAME: with a clean shutdown
+restart_container() {
+	on "$1" 'systemctl --no-block poweroff' || true
+	timeout 120 tail --pid="${supervisor[$1]}" -f /dev/null
+	power_off "$1"
+	boot "$1"
 }
 
 destroy_all() {

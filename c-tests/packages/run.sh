@@ -1,11 +1,15 @@
 #!/bin/bash
-# run.sh [SCENARIO...] - test the packages in target/deb, and make install, in Debian 12 containers. Needs root.
+# run.sh RELEASE [SCENARIO...] - test the packages, the source archive and make install in containers of a Debian
+# release, such as trixie. Needs root, and what `make test-packages` builds first.
 # The scenarios are the files in scenarios/; the default is all of them. IMAGES names the cache of image.sh.
+# shellcheck source-path=SCRIPTDIR
 set -euo pipefail
 [ "$(id -u)" = 0 ] || { echo 'the container tests need root' >&2; exit 1; }
 here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."
-images=$(realpath -m "${IMAGES:-target/containers/images}") logs=$PWD/target/containers/logs scratch=/run/containers
+release=$1
+shift
+images=$(realpath -m "${IMAGES:-target/containers/images}/$release") logs=$PWD/target/containers/logs/$release scratch=/run/containers
 umask 022
 
 mapfile -t known < <(basename -s .sh "$here"/scenarios/*.sh)
@@ -14,9 +18,8 @@ for scenario; do
 	[ -f "$here/scenarios/$scenario.sh" ] || { echo "unknown scenario $scenario: choose from ${known[*]}" >&2; exit 2; }
 done
 if [ -z "${IN_NAMESPACE:-}" ]; then
-	bash "$here/image.sh" "$images"
-	cargo vendor --quiet --locked --respect-source-config target/containers/crates >/dev/null
-	IN_NAMESPACE=1 exec unshare --mount --net bash "$here/run.sh" "$@"
+	bash "$here/image.sh" "$release" "$images"
+	IN_NAMESPACE=1 exec unshare --mount --net bash "$here/run.sh" "$release" "$@"
 fi
 
 . "$here/containers.sh"
@@ -39,18 +42,21 @@ prepare_host
 trap finish EXIT
 trap 'exit 130' INT TERM
 cp target/deb/*.deb "$scratch/share"
+mkdir "$scratch/share/0.2.0"
+cp target/release-0.2.0/target/deb/*.deb "$scratch/share/0.2.0"
+rm "$scratch"/share/{,0.2.0/}*-dbgsym_*
 # The clone comes with the host's build, for the steps that only install.
 git clone --quiet --no-hardlinks . "$scratch/share/clone"
 mkdir "$scratch/share/clone/target"
 cp -rH target/stage "$scratch/share/clone/target"
-# Debian 12's Rust is too old, and the containers have no network: they get the host's toolchain and the crates' sources.
+# Debian's Rust is too old, and the containers have no network: they get the host's toolchain.
 mount --mkdir --bind "$(rustc --print sysroot)" "$scratch/share/rust"
-mount --mkdir --bind target/containers/crates "$scratch/share/crates"
 
 for scenario; do
 	{
+		# shellcheck source=/dev/null
 		. "$here/scenarios/$scenario.sh"
 		destroy_all
 	} >"$logs/$scenario.log" 2>&1
 done
-echo "passed in $SECONDS s: $*"
+echo "$release: passed in $SECONDS s: $*"

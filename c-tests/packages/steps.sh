@@ -5,15 +5,46 @@ step() {
 	echo "$scenario: $1" >&3
 }
 
-# The apt commands of docs/SWITCHING.md. Standard input is closed, so a conffile prompt fails.
-to_evensong='cd /mnt; apt install -y ./evensong_*.deb ./libevensong_*.deb'
-to_corosync='apt install -y -o Dpkg::Options::=--force-confold corosync corosync-notifyd evensong- libevensong-'
+# manual PAGE HEADING [N]: the Nth indented block of that section of docs/PAGE.md, to run where the packages are
+manual() {
+	echo 'cd /mnt'
+	block "$@"
+}
+block() {
+	awk -v heading="## $2" -v wanted="${3:-1}" '
+		/^#+ / { inside = $0 == heading; count = 0 }
+		inside && /^    / { if (!indented++) count++; if (count == wanted) { print substr($0, 5); found = 1 }; next }
+		{ indented = 0 }
+		END { if (!found) { print "echo no such block in the manual; exit 1"; exit 1 } }' "docs/$1.md"
+}
 
-# runs NODE EXECUTABLE: the unit, the process name and the pid file all lead to that daemon
+# Standard input is closed, so a conffile prompt fails.
+to_evensong='apt install /mnt/evensong_*.deb /mnt/libevensong_*.deb'
+to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb /mnt/0.2.0/libevensong_*.deb'
+# The libraries of 0.2.0 are too old for pacemaker in Debian 13.
+[ "$release" = bookworm ] || to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb'
+
+# is_intact NODE: no package is half installed or lacks a file, and nothing temporary is left
+is_intact() {
+	on "$1" 'apt-get check; test -z "$(dpkg --audit)"
+		packages=$(dpkg-query -Wf "\${db:Status-Status} \${Package}\n" "*evensong*" "corosync*" "libcpg4" | sed -n "s/^installed //p")
+		fails grep -v " c /etc/" <(dpkg --verify $packages)
+		test ! -e /usr/sbin/policy-rc.d; test -z "$(dpkg-divert --list "/etc/*"; find /etc /var/lib -name "*.distrib" -o -name "evensong.dpkg*")"'
+}
+
+# is_back NODE: corosync has its files and libraries again
+is_back() {
+	is_intact "$1"
+	on "$1" 'test -z "$(dpkg-divert --list evensong; find /usr -name "corosync*.distrib*")"
+		fails grep evensong <(corosync -v; systemctl cat corosync; ldd /usr/sbin/corosync-cpgtool)'
+}
+
+# runs NODE corosync|evensong [PREFIX]: the unit, the process name and the pid file all lead to that daemon
 runs() {
 	on "$1" 'pid=$(systemctl show -P MainPID corosync)
 		test "$(pgrep -x corosync) $(pidof corosync) $(cat /run/corosync.pid)" = "$pid $pid $pid"
-		test "$(readlink /proc/$pid/exe)" = '"$2"
+		test "$(dirname "$(readlink /proc/$pid/exe)")" = '"${3:-/usr}"'/sbin
+		test "$(/proc/$pid/exe -v | grep -o -m1 evensong || echo corosync)" = '"$2"
 }
 
 # chat NODE: builds the example and waits for the delivery of a line

@@ -1,4 +1,4 @@
-# docs/SWITCHING.md on an encrypted pcs cluster of three nodes with a resource, and the way back.
+# docs/SWITCHING.md on an encrypted pcs cluster of three nodes with a resource; reboots; the upgrade from 0.2.0; the way back.
 
 nodes=(node1 node2 node3)
 
@@ -11,8 +11,8 @@ resource() {
 }
 resource_runs_once() { [ "$(resource | wc -l)" = 1 ]; }
 
-# maintain NODE SCRIPT DAEMON: runs the script while the node is stopped. The other nodes must be quorate in every
-# membership, and the resource must run on one of them without a restart.
+# maintain NODE DAEMON COMMAND...: the command stops the node and starts it again. The other nodes must be quorate in
+# every membership, and the resource must run on one of them without a restart.
 maintain() {
 	local other before
 	for other in "${nodes[@]}"; do
@@ -20,20 +20,17 @@ maintain() {
 		on "$other" 'rm -f /run/quorum; systemd-run -G -u monitor -p StandardOutput=file:/run/quorum stdbuf -oL corosync-quorumtool -m'
 		eventually on "$other" 'grep "^Quorate: *Yes" /run/quorum'
 	done
-	on "$1" 'pcs cluster stop; fails pgrep -x corosync'
+	on "$1" "pcs node standby $1 --wait; pcs node unstandby $1 --wait"
 	eventually resource_runs_once
 	before=$(resource)
 	[ "${before% *}" != "$1" ]
-	on "$1" 'sha256sum /etc/corosync/{corosync.conf,authkey} /etc/default/corosync >/run/settings
-		sha256sum /var/lib/corosync/ringid_* >/run/state'
-	on "$1" "$2"
-	on "$1" 'sha256sum -c /run/settings
+	on "$1" 'sha256sum /etc/corosync/{corosync.conf,authkey} /etc/{default,logrotate.d}/corosync >~/settings; touch /var/lib/corosync/marker'
+	"${@:3}"
+	on "$1" 'sha256sum -c ~/settings; ls /var/lib/corosync/{marker,ringid_*}
 		systemctl is-enabled corosync
-		test "$(dpkg -l pacemaker pcs crmsh corosync-qdevice dlm-controld | grep -c ^ii)" = 5
-		corosync -t
-		pcs cluster start'
+		test "$(dpkg -l pacemaker pcs crmsh corosync-qdevice dlm-controld | grep -c ^ii)" = 5'
 	all_online "$1"
-	runs "$1" "$3"
+	runs "$1" "$2"
 	[ "$(resource)" = "$before" ]
 	for other in "${nodes[@]}"; do
 		[ "$other" != "$1" ] || continue
@@ -54,25 +51,35 @@ on node1 "$setup"
 all_online node1
 on node1 'pcs property set stonith-enabled=false
 	pcs resource create service ocf:pacemaker:Dummy op monitor interval=5s meta resource-stickiness=100 --wait'
-for node in "${nodes[@]}"; do runs "$node" /usr/sbin/corosync; done
+for node in "${nodes[@]}"; do runs "$node" corosync; done
 
 for node in "${nodes[@]}"; do
 	step "switch $node"
-	maintain "$node" "$to_evensong; sha256sum -c /run/state; fails pgrep -x corosync" /usr/sbin/evensongd
+	on "$node" "$(manual SWITCHING Prepare | sed 's,unpacked,/tmp/&,')"
+	maintain "$node" evensong on "$node" "$(manual SWITCHING 'Switch a node')"
+	is_intact "$node"
 	eventually on "$node" 'evensong status'
-	on "$node" 'corosync-cmapctl -g totem.crypto_cipher | grep aes256; corosync-cfgtool -s'
+	on "$node" 'corosync -v | sed -n 2p | grep evensong; corosync-cmapctl -g totem.crypto_cipher | grep aes256; corosync-cfgtool -s
+		grep evensong/current/libcpg /proc/$(pidof pacemakerd)/maps'
 done
 
-step 'purge corosync and reinstall evensong on a running node'
+step 'reboot'
+maintain node1 evensong restart_container node1
+
+step 'on a running node, install, remove and purge corosync, and reinstall evensong'
 on node2 'pids=$(pidof corosync pacemakerd)
-	files=$(ls /var/lib/corosync/* /var/log/corosync/* /etc/{default,init.d,logrotate.d}/corosync)
-	apt purge -y corosync corosync-notifyd
+	apt install corosync
+	for command in "apt remove" "apt purge" "dpkg --remove" "dpkg --purge"; do fails $command corosync; done
+	fails apt remove libcpg4
+	apt autoremove --purge
 	'"$to_evensong"' --reinstall
-	sha256sum -c /run/settings; ls $files; systemctl is-enabled corosync
+	sha256sum -c ~/settings; systemctl is-enabled corosync
 	test "$(pidof corosync pacemakerd)" = "$pids"'
+is_intact node2
 
 step 'pcs cluster stop, disable, enable and start; pcs status'
-maintain node2 'pcs cluster disable; fails systemctl is-enabled corosync; pcs cluster enable' /usr/sbin/evensongd
+maintain node2 evensong on node2 \
+	'pcs cluster stop; pcs cluster disable; fails systemctl is-enabled corosync; pcs cluster enable; pcs cluster start'
 on node2 'pcs status >/run/status
 	grep "partition with quorum" /run/status; grep "service.*Started" /run/status; grep "corosync: active/enabled" /run/status
 	pcs quorum status | grep "^Quorate: *Yes"
@@ -80,13 +87,33 @@ on node2 'pcs status >/run/status
 
 for node in "${nodes[@]}"; do
 	step "switch $node back"
-	maintain "$node" "$to_corosync; dpkg --purge evensong" /usr/sbin/corosync
-	on "$node" 'test -z "$(dpkg-divert --list evensong)"; dpkg -S libcpg.so.4 | grep ^libcpg4; ls /etc/logrotate.d/corosync'
+	maintain "$node" corosync on "$node" "$(manual SWITCHING 'Go back')"
+	is_back "$node"
 done
+
+for node in node1 node2; do
+	step "switch $node to 0.2.0, and upgrade it"
+	maintain "$node" evensong on "$node" "pcs cluster stop; apt purge evensong libevensong; $to_0_2_0; pcs cluster start"
+	[ "$node" = node1 ] || on "$node" 'apt purge corosync corosync-notifyd'
+	# The installation must not restart anything.
+	upgrade=$(manual UPGRADING 'Upgrade a node' | sed '/^corosync -t/a test "$(pidof corosync pacemakerd)" = "$pids"')
+	maintain "$node" evensong on "$node" "pids=\$(pidof corosync pacemakerd); $upgrade"
+	is_intact "$node"
+	on "$node" 'evensong status --json | grep "$(evensong --version | cut -d " " -f 2)"'
+done
+
+step 'reboot an upgraded node, and go back from both'
+maintain node2 evensong restart_container node2
+maintain node2 corosync on node2 "$(manual SWITCHING 'Go back')"
+# The command in the manual of 0.2.0.
+maintain node1 corosync on node1 'pcs cluster stop
+	apt install -o Dpkg::Options::=--force-confold corosync corosync-notifyd evensong- libevensong-; pcs cluster start'
+is_back node1
+is_back node2
 
 step 'pcs cluster setup and kill on evensong'
 for node in "${nodes[@]}"; do on "$node" "pcs cluster stop --force; $to_evensong"; done
 on node1 "$setup"
 all_online node1
-for node in "${nodes[@]}"; do runs "$node" /usr/sbin/evensongd; done
+for node in "${nodes[@]}"; do runs "$node" evensong; done
 on node1 'corosync -t --strict; pid=$(pidof corosync); pcs cluster kill; timeout 60 tail --pid=$pid -f /dev/null'

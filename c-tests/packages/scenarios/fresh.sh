@@ -9,24 +9,35 @@ failed_once() {
 
 create node1 base
 boot node1
-step 'install; the runtime packages take less than 50 MB'
-on node1 'apt install -y --no-install-recommends /mnt/*.deb
-	fails pgrep -x corosync
+step 'the development packages need no daemon, and carry the licence notices'
+on node1 'apt install --no-install-recommends /mnt/libevensong*.deb; test ! -e /usr/sbin/corosync
+	cc -o /tmp/chat /mnt/clone/examples/chat.c $(pkg-config --cflags --libs libcpg libcorosync_common)
+	ldd /tmp/chat | grep evensong/current/libcpg.so.4
+	test -z "$(find /usr/lib/*/evensong/legacy /usr/lib/*/lib*.so -xtype l)"
+	for file in /usr/share/doc/libevensong*/copyright; do grep "^libc 0.2" $file; grep "Permission is hereby granted" $file; done'
+
+step 'install; nothing is enabled or started; the runtime packages take less than 50 MB'
+on node1 'apt install --no-install-recommends /mnt/evensong_*.deb
+	fails pgrep -x corosync; fails systemctl is-enabled corosync
+	grep "^ring 0" /usr/share/doc/evensong/copyright
 	kib=$(dpkg-query -Wf "\${Installed-Size}+" evensong libevensong libevensong-legacy)
 	test $(((${kib}0) * 1024)) -lt 50000000
 	man -w corosync votequorum cmap_keys cpg_join evs_join'
+is_intact node1
 
-step 'a missing or invalid configuration fails once, and the journal says why'
-on node1 'fails systemctl start corosync'
-failed_once 8
-eventually on node1 'journalctl -t corosync | grep /etc/corosync/corosync.conf'
+step 'without a configuration the unit is skipped, unless an option names one; an invalid one fails once'
+on node1 'mv /etc/corosync/{corosync,other}.conf; fails corosync -t
+	systemctl start corosync; fails systemctl is-active corosync; fails systemctl is-failed corosync'
+eventually on node1 'journalctl -u corosync | grep "/etc/corosync/corosync.conf does not exist"'
+on node1 'echo COROSYNC_OPTIONS=\"-c /etc/corosync/other.conf\" >/etc/default/corosync
+	systemctl start corosync; systemctl is-active corosync; systemctl stop corosync; : >/etc/default/corosync'
 on node1 'echo "totem {" >/etc/corosync/corosync.conf; fails systemctl start corosync'
 failed_once 8
 
 step 'evensongd.service with the example configuration; chat.c'
 on node1 'sed "/logfile/s/#//" /usr/share/doc/evensong/examples/corosync.conf >/etc/corosync/corosync.conf
 	systemctl enable --now evensongd; systemctl is-enabled corosync; systemctl is-active evensongd'
-runs node1 /usr/sbin/evensongd
+runs node1 evensong
 chat node1
 
 step 'D-Bus policy and log rotation'
@@ -44,10 +55,10 @@ on node1 'systemctl stop evensongd; fails systemctl is-failed corosync; test ! -
 	systemctl start corosync; kill -KILL $(cat /run/corosync.pid)'
 failed_once 9
 
-step 'init scripts'
+step "corosync's init script"
 on node1 'export SYSTEMCTL_SKIP_REDIRECT=1
-	for name in corosync corosync-notifyd; do /etc/init.d/$name start; /etc/init.d/$name status; done
-	for name in corosync-notifyd corosync; do /etc/init.d/$name stop; fails /etc/init.d/$name status; done'
+	/etc/init.d/corosync start; /etc/init.d/corosync status; evensong status
+	/etc/init.d/corosync stop; fails /etc/init.d/corosync status'
 
 step 'boot with and without nocluster'
 power_off node1
@@ -55,9 +66,21 @@ boot node1 nocluster
 on node1 'systemctl start corosync; fails pgrep -x corosync'
 power_off node1
 boot node1
-runs node1 /usr/sbin/evensongd
+runs node1 evensong
 
-step 'a purge stops the daemon and keeps configuration and state'
-on node1 'apt purge -y evensong; fails pgrep -x corosync
-	ls /etc/corosync/corosync.conf /var/lib/corosync/ringid_1
-	test -z "$(find /etc/{default,init.d,logrotate.d} -name "corosync*")"'
+step 'a purge keeps configuration and state'
+on node1 'systemctl stop corosync; apt purge evensong libevensong; ls /etc/corosync/corosync.conf /var/lib/corosync/ringid_1'
+is_back node1
+destroy_all
+
+step 'an upgrade from 0.2.0 where corosync never was, with a disabled unit and the state of a make install'
+create node1 base
+boot node1
+on node1 'mkdir /var/lib/evensong; apt install --no-install-recommends /mnt/0.2.0/*.deb
+	cp /usr/share/doc/evensong/examples/corosync.conf /etc/corosync; sha256sum /etc/corosync/corosync.conf >/run/settings
+	systemctl start corosync; pid=$(pidof corosync)
+	apt install --no-install-recommends /mnt/*.deb
+	test "$(pidof corosync)" = "$pid"; fails systemctl is-enabled corosync; sha256sum -c /run/settings
+	systemctl restart evensongd; ls /var/lib/evensong/{ringid,history}_1; fails ls /var/lib/corosync/ringid_1'
+is_intact node1
+chat node1

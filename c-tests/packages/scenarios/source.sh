@@ -1,17 +1,14 @@
-# make install from a git clone: on a host without corosync, beside Debian's, and over the unit of release 0.1.0.
+# make install: on a host without corosync, beside Debian's, and over the unit of release 0.1.0.
 
-step 'a first build without corosync; chat.c'
+step 'without corosync; chat.c'
 create node1 base
 boot node1
-limit=1800 on node1 'mkdir ~/.cargo
-	printf "%s\n" "source.crates-io.replace-with = \"local\"" "source.local.directory = \"/mnt/crates\"" >~/.cargo/config.toml
-	git clone /mnt/clone ~/evensong
-	PATH=/mnt/rust/bin:$PATH make -C ~/evensong install
+on node1 'make -C /mnt/clone install
 	cp /usr/local/share/doc/evensong/examples/corosync.conf /etc/corosync
 	systemctl enable --now corosync'
-runs node1 /usr/local/sbin/evensongd
+runs node1 evensong /usr/local
 chat node1
-on node1 'systemctl stop corosync; make -C ~/evensong uninstall
+on node1 'systemctl stop corosync; make -C /mnt/clone uninstall
 	test -z "$(find /usr/local -type f; find /etc/systemd -name corosync.service)"; ls /etc/corosync/corosync.conf'
 destroy_all
 
@@ -24,7 +21,7 @@ on node1 'cd /mnt/clone
 	systemctl stop corosync
 	make install PREFIX=/usr 2>&1 | grep "belongs to the package"
 	make install; systemctl start pacemaker'
-runs node1 /usr/local/sbin/evensongd
+runs node1 evensong /usr/local
 eventually on node1 'pcs status | grep "Online:.*node1"'
 on node1 'pcs quorum status; pcs cluster enable; pcs cluster disable; pcs cluster enable
 	pcs cluster stop --force; fails pgrep -x corosync'
@@ -40,11 +37,11 @@ on node1 'cd /mnt/clone; units=/usr/local/lib/systemd/system
 	make install
 	test "$(systemctl show -P MainPID corosync) $(systemctl is-enabled corosync)" = "$pid enabled"
 	systemctl is-active corosync; systemctl restart evensongd'
-runs node1 /usr/local/sbin/evensongd
+runs node1 evensong /usr/local
 
 step 'uninstalling leaves a corosync that is enabled and starts'
 on node1 'systemctl stop corosync; make -C /mnt/clone uninstall
 	test -z "$(dpkg --verify corosync; find /etc/systemd -xtype l)"
 	systemctl is-enabled corosync; systemctl start pacemaker'
-runs node1 /usr/sbin/corosync
+runs node1 corosync
 eventually on node1 'pcs status | grep "Online:.*node1"'

@@ -1,31 +1,66 @@
-# Switching without following the manual: on a running node, with an immediate purge, or the daemon alone.
+# Switching and upgrading without following the manual: on a running node, with dpkg, or with the daemon alone.
+
+# is_online DAEMON: and nothing is lost
+is_online() {
+	runs node1 "$1"
+	eventually on node1 'crm_mon -1 | grep "Online:.*node1"'
+	on node1 'sha256sum -c /run/settings; ls /var/lib/corosync/marker; systemctl is-enabled corosync; dpkg -l pacemaker | grep ^ii'
+}
 
 create node1 cluster
 systemctl --quiet --root "$scratch/node1/tree" mask pcsd.service pcsd-ruby.service
 boot node1
-eventually on node1 'crm_mon -1 | grep "Online:.*node1"'
+on node1 'echo "# edited" >>/etc/corosync/corosync.conf; sha256sum /etc/corosync/corosync.conf >/run/settings; touch /var/lib/corosync/marker'
+is_online corosync
 
-step 'the daemon alone, on a running node: corosync stops cleanly, and nothing restarts'
-on node1 'sha256sum /etc/corosync/corosync.conf >/run/settings; touch /var/lib/corosync/marker
-	apt install -y /mnt/evensong_*.deb
-	fails pgrep -x "corosync|pacemakerd"; fails systemctl is-failed corosync pacemaker
-	systemctl start pacemaker
-	SYSTEMCTL_SKIP_REDIRECT=1 /etc/init.d/corosync status'
-runs node1 /usr/sbin/evensongd
-eventually on node1 'crm_mon -1 | grep "Online:.*node1"'
-
-step 'back on a running node, without a prompt'
-on node1 'apt install -y corosync; systemctl start pacemaker'
-runs node1 /usr/sbin/corosync
-eventually on node1 'crm_mon -1 | grep "Online:.*node1"'
-
-step 'all packages with --purge, on a running node'
-on node1 'apt install -y --purge /mnt/*.deb
-	fails pgrep -x "corosync|pacemakerd"; fails systemctl is-failed corosync pacemaker
-	sha256sum -c /run/settings; ls /var/lib/corosync/marker; systemctl is-enabled corosync
-	systemctl start corosync'
+step 'the library and development packages alone leave a corosync node working'
+on node1 'apt install /mnt/libevensong*.deb; fails dpkg -s evensong; corosync-cpgtool; systemctl restart pacemaker'
+is_online corosync
 chat node1
 
-step 'back from all packages'
-on node1 "$to_corosync; sha256sum -c /run/settings; dpkg -l pacemaker | grep ^ii"
-runs node1 /usr/sbin/corosync
+step 'dpkg -i on a running node: corosync stops cleanly, and nothing restarts'
+on node1 'dpkg -i /mnt/evensong_*.deb
+	fails pidof corosync pacemakerd; fails systemctl is-failed corosync pacemaker
+	systemctl start pacemaker
+	SYSTEMCTL_SKIP_REDIRECT=1 /etc/init.d/corosync status'
+is_intact node1
+is_online evensong
+chat node1
+
+step "a new corosync package does not replace evensong's files"
+on node1 'apt install --reinstall corosync corosync-notifyd libcpg4; systemctl cat corosync | grep Evensong'
+is_intact node1
+is_online evensong
+
+step 'dpkg --purge on a running node: the daemon runs until the next restart'
+on node1 'pids=$(pidof corosync pacemakerd); dpkg --purge evensong
+	test "$(pidof corosync pacemakerd)" = "$pids"; corosync-quorumtool
+	systemctl stop corosync; fails systemctl is-failed corosync; systemctl start pacemaker'
+is_back node1
+is_online corosync
+
+step 'the daemon alone'
+on node1 'apt purge "libevensong*"; apt install /mnt/evensong_*.deb; systemctl start pacemaker'
+is_online evensong
+
+step 'an upgrade from 0.2.0 with dpkg -i'
+on node1 "apt purge evensong; $to_0_2_0; systemctl start pacemaker"
+is_online evensong
+on node1 'pids=$(pidof corosync pacemakerd)
+	fails dpkg -i /mnt/evensong_*.deb /mnt/libevensong_*.deb
+	systemctl daemon-reload; systemctl cat corosync | grep Evensong
+	apt --fix-broken install
+	test "$(pidof corosync pacemakerd)" = "$pids"; systemctl restart corosync'
+is_intact node1
+is_online evensong
+
+step 'an upgrade from 0.2.0 of only the daemon'
+on node1 "apt purge evensong libevensong; $to_0_2_0; systemctl start pacemaker"
+on node1 'apt install /mnt/evensong_*.deb; systemctl restart corosync'
+is_intact node1
+is_online evensong
+
+step 'apt autoremove after the way back'
+on node1 'apt purge "*evensong*"; apt autoremove --purge; systemctl restart corosync'
+is_back node1
+is_online corosync

@@ -1,0 +1,53 @@
+//! What can be checked of the packages without building them; `make test-packages` and `make test-rpm` do the rest.
+
+use std::fs;
+
+use c_tests::{stage, Program};
+
+fn read(name: &str) -> String {
+    fs::read_to_string(stage::root().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+}
+
+/// The rest of the first line that starts with `prefix`.
+fn field(name: &str, prefix: &str) -> String {
+    let found = read(name).lines().find_map(|line| Some(line.strip_prefix(prefix)?.trim().to_owned()));
+    found.unwrap_or_else(|| panic!("{name} has no line with {prefix:?}"))
+}
+
+#[test]
+fn packages_and_changelog_have_the_version_of_the_programs() {
+    let version = env!("CARGO_PKG_VERSION");
+    assert!(field("debian/changelog", "evensong (").starts_with(&format!("{version})")));
+    assert_eq!(field("rpm/evensong.spec", "Version:"), version);
+    assert!(read("CHANGELOG.md").contains(&format!("\n## {version} - ")));
+}
+
+/// Pacemaker, dlm and sbd of Debian 13 need corosync 3.1.9. Debian's own packages provide it, so evensong's must not displace them.
+#[test]
+fn case_c03_the_packages_satisfy_clients_of_corosync_3_1_10() {
+    assert_eq!(field("pkgconfig/corosync.pc", "Version:"), "3.1.10");
+    assert_eq!(field("rpm/evensong.spec", "%global corosync_version"), "3.1.10");
+    let control = read("debian/control");
+    for name in ["evensong", "libevensong"] {
+        let stanza = control.split("\n\n").find(|stanza| stanza.contains(&format!("Package: {name}\n"))).expect(name);
+        assert!(["Conflicts:", "Replaces:", "Breaks:"].iter().all(|key| !stanza.contains(key)), "{stanza}");
+    }
+}
+
+#[test]
+fn case_c06_every_linked_crate_has_its_licence_notice() {
+    let notices = fs::read_to_string(stage::usr().join("share/doc/evensong/licences/THIRD-PARTY")).expect("notices");
+    let (commands, libraries) = (read("cmd/commands.tsv"), read("ffi/abi/libraries.tsv"));
+    let rows = commands.lines().chain(libraries.lines()).filter(|row| !row.starts_with('#'));
+    let shipped = rows.filter_map(|row| Some(row.split_once('\t')?.0)).chain(["evensongd"]);
+    let tree =
+        Program::new(env!("CARGO")).args(["tree", "--locked", "--edges=normal", "--prefix=none", "--manifest-path"]);
+    let tree = tree.arg(stage::root().join("Cargo.toml")).args(shipped.flat_map(|package| ["-p", package])).run();
+    let crates = tree.expect_success().stdout.lines().filter(|line| !line.contains("(/"));
+    let crates = Vec::from_iter(crates.filter_map(|line| line.split_once(" v")));
+    assert!(crates.len() > 100, "{}", tree.stdout);
+    for (name, rest) in crates {
+        let version = rest.split(' ').next().expect("a version");
+        assert!(notices.contains(&format!("\n{name} {version} (")), "{name} {version}");
+    }
+}

@@ -1,0 +1,16 @@
+#!/bin/sh
+# libraries.sh LIBDIR - move the libraries that corosync's packages also have to a directory of their own.
+#
+# Both sets are then installed side by side. The daemon's package puts that directory first in the dynamic linker's
+# search path, so programs always get libraries that can connect. libevensong puts it last, for hosts without corosync.
+set -eu
+cd debian/tmp
+libdir=$1
+private=$libdir/evensong/current
+
+mkdir -p "$private" usr/lib/evensong
+for soname in libcfg.so.7 libcmap.so.4 libcorosync_common.so.4 libcpg.so.4 libquorum.so.5 libsam.so.4 libvotequorum.so.8; do
+	mv "$libdir/$soname"* "$private"
+	find "$libdir" -name '*.so' -lname "*$soname*" -exec ln -sf "/$private/$soname" {} ';'
+done
+echo "/$private" | tee usr/lib/evensong/ld.so.conf >"$libdir/evensong/ld.so.conf"
