@@ -20,11 +20,14 @@ const RETRY: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for the disk.
 const PATIENCE: Duration = Duration::from_millis(500);
 
+/// A record, after the number of those before it that found the queue full.
+type Queued = (u64, Box<Record>);
+
 /// The history of the running daemon. No method but `drop` waits.
 #[derive(Debug)]
 pub struct History {
     node: u32,
-    queue: Option<SyncSender<Box<Record>>>,
+    queue: Option<SyncSender<Queued>>,
     /// Disconnects when the thread ends.
     ended: Receiver<()>,
     /// Records that found the queue full.
@@ -50,11 +53,8 @@ impl History {
     /// Queues a record, or counts it as lost.
     pub fn add(&mut self, record: Record) {
         let (node, Some(queue)) = (self.node, &self.queue) else { return };
-        let send = |record: Record| queue.try_send(Box::new(Record { node, ..record })).is_ok();
-        if self.lost > 0 && send(gap(self.lost)) {
-            self.lost = 0;
-        }
-        self.lost += u64::from(!send(record));
+        let is_queued = queue.try_send((self.lost, Box::new(Record { node, ..record }))).is_ok();
+        self.lost = if is_queued { 0 } else { self.lost + 1 };
     }
 }
 
@@ -80,18 +80,20 @@ struct Appender {
 }
 
 impl Appender {
-    fn run(mut self, records: &Receiver<Box<Record>>) {
+    fn run(mut self, records: &Receiver<Queued>) {
         loop {
             let first = match self.failing {
                 true => records.recv_timeout(RETRY),
                 false => records.recv().map_err(RecvTimeoutError::from),
             };
             let is_last = first == Err(RecvTimeoutError::Disconnected);
-            for record in first.into_iter().chain(records.try_iter().take(QUEUE - 1)) {
-                match self.pending.len() < QUEUE {
-                    true => self.pending.push_back(record.encode()),
-                    false => self.lost += 1,
+            for (lost, record) in first.into_iter().chain(records.try_iter().take(QUEUE - 1)) {
+                if self.pending.len() >= QUEUE {
+                    self.lost += lost + 1;
+                    continue;
                 }
+                self.pending.extend((lost > 0).then(|| Record { node: self.node, ..gap(lost) }.encode()));
+                self.pending.push_back(record.encode());
             }
             if self.flush() && self.lost > 0 {
                 self.pending.push_back(Record { node: self.node, ..gap(std::mem::take(&mut self.lost)) }.encode());
