@@ -79,7 +79,7 @@ emulated)
 	gcc=$(cc -dumpversion)
 	for arch in aarch64:arm64 s390x:s390x; do
 		gnu=${arch%:*}-linux-gnu
-		need "gcc-$gcc-$gnu" 'cross compiler' have "$gnu-gcc-$gcc"
+		need "g++-$gcc-$gnu" 'cross compilers' have "$gnu-g++-$gcc"
 		need "libc6-dev-${arch#*:}-cross" 'its C library' test -e "/usr/$gnu/include/stdio.h"
 	done
 	need qemu-user-static 'runs the cross-built programs' test -e /usr/lib/binfmt.d/qemu-s390x.conf

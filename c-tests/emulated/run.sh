@@ -14,17 +14,23 @@ shift
 [ $# -gt 0 ] || set -- stage unit abi ring
 build=$PWD/target/emulated/$arch
 mkdir -p "$build/tools"
-scratch=$(mktemp -d) registered=''
-trap 'rm -rf "$scratch"; [ -z "$registered" ] || echo -1 >"$registered"' EXIT
+scratch=$(mktemp -d) registered='' linked=''
+trap 'rm -r "$scratch"; rm -f "$linked"; [ -z "$registered" ] || echo -1 >"$registered"' EXIT
 
 register_emulator() {
-	local misc=/proc/sys/fs/binfmt_misc
+	local misc=/proc/sys/fs/binfmt_misc prefix
 	[ -e $misc/register ] || mount -t binfmt_misc binfmt_misc $misc
 	if [ ! -e "$misc/qemu-$arch" ]; then
 		cat "/usr/lib/binfmt.d/qemu-$arch.conf" >$misc/register
 		registered=$misc/qemu-$arch
 	fi
-	export QEMU_LD_PREFIX=/usr/$gnu
+	# The daemon starts its sentinel without an environment, so QEMU_LD_PREFIX would not do.
+	prefix=$("qemu-$arch-static" -h | sed -n 's/^QEMU_LD_PREFIX *= //p')
+	if [ ! -e "$prefix" ]; then
+		mkdir -p "${prefix%/*}"
+		ln -s "/usr/$gnu" "$prefix"
+		linked=$prefix
+	fi
 }
 
 # Debian's unversioned cross compilers conflict with gcc-multilib, so this uses the versioned one.
@@ -47,6 +53,7 @@ cross() (
 		export RUSTC_BOOTSTRAP=1 CARGO_UNSTABLE_BUILD_STD=std,panic_unwind __CARGO_TESTS_ONLY_SRC_ROOT=$sources
 	fi
 	export PATH=$PWD/target/tools:$PATH CARGO_BUILD_TARGET=$triple "CARGO_TARGET_${name^^}_LINKER=$gnu-cc" "CC_$name=$gnu-cc"
+	export "CXX_$name=$gnu-g++-$(cc -dumpversion)"
 	# Unoptimized tests would take an hour under emulation.
 	export CARGO_PROFILE_DEV_OPT_LEVEL=1 CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0
 	# shellcheck disable=SC2016 # the inner shell expands it
@@ -56,12 +63,17 @@ cross() (
 register_emulator
 write_tools
 export EVENSONG_REQUIRE_ALL=1
-workarounds=() skip=()
+workarounds=()
+# qemu-user has no seccomp filters, and rejects the socket options IPV6_DONTFRAG and IP_MULTICAST_IF.
+skip=(--skip a_container_that_refuses_the_call --skip checking_the_local_address_needs_no_descriptor
+	--skip ipv6_works_the_same --skip multicast_reaches_the_group --skip status_frames_reach_strangers)
 if [ "$arch" = s390x ]; then
 	"$build/tools/$gnu-cc" -shared -fPIC -Wall -Wextra -Werror -o "$scratch/segment_order.so" c-tests/emulated/segment_order.c
 	workarounds=("QEMU_SET_ENV=LD_PRELOAD=$scratch/segment_order.so")
 	# qemu-user converts the address of a SIGBUS as two 32-bit words, which exchanges its halves on a big-endian guest.
-	skip=(--skip truncation_loses_only_the_mapping_that_faults)
+	skip+=(--skip truncation_loses_only_the_mapping_that_faults)
+	# corosync compares the ring id of a synchronization message as bytes, so it shares no ring across byte orders.
+	skip+=(--skip with_corosync)
 fi
 for step; do
 	echo "== $arch: $step"
@@ -74,7 +86,8 @@ for step; do
 	abi) cross bash tools/run-tests.sh cargo test --no-fail-fast -p c-tests --test abi --test behaviour ;;
 	ring)
 		env "${workarounds[@]}" EVENSONG_EMULATED_STAGE="$build/stage/usr" EVENSONG_EMULATED_CC="$build/tools/$gnu-cc" \
-			bash tools/run-tests.sh cargo test --workspace --exclude evensong-sim --test emulated -- --ignored --test-threads 1
+			bash tools/run-tests.sh cargo test --workspace --exclude evensong-sim --test emulated -- \
+			--ignored --test-threads 1 "${skip[@]}"
 		;;
 	*) echo "unknown step $step: choose from stage, unit, abi and ring" >&2; exit 2 ;;
 	esac

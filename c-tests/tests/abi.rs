@@ -158,7 +158,7 @@ fn each_library_is_found_by_its_soname_and_its_link() {
 fn no_library_needs_more_than_the_c_library() {
     for library in libraries() {
         for needed in read(&stage::lib().join(&library.full_name)).needed {
-            let plain = ["libc.so.", "libgcc_s.so.", "ld-linux", "libm.so.", "libpthread.so.", "libdl.so."];
+            let plain = ["libc.so.", "libgcc_s.so.", "ld-linux", "ld64.so.", "libm.so.", "libpthread.so.", "libdl.so."];
             assert!(plain.iter().any(|start| needed.starts_with(start)), "{}: needs {needed}", library.full_name);
         }
     }

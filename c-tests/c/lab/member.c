@@ -23,6 +23,7 @@
  * member GROUP [rate=N] [size=N]
  */
 #include <corosync/cpg.h>
+#include <endian.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -61,12 +62,18 @@ static uint64_t sum(const unsigned char *bytes, size_t len)
 
 	for (; len >= sizeof word; bytes += sizeof word, len -= sizeof word) {
 		memcpy(&word, bytes, sizeof word);
-		value = (value ^ word) * 0xff51afd7ed558ccdu;
+		value = (value ^ le64toh(word)) * 0xff51afd7ed558ccdu;
 		value ^= value >> 32;
 	}
 	while (len--)
 		value = (value ^ *bytes++) * 0x100000001b3u;
 	return value;
+}
+
+/* Converts to or from the order in messages, which is little-endian. */
+static struct head converted(struct head h)
+{
+	return (struct head){htole32(h.magic), htole32(h.kind), htole32(h.length), htole32(h.pid), htole64(h.number), htole64(h.sum)};
 }
 
 static void end_row(void)
@@ -111,6 +118,7 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t 
 		return;
 	}
 	memcpy(&head, msg, sizeof head);
+	head = converted(head);
 	if (head.magic != MAGIC || head.pid != pid)
 		bad(node, pid, head.number, "not of this sender");
 	else if (head.length != len)
@@ -180,6 +188,7 @@ static cs_error_t send_one(cpg_handle_t handle, enum kind kind)
 		buffer[(len - sizeof head) / 2] ^= (unsigned char)(sent * 31 + 1);
 	}
 	head.sum = sum(parts[1].iov_base, parts[1].iov_len);
+	head = converted(head);
 	error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, parts, 2);
 	if (error == CS_OK && kind == MARK)
 		mark[0] = 0;
