@@ -2,7 +2,7 @@
 # libraries.sh LIBDIR - move the libraries that corosync's packages also have to a directory of their own.
 #
 # Both sets are then installed side by side. The daemon's package puts that directory first in the dynamic linker's
-# search path, so programs always get libraries that can connect. libevensong puts it last, for hosts without corosync.
+# search path, so programs always get libraries that can connect.
 set -eu
 cd debian/tmp
 libdir=$1
@@ -13,4 +13,4 @@ for soname in libcfg.so.7 libcmap.so.4 libcorosync_common.so.4 libcpg.so.4 libqu
 	mv "$libdir/$soname"* "$private"
 	find "$libdir" -name '*.so' -lname "*$soname*" -exec ln -sf "/$private/$soname" {} ';'
 done
-echo "/$private" | tee usr/lib/evensong/ld.so.conf >"$libdir/evensong/ld.so.conf"
+echo "/$private" >usr/lib/evensong/ld.so.conf

@@ -9,13 +9,18 @@ runs_corosync() {
 	grep -qsx corosync "/proc/$pid/comm" && grep -qs /libqb "/proc/$pid/maps"
 }
 
-# undivert_files --rename|--no-rename: removes this package's diversions outside /etc
-undivert_files() {
-	LC_ALL=C dpkg-divert --list evensong | while read -r _ _ file _; do
+# undivert PATTERN [FUNCTION]: removes this package's diversions of matching files. The function may veto a file.
+# A diverted copy returns to its place if that is free, and is deleted otherwise.
+undivert() {
+	LC_ALL=C dpkg-divert --list evensong | while read -r _ _ file _ copy _; do
+		# shellcheck disable=SC2254 # it is a pattern
 		case $file in
-		/etc/*) ;;
-		*) dpkg-divert --quiet --package evensong "$1" --remove "$file" ;;
+		$1) "${2:-true}" "$file" || continue ;;
+		*) continue ;;
 		esac
+		[ -e "$file" ] || [ -L "$file" ] || [ ! -e "$copy" ] || mv "$copy" "$file"
+		rm -f "$copy"
+		dpkg-divert --quiet --package evensong --no-rename --remove "$file"
 	done
 }
 
@@ -35,15 +40,20 @@ is_enabled() {
 
 hold_unit() {
 	is_enabled || touch $keep_disabled
-	# An administrator's policy stays in force.
-	[ ! -e $policy ] && [ ! -L $policy ] || return 0
-	printf '%s\n' '#!/bin/sh' "$policy_mark" \
-		'case " $* " in *" corosync "* | *" corosync.service "*) exit 101 ;; esac' 'exit 104' >$policy
+	! grep -qsxF "$policy_mark" $policy || return 0
+	# An administrator's policy still decides all other cases.
+	if [ -e $policy ] || [ -L $policy ]; then mv $policy $policy.evensong; fi
+	cat >$policy <<-EOF
+	#!/bin/sh
+	$policy_mark
+	case " \$* " in *" corosync "* | *" corosync.service "*) exit 101 ;; esac
+	[ ! -x $policy.evensong ] || exec $policy.evensong "\$@"
+	EOF
 	chmod 755 $policy
 }
 
 release_unit() {
 	if grep -qsxF "$policy_mark" $policy; then rm $policy; fi
-	if [ -e $keep_disabled ] && is_enabled; then update-rc.d corosync disable; fi
+	if [ -e $policy.evensong ] || [ -L $policy.evensong ]; then mv -n $policy.evensong $policy; fi
 	rm -f $keep_disabled
 }

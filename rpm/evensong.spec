@@ -50,7 +50,7 @@ Provides:       corosynclib%{?_isa} = %{corosync_version}
 Provides:       corosync-libs = %{corosync_version}
 Conflicts:      corosynclib
 Conflicts:      corosync-libs
-Conflicts:      libcmap4 libcorosync_common4 libcpg4 libquorum5 libsam4 libvotequorum8
+Conflicts:      libcfg7 libcmap4 libcorosync_common4 libcpg4 libquorum5 libsam4 libvotequorum8
 
 %description libs
 The client libraries with the ABI of corosync 3.1, and libevs.

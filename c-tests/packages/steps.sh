@@ -29,7 +29,8 @@ is_intact() {
 	on "$1" 'apt-get check; test -z "$(dpkg --audit)"
 		packages=$(dpkg-query -Wf "\${db:Status-Status} \${Package}\n" "*evensong*" "corosync*" "libcpg4" | sed -n "s/^installed //p")
 		fails grep -v " c /etc/" <(dpkg --verify $packages)
-		test ! -e /usr/sbin/policy-rc.d; test -z "$(dpkg-divert --list "/etc/*"; find /etc /var/lib -name "*.distrib" -o -name "evensong.dpkg*")"'
+		fails ls /usr/sbin/policy-rc.d*
+		test -z "$(dpkg-divert --list "/etc/*" | grep -v corosync-notifyd; find /etc /var/lib -name "*.distrib" -o -name "evensong.dpkg*")"'
 }
 
 # is_back NODE: corosync has its files and libraries again

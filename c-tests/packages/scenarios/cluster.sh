@@ -94,10 +94,11 @@ done
 for node in node1 node2; do
 	step "switch $node to 0.2.0, and upgrade it"
 	maintain "$node" evensong on "$node" "pcs cluster stop; apt purge evensong libevensong; $to_0_2_0; pcs cluster start"
-	[ "$node" = node1 ] || on "$node" 'apt purge corosync corosync-notifyd'
-	# The installation must not restart anything.
-	upgrade=$(manual UPGRADING 'Upgrade a node' | sed '/^corosync -t/a test "$(pidof corosync pacemakerd)" = "$pids"')
-	maintain "$node" evensong on "$node" "pids=\$(pidof corosync pacemakerd); $upgrade"
+	upgrade=$(manual UPGRADING 'Upgrade a node')
+	# Also after a purge, and on a running node, which the installation must not restart.
+	[ "$node" = node1 ] || upgrade='apt purge corosync corosync-notifyd; pids=$(pidof corosync pacemakerd)
+		'"$to_evensong"'; test "$(pidof corosync pacemakerd)" = "$pids"; pcs cluster stop; pcs cluster start'
+	maintain "$node" evensong on "$node" "$upgrade"
 	is_intact "$node"
 	on "$node" 'evensong status --json | grep "$(evensong --version | cut -d " " -f 2)"'
 done

@@ -12,7 +12,7 @@ boot node1
 step 'the development packages need no daemon, and carry the licence notices'
 on node1 'apt install --no-install-recommends /mnt/libevensong*.deb; test ! -e /usr/sbin/corosync
 	cc -o /tmp/chat /mnt/clone/examples/chat.c $(pkg-config --cflags --libs libcpg libcorosync_common)
-	ldd /tmp/chat | grep evensong/current/libcpg.so.4
+	fails grep -e "not found" -e evensong <(ldd /tmp/chat)
 	test -z "$(find /usr/lib/*/evensong/legacy /usr/lib/*/lib*.so -xtype l)"
 	for file in /usr/share/doc/libevensong*/copyright; do grep "^libc 0.2" $file; grep "Permission is hereby granted" $file; done'
 
@@ -44,7 +44,7 @@ step 'D-Bus policy and log rotation'
 on node1 'busctl call org.freedesktop.DBus / org.freedesktop.DBus RequestName su org.corosync 0
 	systemd-run --uid=nobody -p StandardOutput=file:/run/signals dbus-monitor --system interface=org.corosync
 	systemctl start corosync-notifyd; logrotate --force /etc/logrotate.d/corosync'
-eventually on node1 'corosync-cpgtool; grep ConnectionStateChange /run/signals; ls /var/log/corosync/corosync.log{,.1}'
+eventually on node1 'corosync-cpgtool; grep ConnectionStateChange /run/signals; ls /var/log/corosync/corosync.log{,.1.gz}'
 
 step 'evensong-metrics.service reaches the daemon from its sandbox'
 on node1 'systemctl start evensong-metrics'
@@ -68,19 +68,25 @@ power_off node1
 boot node1
 runs node1 evensong
 
-step 'a purge keeps configuration and state'
-on node1 'systemctl stop corosync; apt purge evensong libevensong; ls /etc/corosync/corosync.conf /var/lib/corosync/ringid_1'
+step 'a purge keeps configuration and state, also through autoremove'
+on node1 'systemctl stop corosync; apt purge evensong libevensong; apt autoremove --purge
+	ls /etc/corosync/corosync.conf /var/lib/corosync/ringid_1'
 is_back node1
 destroy_all
 
-step 'an upgrade from 0.2.0 where corosync never was, with a disabled unit and the state of a make install'
+step 'an upgrade from 0.2.0 where corosync never was, with a disabled unit, a policy-rc.d and the state of a make install'
 create node1 base
 boot node1
 on node1 'mkdir /var/lib/evensong; apt install --no-install-recommends /mnt/0.2.0/*.deb
 	cp /usr/share/doc/evensong/examples/corosync.conf /etc/corosync; sha256sum /etc/corosync/corosync.conf >/run/settings
 	systemctl start corosync; pid=$(pidof corosync)
+	printf "#!/bin/sh\nexit 0\n" | install /dev/stdin /usr/sbin/policy-rc.d; sha256sum /usr/sbin/policy-rc.d >/run/policy
+	echo OPTIONS=-l >/etc/default/corosync-notifyd
 	apt install --no-install-recommends /mnt/*.deb
+	sha256sum -c /run/policy; rm /usr/sbin/policy-rc.d
 	test "$(pidof corosync)" = "$pid"; fails systemctl is-enabled corosync; sha256sum -c /run/settings
 	systemctl restart evensongd; ls /var/lib/evensong/{ringid,history}_1; fails ls /var/lib/corosync/ringid_1'
 is_intact node1
 chat node1
+on node1 'apt install --no-install-recommends corosync-notifyd; apt remove evensong; grep -x OPTIONS=-l /etc/default/corosync-notifyd'
+is_back node1

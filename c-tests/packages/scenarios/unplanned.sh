@@ -49,15 +49,26 @@ is_online evensong
 on node1 'pids=$(pidof corosync pacemakerd)
 	fails dpkg -i /mnt/evensong_*.deb /mnt/libevensong_*.deb
 	systemctl daemon-reload; systemctl cat corosync | grep Evensong
-	apt --fix-broken install
+	mkdir -p /run/no-mirror; fails apt --fix-broken install -o Dir::Etc::sourcelist=/dev/null -o Dir::State::lists=/run/no-mirror
+	apt --fix-broken install; apt purge "~c"; ls /etc/default/corosync-notifyd
 	test "$(pidof corosync pacemakerd)" = "$pids"; systemctl restart corosync'
 is_intact node1
 is_online evensong
 
-step 'an upgrade from 0.2.0 of only the daemon'
-on node1 "apt purge evensong libevensong; $to_0_2_0; systemctl start pacemaker"
-on node1 'apt install /mnt/evensong_*.deb; systemctl restart corosync'
-is_intact node1
+step 'an upgrade from 0.2.0 of only one package, and then of the other'
+for order in 'evensong libevensong' 'libevensong evensong'; do
+	on node1 "apt purge evensong libevensong; $to_0_2_0
+		for package in $order; do apt install /mnt/\${package}_*.deb; dpkg -l pacemaker | grep ^ii; done"
+	is_intact node1
+done
+
+step 'downgrades to 0.2.0 with dpkg -i, after a complete and an incomplete upgrade'
+on node1 'apt remove libevensong; dpkg -i /mnt/0.2.0/evensong_*.deb
+	fails dpkg -i /mnt/evensong_*.deb; dpkg -i /mnt/0.2.0/evensong_*.deb
+	test -z "$(dpkg --verify evensong; dpkg-divert --list "/usr/*corosync*")"; fails ls /usr/sbin/policy-rc.d
+	apt install -o Dpkg::Options::=--force-confold corosync'
+is_back node1
+on node1 "$to_evensong; systemctl start pacemaker"
 is_online evensong
 
 step 'apt autoremove after the way back'
