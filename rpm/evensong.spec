@@ -9,6 +9,7 @@
 %global enabled_units /run/evensong.rpm-enabled
 # Only three files have debug information, and only line tables.
 %global debug_package %{nil}
+%global _build_id_links none
 
 Name:           evensong
 Version:        0.3.0
@@ -97,18 +98,20 @@ target/stage/evensong-stage install --destdir %{buildroot} --prefix %{_prefix} -
 mv %{buildroot}%{_sbindir}/evensongd %{buildroot}%{_sbindir}/corosync
 ln -sf corosync %{buildroot}%{_sbindir}/evensongd
 ln -sf corosync %{buildroot}%{_sbindir}/aisexec
-ln -s evensongd.8 %{buildroot}%{_mandir}/man8/aisexec.8
+gzip -9nr %{buildroot}%{_mandir}
+ln -s evensongd.8.gz %{buildroot}%{_mandir}/man8/aisexec.8.gz
 
 mv %{buildroot}%{_sysconfdir}/default %{buildroot}%{_sysconfdir}/sysconfig
 mv %{buildroot}%{_sysconfdir}/dbus-1 %{buildroot}%{_datadir}
 sed -i 's,/var/log/corosync/,%{_localstatedir}/log/cluster/,' \
     %{buildroot}%{_sysconfdir}/logrotate.d/corosync %{buildroot}%{_datadir}/doc/evensong/examples/corosync.conf
 rmdir %{buildroot}/var/log/corosync
-mkdir -p %{buildroot}%{_sysconfdir}/corosync/uidgid.d %{buildroot}%{_localstatedir}/{lib/corosync,log/cluster}
+mkdir -p %{buildroot}%{_sysconfdir}/corosync/uidgid.d %{buildroot}%{_localstatedir}/lib/corosync \
+    %{buildroot}%{_localstatedir}/log/cluster
 
 mv %{buildroot}%{_datadir}/doc/evensong/examples/* examples
-mv %{buildroot}%{_datadir}/doc/evensong/licences .
-rm -r %{buildroot}%{_datadir}/{doc/evensong,evensong/etc,evensong/installed-files}
+cp -r %{buildroot}%{_datadir}/doc/evensong/licences .
+(cd %{buildroot}%{_datadir} && rm -r doc/evensong evensong/etc evensong/installed-files)
 
 current='/lib(cfg.so.7|cmap.so.4|corosync_common.so.4|cpg.so.4|evs.so.4|quorum.so.5|sam.so.4|votequorum.so.8)'
 (cd %{buildroot} && ls -d .%{_libdir}/lib*.so.*) | cut -c2- >libraries
