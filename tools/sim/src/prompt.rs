@@ -116,7 +116,8 @@ impl World {
             self.run_until(self.now + step);
             missing = self.missing_of(done, first);
         }
-        let took = self.now - sent;
+        // The wait covered every message since `first`, also those that other clients sent meanwhile.
+        let (took, bound) = (self.now - sent, self.time_for(first, loses));
         if took > bound + step && self.wrong.is_none() {
             let lost = if loses { ", one frame lost" } else { "" };
             let text = format!(
