@@ -33,7 +33,6 @@ register_emulator() {
 	fi
 }
 
-# Debian's unversioned cross compilers conflict with gcc-multilib, so this uses the versioned one.
 write_tools() {
 	local tool
 	for tool in nm objcopy; do ln -sf "/usr/bin/$gnu-$tool" "$build/tools/$tool"; done
