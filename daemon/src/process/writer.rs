@@ -233,6 +233,7 @@ mod tests {
         let state = State::new(dir.path(), NodeId(7), false);
         let mut writer = Writer::new(state.clone(), 0);
         store(&mut writer, 4);
+        wait_for("the second number is never written", || !writer.desk.papers().are_unfinished());
         let first = writer.desk.papers().stored;
         assert!(first >= AHEAD);
         block(dir.path());
