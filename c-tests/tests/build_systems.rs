@@ -19,6 +19,19 @@ foreach(name plain qb)
 endforeach()
 ";
 
+/// The older style, which passes only the `-l` words to the linker.
+const CMAKE_LIBRARIES: &str = "cmake_minimum_required(VERSION 3.13)
+project(client C)
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(CPG REQUIRED libcpg)
+include_directories(${CPG_INCLUDE_DIRS})
+link_directories(${CPG_LIBDIR})
+foreach(name plain qb)
+  add_executable(${name} ${name}.c)
+  target_link_libraries(${name} ${CPG_LIBRARIES})
+endforeach()
+";
+
 const MESON: &str = "project('client', 'c')
 foreach name : ['plain', 'qb']
   executable(name, name + '.c', dependencies: dependency('libcpg'))
@@ -45,6 +58,7 @@ func main() {
 fn shell(directory: &Path, script: &str) -> String {
     let shell = Program::new("sh").args(["-ec", &format!("cd \"$0\"; {script}")]).arg(directory);
     let shell = shell.env("PKG_CONFIG_PATH", stage::lib().join("pkgconfig")).env("LD_LIBRARY_PATH", stage::lib());
+    let shell = shell.env("LIBDIR", stage::lib());
     shell.timeout(Duration::from_secs(300)).run().expect_success().stdout.clone()
 }
 
@@ -90,7 +104,7 @@ fn other_linkers() {
 fn programs_link_after_libqb_is_removed() {
     let copy = "mkdir evensong; cp -a $(pkg-config --variable=libdir libcpg)/evensong/libqb evensong; \
                 find evensong -type l -exec ln -sf $PWD/removed {} ';'";
-    let flags = "$(pkg-config --define-variable=libdir=$PWD --cflags --libs libcpg) -L$LD_LIBRARY_PATH";
+    let flags = "$(pkg-config --define-variable=libdir=$PWD --cflags --libs libcpg) -L$LIBDIR";
     let links = ["-fuse-ld=bfd", "-fuse-ld=gold", "-fuse-ld=mold", LLD]
         .map(|linker| format!("cc {linker} -o out/plain plain.c {flags}"));
     let qb = format!("if cc qb.c {flags}; then exit 1; fi; cc -o out/qb qb.c $(pkg-config --cflags --libs libcpg)");
@@ -100,6 +114,52 @@ fn programs_link_after_libqb_is_removed() {
 #[test]
 fn case_u12_cmake() {
     check("cmake", &[("CMakeLists.txt", CMAKE)], "cmake -B out; cmake --build out");
+}
+
+#[test]
+fn case_api_1_cmake_with_only_the_library_names() {
+    check("cmake", &[("CMakeLists.txt", CMAKE_LIBRARIES)], "cmake -B out; cmake --build out");
+}
+
+/// mold 1 does not look beside a linker script, and CMake passes the script by its path.
+#[test]
+fn cmake_links_with_mold() {
+    let files = [("CMakeLists.txt", &*CMAKE.replace("name plain qb", "name plain"))];
+    let qb = "cc -o out/qb qb.c $(pkg-config --cflags --libs libcpg)";
+    check("mold", &files, &format!("LDFLAGS=-fuse-ld=mold cmake -B out; cmake --build out; {qb}"));
+}
+
+/// `-L` for `libdir` stands for an installation in a default directory.
+#[test]
+fn case_api_1_every_linker_finds_the_libraries_in_libdir() {
+    let flags = "-L$(pkg-config --variable=libdir libcpg) $(pkg-config --cflags --libs-only-l libcpg)";
+    for (tool, linker, libqb) in [
+        ("cc", "-fuse-ld=bfd", ""),
+        ("ld.gold", "-fuse-ld=gold", ""),
+        ("rustc", LLD, ""),
+        ("mold", "-fuse-ld=mold", "-lqb"),
+    ] {
+        let cc = format!("cc {linker} -Wl,--no-as-needed");
+        check(tool, &[], &format!("{cc} -o out/plain plain.c {flags}; {cc} -o out/qb qb.c {flags} {libqb}"));
+    }
+}
+
+#[test]
+fn case_api_1_every_package_links_with_only_its_libdir() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let script = r#"echo 'int main(void) { return 0; }' | cc -c -x c -o main.o -
+        for package in $(find "$LIBDIR" -name '*.pc'); do
+            libdir=$(pkg-config --variable=libdir "$package")
+            cc main.o -L"$libdir" $(pkg-config --libs-only-l "$package")
+            echo "$package"
+        done
+        for libdir in "$LIBDIR" "$LIBDIR/evensong/legacy/corosync-2.4"; do
+            cc -static main.o -L"$libdir" $(pkg-config --static --libs-only-l "$libdir/pkgconfig/libcpg.pc")
+        done"#;
+    let linked = shell(directory.path(), script);
+    for package in ["lib/pkgconfig/libcpg.pc", "corosync-2.4/pkgconfig/libcfg.pc"] {
+        assert!(linked.contains(package), "{linked}");
+    }
 }
 
 #[test]

@@ -7,14 +7,30 @@
 //! - Most linkers look beside a script first, and so reach `by-script`. It must not be a `-L` directory, because gold
 //!   fails on a dangling link in one.
 //! - mold 1 and GNU ld before 2.35 search only the `-L` directories, of which `by-path` is the first.
+//!
+//! Many builds drop the `-L` words, because they expect libraries in a default directory. So `libdir` has a
+//! `libevensong_qb` too, which forwards to the one in `evensong/libqb`. The flags name that directory before `libdir`:
+//! CMake and meson pass a library by its full path, and mold 1 could then not follow the relative path in the script.
 
 use std::path::PathBuf;
 use std::process::Command;
 
 use crate::plan::{Item, Place, Source};
 
+/// The value of the pkg-config variable `libqb_path`.
+pub const PATH: &str = "-L@LIBDIR@/evensong/libqb/by-path -L@LIBDIR@/evensong/libqb";
 /// The value of the pkg-config variable `libqb`.
-pub const FLAGS: &str = "-L@LIBDIR@/evensong/libqb/by-path -L@LIBDIR@/evensong/libqb -levensong_qb";
+pub const FLAGS: &str = "${libqb_path} -levensong_qb";
+
+/// The files with which `-levensong_qb` resolves in a directory from which `path` leads to `evensong/libqb`.
+pub fn forwarders(path: &str) -> [(&'static str, Source); 2] {
+    // ldconfig warns of a file in a library directory unless it has this comment.
+    let script = format!("/* GNU ld script */\nINPUT(\"{path}/libevensong_qb.so\")\n");
+    [
+        ("libevensong_qb.so", Source::Template(script)),
+        ("libevensong_qb.a", Source::Link(format!("{path}/libevensong_qb.a"))),
+    ]
+}
 
 /// The files for programs that are compiled with `cc_flags`.
 pub fn items(cc_flags: &[&str]) -> Vec<Item> {
@@ -32,7 +48,9 @@ pub fn items(cc_flags: &[&str]) -> Vec<Item> {
         ("by-script/libc_nonshared.a", shared.map_or_else(empty_archive, link)),
         ("libevensong_qb.a", find("libqb.a").map_or_else(empty_archive, link)),
     ];
-    files.map(|(name, source)| Item::new(Place::Lib, format!("evensong/libqb/{name}"), 0o644, source)).into()
+    let private = files.map(|(name, source)| Item::new(Place::Lib, format!("evensong/libqb/{name}"), 0o644, source));
+    let public = forwarders("evensong/libqb").map(|(name, source)| Item::new(Place::Lib, name, 0o644, source));
+    private.into_iter().chain(public).collect()
 }
 
 /// Where the C compiler finds a library; for libqb, pkg-config may know another directory.

@@ -32,6 +32,9 @@ pub fn legacy(root: &Path, libraries: &[Library]) -> Result<Vec<Item>, String> {
         let template = |file: &str| read(&templates.join(file)).map(|text| package.fill(&text));
         if soname == "-" {
             items.push(package.item(&format!("pkgconfig/{name}.pc"), Source::Template(template("corosync.pc.in")?)));
+            if package.has_libqb() {
+                items.extend(libqb::forwarders("../../libqb").map(|(name, source)| package.item(name, source)));
+            }
             continue;
         }
         items.push(package.item(&format!("pkgconfig/lib{name}.pc"), Source::Template(template("library.pc.in")?)));
@@ -72,6 +75,7 @@ impl Package<'_> {
             .replace("@PROJECT@", if is_openais { "openais" } else { "corosync" })
             // Sources of openais also include its headers by their bare names.
             .replace("@SUBDIRECTORY@", if is_openais { " -I${includedir}/openais" } else { "" })
+            .replace("@LIBQB_PATH@", if self.has_libqb() { libqb::PATH } else { "" })
             .replace("@LIBQB@", if self.has_libqb() { libqb::FLAGS } else { "" })
     }
 
