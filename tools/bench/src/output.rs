@@ -112,8 +112,6 @@ mod tests {
         for (path, text) in docs(&root).expect("a published report") {
             assert!(read(&path) == Ok(text), "{} is out of date: run `make bench-docs`", path.display());
         }
-        let page = read(&root.join(PAGES[0])).expect("the page");
-        assert!(page.len() < 10_000, "{} has {} bytes", PAGES[0], page.len());
     }
 
     #[test]

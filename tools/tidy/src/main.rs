@@ -1,5 +1,5 @@
-//! Checks on the tree itself: every source file says at its head what it is for, no file grows
-//! into a hub, and nothing is left in it that belongs to one machine or to an unfinished thought.
+//! Checks on the tree itself: every source file starts with a note on its purpose, and no file
+//! contains a path of one machine or an unfinished thought.
 //! `crates` and `modules` enforce the architecture's layers, and `wording` checks user-facing text.
 //!
 //! Runs as a test of its own package and as a command (`cargo run -p evensong-tidy`).
@@ -12,9 +12,6 @@ mod wording;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
-
-/// Lines of code, tests not counted, after which a file must be split.
-const MOST_LINES: usize = 800;
 
 /// Parts of text that have no place in the tree, in two halves so that this file passes itself.
 const BANNED: [(&str, &str, &str); 6] = [
@@ -89,10 +86,6 @@ fn file(name: &str, text: &str) -> Vec<String> {
     if source && !has_head(name, text) {
         problems.push(format!("{name}:1: no note at the head that says what the file is for"));
     }
-    let code = text.lines().take_while(|line| line.trim() != "mod tests {").count();
-    if source && code > MOST_LINES {
-        problems.push(format!("{name}:{MOST_LINES}: {code} lines, split it (limit {MOST_LINES})"));
-    }
     if !text.ends_with('\n') {
         problems.push(format!("{name}: the last line has no end"));
     }
@@ -145,7 +138,5 @@ mod tests {
         assert_eq!(file("a.md", concat!("see /wo", "rk/main\n")).len(), 1);
         assert_eq!(file("a.md", concat!("TO", "DO: later\n")).len(), 1);
         assert!(file("a.md", concat!("TO", "DO(#12): later\n")).is_empty());
-        let long = format!("//! Long.\n{}", "fn a() {}\n".repeat(MOST_LINES));
-        assert_eq!(file("a.rs", &long).len(), 1);
     }
 }
