@@ -74,6 +74,19 @@ fn the_most_specific_end_of_a_link_explains_it() {
 }
 
 #[test]
+fn a_node_that_is_alone_blames_itself_for_a_fault_that_showed_on_one_path() {
+    for kind in [DataPath, Lossy] {
+        let blamed = |seen: &[Seen<'_>]| {
+            let problems = judge(&layout(3), &summaries(1, seen));
+            problems.into_iter().find(|problem| problem.kind == kind).expect("the fault").nodes
+        };
+        assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2])]), [1]);
+        assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2, 3])]), [1]);
+        assert_eq!(blamed(&[(1, Heard, None, &[2]), (1, kind, None, &[2]), (1, Stopped, None, &[3])]), [2]);
+    }
+}
+
+#[test]
 fn evidence_of_a_running_node_outranks_why_it_left() {
     let stopped = (1, Stopped, None, &[3][..]);
     expect(2, 3, &[], NeverSeen, &[3], "UDP ports 5405, 5406");
