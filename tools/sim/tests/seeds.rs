@@ -123,9 +123,3 @@ fn who_looks_for_others_has_not_settled() {
     let options = Options { events_max: 1500, ..Options::draw(12009820, Profile::Mixed, None) };
     assert_passes(options);
 }
-
-/// Another client sent 162 kB while a probe waited for all messages, and the probe's bound did not count them.
-#[test]
-fn the_bound_of_a_probe_counts_every_message_that_it_waits_for() {
-    assert_passes(Options::draw(80_424_888_834_923, Profile::Mixed, None));
-}

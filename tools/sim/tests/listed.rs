@@ -1,0 +1,39 @@
+//! The runs that `seeds.txt` lists.
+
+use std::process::Command;
+
+/// The exit codes of a broken invariant and of a run that did not settle.
+const FAULTS: [Option<i32>; 2] = [Some(10), Some(11)];
+
+/// Runs every second line from `first` on, so that two tests share the work.
+fn run_lines(first: usize) {
+    let lines = include_str!("../seeds.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let lines = Vec::from_iter(lines.skip(first).step_by(2));
+    assert!(!lines.is_empty());
+    let problems = Vec::from_iter(lines.into_iter().filter_map(problem));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+fn problem(line: &str) -> Option<String> {
+    assert!(!line.contains("--time"), "a time limit makes the verdict depend on the machine: {line}");
+    let known = line.strip_prefix("known ");
+    let mut simulator = Command::new(env!("CARGO_BIN_EXE_evensong-sim"));
+    let done = simulator.args(known.unwrap_or(line).split(' ')).arg("--keep-going").output().expect("it starts");
+    let expectation = match known {
+        Some(_) if !FAULTS.contains(&done.status.code()) => "must still fail; if it is fixed, remove \"known\"",
+        None if !done.status.success() => "must pass",
+        _ => return None,
+    };
+    let output = [done.stdout, done.stderr].concat();
+    Some(format!("{line}: {expectation}\n{}", String::from_utf8_lossy(&output)))
+}
+
+#[test]
+fn odd_lines_of_the_seed_list() {
+    run_lines(0);
+}
+
+#[test]
+fn even_lines_of_the_seed_list() {
+    run_lines(1);
+}
