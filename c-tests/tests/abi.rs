@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use c_tests::compile::{self, compile, Against};
 use c_tests::{original, stage, Daemon, Program};
@@ -231,7 +230,7 @@ fn archives_hold_each_function_and_no_version() {
     for library in libraries() {
         let Some(archive) = &library.archive else { continue };
         let path = stage::lib().join(archive);
-        let output = Command::new("nm").args(["-g", "--defined-only"]).arg(&path).output().expect("nm runs");
+        let output = Program::new("nm").args(["-g", "--defined-only"]).arg(&path).command().output().expect("nm runs");
         let listing = text(&output.stdout);
         let defined: BTreeSet<&str> = listing.lines().filter_map(|line| line.split(" T ").nth(1)).collect();
         for function in listed(&library).keys().filter(|name| !name.ends_with("_compat")) {
@@ -263,12 +262,13 @@ fn read_needed(program: &Path) -> BTreeSet<String> {
 fn by_pkg_config(arguments: &[&str], name: &str) {
     let source = compile::source("harness/everything.c");
     let output = stage::scratch().join(format!("pkgconfig-{name}-{}", std::process::id()));
-    let said = Command::new("pkg-config")
+    let said = Program::new("pkg-config")
         .args(arguments)
         .args(["--cflags", "--libs"])
         .args(["libcpg", "libevs", "libquorum", "libvotequorum", "libcorosync_common", "corosync"])
         .env("PKG_CONFIG_PATH", stage::lib().join("pkgconfig"))
         .env("PKG_CONFIG_LIBDIR", stage::lib().join("pkgconfig"))
+        .command()
         .output()
         .expect("pkg-config runs");
     assert!(said.status.success(), "{}", text(&said.stderr));

@@ -196,7 +196,7 @@ fn failures_are_said_and_counted_as_such() {
     std::thread::sleep(Duration::from_millis(300));
     daemon.kill();
     for mut running in [long, many] {
-        let status = running.wait_within(Duration::from_secs(10)).expect("it notices that the daemon is gone");
+        let status = running.wait_within(Duration::from_secs(60)).expect("it notices that the daemon is gone");
         assert_eq!(status.code(), Some(1));
         assert!(running.complaints().contains("CS_ERR_LIBRARY"), "{}", running.complaints());
     }
@@ -212,7 +212,7 @@ fn an_interrupted_crowd_leaves_nothing_behind() {
     let daemon = Daemon::start();
     let mut crowd = daemon.client(&program("cpgmulti")).args(["-t", "30", "-p", "8", "-g", "2"]).spawn();
     let children = format!("/proc/{0}/task/{0}/children", crowd.pid());
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + Duration::from_secs(60);
     let mut pids: Vec<String> = Vec::new();
     while pids.len() < 8 {
         assert!(Instant::now() < deadline, "eight processes come up");
@@ -223,7 +223,7 @@ fn an_interrupted_crowd_leaves_nothing_behind() {
             .collect();
     }
     assert!(crowd.signal(Signal::SIGTERM));
-    let status = crowd.wait_within(Duration::from_secs(10)).expect("it ends");
+    let status = crowd.wait_within(Duration::from_secs(60)).expect("it ends");
     assert!(!status.success());
     assert!(pids.iter().all(|pid| !std::path::Path::new(pid).exists()), "all were waited for");
 }

@@ -28,9 +28,9 @@ fn with_medium_backlogs() -> Daemon {
 }
 
 /// Watches the daemon's memory until something holds; returns the most that was seen.
-fn most_resident(daemon: &Daemon, patience: Duration, mut holds: impl FnMut() -> bool) -> u64 {
+fn most_resident(daemon: &Daemon, mut holds: impl FnMut() -> bool) -> u64 {
     let mut most = 0;
-    until("the work is done", patience, || {
+    until("the work is done", || {
         most = most.max(daemon.resident_kib());
         holds()
     });
@@ -38,35 +38,37 @@ fn most_resident(daemon: &Daemon, patience: Duration, mut holds: impl FnMut() ->
 }
 
 #[test]
-fn case_b09_one_who_never_reads_is_disconnected_and_the_others_get_everything() {
-    const COUNT: u64 = 52_000; // of 10 kB: 500 MB
-    let daemon = with_medium_backlogs();
-    let at_start = daemon.resident_kib();
-    let healthy = member(&daemon, &["held", "quiet=1"]);
-    let mut deaf = member(&daemon, &["held", "deaf=1"]);
-    let elsewhere = member(&daemon, &["free", "send=1000", "gap_us=200", "quiet=1"]);
-    let count = format!("count={COUNT}");
-    let mut sender = member(&daemon, &["held", "send=10000", &count]);
-    let buffering = most_resident(&daemon, Duration::from_secs(30), || daemon.log().contains("Backpressure:"));
-    let began = Instant::now();
-    assert_eq!(sender.expect_line("left"), format!("left {} 5", deaf.pid()));
-    let held = began.elapsed();
-    let sender_pid = sender.pid();
-    let done = std::thread::spawn(move || finish(sender));
-    let most = most_resident(&daemon, Duration::from_secs(60), || done.is_finished()).max(buffering);
-    assert_eq!(done.join().expect("the sender ends well"), COUNT);
-    c_tests::note(&format!("disconnected after {} ms, daemon at most {} MiB", held.as_millis(), most >> 10));
-    assert!(held < Duration::from_secs(5), "senders were held back for {held:?}");
-    assert!(most < RESIDENT_MAX, "{most} KiB");
-    logged(&daemon, &format!("Connection of process {} closed: it has not read", deaf.pid()));
-    let told = daemon.log().lines().filter(|line| line.contains("[IPC")).count();
-    assert!(told <= 5, "a line for each event?\n{}", daemon.log());
-    let done = healthy.finish();
-    assert_eq!(number(&sums(done.expect_success()), "others"), COUNT, "the healthy reader got all of {sender_pid}");
-    assert!(finish(elsewhere) > 100);
-    assert!(deaf.ended().is_none(), "it is not hurt otherwise");
-    drop(deaf);
-    until("the memory is back", Duration::from_secs(5), || daemon.resident_kib() < at_start + LEFT_MAX);
+fn case_b09_timed_one_who_never_reads_is_disconnected_and_the_others_get_everything() {
+    c_tests::timed(life::STALL, || {
+        const COUNT: u64 = 52_000; // of 10 kB: 500 MB
+        let daemon = with_medium_backlogs();
+        let at_start = daemon.resident_kib();
+        let healthy = member(&daemon, &["held", "quiet=1"]);
+        let mut deaf = member(&daemon, &["held", "deaf=1"]);
+        let elsewhere = member(&daemon, &["free", "send=1000", "gap_us=200", "quiet=1"]);
+        let count = format!("count={COUNT}");
+        let mut sender = member(&daemon, &["held", "send=10000", &count]);
+        let buffering = most_resident(&daemon, || daemon.log().contains("Backpressure:"));
+        let began = Instant::now();
+        assert_eq!(sender.expect_line("left"), format!("left {} 5", deaf.pid()));
+        let held = began.elapsed();
+        let sender_pid = sender.pid();
+        let done = std::thread::spawn(move || finish(sender));
+        let most = most_resident(&daemon, || done.is_finished()).max(buffering);
+        assert_eq!(done.join().expect("the sender ends well"), COUNT);
+        c_tests::note(&format!("disconnected after {} ms, daemon at most {} MiB", held.as_millis(), most >> 10));
+        assert!(held < Duration::from_secs(5), "senders were held back for {held:?}");
+        assert!(most < RESIDENT_MAX, "{most} KiB");
+        logged(&daemon, &format!("Connection of process {} closed: it has not read", deaf.pid()));
+        let told = daemon.log().lines().filter(|line| line.contains("[IPC")).count();
+        assert!(told <= 5, "a line for each event?\n{}", daemon.log());
+        let done = healthy.finish();
+        assert_eq!(number(&sums(done.expect_success()), "others"), COUNT, "the healthy reader got all of {sender_pid}");
+        assert!(finish(elsewhere) > 100);
+        assert!(deaf.ended().is_none(), "it is not hurt otherwise");
+        drop(deaf);
+        until("the memory is back", || daemon.resident_kib() < at_start + LEFT_MAX);
+    });
 }
 
 #[test]
@@ -113,30 +115,32 @@ fn a_daemon_that_nobody_waits_for_any_more_is_idle() {
         std::thread::sleep(Duration::from_millis(500));
         wake_ups() - before < 10
     };
-    until("it sleeps", Duration::from_secs(5), idle);
+    until("it sleeps", idle);
 }
 
 #[test]
-fn many_who_do_not_read_do_not_make_it_worse() {
-    let daemon = with_small_backlogs(500);
-    let at_start = daemon.resident_kib();
-    let deaf: Vec<_> = (0..10).map(|_| member(&daemon, &["held", "deaf=1"])).collect();
-    let healthy = member(&daemon, &["held", "quiet=1"]);
-    let began = Instant::now();
-    let mut sender = member(&daemon, &["held", "send=10000", "count=5000"]);
-    for _ in &deaf {
-        sender.expect_line("left");
-    }
-    // All of them at the same time, not one after the other.
-    let held = began.elapsed();
-    assert!(held < Duration::from_secs(4), "held back for {held:?}");
-    let done = std::thread::spawn(move || finish(sender));
-    let most = most_resident(&daemon, Duration::from_secs(30), || done.is_finished());
-    assert_eq!(done.join().expect("the sender ends well"), 5000);
-    assert!(most < RESIDENT_MAX, "{most} KiB");
-    assert_eq!(number(&sums(healthy.finish().expect_success()), "others"), 5000);
-    drop(deaf);
-    until("the memory is back", Duration::from_secs(5), || daemon.resident_kib() < at_start + LEFT_MAX);
+fn timed_many_who_do_not_read_do_not_make_it_worse() {
+    c_tests::timed(life::STALL, || {
+        let daemon = with_small_backlogs(500);
+        let at_start = daemon.resident_kib();
+        let deaf: Vec<_> = (0..10).map(|_| member(&daemon, &["held", "deaf=1"])).collect();
+        let healthy = member(&daemon, &["held", "quiet=1"]);
+        let began = Instant::now();
+        let mut sender = member(&daemon, &["held", "send=10000", "count=5000"]);
+        for _ in &deaf {
+            sender.expect_line("left");
+        }
+        // All of them at the same time, not one after the other.
+        let held = began.elapsed();
+        assert!(held < Duration::from_secs(4), "held back for {held:?}");
+        let done = std::thread::spawn(move || finish(sender));
+        let most = most_resident(&daemon, || done.is_finished());
+        assert_eq!(done.join().expect("the sender ends well"), 5000);
+        assert!(most < RESIDENT_MAX, "{most} KiB");
+        assert_eq!(number(&sums(healthy.finish().expect_success()), "others"), 5000);
+        drop(deaf);
+        until("the memory is back", || daemon.resident_kib() < at_start + LEFT_MAX);
+    });
 }
 
 #[test]

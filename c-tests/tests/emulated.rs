@@ -1,7 +1,6 @@
 //! Rings of an emulated node of another architecture and x86-64 nodes. `c-tests/emulated/run.sh` builds that node.
 
 use std::path::PathBuf;
-use std::process::Command;
 
 use c_tests::compile::{self, Against};
 use c_tests::lab::{Config, Engine, Group, Lab};
@@ -16,7 +15,7 @@ fn shares_a_ring(config: Config, peers: Engine) {
     let Some(lab) = Lab::new(3).filter(|_| peers.is_here()) else { return };
     let directory = tempfile::tempdir().expect("a temporary directory");
     let (source, member) = (compile::source("lab/member.c"), directory.path().join("member"));
-    let mut compiler = Command::new(variable("EVENSONG_EMULATED_CC"));
+    let mut compiler = c_tests::Program::new(variable("EVENSONG_EMULATED_CC")).command();
     Against::Staged.arguments(&usr, compiler.arg("-o").arg(&member).arg(&source));
     compile::run(compiler, &source);
 

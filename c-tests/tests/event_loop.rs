@@ -10,6 +10,8 @@ use c_tests::stage;
 
 /// corosync's default.
 const TOKEN_MS: u32 = 3000;
+/// A third of the longest permitted iteration.
+const STALL: Duration = Duration::from_millis(100);
 const PATIENCE: Duration = Duration::from_secs(300);
 const QUORUM: &str = "quorum {\n provider: corosync_votequorum\n}";
 
@@ -27,49 +29,55 @@ fn add_interfaces(node: &Node, count: usize) {
     node.shell(&format!("seq {count} | sed 's/.*/link add t& up type veth peer name u&/' | ip -batch -"));
 }
 
-/// One test, so that the load of one part does not preempt the daemons of another.
 #[test]
-fn no_iteration_takes_a_tenth_of_the_token_timeout() {
-    heavy_use(
-        "vector delete ckpt msg evt retained lck cpg evs evs-short evs-medium cmap trackers connections",
-        "delete",
-    );
-    for transport in ["knet", "udpu"] {
-        case_c01_interface_events_while_the_kernel_holds_its_lock(transport);
-    }
-    case_f12_unrelated_interfaces_start_no_mtu_search();
+fn timed_no_iteration_takes_a_tenth_of_the_token_timeout() {
+    c_tests::timed(STALL, || {
+        heavy_use(
+            "vector delete ckpt msg evt retained lck cpg evs evs-short evs-medium cmap trackers connections",
+            "delete",
+        );
+        for transport in ["knet", "udpu"] {
+            case_c01_interface_events_while_the_kernel_holds_its_lock(transport);
+        }
+    });
 }
 
 #[test]
 #[ignore = "takes a minute: make verify"]
-fn nor_does_a_checkpoint_with_the_most_sections() {
-    heavy_use("sections list", "delete");
+fn timed_nor_does_a_checkpoint_with_the_most_sections() {
+    c_tests::timed(STALL, || {
+        heavy_use("sections list", "delete");
+    });
 }
 
 #[test]
 #[ignore = "takes a minute: make verify"]
-fn nor_does_a_whole_window_for_the_most_readers() {
-    heavy_use("evs-window", "lck");
+fn timed_nor_does_a_whole_window_for_the_most_readers() {
+    c_tests::timed(STALL, || {
+        heavy_use("evs-window", "lck");
+    });
 }
 
 #[test]
 #[ignore = "takes a minute: make verify"]
-fn nor_does_a_merge_of_full_queues_and_channels() {
-    let Some(lab) = Lab::new(2) else { return };
-    lab.configure(Config::default().knet().token(TOKEN_MS).realtime().section(QUORUM));
-    let heavy = compile_heavy();
-    lab.cut(1, 2);
-    lab.start(&[1, 2], Evensong);
-    let mut sides = [1, 2].map(|number| lab.node(number).client(&heavy).arg("merge").timeout(PATIENCE).spawn());
-    for (side, node) in sides.iter_mut().zip(lab.nodes()) {
-        assert_eq!(side.line_within(PATIENCE).as_deref(), Some("full"));
-        assert_responsive(node, "filling");
-    }
-    lab.heal();
-    for side in sides {
-        side.finish().expect_success();
-    }
-    lab.nodes().iter().for_each(|node| assert_responsive(node, "merge"));
+fn timed_nor_does_a_merge_of_full_queues_and_channels() {
+    c_tests::timed(STALL, || {
+        let Some(lab) = Lab::new(2) else { return };
+        lab.configure(Config::default().knet().token(TOKEN_MS).realtime().section(QUORUM));
+        let heavy = compile_heavy();
+        lab.cut(1, 2);
+        lab.start(&[1, 2], Evensong);
+        let mut sides = [1, 2].map(|number| lab.node(number).client(&heavy).arg("merge").timeout(PATIENCE).spawn());
+        for (side, node) in sides.iter_mut().zip(lab.nodes()) {
+            assert_eq!(side.line_within(PATIENCE).as_deref(), Some("full"));
+            assert_responsive(node, "filling");
+        }
+        lab.heal();
+        for side in sides {
+            side.finish().expect_success();
+        }
+        lab.nodes().iter().for_each(|node| assert_responsive(node, "merge"));
+    });
 }
 
 fn compile_heavy() -> PathBuf {
@@ -125,6 +133,7 @@ fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
     node.wait_for_log(if transport == "knet" { fault } else { "The network interface is down" });
 }
 
+#[test]
 fn case_f12_unrelated_interfaces_start_no_mtu_search() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().knet().token(TOKEN_MS));

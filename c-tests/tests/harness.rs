@@ -14,8 +14,8 @@ fn a_program_is_compiled_and_served() {
     let done = daemon.client(&program).run();
     assert_eq!(done.expect_success().stdout, "hello: world\n");
     assert!(daemon.resident_kib() > 500 && daemon.descriptors() > 3);
-    let (status, took) = daemon.stop();
-    assert!(status.success() && took < Duration::from_secs(5), "{status} after {took:?}");
+    let (status, _took) = daemon.stop();
+    assert!(status.success(), "{status}");
     assert!(!daemon.is_running() && daemon.log().contains("Ready for clients"));
     daemon.restart();
     daemon.client(&program).run().expect_success();
@@ -51,7 +51,7 @@ fn a_program_that_does_not_end_is_killed_with_its_children() {
         let stat = std::fs::read_to_string(format!("/proc/{child}/stat")).unwrap_or_default();
         stat.is_empty() || stat.contains(") Z ")
     };
-    let deadline = std::time::Instant::now() + Duration::from_secs(5);
+    let deadline = std::time::Instant::now() + Duration::from_secs(60);
     while !gone() {
         assert!(std::time::Instant::now() < deadline, "process {child} still runs");
         std::thread::sleep(Duration::from_millis(5));
@@ -66,31 +66,41 @@ fn the_original_serves_a_program_of_the_system() {
 }
 
 #[test]
-fn skipped_tests_are_listed_also_after_a_failure_and_can_be_made_to_fail() {
-    let run = |output: &str, status: &str, strict: &str| {
-        let script = c_tests::Program::new("bash").arg(c_tests::stage::root().join("tools/run-tests.sh"));
-        script.args(["sh", "-c", "echo \"$0\" >&2; exit $1", output, status]).env("EVENSONG_REQUIRE_ALL", strict).run()
-    };
-    let ignored = "  Running tests/ring.rs (target/debug/deps/ring-0a1b)\ntest slow ... ignored, make soak";
-    let skipped = format!("{ignored}\nloss::heavy: SKIPPED: needs root");
-    for (status, strict, expected) in [("0", "", 0), ("101", "", 101), ("0", "1", 1)] {
-        let done = run(&skipped, status, strict);
-        assert_eq!(done.code(), Some(expected));
-        let list = "Ignored: make soak\n    ring: slow\nSkipped: needs root\n    ring: loss::heavy\n1 skipped";
-        assert!(done.stdout.contains(list), "{}", done.stdout);
-    }
-    assert_eq!(run(ignored, "0", "1").code(), Some(0));
-}
-
-#[test]
 fn case_a18_a_required_test_fails_instead_of_skipping() {
     const CHILD: &str = "EVENSONG_TEST_SKIPS";
     if std::env::var_os(CHILD).is_some() {
         c_tests::skip!("as requested");
     }
     for (required, status) in [("0", 0), ("1", 101)] {
+        let log = tempfile::NamedTempFile::new().expect("a temporary file");
         let child = Program::new(std::env::current_exe().expect("this test")).arg("case_a18").env(CHILD, "1");
-        let done = child.env("EVENSONG_REQUIRE_ALL", required).run();
+        let done = child.env("EVENSONG_REQUIRE_ALL", required).env("EVENSONG_SKIP_LOG", log.path()).run();
         assert!(done.code() == Some(status) && done.stderr.contains("SKIPPED: as requested"), "{done:?}");
+        let listed = std::fs::read_to_string(log.path()).expect("the list");
+        assert_eq!(listed, "as requested: case_a18_a_required_test_fails_instead_of_skipping\n");
+    }
+}
+
+/// A test that fails its first runs, as its own process: stopping that process stands for a stall of the host.
+#[test]
+fn a_measurement_is_repeated_only_after_a_stall_of_the_host() {
+    const CHILD: &str = "EVENSONG_TEST_STALLS";
+    if let Ok(plan) = std::env::var(CHILD) {
+        let steps = std::cell::RefCell::new(plan.split(' '));
+        // Only the planned stall can reach the first margin, and nothing reaches the second.
+        let margin = Duration::from_secs(if plan.contains("stall") { 1 } else { 3600 });
+        return c_tests::timed(margin, || {
+            let step = steps.borrow_mut().next().expect("a planned run");
+            println!("run: {step}");
+            if step == "stall" {
+                Program::new("sh").args(["-c", "kill -STOP $PPID; sleep 1.2; kill -CONT $PPID"]).run();
+            }
+            assert_eq!(step, "pass");
+        });
+    }
+    for (plan, runs, status) in [("fail pass", 1, 101), ("stall pass", 2, 0), ("stall stall stall pass", 3, 101)] {
+        let child = Program::new(std::env::current_exe().expect("this test")).env(CHILD, plan);
+        let done = child.args(["--nocapture", "a_measurement_is_repeated"]).run();
+        assert_eq!((done.stdout.matches("run: ").count(), done.code()), (runs, Some(status)), "{done:?}");
     }
 }

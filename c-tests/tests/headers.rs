@@ -33,7 +33,7 @@ fn includes(names: &[String], dialect: &str, cpp: bool) {
     includes_from(&stage::include(), &names, dialect, cpp);
 }
 
-/// The same from another folder than today's.
+/// The same from the directory of a generation. As in its pkg-config files, the current headers supply the rest.
 fn includes_from(folder: &Path, names: &[String], dialect: &str, cpp: bool) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let source = dir.path().join(if cpp { "alone.cc" } else { "alone.c" });
@@ -41,7 +41,8 @@ fn includes_from(folder: &Path, names: &[String], dialect: &str, cpp: bool) {
     text.push_str("int main(void);\nint main(void) { return 0; }\n");
     fs::write(&source, text).expect("it can be written");
     let mut command = compile::compiler(cpp);
-    command.args([dialect, "-Wall", "-Wextra", "-Werror", "-fsyntax-only", "-I"]).arg(folder).arg(&source);
+    command.args([dialect, "-Wall", "-Wextra", "-Werror", "-fsyntax-only", "-I"]).arg(folder);
+    command.arg("-I").arg(stage::include()).arg(&source);
     compile::run(command, &PathBuf::from(format!("{names:?} with {dialect}")));
 }
 

@@ -37,7 +37,7 @@ fn wrong_handshakes_are_refused_and_nothing_stays_of_them() {
     let seed = seed().to_string();
     let done = attack(&daemon, "hostile/handshake.c", &[&seed, "30"]).finish();
     assert_eq!(done.code(), Some(0), "seed {seed}\n{}{}", done.stdout, done.stderr);
-    until("the descriptors are back", Duration::from_secs(5), || daemon.descriptors() <= descriptors);
+    until("the descriptors are back", || daemon.descriptors() <= descriptors);
     assert!(finish(witness) > 0);
     // Each round has five connections worth a line; more than a few in a second are counted.
     assert!(lines_about_clients(&daemon) < 100, "{}", daemon.log());
@@ -45,38 +45,42 @@ fn wrong_handshakes_are_refused_and_nothing_stays_of_them() {
 }
 
 #[test]
-fn peers_that_connect_and_say_nothing_keep_nobody_out() {
-    let daemon = start();
-    let socket = daemon.run_dir().join("ipc.sock");
-    let connect = |_| std::os::unix::net::UnixStream::connect(&socket).expect("it listens");
-    let _silent: Vec<_> = (0..400).map(connect).collect();
-    let began = Instant::now();
-    let done = daemon.client(&program("life/idle.c")).arg("5").run();
-    assert_eq!(done.stdout, "open 5\n", "{}", daemon.log());
-    assert!(began.elapsed() < Duration::from_secs(2), "it took {:?}", began.elapsed());
+fn timed_peers_that_connect_and_say_nothing_keep_nobody_out() {
+    c_tests::timed(life::STALL, || {
+        let daemon = start();
+        let socket = daemon.run_dir().join("ipc.sock");
+        let connect = |_| std::os::unix::net::UnixStream::connect(&socket).expect("it listens");
+        let _silent: Vec<_> = (0..400).map(connect).collect();
+        let began = Instant::now();
+        let done = daemon.client(&program("life/idle.c")).arg("5").run();
+        assert_eq!(done.stdout, "open 5\n", "{}", daemon.log());
+        assert!(began.elapsed() < Duration::from_secs(2), "it took {:?}", began.elapsed());
+    });
 }
 
 #[test]
-fn peers_that_connect_without_end_keep_the_daemon_from_nothing() {
-    const FLOOD: Duration = Duration::from_secs(10);
-    // On a machine with few processors it would take them faster than they come.
-    let daemon = Setup::default().config(&config("reader_timeout_ms: 4000")).under(&["nice", "-n", "5"]).start();
-    let socket = daemon.run_dir().join("ipc.sock");
-    let witness = member(&daemon, &["good", "send=100"]);
-    let (began, done) = (Instant::now(), AtomicBool::new(false));
-    std::thread::scope(|scope| {
-        for _ in 0..8 {
-            scope.spawn(|| {
-                while !done.load(Ordering::Relaxed) && began.elapsed() < FLOOD {
-                    let _connection = std::os::unix::net::UnixStream::connect(&socket);
-                }
-            });
-        }
-        std::thread::sleep(Duration::from_secs(1));
-        assert!(finish(witness) > 0);
-        done.store(true, Ordering::Relaxed);
+fn timed_peers_that_connect_without_end_keep_the_daemon_from_nothing() {
+    c_tests::timed(life::STALL, || {
+        const FLOOD: Duration = Duration::from_secs(10);
+        // On a machine with few processors it would take them faster than they come.
+        let daemon = Setup::default().config(&config("reader_timeout_ms: 4000")).under(&["nice", "-n", "5"]).start();
+        let socket = daemon.run_dir().join("ipc.sock");
+        let witness = member(&daemon, &["good", "send=100"]);
+        let (began, done) = (Instant::now(), AtomicBool::new(false));
+        std::thread::scope(|scope| {
+            for _ in 0..8 {
+                scope.spawn(|| {
+                    while !done.load(Ordering::Relaxed) && began.elapsed() < FLOOD {
+                        let _connection = std::os::unix::net::UnixStream::connect(&socket);
+                    }
+                });
+            }
+            std::thread::sleep(Duration::from_secs(1));
+            assert!(finish(witness) > 0);
+            done.store(true, Ordering::Relaxed);
+        });
+        assert!(began.elapsed() < FLOOD, "nobody was served before they stopped");
     });
-    assert!(began.elapsed() < FLOOD, "nobody was served before they stopped");
 }
 
 #[test]
@@ -89,7 +93,7 @@ fn what_is_written_into_the_memory_costs_only_the_writers_connection() {
     let done = attack(&daemon, "hostile/scribble.c", &[&seed.to_string(), &ROUNDS.to_string(), "good"]).finish();
     assert_eq!(done.code(), Some(0), "{}{}\n{}", done.stdout, done.stderr, daemon.log());
     assert!(daemon.resident_kib() < RESIDENT_MAX, "{} KiB", daemon.resident_kib());
-    until("the descriptors are back", Duration::from_secs(5), || daemon.descriptors() <= descriptors);
+    until("the descriptors are back", || daemon.descriptors() <= descriptors);
     assert!(finish(small) > 100 && finish(large) > 10);
     let lines = lines_about_clients(&daemon);
     assert!(lines <= ROUNDS, "{lines} lines for {ROUNDS} connections:\n{}", daemon.log());

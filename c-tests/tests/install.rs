@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::{symlink, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use c_tests::{compile, skip, stage, Finished, Program, Setup};
 
@@ -21,7 +21,7 @@ fn make_with(target: &str, destdir: &Path, variables: &[&str]) {
 }
 
 fn try_make(target: &str, destdir: &Path, variables: &[&str]) -> Output {
-    let mut command = Command::new("make");
+    let mut command = Program::new("make").command();
     command.current_dir(stage::root()).args(["--no-print-directory", target]).args(variables);
     command.arg(format!("DESTDIR={}", destdir.display()));
     // As under sudo: what is staged is installed, nothing is built.
@@ -49,10 +49,11 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 /// Builds a program of corosync 1 from its sources, as its configure script would; returns what it needs.
 fn build_old(destdir: &Path, program: &str, package: &str) -> String {
     let packages = destdir.join("opt/evensong/lib/evensong/legacy/corosync-1.4/pkgconfig");
-    let said = Command::new("pkg-config")
+    let said = Program::new("pkg-config")
         .args(["--cflags", "--libs", package, "corosync"])
         .env("PKG_CONFIG_LIBDIR", packages)
         .env("PKG_CONFIG_SYSROOT_DIR", destdir)
+        .command()
         .output()
         .expect("pkg-config runs");
     assert!(said.status.success(), "{}", text(&said.stderr));
@@ -66,7 +67,7 @@ fn build_old(destdir: &Path, program: &str, package: &str) -> String {
         },
         &source,
     );
-    let needed = Command::new("readelf").arg("-d").arg(&output).output().expect("readelf runs");
+    let needed = Program::new("readelf").command().arg("-d").arg(&output).output().expect("readelf runs");
     fs::remove_file(&output).expect("it was just made");
     text(&needed.stdout)
 }
@@ -167,12 +168,12 @@ fn without_destdir_it_is_installed_where_the_prefix_says() {
 fn everybody_can_read_what_is_installed() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let line = format!("umask 077; make --no-print-directory install DESTDIR={}", dir.path().display());
-    let mut command = Command::new("sh");
+    let mut command = Program::new("sh").command();
     command.current_dir(stage::root()).args(["-c", &line]).env("SUDO_UID", "0").env_remove("MAKEFLAGS");
     let done = command.output().expect("make runs");
     assert!(done.status.success(), "{}{}", text(&done.stdout), text(&done.stderr));
     let find = ["usr", "!", "-type", "l", "!", "-perm", "-444", "-o", "-type", "d", "!", "-perm", "-555"];
-    let found = Command::new("find").current_dir(dir.path()).args(find).output().expect("find runs");
+    let found = Program::new("find").command().current_dir(dir.path()).args(find).output().expect("find runs");
     assert_eq!(text(&found.stdout), "", "not for everybody");
 }
 
@@ -180,7 +181,7 @@ fn everybody_can_read_what_is_installed() {
 #[test]
 fn a_prefix_that_depends_on_the_folder_is_refused() {
     let dir = tempfile::tempdir().expect("temporary directory");
-    let mut command = Command::new("make");
+    let mut command = Program::new("make").command();
     command.current_dir(stage::root()).args(["install", "PREFIX=~/evensong"]).env("SUDO_UID", "0");
     let done = command.arg(format!("DESTDIR={}/", dir.path().display())).env_remove("MAKEFLAGS").output();
     let done = done.expect("make runs");

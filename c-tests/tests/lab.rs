@@ -52,7 +52,7 @@ fn a_node_is_a_machine_of_its_own_and_goes_with_the_lab() {
     let first = node.first_pid();
     assert!(child.ended().is_none());
     drop(lab);
-    assert!(child.wait_within(Duration::from_secs(5)).is_some(), "a program outlived its node");
+    assert!(child.wait_within(Duration::from_secs(60)).is_some(), "a program outlived its node");
     is_gone(first);
 }
 
@@ -79,7 +79,7 @@ fn held() {
 }
 
 fn is_gone(pid: u32) {
-    let deadline = Instant::now() + Duration::from_secs(5);
+    let deadline = Instant::now() + Duration::from_secs(60);
     // A zombie has no root any more.
     while Path::new(&format!("/proc/{pid}/root")).join("etc").exists() {
         assert!(Instant::now() < deadline, "process {pid} is still there");

@@ -22,7 +22,7 @@ fn huge(daemon: &Daemon, args: &[&str]) -> String {
 }
 
 fn memory_comes_back(daemon: &Daemon, at_start: u64) {
-    until("the memory is back", Duration::from_secs(5), || daemon.resident_kib() < at_start + LEFT_MAX);
+    until("the memory is back", || daemon.resident_kib() < at_start + LEFT_MAX);
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn programs_are_told_of_large_messages_when_they_are_whole() {
     let said = huge(&daemon, &["3", "1", "30000000", "100000000", "300000000"]);
     assert_eq!(said, "9 whole, 0 wrong, readable for nothing 0 times, 0 failed\n", "{}", daemon.log());
     memory_comes_back(&daemon, at_start);
-    until("all of it is back", Duration::from_secs(30), || daemon.resident_kib() < at_start + (2 << 10));
+    until("all of it is back", || daemon.resident_kib() < at_start + (2 << 10));
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn one_who_never_reads_is_disconnected_from_among_large_messages_too() {
     let elsewhere = member(&daemon, &["free", "send=1000", "gap_us=200", "quiet=1"]);
     let sender = member(&daemon, &["huge", "send=30000000", "count=10", "quiet=1"]);
     let mut most = 0;
-    until("it is disconnected", Duration::from_secs(20), || {
+    until("it is disconnected", || {
         most = most.max(daemon.resident_kib());
         daemon.log().contains(&format!("Connection of process {} closed: it has not read", deaf.pid()))
     });
@@ -72,19 +72,21 @@ fn one_who_never_reads_is_disconnected_from_among_large_messages_too() {
 }
 
 #[test]
-fn a_killed_daemon_ends_what_is_under_way() {
-    let mut daemon = Daemon::start();
-    let at_start = daemon.resident_kib();
-    let members = daemon.client(&program("client/huge.c")).args(["0", "3", "3", "2", "300000000"]).spawn();
-    until("a message is under way", PATIENCE, || daemon.resident_kib() > at_start + (50 << 10));
-    daemon.kill();
-    let began = Instant::now();
-    let done = members.finish();
-    // Each says which call failed, and with what.
-    let errors = done.stdout.lines().filter(|line| line.ends_with(": 2")).count();
-    assert_eq!(errors, 3, "{}", done.stdout);
-    assert!(done.stdout.ends_with("0 whole, 0 wrong, readable for nothing 0 times, 3 failed\n"), "{}", done.stdout);
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+fn timed_a_killed_daemon_ends_what_is_under_way() {
+    c_tests::timed(life::STALL, || {
+        let mut daemon = Daemon::start();
+        let at_start = daemon.resident_kib();
+        let members = daemon.client(&program("client/huge.c")).args(["0", "3", "3", "2", "300000000"]).spawn();
+        until("a message is under way", || daemon.resident_kib() > at_start + (50 << 10));
+        daemon.kill();
+        let began = Instant::now();
+        let done = members.finish();
+        // Each says which call failed, and with what.
+        let errors = done.stdout.lines().filter(|line| line.ends_with(": 2")).count();
+        assert_eq!(errors, 3, "{}", done.stdout);
+        assert!(done.stdout.ends_with("0 whole, 0 wrong, readable for nothing 0 times, 3 failed\n"), "{}", done.stdout);
+        assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    });
 }
 
 #[test]

@@ -211,6 +211,7 @@ fn read_back(include: Option<&Path>, directory: &str, names: &[&str]) -> Facts {
         .formatter(bindgen::Formatter::None);
     if let Some(include) = include {
         builder = builder.clang_arg("-I").clang_arg(include.display().to_string());
+        builder = builder.clang_arg("-isystem").clang_arg(c_tests::decoys::include().display().to_string());
     }
     facts(&builder.generate().expect("libclang reads the headers").to_string())
 }

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use c_tests::compile::{self, compile_as, source};
@@ -55,7 +54,7 @@ fn case_d8_archives_of_every_generation_work() {
 
 /// The linker's errors, if it fails.
 fn link(object: &Path, flags: &[String]) -> Result<(), String> {
-    let done = Command::new("cc").arg(object).arg("-o").arg(object.with_extension("out")).args(flags).output();
+    let done = compile::compiler(false).arg(object).arg("-o").arg(object.with_extension("out")).args(flags).output();
     let done = done.expect("cc runs");
     done.status.success().then_some(()).ok_or_else(|| String::from_utf8_lossy(&done.stderr).into_owned())
 }

@@ -172,7 +172,7 @@ fn case_b62_nodes_are_missed_by_the_new_timeout() {
     // The promises of the previous ring remain binding.
     std::thread::sleep(Duration::from_millis(6600));
     lab.node(2).kill();
-    assert!(lab.ring_within(&[1], Duration::from_secs(5)).is_ok(), "{}", lab.node(1).log());
+    assert!(lab.ring_within(&[1], Duration::from_secs(60)).is_ok(), "{}", lab.node(1).log());
 }
 
 #[test]

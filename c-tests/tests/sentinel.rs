@@ -1,4 +1,4 @@
-//! The sentinel process. Some limits are times, so no other test shares this executable.
+//! The sentinel process.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -10,6 +10,8 @@ use nix::unistd::Pid;
 
 const ALL: [usize; 3] = [1, 2, 3];
 const CRASH_MAX: Duration = Duration::from_millis(500);
+/// The shortest stall of the host that the limits on time do not allow for.
+const STALL: Duration = Duration::from_millis(200);
 const RUNNING: &str = "stats.sentinel.running";
 
 /// A failure timeout of 8 s.
@@ -70,70 +72,80 @@ fn crash_is_out_at_once(lab: &Lab) {
 }
 
 #[test]
-fn a_crash_is_out_at_once_on_every_transport() {
-    for config in [encrypted(patient()), patient().knet().ipv6(), patient(), patient().transport("udp")] {
-        let Some(lab) = ring(config) else { return };
-        crash_is_out_at_once(&lab);
-    }
-}
-
-#[test]
-fn the_sentinel_follows_a_new_key_and_a_new_link() {
-    let Some(lab) = ring(encrypted(patient())) else { return };
-    lab.reload(encrypted(patient()).key(7).links(&[0, 1]));
-    lab.nodes().iter().for_each(|node| drop(node.wait_for_log("crypto reconfigured")));
-    lab.wait_for_links();
-    lab.reload(encrypted(patient()).key(7).links(&[1]));
-    for node in lab.nodes() {
-        lab.wait_until("link 0 is gone", || !node.tool("corosync-cfgtool -s").contains("LINK ID 0"));
-    }
-    crash_is_out_at_once(&lab);
-}
-
-#[test]
-fn a_crash_is_noticed_without_pidfd() {
-    let Some(lab) = ring(patient()) else { return };
-    let (node, wrapper) = (lab.node(3), compile(&source("lab/no_pidfd.c"), Against::Staged));
-    node.stop();
-    node.launch_program(Engine::Evensong, node.program(wrapper).arg(Engine::Evensong.path()));
-    node.ready();
-    lab.wait_for_ring(&ALL);
-    assert!(!descriptors(sentinel(node).expect("a sentinel")).concat().contains("pidfd"));
-    crash_is_out_at_once(&lab);
-}
-
-#[test]
-fn without_the_sentinel_the_timeout_applies() {
-    let Some(lab) = ring(hasty()) else { return };
-    let node = lab.node(3);
-    assert_eq!((node.stat(RUNNING), node.stat("stats.membership.failure_timeout_ms")), (1, 1000));
-    node.tool("corosync-cmapctl -s evensong.failure_timeout_ms u32 0");
-    node.wait_for_log("evensong.failure_timeout_ms: is 0 ms, must be between 500 and 3600000 ms");
-    kill(sentinel(node).expect("a sentinel"), Signal::SIGKILL).expect("it runs");
-    node.wait_for_log("The sentinel has ended");
-    assert_eq!((node.stat(RUNNING), sentinel(node)), (0, None));
-    let took = removal(&lab, |node| node.signal(Signal::SIGKILL));
-    assert!((800..2000).contains(&took.as_millis()), "{took:?}\n{}", lab.log_tails());
-    assert_eq!(node.log().matches("sentinel").count(), 1, "{}", node.log());
-}
-
-#[test]
-fn a_stopped_daemon_stays_and_a_dead_host_goes() {
-    for config in [encrypted(hasty()), hasty()] {
-        let Some(lab) = ring(config) else { return };
-        let mut group = Group::join(&lab, "stopped", &ALL);
-        lab.node(3).pause();
-        std::thread::sleep(Duration::from_millis(2500));
-        lab.node(3).resume();
-        group.settle(&[0, 1, 2]);
-        for member in 0..3 {
-            let rings = group.stream(member).rings();
-            assert!(rings.iter().all(|(_, nodes)| nodes.len() == 3), "{rings:?}\n{}", lab.log_tails());
+fn timed_a_crash_is_out_at_once_on_every_transport() {
+    c_tests::timed(STALL, || {
+        for config in [encrypted(patient()), patient().knet().ipv6(), patient(), patient().transport("udp")] {
+            let Some(lab) = ring(config) else { return };
+            crash_is_out_at_once(&lab);
         }
-        // This kills the sentinel too.
-        let took = removal(&lab, Node::kill);
+    });
+}
+
+#[test]
+fn timed_the_sentinel_follows_a_new_key_and_a_new_link() {
+    c_tests::timed(STALL, || {
+        let Some(lab) = ring(encrypted(patient())) else { return };
+        lab.reload(encrypted(patient()).key(7).links(&[0, 1]));
+        lab.nodes().iter().for_each(|node| drop(node.wait_for_log("crypto reconfigured")));
+        lab.wait_for_links();
+        lab.reload(encrypted(patient()).key(7).links(&[1]));
+        for node in lab.nodes() {
+            lab.wait_until("link 0 is gone", || !node.tool("corosync-cfgtool -s").contains("LINK ID 0"));
+        }
+        crash_is_out_at_once(&lab);
+    });
+}
+
+#[test]
+fn timed_a_crash_is_noticed_without_pidfd() {
+    c_tests::timed(STALL, || {
+        let Some(lab) = ring(patient()) else { return };
+        let (node, wrapper) = (lab.node(3), compile(&source("lab/no_pidfd.c"), Against::Staged));
+        node.stop();
+        node.launch_program(Engine::Evensong, node.program(wrapper).arg(Engine::Evensong.path()));
+        node.ready();
+        lab.wait_for_ring(&ALL);
+        assert!(!descriptors(sentinel(node).expect("a sentinel")).concat().contains("pidfd"));
+        crash_is_out_at_once(&lab);
+    });
+}
+
+#[test]
+fn timed_without_the_sentinel_the_timeout_applies() {
+    c_tests::timed(STALL, || {
+        let Some(lab) = ring(hasty()) else { return };
+        let node = lab.node(3);
+        assert_eq!((node.stat(RUNNING), node.stat("stats.membership.failure_timeout_ms")), (1, 1000));
+        node.tool("corosync-cmapctl -s evensong.failure_timeout_ms u32 0");
+        node.wait_for_log("evensong.failure_timeout_ms: is 0 ms, must be between 500 and 3600000 ms");
+        kill(sentinel(node).expect("a sentinel"), Signal::SIGKILL).expect("it runs");
+        node.wait_for_log("The sentinel has ended");
+        assert_eq!((node.stat(RUNNING), sentinel(node)), (0, None));
+        let took = removal(&lab, |node| node.signal(Signal::SIGKILL));
         assert!((800..2000).contains(&took.as_millis()), "{took:?}\n{}", lab.log_tails());
-    }
+        assert_eq!(node.log().matches("sentinel").count(), 1, "{}", node.log());
+    });
+}
+
+#[test]
+fn timed_a_stopped_daemon_stays_and_a_dead_host_goes() {
+    c_tests::timed(STALL, || {
+        for config in [encrypted(hasty()), hasty()] {
+            let Some(lab) = ring(config) else { return };
+            let mut group = Group::join(&lab, "stopped", &ALL);
+            lab.node(3).pause();
+            std::thread::sleep(Duration::from_millis(2500));
+            lab.node(3).resume();
+            group.settle(&[0, 1, 2]);
+            for member in 0..3 {
+                let rings = group.stream(member).rings();
+                assert!(rings.iter().all(|(_, nodes)| nodes.len() == 3), "{rings:?}\n{}", lab.log_tails());
+            }
+            // This kills the sentinel too.
+            let took = removal(&lab, Node::kill);
+            assert!((800..2000).contains(&took.as_millis()), "{took:?}\n{}", lab.log_tails());
+        }
+    });
 }
 
 /// The old sentinel is held up, so that it outlives the start of the next daemon and then announces the old one's end.
@@ -157,30 +169,32 @@ fn an_old_sentinel_does_not_disturb_the_next_daemon() {
 }
 
 #[test]
-fn the_sentinel_has_nothing_of_the_daemon_and_ends_with_it() {
-    let Some(lab) = ring(encrypted(patient()).realtime()) else { return };
-    let (node, pid) = (lab.node(3), sentinel(lab.node(3)).expect("a sentinel"));
-    let daemon = Pid::from_raw(node.pid() as i32);
-    let mut shared = descriptors(pid);
-    shared.retain(|fd| descriptors(daemon).contains(fd) && fd != "/dev/null");
-    assert_eq!(shared, [""; 0]);
-    // The fields rt_priority and policy.
-    let class = |pid| {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
-        stat.split(' ').skip(39).take(2).collect::<Vec<_>>().join(" ")
-    };
-    assert_eq!(class(pid), class(daemon));
-    assert_eq!(node.shell("pidof evensongd corosync; pgrep 'evensongd|corosync'").split_whitespace().count(), 2);
-    node.signal(Signal::SIGTERM);
-    assert!(node.ends().success());
-    wait_for_end(&lab, pid);
+fn timed_the_sentinel_has_nothing_of_the_daemon_and_ends_with_it() {
+    c_tests::timed(STALL, || {
+        let Some(lab) = ring(encrypted(patient()).realtime()) else { return };
+        let (node, pid) = (lab.node(3), sentinel(lab.node(3)).expect("a sentinel"));
+        let daemon = Pid::from_raw(node.pid() as i32);
+        let mut shared = descriptors(pid);
+        shared.retain(|fd| descriptors(daemon).contains(fd) && fd != "/dev/null");
+        assert_eq!(shared, [""; 0]);
+        // The fields rt_priority and policy.
+        let class = |pid| {
+            let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
+            stat.split(' ').skip(39).take(2).collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(class(pid), class(daemon));
+        assert_eq!(node.shell("pidof evensongd corosync; pgrep 'evensongd|corosync'").split_whitespace().count(), 2);
+        node.signal(Signal::SIGTERM);
+        assert!(node.ends().success());
+        wait_for_end(&lab, pid);
 
-    // In the background, it keeps neither the starter's output nor an inherited descriptor open.
-    let daemon = Engine::Evensong.path();
-    node.shell(&format!("{} 2>&1 9>/run/inherited | cat", daemon.display()));
-    lab.wait_for_ring(&ALL);
-    assert!(!node.shell("ls -l /proc/$(pidof evensong-sentinel)/fd").contains("/run/"));
-    let took = removal(&lab, |node| drop(node.shell("kill -KILL $(pidof evensongd)")));
-    assert!(took < CRASH_MAX, "{took:?}\n{}", lab.log_tails());
-    lab.wait_until("the sentinel is gone", || node.shell("pidof evensong-sentinel || true").is_empty());
+        // In the background, it keeps neither the starter's output nor an inherited descriptor open.
+        let daemon = Engine::Evensong.path();
+        node.shell(&format!("{} 2>&1 9>/run/inherited | cat", daemon.display()));
+        lab.wait_for_ring(&ALL);
+        assert!(!node.shell("ls -l /proc/$(pidof evensong-sentinel)/fd").contains("/run/"));
+        let took = removal(&lab, |node| drop(node.shell("kill -KILL $(pidof evensongd)")));
+        assert!(took < CRASH_MAX, "{took:?}\n{}", lab.log_tails());
+        lab.wait_until("the sentinel is gone", || node.shell("pidof evensong-sentinel || true").is_empty());
+    });
 }

@@ -1,11 +1,13 @@
 //! Storms: three nodes on which something fails every other second, for as long as one likes (cases B32 and B36).
 //!
-//! A round is a few faults, then all is mended. Within the time that follows from the timeouts there must be one
+//! A round is a few faults, then all is mended. Then there must be one
 //! ring, which lasts; every node must tell the same of nodes, votes and groups. Members of cpg and evs talk all the
 //! while, and what they got is compared: those who stayed have missed nothing. No daemon ends by itself, and the
 //! memory of one that lives through it all does not grow.
 //!
-//! `EVENSONG_STORM_SECONDS=1800` goes on for half an hour, as `make soak` does; `EVENSONG_SEED=7` draws other faults.
+//! `make test` runs a fixed number of rounds beside other tests, and leaves the bound on a ring's formation to the
+//! simulator. `make soak` has the machine to itself: with `EVENSONG_STORM_SECONDS=1800`, a storm lasts for half an hour, and
+//! each ring must form within the time that follows from the timeouts. `EVENSONG_SEED=7` draws other faults.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -17,6 +19,10 @@ use serde_json::Value;
 
 /// Token timeout and consensus, and three seconds for all the rest.
 const SETTLE: Duration = Duration::from_millis(1000 + 1200 + 3000);
+/// The limit instead of `SETTLE` on a machine that may be busy.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The length of a storm without `EVENSONG_STORM_SECONDS`.
+const ROUNDS: usize = 4;
 /// As long as a ring must stand to be the one.
 const LASTS: Duration = Duration::from_secs(1);
 /// What a daemon may hold, in KiB: two clients with their rings, and what a change of membership needs.
@@ -39,12 +45,13 @@ fn case_b36_a_storm_of_partitions_ends_in_one_ring_each_time() {
     storm(36, 2 * SETTLE, Storm::partitions);
 }
 
-/// Rounds of faults until time is up.
-fn storm(case: u64, limit: Duration, strike: fn(&mut Storm) -> String) {
-    let seconds = std::env::var("EVENSONG_STORM_SECONDS").ok().and_then(|text| text.parse().ok()).unwrap_or(20);
+/// Rounds of faults, each followed by a check.
+fn storm(case: u64, settle: Duration, strike: fn(&mut Storm) -> String) {
+    let seconds: Option<u64> = std::env::var("EVENSONG_STORM_SECONDS").ok().and_then(|text| text.parse().ok());
     let Some(mut storm) = Storm::new(case, seed(1)) else { return };
-    let end = Instant::now() + Duration::from_secs(seconds);
-    while Instant::now() < end {
+    let end = seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
+    let limit = if end.is_some() { settle } else { TIMEOUT };
+    while end.map_or(storm.took.len() < ROUNDS, |end| Instant::now() < end) {
         for _ in 0..=storm.dice.below(5) {
             let what = strike(&mut storm);
             storm.say(&what);
@@ -266,7 +273,7 @@ impl Storm {
                 let logs = self.lab.nodes().iter().map(|node| format!("node {}:\n{}", node.number(), node.log()));
                 panic!("no lasting ring within {limit:?}: {rings:?}\n{}", logs.collect::<String>());
             }
-            std::thread::sleep(Duration::from_millis(2));
+            std::thread::sleep(Duration::from_millis(20));
         }
     }
 

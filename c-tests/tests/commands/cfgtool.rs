@@ -68,13 +68,13 @@ fn an_operator_kills_a_node_and_shuts_one_down() {
     lab.wait_for_ring(&[1, 2, 3]);
     let killed = cfgtool(&lab, 1, "-k 3").finish();
     assert_eq!((killed.stdout.as_str(), killed.code()), ("Killing node 3\n", Some(0)), "{}", killed.stderr);
-    let status = lab.node(3).ended_within(Duration::from_secs(5));
+    let status = lab.node(3).ended_within(Duration::from_secs(60));
     assert_eq!(status.and_then(|status| status.code()), Some(255), "{}", lab.node(3).log());
     assert!(lab.node(3).log().contains("Killed by node 1 : Killed by corosync-cfgtool"), "{}", lab.node(3).log());
     lab.wait_for_ring(&[1, 2]);
     let stopped = cfgtool(&lab, 2, "-H").finish();
     assert_eq!((stopped.stdout.as_str(), stopped.code()), ("Shutting down corosync\n", Some(0)));
-    let status = lab.node(2).ended_within(Duration::from_secs(5));
+    let status = lab.node(2).ended_within(Duration::from_secs(60));
     assert_eq!(status.and_then(|status| status.code()), Some(0), "{}", lab.node(2).log());
     // When the others are one ring, whatever came before is in their logs.
     lab.wait_for_ring(&[1]);

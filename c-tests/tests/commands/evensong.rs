@@ -18,7 +18,7 @@ pub fn evensong(lab: &Lab, switches: &str) -> Program {
 /// What `status` says once the exit status is this one and the text has `part`: nodes, and the services of each, learn of
 /// changes one after another.
 fn status(lab: &Lab, code: i32, part: &str) -> Finished {
-    let deadline = Instant::now() + Duration::from_secs(20);
+    let deadline = Instant::now() + Duration::from_secs(60);
     loop {
         let shown = evensong(lab, "status").run();
         if shown.code() == Some(code) && (shown.stdout.contains(part) || shown.stderr.contains(part)) {
@@ -147,7 +147,7 @@ fn top_ends_with_its_terminal() {
         let children = std::fs::read_to_string(&children).unwrap_or_default();
         children.split_whitespace().map(|child| Path::new("/proc").join(child)).find(named)
     };
-    let deadline = Instant::now() + Duration::from_secs(5);
+    let deadline = Instant::now() + Duration::from_secs(60);
     let process = loop {
         if let Some(process) = find() {
             break process;
@@ -158,7 +158,7 @@ fn top_ends_with_its_terminal() {
     // Long enough for its first screen; earlier it must end all the same.
     std::thread::sleep(Duration::from_millis(300));
     terminal.kill();
-    let deadline = Instant::now() + Duration::from_secs(5);
+    let deadline = Instant::now() + Duration::from_secs(60);
     while process.exists() {
         assert!(Instant::now() < deadline, "it runs on without a terminal");
         std::thread::sleep(Duration::from_millis(20));
@@ -218,7 +218,7 @@ fn says_what_keeps_an_instance_from_reaching_others() {
     assert!(none.stderr.contains("EVENSONG_RUN_DIR=/run/second evensongd -f -c FILE"), "{none:?}");
     assert!(!none.stderr.contains("systemctl"), "{none:?}");
     let daemon = second(lab.node(1).program(stage::daemon())).args(["-f", "-c", "/run/second.conf"]).spawn();
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + Duration::from_secs(60);
     while !daemon.complaints().contains("Ready for clients") {
         assert!(Instant::now() < deadline, "{}", daemon.complaints());
         std::thread::sleep(Duration::from_millis(10));
@@ -231,7 +231,7 @@ fn says_what_keeps_an_instance_from_reaching_others() {
     assert!(shown.stdout.contains("\n/run/second.conf matches the active configuration\n"), "{shown:?}");
     drop(taken);
     // It is tried again once a second.
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + Duration::from_secs(60);
     while second(evensong(&lab, "status")).run().stdout.contains("is isolated") {
         assert!(Instant::now() < deadline, "the port is free: {}", daemon.complaints());
     }

@@ -10,7 +10,7 @@ use c_tests::{stage, text, Program, Running};
 use crate::same::Twins;
 
 /// How long events may take to be told.
-const SETTLES: Duration = Duration::from_secs(15);
+const SETTLES: Duration = Duration::from_secs(60);
 const PROVIDER: &str = "quorum {\n  provider: corosync_votequorum\n}";
 
 /// Our program on a node.
@@ -49,7 +49,7 @@ fn tidy(told: &str) -> String {
 #[test]
 fn events_are_told_the_same() {
     let Some(twins) = Twins::new(3, &Config::default().section(PROVIDER)) else { return };
-    let debians = || twins.both(|lab| lab.node(1).client("corosync-notifyd").args(["-f", "-o"]).spawn());
+    let debians = || twins.both(|lab| lab.node(1).client("/usr/sbin/corosync-notifyd").args(["-f", "-o"]).spawn());
     let is_up = |told: &Running| {
         wait_for(
             "it does not begin",
@@ -61,7 +61,7 @@ fn events_are_told_the_same() {
     first.iter().for_each(is_up);
     let original = twins.both(|lab| match lab.node(1).engine() {
         Some(Engine::Evensong) => notifyd(lab, "-f -o").spawn(),
-        _ => lab.node(1).client("corosync-notifyd").args(["-f", "-o"]).spawn(),
+        _ => lab.node(1).client("/usr/sbin/corosync-notifyd").args(["-f", "-o"]).spawn(),
     });
     original.iter().for_each(is_up);
     let mut listeners = [first, original];
@@ -76,7 +76,7 @@ fn events_are_told_the_same() {
             wait_for(&format!("{whose}, {words:?}"), compared, str::is_empty);
         }
     };
-    twins.both(|lab| lab.node(1).client("corosync-quorumtool").run());
+    twins.both(|lab| lab.node(1).client("/usr/sbin/corosync-quorumtool").run());
     agree(&listeners, "corosync-quorum is now disconnected from corosync");
     twins.both(|lab| lab.node(3).kill());
     agree(&listeners, "node3[3] ip:10.88.0.3 left");
@@ -132,11 +132,11 @@ fn signals_of_d_bus_are_the_same() {
         wait_for(&format!("no {words:?} by {by}"), seen, |shown| tell(shown) == by);
     };
     let system = ("DBUS_SYSTEM_BUS_ADDRESS", bus);
-    let _debians = lab.node(1).client("corosync-notifyd").args(["-f", "-d"]).env(system.0, system.1).spawn();
+    let _debians = lab.node(1).client("/usr/sbin/corosync-notifyd").args(["-f", "-d"]).env(system.0, system.1).spawn();
     told("quorate", 1);
     let _ours = notifyd(&lab, "-f -d").env(system.0, system.1).spawn();
     told("quorate", 2);
-    lab.node(1).client("corosync-quorumtool").run();
+    lab.node(1).client("/usr/sbin/corosync-quorumtool").run();
     lab.node(2).kill();
     told("NodeStateChange", 2);
     told("not quorate", 2);

@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use c_tests::lab::{Config, Engine, Lab};
-use c_tests::{stage, text, Finished, Program};
+use c_tests::{original, stage, text, Finished, Program};
 
 /// How long two clusters may take to be in the same state.
-const SETTLES: Duration = Duration::from_secs(3);
+const SETTLES: Duration = Duration::from_secs(20);
 
 /// Two labs in the same state.
 pub struct Twins {
@@ -27,7 +27,7 @@ fn command(lab: &Lab, number: usize, line: &str, tool: Tool) -> Program {
     let (name, arguments) = line.split_once(' ').unwrap_or((line, ""));
     let arguments = arguments.split(' ').filter(|word| !word.is_empty());
     match tool {
-        Tool::Debian => lab.node(number).client(name).args(arguments),
+        Tool::Debian => lab.node(number).client(original::command(name)).args(arguments),
         Tool::Ours => lab.node(number).program(stage::usr().join("sbin").join(name)).args(arguments),
     }
 }
@@ -83,6 +83,7 @@ impl Twins {
                 if report.is_none() || Instant::now() > deadline {
                     break (report, got);
                 }
+                std::thread::sleep(Duration::from_millis(100));
             };
             if let Some(report) = report {
                 let whose = if errors { "Debian's program on our daemon" } else { "our program" };

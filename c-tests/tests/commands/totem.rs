@@ -79,7 +79,7 @@ fn the_same_follows_from_every_option() {
         lab.configure(with(nodes, lines));
         let [wanted, got] = [Engine::Corosync, Engine::Evensong].map(|engine| {
             lab.node(1).start(engine);
-            let told = lab.node(1).shell("corosync-cmapctl runtime.config.totem.");
+            let told = lab.node(1).shell("/usr/sbin/corosync-cmapctl runtime.config.totem.");
             lab.node(1).kill();
             told
         });
@@ -93,8 +93,9 @@ fn the_same_values_are_refused() {
     let Some(lab) = Lab::new(1).filter(|_| Engine::Corosync.is_here()) else { return };
     for (line, good) in BOUNDS {
         lab.configure(with(2, &[line]));
-        for program in [Engine::Corosync.path(), stage::daemon()] {
-            let done = lab.node(1).program(&program).arg("-t").env_remove("LD_LIBRARY_PATH").run();
+        let node = lab.node(1);
+        for program in [node.program(Engine::Corosync.path()).corosync_peer(), node.program(stage::daemon())] {
+            let done = program.clone().arg("-t").run();
             assert_eq!(done.code(), Some(if good { 0 } else { 8 }), "{line}: {program:?}\n{}", done.stderr);
         }
     }

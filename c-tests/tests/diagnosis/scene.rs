@@ -78,7 +78,7 @@ impl Scene {
         let deadline = Instant::now() + PATIENCE;
         while let Err(found) = check(self) {
             assert!(Instant::now() < deadline, "{what}: {found}\n{}", self.lab.log_tails());
-            std::thread::sleep(Duration::from_millis(300));
+            std::thread::sleep(Duration::from_millis(700));
         }
     }
 

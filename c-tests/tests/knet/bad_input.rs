@@ -78,7 +78,8 @@ fn receive(socket: &UdpSocket) -> Vec<u8> {
     buffer[..len].to_vec()
 }
 
-pub fn a_peer_with_other_crypto_is_dropped_counted_and_named() {
+#[test]
+fn a_peer_with_other_crypto_is_dropped_counted_and_named() {
     let sealed = || config(&[0]);
     let cases = [
         (sealed(), sealed().key(1), "key"),
@@ -107,7 +108,8 @@ pub fn a_peer_with_other_crypto_is_dropped_counted_and_named() {
     }
 }
 
-pub fn replayed_traffic_is_not_delivered_and_an_old_key_expires() {
+#[test]
+fn replayed_traffic_is_not_delivered_and_an_old_key_expires() {
     let Some(mut cluster) = pair(config(&[0])) else { return };
     let (sender, packets) = (Sender::on(cluster.node(2)), capture(cluster.node(1), 1000));
     packets.iter().chain(packets.iter().rev()).for_each(|packet| sender.send(packet));
@@ -123,7 +125,8 @@ pub fn replayed_traffic_is_not_delivered_and_an_old_key_expires() {
     cluster.assert_undisturbed();
 }
 
-pub fn case_b73_a_flood_of_random_packets() {
+#[test]
+fn case_b73_a_flood_of_random_packets() {
     for config in [config(&[0]), clear(&[0])] {
         let Some(mut cluster) = pair(config) else { return };
         let mut dice = Dice(seed(73));
@@ -141,7 +144,8 @@ pub fn case_b73_a_flood_of_random_packets() {
     }
 }
 
-pub fn case_b75_spoofed_nodes_and_links() {
+#[test]
+fn case_b75_spoofed_nodes_and_links() {
     let Some(mut cluster) = pair(clear(&[0, 1])) else { return };
     cluster.lab.cut_link(2, 1);
     cluster.wait_for_stat(1, 2, 1, "connected", 0);
@@ -158,7 +162,8 @@ pub fn case_b75_spoofed_nodes_and_links() {
     cluster.assert_undisturbed();
 }
 
-pub fn case_b77_impossible_and_unfinished_fragments() {
+#[test]
+fn case_b77_impossible_and_unfinished_fragments() {
     let Some(mut cluster) = pair(clear(&[0])) else { return };
     let (sender, memory) = (Sender::on(cluster.node(2)), cluster.node(1).private_kib());
     let impossible =
@@ -202,10 +207,12 @@ fn truncation(config: Config, cause: &str) {
     cluster.assert_undisturbed();
 }
 
-pub fn case_b81_truncated_encrypted_packets() {
+#[test]
+fn case_b81_truncated_encrypted_packets() {
     truncation(config(&[0]), "crypto");
 }
 
-pub fn case_b81_truncated_clear_packets() {
+#[test]
+fn case_b81_truncated_clear_packets() {
     truncation(clear(&[0]), "malformed");
 }

@@ -33,15 +33,18 @@ fn every_cipher_and_hash(engines: [Engine; 2], model: &str) {
     cluster.assert_undisturbed();
 }
 
-pub fn every_cipher_and_hash_against_nss() {
+#[test]
+fn every_cipher_and_hash_against_nss() {
     every_cipher_and_hash([Evensong, Corosync], "nss");
 }
 
-pub fn every_cipher_and_hash_against_openssl() {
+#[test]
+fn every_cipher_and_hash_against_openssl() {
     every_cipher_and_hash([Corosync, Evensong], "openssl");
 }
 
-pub fn a_reload_switches_encryption_on_and_off() {
+#[test]
+fn a_reload_switches_encryption_on_and_off() {
     let clear = config(&[0]).crypto("none", "none");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], clear.clone()) else { return };
     cluster.load();
@@ -73,20 +76,24 @@ fn rotations(engines: [Engine; 3]) {
     cluster.join(3, Corosync);
 }
 
-pub fn keys_rotate_idle_and_under_load() {
+#[test]
+fn keys_rotate_idle_and_under_load() {
     rotations([Evensong; 3]);
 }
 
-pub fn keys_rotate_beside_one_corosync() {
+#[test]
+fn keys_rotate_beside_one_corosync() {
     rotations([Evensong, Corosync, Evensong]);
 }
 
-pub fn keys_rotate_beside_two_corosyncs() {
+#[test]
+fn keys_rotate_beside_two_corosyncs() {
     rotations([Corosync, Evensong, Corosync]);
 }
 
 /// As on Proxmox, where each node requests a reload when its own copy of the files has changed.
-pub fn keys_rotate_when_each_node_reloads_by_itself() {
+#[test]
+fn keys_rotate_when_each_node_reloads_by_itself() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 3], config(&[0])) else { return };
     cluster.load();
     for key in 1..=2 {
@@ -107,7 +114,8 @@ pub fn keys_rotate_when_each_node_reloads_by_itself() {
     cluster.assert_undisturbed();
 }
 
-pub fn every_compression_model() {
+#[test]
+fn every_compression_model() {
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config(&[0])) else { return };
     // libknet's bzip2 cannot keep up with more.
     cluster.group.talk(&[0, 1], 20, 4000);
@@ -130,7 +138,8 @@ pub fn every_compression_model() {
     cluster.assert_undisturbed();
 }
 
-pub fn send_workers_keep_the_order_of_large_messages() {
+#[test]
+fn send_workers_keep_the_order_of_large_messages() {
     for threads in [0, 2] {
         let config = config(&[0, 1]).totem(&format!("threads: {threads}"));
         let Some(mut cluster) = Cluster::form(&[Evensong, Evensong, Corosync], config.clone()) else { return };
@@ -144,7 +153,8 @@ pub fn send_workers_keep_the_order_of_large_messages() {
 }
 
 /// Also covers the three sources of a key. corosync ignores what follows the first 4096 bytes of a file.
-pub fn keys_stay_out_of_logs_reports_and_the_blackbox() {
+#[test]
+fn keys_stay_out_of_logs_reports_and_the_blackbox() {
     const SECRET: &str = "Xq7secretZ";
     let base = config(&[0]).debug();
     let Some(lab) = lab(2, base.clone()) else { return };
@@ -189,7 +199,8 @@ fn wait_for_session_keys(cluster: &Cluster, nodes: &[usize], used: bool) {
     }
 }
 
-pub fn session_keys_follow_the_members_and_the_settings() {
+#[test]
+fn session_keys_follow_the_members_and_the_settings() {
     let base = config(&[0, 1]).totem("link_mode: active").crypto("aes-256-cbc", "sha256");
     let Some(mut cluster) = Cluster::form(&[Evensong; 3], base.clone()) else { return };
     cluster.load();

@@ -23,15 +23,18 @@ fn failover(engines: [Engine; 3], config: Config) {
     cluster.assert_undisturbed();
 }
 
-pub fn failover_with_default_timers() {
+#[test]
+fn failover_with_default_timers() {
     failover([Evensong; 3], Config::default().transport("knet").token(3000).crypto("aes256", "sha256").links(&[0, 1]));
 }
 
-pub fn failover_beside_one_corosync() {
+#[test]
+fn failover_beside_one_corosync() {
     failover([Evensong, Corosync, Evensong], config(&[0, 1]));
 }
 
-pub fn failover_beside_two_corosyncs_over_ipv6() {
+#[test]
+fn failover_beside_two_corosyncs_over_ipv6() {
     failover([Corosync, Evensong, Corosync], config(&[0, 1]).ipv6());
 }
 
@@ -60,7 +63,8 @@ fn wait_for_shares(cluster: &mut Cluster, expected: [u64; 3]) {
     panic!("expected shares of {expected:?}, saw {seen:?}");
 }
 
-pub fn passive_mode_follows_the_priorities() {
+#[test]
+fn passive_mode_follows_the_priorities() {
     let preferring = |link| config(&[0, 1, 2]).interface(link, "knet_link_priority: 9");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], preferring(2)) else { return };
     wait_for_shares(&mut cluster, [0, 0, 100]);
@@ -86,15 +90,18 @@ fn shared_mode(mode: &str, of_three: u64, of_two: u64) {
     wait_for_shares(&mut cluster, [0, of_two, of_two]);
 }
 
-pub fn active_mode_sends_on_every_link() {
+#[test]
+fn active_mode_sends_on_every_link() {
     shared_mode("active", 100, 100);
 }
 
-pub fn round_robin_mode_alternates() {
+#[test]
+fn round_robin_mode_alternates() {
     shared_mode("rr", 33, 50);
 }
 
-pub fn the_last_of_eight_links_carries_the_ring() {
+#[test]
+fn the_last_of_eight_links_carries_the_ring() {
     let config = config(&[0, 1, 2, 3, 4, 5, 6, 7]).link_ipv6(3).link_ipv6(7).interface(5, "mcastport: 6000");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config) else { return };
     cluster.load();
@@ -104,7 +111,8 @@ pub fn the_last_of_eight_links_carries_the_ring() {
     cluster.assert_undisturbed();
 }
 
-pub fn a_reload_adds_and_removes_links() {
+#[test]
+fn a_reload_adds_and_removes_links() {
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync, Evensong], config(&[0, 1])) else { return };
     cluster.load();
     for links in [&[0, 1, 4][..], &[0, 4], &[4], &[1, 4]] {
@@ -126,7 +134,8 @@ pub fn a_reload_adds_and_removes_links() {
     cluster.assert_undisturbed();
 }
 
-pub fn case_b64_colliding_ports_and_impossible_links() {
+#[test]
+fn case_b64_colliding_ports_and_impossible_links() {
     let Some(lab) = lab(2, config(&[0, 1, 2]).interface(1, "mcastport: 5407")) else { return };
     let refusal = || {
         let done = lab.node(1).program(Evensong.path()).args(["-t", "--strict"]).run();
@@ -142,7 +151,8 @@ pub fn case_b64_colliding_ports_and_impossible_links() {
     }
 }
 
-pub fn case_b67_local_faults_of_one_link() {
+#[test]
+fn case_b67_local_faults_of_one_link() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 2], config(&[0, 1])) else { return };
     cluster.group.talk(&[0, 1], 10, 2000);
     let reject = "nft 'add table ip wall; add chain ip wall out { type filter hook output priority 0; }; \
@@ -168,7 +178,8 @@ pub fn case_b67_local_faults_of_one_link() {
     cluster.assert_undisturbed();
 }
 
-pub fn case_b71_flapping_links_recover() {
+#[test]
+fn case_b71_flapping_links_recover() {
     let config = Config::default().knet().token(800).links(&[0, 1]).totem("knet_pmtud_interval: 1");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync, Evensong], config) else { return };
     let mut dice = Dice(seed(71));
@@ -185,7 +196,8 @@ pub fn case_b71_flapping_links_recover() {
     cluster.group.check_ours();
 }
 
-pub fn case_f04_data_leaves_a_congested_link() {
+#[test]
+fn case_f04_data_leaves_a_congested_link() {
     let config = config(&[0, 1]).interface(0, "knet_ping_interval: 250");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config) else { return };
     cluster.group.talk(&[0, 1], 10, 1000);
@@ -224,7 +236,8 @@ pub fn case_f04_data_leaves_a_congested_link() {
     cluster.assert_undisturbed();
 }
 
-pub fn a_black_hole_lowers_the_path_mtu() {
+#[test]
+fn a_black_hole_lowers_the_path_mtu() {
     let Some(lab) = lab(2, config(&[0])) else { return };
     lab.single();
     lab.drop_above(2, 1200);
@@ -238,7 +251,8 @@ pub fn a_black_hole_lowers_the_path_mtu() {
 }
 
 /// The next periodic discovery is 30 s away.
-pub fn a_black_hole_appears_under_load() {
+#[test]
+fn a_black_hole_appears_under_load() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 2], config(&[0])) else { return };
     cluster.wait_for_stat(1, 2, 0, "mtu", 1397);
     cluster.lab.single();
@@ -248,7 +262,8 @@ pub fn a_black_hole_appears_under_load() {
     cluster.assert_undisturbed();
 }
 
-pub fn the_mtu_follows_the_interface_and_knet_mtu() {
+#[test]
+fn the_mtu_follows_the_interface_and_knet_mtu() {
     let Some(lab) = c_tests::lab::Lab::with_mtu(2, 9000) else { return };
     lab.configure(config(&[0]));
     let mut cluster = Cluster::start(lab, &[Evensong; 2]);
@@ -264,7 +279,8 @@ pub fn the_mtu_follows_the_interface_and_knet_mtu() {
     cluster.assert_undisturbed();
 }
 
-pub fn ip_dscp_marks_every_packet() {
+#[test]
+fn ip_dscp_marks_every_packet() {
     for (family, config) in [("ip", config(&[0])), ("ip6", config(&[0]).ipv6()), ("ip", Config::default())] {
         let Some(lab) = lab(2, config.totem("ip_dscp: 46")) else { return };
         let rule = |test| format!("add rule netdev lab loss udp dport 5405 {family} dscp {test} 46 counter\n");

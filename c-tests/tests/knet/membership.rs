@@ -26,15 +26,18 @@ fn kills_and_restarts(engines: [Engine; 3]) {
     cluster.group.check();
 }
 
-pub fn kills_and_restarts_beside_one_corosync() {
+#[test]
+fn kills_and_restarts_beside_one_corosync() {
     kills_and_restarts([Evensong, Corosync, Evensong]);
 }
 
-pub fn kills_and_restarts_beside_two_corosyncs() {
+#[test]
+fn kills_and_restarts_beside_two_corosyncs() {
     kills_and_restarts([Corosync, Evensong, Corosync]);
 }
 
-pub fn rolling_replacement_in_both_directions() {
+#[test]
+fn rolling_replacement_in_both_directions() {
     let Some(mut cluster) = Cluster::form(&[Corosync; 3], config(&[0, 1])) else { return };
     cluster.load();
     for engine in [Evensong, Corosync] {
@@ -58,7 +61,8 @@ pub fn rolling_replacement_in_both_directions() {
     cluster.assert_undisturbed();
 }
 
-pub fn a_reload_adds_and_removes_a_node() {
+#[test]
+fn a_reload_adds_and_removes_a_node() {
     let pair = config(&[0, 1]).members(&[1, 2]);
     let Some(lab) = lab(3, pair.clone()) else { return };
     let mut cluster = Cluster::start(lab, &[Evensong, Corosync]);
@@ -77,7 +81,8 @@ pub fn a_reload_adds_and_removes_a_node() {
 }
 
 /// How Proxmox VE builds a cluster.
-pub fn a_single_node_grows_into_a_cluster() {
+#[test]
+fn a_single_node_grows_into_a_cluster() {
     let Some(lab) = lab(2, config(&[0, 1]).members(&[1])) else { return };
     let mut cluster = Cluster::start(lab, &[Evensong]);
     cluster.lab.reload(config(&[0, 1]));
@@ -87,7 +92,8 @@ pub fn a_single_node_grows_into_a_cluster() {
     cluster.assert_undisturbed();
 }
 
-pub fn case_b69_an_address_and_a_name_appear_after_the_start() {
+#[test]
+fn case_b69_an_address_and_a_name_appear_after_the_start() {
     let Some(lab) = lab(3, config(&[0])) else { return };
     lab.node(2).shell("ip addr del 10.88.0.2/24 dev eth0");
     lab.node(3).write("/etc/corosync/corosync.conf", config(&[0]).text(3).replace("10.88.0.2", "late"));
@@ -102,7 +108,8 @@ pub fn case_b69_an_address_and_a_name_appear_after_the_start() {
 }
 
 /// The files keep their default timers. Only the logging and the scheduling class are the lab's.
-pub fn files_of_cluster_tools_start_and_join_corosync() {
+#[test]
+fn files_of_cluster_tools_start_and_join_corosync() {
     const LAB: &str = "logging {\n  to_stderr: yes\n  to_syslog: no\n}\nsystem {\n  sched_rr: no\n}\n";
     let start = |file: &str| {
         let lab = lab(2, config(&[0]))?;

@@ -46,7 +46,8 @@ fn assert_same([reference, ours]: &[Cluster; 2]) {
     }
 }
 
-pub fn links_are_shown_and_logged_as_by_corosync() {
+#[test]
+fn links_are_shown_and_logged_as_by_corosync() {
     let form = |first| Cluster::form(&[first, Evensong, Evensong], config(&[0, 1]).link_ipv6(1));
     let [Some(reference), Some(ours)] = [Corosync, Evensong].map(form) else { return };
     // corosync shows all addresses in the family of the first.
@@ -76,7 +77,8 @@ pub fn links_are_shown_and_logged_as_by_corosync() {
     assert_same(&both);
 }
 
-pub fn counters_match_the_peer_and_can_be_tracked_and_cleared() {
+#[test]
+fn counters_match_the_peer_and_can_be_tracked_and_cleared() {
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config(&[0])) else { return };
     cluster.group.talk(&[0, 1], 50, 100_000);
     cluster.progress(30);
@@ -112,7 +114,8 @@ pub fn counters_match_the_peer_and_can_be_tracked_and_cleared() {
     assert!(ours("rx_data_bytes") < bytes / 4 && handle("tx_crypt_packets") < sealed / 4);
 }
 
-pub fn notifyd_reports_links_including_those_of_a_reload() {
+#[test]
+fn notifyd_reports_links_including_those_of_a_reload() {
     let Some(cluster) = Cluster::form(&[Evensong; 2], config(&[0, 1])) else { return };
     let programs = [stage::usr().join("sbin/corosync-notifyd"), "corosync-notifyd".into()];
     let listeners = programs.map(|program| cluster.node(1).client(program).args(["-f", "-o"]).spawn());

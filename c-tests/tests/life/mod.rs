@@ -47,11 +47,16 @@ pub fn number(line: &str, word: &str) -> u64 {
     found.unwrap_or_else(|| panic!("no number behind {word:?} in {line:?}"))
 }
 
+/// A timeout for what normally takes a moment. Only a fault reaches it, even on a busy machine.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
+/// The shortest stall of the host that a limit of a second or more does not allow for.
+pub const STALL: Duration = Duration::from_millis(500);
+
 /// Waits until something holds; panics with what it waited for.
-pub fn until(what: &str, patience: Duration, mut holds: impl FnMut() -> bool) -> Duration {
+pub fn until(what: &str, mut holds: impl FnMut() -> bool) -> Duration {
     let began = Instant::now();
     while !holds() {
-        assert!(began.elapsed() < patience, "waited {patience:?} in vain until {what}");
+        assert!(began.elapsed() < TIMEOUT, "waited {TIMEOUT:?} in vain until {what}");
         std::thread::sleep(Duration::from_millis(5));
     }
     began.elapsed()
@@ -61,7 +66,7 @@ pub fn until(what: &str, patience: Duration, mut holds: impl FnMut() -> bool) ->
 pub fn logged(daemon: &Daemon, text: &str) {
     let began = Instant::now();
     while !daemon.log().contains(text) {
-        assert!(began.elapsed() < Duration::from_secs(10), "{text:?} is not logged:\n{}", daemon.log());
+        assert!(began.elapsed() < TIMEOUT, "{text:?} is not logged:\n{}", daemon.log());
         std::thread::sleep(Duration::from_millis(5));
     }
 }

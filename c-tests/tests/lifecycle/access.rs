@@ -97,7 +97,7 @@ fn uidgid_lets_a_user_or_a_group_in_at_start_and_later() {
     let text = std::fs::read_to_string(daemon.config_path()).expect("it was written by the test");
     std::fs::write(daemon.config_path(), text.replace("gid: 65534", "uid: 65533")).expect("it is ours");
     daemon.signal(Signal::SIGHUP);
-    until("the other one is let in", Duration::from_secs(5), || connect(&daemon, &other).stdout == "open 1\n");
+    until("the other one is let in", || connect(&daemon, &other).stdout == "open 1\n");
     assert_eq!(connect(&daemon, &STRANGER).stdout, "initialize 11\nopen 0\n");
 }
 

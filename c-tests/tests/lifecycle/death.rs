@@ -13,32 +13,35 @@ use crate::life::{config, cpu_seconds, finish, member, program, until};
 const NOTICE: Duration = Duration::from_secs(2);
 
 #[test]
-fn case_b11_a_killed_daemon_is_noticed_by_every_kind_of_wait_and_the_next_one_is_found() {
-    let mut daemon = Daemon::start();
-    let ways = ["blocked", "polling", "calling", "sending", "zerocopy", "evs", "later"];
-    let start = |way: &&str| daemon.client(&program("life/gone.c")).arg(way).timeout(Duration::from_secs(30)).spawn();
-    let mut programs: Vec<Running> = ways.iter().map(start).collect();
-    programs.iter_mut().for_each(|program| drop(program.expect_line("ready")));
-    std::thread::sleep(Duration::from_millis(100)); // all of them wait
-    daemon.kill();
-    let killed = Instant::now();
-    for (program, way) in programs.iter_mut().zip(ways) {
-        if way == "later" {
-            program.say("now");
+fn case_b11_timed_a_killed_daemon_is_noticed_by_every_kind_of_wait_and_the_next_one_is_found() {
+    c_tests::timed(crate::life::STALL, || {
+        let mut daemon = Daemon::start();
+        let ways = ["blocked", "polling", "calling", "sending", "zerocopy", "evs", "later"];
+        let start =
+            |way: &&str| daemon.client(&program("life/gone.c")).arg(way).timeout(Duration::from_secs(30)).spawn();
+        let mut programs: Vec<Running> = ways.iter().map(start).collect();
+        programs.iter_mut().for_each(|program| drop(program.expect_line("ready")));
+        std::thread::sleep(Duration::from_millis(100)); // all of them wait
+        daemon.kill();
+        let killed = Instant::now();
+        for (program, way) in programs.iter_mut().zip(ways) {
+            if way == "later" {
+                program.say("now");
+            }
+            assert_eq!(program.expect_line("gone"), "gone 2", "{way}");
+            assert!(killed.elapsed() < NOTICE, "{way}: {:?}", killed.elapsed());
         }
-        assert_eq!(program.expect_line("gone"), "gone 2", "{way}");
-        assert!(killed.elapsed() < NOTICE, "{way}: {:?}", killed.elapsed());
-    }
-    // Without a daemon they try again and again, and must not spin.
-    let before: f64 = programs.iter().map(|program| cpu_seconds(program.pid())).sum();
-    std::thread::sleep(Duration::from_millis(500));
-    let used = programs.iter().map(|program| cpu_seconds(program.pid())).sum::<f64>() - before;
-    assert!(used < 1.0, "{used} s of processor time in half a second of waiting");
-    daemon.restart();
-    for (program, way) in programs.into_iter().zip(ways) {
-        let done = program.finish();
-        assert!(done.code() == Some(0) && done.stdout.contains("again\n"), "{way}: {}{}", done.stdout, done.stderr);
-    }
+        // Without a daemon they try again and again, and must not spin.
+        let before: f64 = programs.iter().map(|program| cpu_seconds(program.pid())).sum();
+        std::thread::sleep(Duration::from_millis(500));
+        let used = programs.iter().map(|program| cpu_seconds(program.pid())).sum::<f64>() - before;
+        assert!(used < 1.0, "{used} s of processor time in half a second of waiting");
+        daemon.restart();
+        for (program, way) in programs.into_iter().zip(ways) {
+            let done = program.finish();
+            assert!(done.code() == Some(0) && done.stdout.contains("again\n"), "{way}: {}{}", done.stdout, done.stderr);
+        }
+    });
 }
 
 #[test]
@@ -57,18 +60,20 @@ fn case_b03_calls_wait_for_a_frozen_daemon_without_spinning_and_then_succeed() {
 }
 
 #[test]
-fn case_b03_calls_that_wait_for_a_frozen_daemon_fail_when_it_is_killed() {
-    let mut daemon = Daemon::start();
-    let mut programs = frozen(&mut daemon);
-    std::thread::sleep(Duration::from_millis(300)); // they wait
-    daemon.kill();
-    let killed = Instant::now();
-    for program in &mut programs {
-        let codes = program.expect_line("codes");
-        // evs_initialize says 6 where there is no daemon.
-        assert!(codes.starts_with("codes 2 2") || codes == "codes 2 6", "{codes}");
-        assert!(killed.elapsed() < NOTICE, "{:?}", killed.elapsed());
-    }
+fn case_b03_timed_calls_that_wait_for_a_frozen_daemon_fail_when_it_is_killed() {
+    c_tests::timed(crate::life::STALL, || {
+        let mut daemon = Daemon::start();
+        let mut programs = frozen(&mut daemon);
+        std::thread::sleep(Duration::from_millis(300)); // they wait
+        daemon.kill();
+        let killed = Instant::now();
+        for program in &mut programs {
+            let codes = program.expect_line("codes");
+            // evs_initialize says 6 where there is no daemon.
+            assert!(codes.starts_with("codes 2 2") || codes == "codes 2 6", "{codes}");
+            assert!(killed.elapsed() < NOTICE, "{:?}", killed.elapsed());
+        }
+    });
 }
 
 /// Five programs that connect to a daemon that is stopped, five that were connected before.
@@ -91,45 +96,49 @@ fn frozen(daemon: &mut Daemon) -> Vec<Running> {
 }
 
 #[test]
-fn a_killed_client_is_reported_as_procdown_at_once() {
-    let daemon = Daemon::start();
-    let mut watcher = member(&daemon, &["pair"]);
-    for args in [&["pair"][..], &["pair", "send=1000", "quiet=1"], &["pair", "deaf=1"]] {
-        let mut victim = member(&daemon, args);
-        let pid = victim.pid();
-        assert_eq!(watcher.expect_line("member"), format!("member {pid}"));
-        assert!(victim.signal(Signal::SIGKILL));
-        let killed = Instant::now();
-        assert_eq!(watcher.expect_line("left"), format!("left {pid} 5"), "5 is CPG_REASON_PROCDOWN");
-        assert!(killed.elapsed() < Duration::from_secs(1), "{:?}", killed.elapsed());
-    }
-    // One that leaves properly is not mistaken for it: finalize without leave is a procdown, too,
-    // as in the original; what it sent before counts.
-    let polite = member(&daemon, &["pair", "send=100", "count=500"]);
-    let pid = polite.pid();
-    watcher.expect_line("member");
-    assert_eq!(finish(polite), 500);
-    assert_eq!(watcher.expect_line("left"), format!("left {pid} 5"));
+fn timed_a_killed_client_is_reported_as_procdown_at_once() {
+    c_tests::timed(crate::life::STALL, || {
+        let daemon = Daemon::start();
+        let mut watcher = member(&daemon, &["pair"]);
+        for args in [&["pair"][..], &["pair", "send=1000", "quiet=1"], &["pair", "deaf=1"]] {
+            let mut victim = member(&daemon, args);
+            let pid = victim.pid();
+            assert_eq!(watcher.expect_line("member"), format!("member {pid}"));
+            assert!(victim.signal(Signal::SIGKILL));
+            let killed = Instant::now();
+            assert_eq!(watcher.expect_line("left"), format!("left {pid} 5"), "5 is CPG_REASON_PROCDOWN");
+            assert!(killed.elapsed() < Duration::from_secs(1), "{:?}", killed.elapsed());
+        }
+        // One that leaves properly is not mistaken for it: finalize without leave is a procdown, too,
+        // as in the original; what it sent before counts.
+        let polite = member(&daemon, &["pair", "send=100", "count=500"]);
+        let pid = polite.pid();
+        watcher.expect_line("member");
+        assert_eq!(finish(polite), 500);
+        assert_eq!(watcher.expect_line("left"), format!("left {pid} 5"));
+    });
 }
 
 #[test]
-fn busy_members_that_die_together_hold_up_nobody() {
-    let daemon = Daemon::start();
-    let mut watcher = member(&daemon, &["busy"]);
-    for round in 0..8 {
-        let flood = ["busy", "send=60000", "quiet=1"];
-        let mut victims = [member(&daemon, &flood), member(&daemon, &flood)];
-        for _ in &victims {
-            watcher.expect_line("member");
+fn timed_busy_members_that_die_together_hold_up_nobody() {
+    c_tests::timed(crate::life::STALL, || {
+        let daemon = Daemon::start();
+        let mut watcher = member(&daemon, &["busy"]);
+        for round in 0..8 {
+            let flood = ["busy", "send=60000", "quiet=1"];
+            let mut victims = [member(&daemon, &flood), member(&daemon, &flood)];
+            for _ in &victims {
+                watcher.expect_line("member");
+            }
+            std::thread::sleep(Duration::from_millis(200 + round * 30)); // each waits for the other now and then
+            let killed = Instant::now();
+            assert!(victims.iter_mut().all(|victim| victim.signal(Signal::SIGKILL)));
+            for _ in &victims {
+                watcher.expect_line("left");
+            }
+            assert!(killed.elapsed() < NOTICE, "{:?}", killed.elapsed());
         }
-        std::thread::sleep(Duration::from_millis(200 + round * 30)); // each waits for the other now and then
-        let killed = Instant::now();
-        assert!(victims.iter_mut().all(|victim| victim.signal(Signal::SIGKILL)));
-        for _ in &victims {
-            watcher.expect_line("left");
-        }
-        assert!(killed.elapsed() < NOTICE, "{:?}", killed.elapsed());
-    }
+    });
 }
 
 #[test]
@@ -162,7 +171,7 @@ fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
             _ => assert!(client.signal(Signal::SIGTERM)),
         }
     }
-    until("all descriptors are closed", Duration::from_secs(5), || daemon.descriptors() <= before.1);
+    until("all descriptors are closed", || daemon.descriptors() <= before.1);
     assert_eq!(shared_memory(), before.0);
     let mut clients = daemon.client(&idle).args(["15", "5"]).spawn();
     clients.expect_line("open 20");
@@ -170,7 +179,7 @@ fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
     daemon.restart();
     assert!(clients.finish().code().is_some());
     assert_eq!(shared_memory(), before.0);
-    until("a fresh daemon has as few descriptors", Duration::from_secs(5), || daemon.descriptors() <= before.1);
+    until("a fresh daemon has as few descriptors", || daemon.descriptors() <= before.1);
     // Switches that do not start a daemon leave nothing either.
     let run = daemon.dir().join("other");
     for switch in ["-v", "-X"] {

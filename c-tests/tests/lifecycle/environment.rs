@@ -62,7 +62,7 @@ fn case_a17_readiness_reaches_an_abstract_socket() {
     let daemon = Setup::default().prepare();
     let name = daemon.dir().display().to_string();
     let socket = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).expect("a name")).expect("bind");
-    socket.set_read_timeout(Some(Duration::from_secs(20))).expect("a timeout");
+    socket.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout");
     let notifyd = daemon.client(&stage::usr().join("sbin/corosync-notifyd")).args(["-f", "-o", "-n"]);
     let _running = [daemon.program_line(), notifyd].map(|program| {
         let running = program.env("NOTIFY_SOCKET", format!("@{name}")).spawn();

@@ -47,7 +47,7 @@ fn case_s4_the_default_instance_writes_and_locks_the_pid_file_of_corosync() {
     node.start(Evensong);
     assert_eq!(node.shell("cat /proc/$(cat /run/corosync.pid)/comm"), "evensongd\n");
     node.shell("/etc/init.d/corosync status");
-    assert_eq!(node.program(Corosync.path()).arg("-f").run().code(), Some(18));
+    assert_eq!(node.program(Corosync.path()).corosync_peer().arg("-f").run().code(), Some(18));
     assert!(node.stop().0.success() && !node.path(PID_FILE).exists());
 
     // The file is optional: an unprivileged daemon cannot create it.

@@ -11,8 +11,6 @@ use nix::sys::signal::Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGWINC
 
 use crate::life::{logged, until};
 
-const TIMEOUT: Duration = Duration::from_secs(20);
-
 /// A daemon whose event loop fails on SIGWINCH.
 fn faulty(fault: &str) -> Setup {
     let shim = compile_as(&source("life/fault.c"), "shared", |command| _ = command.args(["-shared", "-fPIC"]));
@@ -29,7 +27,7 @@ fn with_watchdog(setup: Setup, config: &str) -> Daemon {
     let mut daemon = setup.config(&config).prepare();
     fs::write(daemon.dir().join("watchdog"), "").expect("write");
     daemon.restart();
-    until("the first keepalive", TIMEOUT, || keepalives(&daemon) > 0);
+    until("the first keepalive", || keepalives(&daemon) > 0);
     daemon
 }
 
@@ -50,7 +48,7 @@ fn case_a08_keepalives_stop_as_soon_as_the_loop_hangs() {
     std::thread::sleep(Duration::from_millis(1100));
     assert!(keepalives(&daemon) <= limit, "{} keepalives, at most {limit} expected", keepalives(&daemon));
     fs::write(resume, "").expect("write");
-    until("keepalives resume", TIMEOUT, || keepalives(&daemon) > limit);
+    until("keepalives resume", || keepalives(&daemon) > limit);
 }
 
 #[test]
@@ -101,7 +99,7 @@ fn case_a15_fatal_signals_leave_a_blackbox() {
         // A fault within one of the last log calls of the start would keep the lock that the report needs.
         logged(&daemon, "Ready for clients");
         let state = format!("/proc/{}/stat", daemon.pid());
-        until("the event loop sleeps", TIMEOUT, || fs::read_to_string(&state).is_ok_and(|stat| stat.contains(") S ")));
+        until("the event loop sleeps", || fs::read_to_string(&state).is_ok_and(|stat| stat.contains(") S ")));
         daemon.signal(if fault.is_empty() { signal } else { SIGWINCH });
         assert_eq!(daemon.wait().signal(), Some(signal as i32), "{fault}");
         let shown = Program::new(stage::usr().join("bin/corosync-blackbox")).arg(daemon.dir().join("fdata")).run();

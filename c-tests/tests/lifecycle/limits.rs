@@ -101,7 +101,7 @@ fn case_b87_without_descriptors_new_connections_are_refused_and_nobody_spins() {
     let used = cpu_seconds(daemon.pid()) - before;
     assert!(used < 0.5, "{used} s of processor time in one second with all descriptors in use");
     drop(many);
-    until("there is room again", Duration::from_secs(5), || open(&daemon, 3) == "open 3\n");
+    until("there is room again", || open(&daemon, 3) == "open 3\n");
     assert!(finish(witness) > 0);
 }
 
@@ -151,7 +151,7 @@ fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
         .env_remove("NOTIFY_SOCKET")
         .spawn();
     let socket = daemon.run_dir().join("ipc.sock");
-    until("its socket is there", Duration::from_secs(5), || socket.exists() || running.ended().is_some());
+    until("its socket is there", || socket.exists() || running.ended().is_some());
     assert!(running.ended().is_none(), "{}", running.complaints());
     // Root, and its own user.
     daemon.client(&program("harness/hello.c")).run().expect_success();
@@ -160,7 +160,7 @@ fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
     install(&own, &hello);
     daemon.client(&hello).under(&user).run().expect_success();
     assert!(running.signal(Signal::SIGTERM));
-    assert!(running.wait_within(Duration::from_secs(5)).is_some_and(|status| status.success()));
+    assert!(running.wait_within(Duration::from_secs(60)).is_some_and(|status| status.success()));
     daemon.kill();
 }
 

@@ -195,7 +195,8 @@ fn a_daemon_that_cannot_start_ends_though_nobody_reads_what_it_says() {
     while full.write(&[b'x'; 4096]).is_ok() {}
     full.set_nonblocking(false).expect("it can be set");
     let daemon = Setup::default().config(&GOOD.replace("nodeid: 2", "nodeid: 1")).prepare();
-    let mut process = std::process::Command::new(stage::daemon())
+    let mut process = c_tests::Program::new(stage::daemon())
+        .command()
         .args(["-f", "-c"])
         .arg(daemon.config_path())
         .env("EVENSONG_RUN_DIR", daemon.run_dir())

@@ -14,8 +14,6 @@ use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
 use crate::life::{logged, until};
 
-const PATIENCE: Duration = Duration::from_secs(20);
-
 /// The reader's end of a device that was made in the daemon's directory.
 struct Device(File);
 
@@ -51,14 +49,14 @@ fn start() -> (Daemon, Device) {
     let mut daemon = Setup::default().config(&config("")).prepare();
     let mut device = Device::new(daemon.dir());
     daemon.restart();
-    until("the watchdog is fed", PATIENCE, || device.eaten().starts_with(b"\0"));
+    until("the watchdog is fed", || device.eaten().starts_with(b"\0"));
     (daemon, device)
 }
 
 #[test]
 fn the_watchdog_is_fed_until_an_orderly_stop_disarms_it() {
     let (mut daemon, mut device) = start();
-    until("it is fed again", PATIENCE, || !device.eaten().is_empty());
+    until("it is fed again", || !device.eaten().is_empty());
     daemon.stop();
     assert_eq!(device.eaten().last(), Some(&b'V'), "{}", daemon.log());
 }

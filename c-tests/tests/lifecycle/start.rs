@@ -14,7 +14,7 @@ fn case_b85_ready_is_sent_once_and_only_when_clients_can_connect() {
     let hello = program("harness/hello.c");
     let path = daemon.dir().join("ready.sock");
     let socket = UnixDatagram::bind(&path).expect("the directory is ours");
-    socket.set_read_timeout(Some(Duration::from_secs(10))).expect("a timeout can be set");
+    socket.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout can be set");
     let mut running = daemon.program_line().env("NOTIFY_SOCKET", &path).spawn();
     let mut message = [0; 512];
     let count = socket.recv(&mut message).expect("a message comes");
@@ -24,7 +24,7 @@ fn case_b85_ready_is_sent_once_and_only_when_clients_can_connect() {
     let pid = std::fs::read_to_string(daemon.run_dir().join("evensongd.pid")).expect("the pid file is there");
     assert_eq!(pid.trim(), running.pid().to_string());
     assert!(running.signal(nix::sys::signal::Signal::SIGTERM));
-    assert!(running.wait_within(Duration::from_secs(5)).is_some_and(|status| status.success()));
+    assert!(running.wait_within(Duration::from_secs(60)).is_some_and(|status| status.success()));
     socket.set_nonblocking(true).expect("it can be set");
     while let Ok(count) = socket.recv(&mut message) {
         assert!(!message[..count].windows(7).any(|part| part == b"READY=1"), "ready twice");
@@ -43,7 +43,7 @@ fn a_join_succeeds_soon_after_the_start() {
             if daemon.client(&hello).run().code() == Some(0) {
                 break;
             }
-            assert!(began.elapsed() < Duration::from_secs(5), "no join in five seconds");
+            assert!(began.elapsed() < crate::life::TIMEOUT, "no join succeeds");
         }
         best = best.min(began.elapsed());
     }
@@ -85,7 +85,7 @@ fn the_log_goes_where_the_file_says() {
     let mut daemon = Setup::default().config(&text).under(&OTHER_SYSTEM_LOG).prepare();
     let dir = daemon.dir().to_owned();
     let system_log = UnixDatagram::bind(dir.join("syslog")).expect("the directory is ours");
-    system_log.set_read_timeout(Some(Duration::from_secs(10))).expect("a timeout can be set");
+    system_log.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout can be set");
     daemon.restart();
     let mut message = [0; 1024];
     let count = system_log.recv(&mut message).expect("the start is logged");
@@ -93,7 +93,7 @@ fn the_log_goes_where_the_file_says() {
     // Facility 19, severity 5.
     assert!(first.starts_with("<157>") && first.contains("evensongd["), "{first}");
     assert!(first.contains("starting up"), "{first}");
-    until("the file has it too", Duration::from_secs(5), || {
+    until("the file has it too", || {
         std::fs::read_to_string(dir.join("log")).is_ok_and(|text| text.contains("Ready for clients"))
     });
     assert_eq!(daemon.log(), "");
@@ -108,7 +108,7 @@ fn why_it_does_not_start_is_in_the_system_log() {
     let text = c_tests::daemon::CONFIG.replace("version: 2", "version: 3");
     let daemon = Setup::default().config(&text).under(&OTHER_SYSTEM_LOG).prepare();
     let system_log = UnixDatagram::bind(daemon.dir().join("syslog")).expect("the directory is ours");
-    system_log.set_read_timeout(Some(Duration::from_secs(10))).expect("a timeout can be set");
+    system_log.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout can be set");
     assert_eq!(daemon.program_line().run().code(), Some(8));
     let mut message = [0; 1024];
     let count = system_log.recv(&mut message).expect("the reason is logged");
@@ -139,7 +139,7 @@ fn in_the_background_the_first_process_ends_when_clients_can_connect() {
     if let Ok(pid) = pid.trim().parse() {
         // It may have ended by itself; the checks below tell.
         let _told = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGTERM);
-        until("it has ended", Duration::from_secs(5), || !Path::new(&format!("/proc/{pid}")).exists());
+        until("it has ended", || !Path::new(&format!("/proc/{pid}")).exists());
     }
     assert!(status.success(), "{status}");
     answer.expect_success();
@@ -174,7 +174,7 @@ fn in_the_background_it_starts_while_no_name_server_answers() {
     if let Ok(pid) = pid.trim().parse() {
         // It may have ended by itself; the check below tells.
         let _told = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGTERM);
-        until("it has ended", Duration::from_secs(5), || !Path::new(&format!("/proc/{pid}")).exists());
+        until("it has ended", || !Path::new(&format!("/proc/{pid}")).exists());
     }
     assert!(status.success(), "{status}");
 }

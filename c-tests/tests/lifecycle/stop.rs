@@ -24,7 +24,8 @@ fn stops_on(signal: Signal) {
     let mut crowd = crowd(&daemon);
     std::thread::sleep(Duration::from_millis(300)); // a queue before it
     daemon.signal(signal);
-    let took = until("the daemon ends", Duration::from_secs(5), || !daemon.is_running());
+    let took = until("the daemon ends", || !daemon.is_running());
+    assert!(took < Duration::from_secs(5), "{signal}: {took:?}");
     assert!(daemon.wait().success(), "{signal} is how it is stopped, not a failure");
     c_tests::note(&format!("{signal}: {} ms with 50 idle, 5 sending, 1 stopped client", took.as_millis()));
     logged(&daemon, signal.as_str());
@@ -37,28 +38,36 @@ fn stops_on(signal: Signal) {
 }
 
 #[test]
-fn case_b85_stops_within_five_seconds_on_term() {
-    stops_on(Signal::SIGTERM);
+fn case_b85_timed_stops_within_five_seconds_on_term() {
+    c_tests::timed(crate::life::STALL, || {
+        stops_on(Signal::SIGTERM);
+    });
 }
 
 #[test]
-fn case_b85_stops_within_five_seconds_on_int() {
-    stops_on(Signal::SIGINT);
+fn case_b85_timed_stops_within_five_seconds_on_int() {
+    c_tests::timed(crate::life::STALL, || {
+        stops_on(Signal::SIGINT);
+    });
 }
 
 #[test]
-fn case_b85_stops_within_five_seconds_on_quit() {
-    stops_on(Signal::SIGQUIT);
+fn case_b85_timed_stops_within_five_seconds_on_quit() {
+    c_tests::timed(crate::life::STALL, || {
+        stops_on(Signal::SIGQUIT);
+    });
 }
 
 #[test]
-fn case_b85_a_stop_ends_with_success() {
-    let mut daemon = Setup::default().config(&config("reader_timeout_ms: 60000")).start();
-    let _deaf = member(&daemon, &["held", "deaf=1"]);
-    let _sending = member(&daemon, &["held", "send=100000", "quiet=1"]);
-    std::thread::sleep(Duration::from_millis(300)); // senders are held back for the one who does not read
-    let (status, took) = daemon.stop();
-    assert!(status.success() && took < Duration::from_secs(5), "{status} after {took:?}");
+fn case_b85_timed_a_stop_ends_with_success() {
+    c_tests::timed(crate::life::STALL, || {
+        let mut daemon = Setup::default().config(&config("reader_timeout_ms: 60000")).start();
+        let _deaf = member(&daemon, &["held", "deaf=1"]);
+        let _sending = member(&daemon, &["held", "send=100000", "quiet=1"]);
+        std::thread::sleep(Duration::from_millis(300)); // senders are held back for the one who does not read
+        let (status, took) = daemon.stop();
+        assert!(status.success() && took < Duration::from_secs(5), "{status} after {took:?}");
+    });
 }
 
 #[test]
@@ -90,17 +99,17 @@ fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
             if early.complaints().contains("Ready for clients") {
                 break None;
             }
-            assert!(began.elapsed() < Duration::from_secs(6), "neither: {}", early.complaints());
+            assert!(began.elapsed() < crate::life::TIMEOUT, "neither: {}", early.complaints());
             std::thread::sleep(Duration::from_millis(2));
         };
         match refused {
             Some(status) => assert_eq!(status.code(), Some(18), "{}", early.complaints()),
             None => {
                 assert!(early.signal(Signal::SIGTERM));
-                assert!(early.wait_within(Duration::from_secs(5)).is_some_and(|status| status.success()));
+                assert!(early.wait_within(Duration::from_secs(60)).is_some_and(|status| status.success()));
             }
         }
-        until("the first has ended", Duration::from_secs(5), || !daemon.is_running());
+        until("the first has ended", || !daemon.is_running());
         daemon.restart();
     }
 }

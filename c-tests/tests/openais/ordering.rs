@@ -84,7 +84,7 @@ fn cpg_clients_of_all_dialects_record_identical_streams() {
     }
     let libqb = compile(&source("lab/member.c"), Against::System);
     for node in &lab.nodes()[1..] {
-        group.add_program(node, node.program(&libqb).env_remove("LD_LIBRARY_PATH"));
+        group.add_program(node, node.program(&libqb).corosync_peer());
     }
     let members: Vec<usize> = (0..3 + clients.len() + 2).collect();
     partition(&lab, &mut group, &members);

@@ -52,6 +52,7 @@ fn examples_and_type_names_compile_with_the_headers_of_corosync() {
             format!("#include <stddef.h>\n#include <corosync/corotypes.h>\n#include <corosync/{header}.h>\n");
         fs::write(&path, includes + &variables(prefix)).expect("a file");
         let mut command = compile::compiler(false);
+        c_tests::decoys::lift(&mut command);
         command.arg("-fsyntax-only").arg(&path);
         compile::run(command, &path);
     }

@@ -26,7 +26,7 @@ fn single(settings: &str) -> Option<Lab> {
 
 /// A program with the system's libraries. Should it load ours, they find no daemon.
 fn debian(node: &Node, path: impl AsRef<OsStr>) -> Program {
-    let program = node.program(path).env_remove("LD_LIBRARY_PATH").env("EVENSONG_RUN_DIR", "/nonexistent");
+    let program = node.program(path).corosync_peer().env("EVENSONG_RUN_DIR", "/nonexistent");
     program.timeout(Duration::from_secs(90))
 }
 

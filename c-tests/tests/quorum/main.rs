@@ -64,13 +64,14 @@ fn view_unless(lab: &Lab, numbers: &[usize], give_up: impl Fn() -> bool) -> Opti
             return None;
         }
         assert!(Instant::now() < deadline, "{numbers:?} do not agree:\n{}", seen.join("\n"));
+        std::thread::sleep(Duration::from_millis(100));
     }
 }
 
 /// Has all nodes read a file with other votes; `number` is asked.
 fn reload(lab: &Lab, number: usize, more: &str) -> String {
     lab.configure(config(more));
-    lab.node(number).client("corosync-cfgtool").arg("-R").run().expect_success();
+    lab.node(number).client("/usr/sbin/corosync-cfgtool").arg("-R").run().expect_success();
     view(lab, &[1, 2, 3])
 }
 
@@ -89,7 +90,7 @@ fn steps(engines: [Engine; 3], next: Engine) -> Option<Vec<String>> {
     for (dies, left) in [(1, [2, 3]), (2, [1, 3]), (3, [1, 2])] {
         let node = lab.node(dies);
         if dies == 3 && Engine::Corosync.is_installed() {
-            node.client("corosync-cfgtool").arg("-H").run().expect_success();
+            node.client("/usr/sbin/corosync-cfgtool").arg("-H").run().expect_success();
             assert!(node.ends().success());
         }
         node.kill();

@@ -35,7 +35,7 @@ fn device_on(lab: &Lab, number: usize) -> Running {
     serve(lab, number, "corosync-qdevice -f")
 }
 
-const STATUS: &str = "corosync-quorumtool -s";
+const STATUS: &str = "/usr/sbin/corosync-quorumtool -s";
 
 /// Separates nodes 1 and 2, and returns the one that keeps quorum. At no time may both be quorate alone.
 fn only_survivor(lab: &Lab, cut: impl FnOnce()) -> usize {
@@ -88,7 +88,7 @@ fn half_of_the_nodes(engine: Engine) {
     let Some((lab, mut arbiter, mut devices)) = arbitrated(engine, 2, with_device(2, "ffsplit", 1)) else { return };
     let whole = ["Nodes: 2", "Expected votes: 3", "Total votes: 3", "Flags: Quorate Qdevice"];
     see(&lab, 1, STATUS, &whole);
-    see(&lab, 2, "corosync-quorumtool -l -i", &["1 1 A,V,NMW", "2 1 A,V,NMW", "0 1 Qdevice"]);
+    see(&lab, 2, "/usr/sbin/corosync-quorumtool -l -i", &["1 1 A,V,NMW", "2 1 A,V,NMW", "0 1 Qdevice"]);
     if engine == Engine::Evensong {
         on_our_libraries(&lab, 1);
     }

@@ -102,12 +102,12 @@ fn sbd_watches_the_cluster_and_takes_its_poison() {
     let start = |number| serve(&lab, number, &format!("sbd -d {disk} -W -W -P -D -p /run/sbd.pid watch"));
     let _running: Vec<Running> = (1..=3).map(start).collect();
     see(&lab, 1, &format!("sbd -d {disk} list"), &["node1 clear", "node2 clear", "node3 clear"]);
-    see(&lab, 1, "corosync-cpgtool -e", &["sbd:cluster", "1 (10.88.0.1)", "2 (10.88.0.2)", "3 (10.88.0.3)"]);
+    see(&lab, 1, "/usr/sbin/corosync-cpgtool -e", &["sbd:cluster", "1 (10.88.0.1)", "2 (10.88.0.2)", "3 (10.88.0.3)"]);
     on_our_libraries(&lab, 1);
     // It clears its slot once more when it begins to watch, so it is told until it hears. Then the node
     // restarts itself, which here ends all that runs on it.
     let _sender = serve(&lab, 1, &format!("sh -c 'while :; do timeout 2 sbd -d {disk} message node2 reset; done'"));
-    see(&lab, 1, "corosync-quorumtool -s", &["Nodes: 2", "Quorate: Yes"]);
+    see(&lab, 1, "/usr/sbin/corosync-quorumtool -s", &["Nodes: 2", "Quorate: Yes"]);
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn notifyd_tells_of_quorum_nodes_and_clients() {
         return;
     }
     let Some(lab) = cluster(Engine::Evensong, 3, 3, quorum("")) else { return };
-    let notifyd = serve(&lab, 1, "corosync-notifyd -f -o -l");
+    let notifyd = serve(&lab, 1, "/usr/sbin/corosync-notifyd -f -o -l");
     let told = |what: &str| {
         let deadline = Instant::now() + PATIENCE;
         while !notifyd.complaints().contains(what) {
@@ -126,7 +126,7 @@ fn notifyd_tells_of_quorum_nodes_and_clients() {
     };
     told("node1[1] is now quorate");
     on_our_libraries(&lab, 1);
-    assert!(shown(&lab, 1, "corosync-quorumtool -s").contains("Quorate: Yes"));
+    assert!(shown(&lab, 1, "/usr/sbin/corosync-quorumtool -s").contains("Quorate: Yes"));
     told(".corosync-quorum is now connected to corosync");
     told(".corosync-quorum is now disconnected from corosync");
     lab.node(3).kill();

@@ -55,7 +55,10 @@ fn a_resource_runs_moves_and_stops_without_quorum() {
     assert_eq!(shown(&lab, 2, "crm_node -l"), "1 node1 member 2 node2 member 3 node3 member");
     assert_eq!(shown(&lab, 2, "crm_node -p"), "node1 node2 node3");
     assert_eq!(shown(&lab, 2, "crm_node -q"), "1");
-    assert!(shown(&lab, 2, "corosync-cfgtool -H").contains("Could not shutdown (error = 10)"), "pacemaker objects");
+    assert!(
+        shown(&lab, 2, "/usr/sbin/corosync-cfgtool -H").contains("Could not shutdown (error = 10)"),
+        "pacemaker objects"
+    );
 
     let first = home(&lab, 1).expect("it was started");
     let (other, third) = (first % 3 + 1, (first + 1) % 3 + 1);

@@ -57,6 +57,9 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
     let output = into.join(name);
     fs::create_dir_all(into).map_err(|e| format!("{}: {e}", into.display()))?;
     let mut command = compiler.to_command();
+    if !matches!(headers, Headers::System) {
+        evensong_lab::decoys::guard(&mut command);
+    }
     command.arg("-o").arg(&output).arg(&source).arg("-Wl,--as-needed").arg("-I").arg(sources);
     match (headers, old) {
         (Headers::Staged(usr), Some((_, number, headers, library))) => {

@@ -64,9 +64,8 @@ fn form(nodes: usize, engine: Engine) -> Result<Lab, String> {
 fn rate(session: &Session, lab: &Lab, size: usize, seconds: f64) -> Result<f64, String> {
     // An installed evensong could shadow corosync's library. Without a run directory, ours fails instead of being measured.
     let program = lab.node(1).program(session.programs.join("cpgbench")).env("EVENSONG_RUN_DIR", "/nonexistent");
-    let program = program
-        .env_remove("LD_LIBRARY_PATH")
-        .args(format!("-d -j -s {size} {}", crate::target::duration(seconds)).split(' '));
+    let program =
+        program.corosync_peer().args(format!("-d -j -s {size} {}", crate::target::duration(seconds)).split(' '));
     let done = program.timeout(Duration::from_secs_f64(seconds + 60.0)).run();
     let result = serde_json::from_str::<Value>(&done.stdout).ok().filter(|_| done.code() == Some(0));
     result.and_then(|result| result["per_second"].as_f64()).ok_or_else(|| done.stderr.trim().to_owned())

@@ -108,7 +108,7 @@ impl Side {
         let program = self.environment.iter().fold(program, |program, (name, value)| program.env(name, value));
         match &self.libraries {
             Some(folder) => program.env("LD_LIBRARY_PATH", folder),
-            None => program.env_remove("LD_LIBRARY_PATH"),
+            None => program.corosync_peer(),
         }
     }
 
@@ -131,6 +131,9 @@ impl Side {
             None => command.env_remove("LD_LIBRARY_PATH"),
         };
         command.env("EVENSONG_RUN_DIR", &self.run_dir).envs(self.environment.clone()).process_group(0);
+        if self.libraries.is_some() {
+            evensong_lab::decoys::guard(command);
+        }
     }
 
     /// Starts the daemon; it may not answer yet.

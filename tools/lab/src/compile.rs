@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::OnceLock;
 use std::time::SystemTime;
 
-use crate::stage;
+use crate::{decoys, stage};
 
 /// The libraries that the original has too.
 const LIBRARIES: &[&str] = &["-lcpg", "-lcmap", "-lcfg", "-lsam", "-lquorum", "-lvotequorum", "-lcorosync_common"];
@@ -46,13 +46,14 @@ impl Against {
                 command.args(["-lutil", "-lrt", "-lpthread", "-lm", "-ldl"]);
             }
             Against::System => {
+                decoys::lift(command);
                 command.arg("-Wl,--as-needed").args(LIBRARIES).args(["-lqb", "-lpthread"]);
             }
         }
     }
 }
 
-/// The C compiler, with the options that the cc crate gives it for this target.
+/// The C compiler, with the options that the cc crate gives it for this target. It finds no file of an installed corosync.
 pub fn compiler(cpp: bool) -> Command {
     // Detecting it takes six processes, which is more work than most compilations here.
     static TOOLS: [OnceLock<cc::Tool>; 2] = [OnceLock::new(), OnceLock::new()];
@@ -62,7 +63,9 @@ pub fn compiler(cpp: bool) -> Command {
         build.target(target).host(target).opt_level(1).debug(true).warnings(true).cargo_metadata(false).cpp(cpp);
         build.out_dir(stage::scratch()).try_get_compiler().unwrap_or_else(|e| panic!("no compiler: {e}"))
     };
-    TOOLS[usize::from(cpp)].get_or_init(detect).to_command()
+    let mut command = TOOLS[usize::from(cpp)].get_or_init(detect).to_command();
+    decoys::guard(&mut command);
+    command
 }
 
 /// Compiles one C or C++ file into a program of the same name, unless that was done already. Headers

@@ -18,7 +18,7 @@ use crate::process::{Program, Running};
 use crate::stage;
 
 /// Longest start and longest stop.
-const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE: Duration = Duration::from_secs(60);
 /// The configuration that most tests want: that of the original's daemon in these tests, but for
 /// where things are. Tests share a machine with others: no real-time class, and nothing outside of
 /// the daemon's own directory, which `@DIR@` stands for.

@@ -5,22 +5,28 @@
 //!
 //! `stage` finds the built files, `compile` builds C clients, `process` runs one program, `daemon` evensong's daemon,
 //! `original` corosync, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice` is
-//! a seeded random number generator.
+//! a seeded random number generator. `decoys` hides an installed corosync from all of them, and `stall` watches the host.
 
 pub mod compile;
 pub mod daemon;
+pub mod decoys;
 pub mod dice;
 pub mod json;
 pub mod lab;
 pub mod observer;
 pub mod original;
+mod poll;
 pub mod process;
 pub mod stage;
+pub mod stall;
+
+use std::io::Write;
 
 pub use compile::{compile, Against};
 pub use daemon::{Daemon, Setup};
 pub use original::Original;
 pub use process::{Finished, Program, Running};
+pub use stall::timed;
 
 /// Ends a test early and says why, where `cargo test` shows it even for tests that pass.
 #[macro_export]
@@ -31,10 +37,16 @@ macro_rules! skip {
     }};
 }
 
-/// Reports that a test, or part of it, cannot run here. `tools/run-tests.sh` lists these reports at the end.
-/// Panics with `EVENSONG_REQUIRE_ALL=1`.
+/// Reports that a test, or part of it, cannot run here. `make test` names a file in `EVENSONG_SKIP_LOG`, from which it lists
+/// these reports at the end. Panics with `EVENSONG_REQUIRE_ALL=1`.
 pub fn skipped(why: &str) {
-    note(&format!("SKIPPED: {}", why.trim_end().replace('\n', "; ")));
+    let reason = why.trim_end().replace('\n', "; ");
+    note(&format!("SKIPPED: {reason}"));
+    if let Some(log) = std::env::var_os("EVENSONG_SKIP_LOG") {
+        let line = format!("{reason}: {}\n", test_name());
+        let file = std::fs::File::options().create(true).append(true).open(log);
+        file.and_then(|mut file| file.write_all(line.as_bytes())).expect("EVENSONG_SKIP_LOG names a writable file");
+    }
     assert!(
         std::env::var_os("EVENSONG_REQUIRE_ALL").is_none_or(|value| value != "1"),
         "EVENSONG_REQUIRE_ALL=1, but {why}"
@@ -44,8 +56,11 @@ pub fn skipped(why: &str) {
 /// Writes a line past the capture of test output: a test that did not run must not look like one
 /// that did.
 pub fn note(line: &str) {
-    use std::io::Write;
-    let name = std::thread::current().name().unwrap_or("test").to_owned();
+    let name = test_name();
     // One write on a line of its own: other tests and the harness print at the same time.
     let _written = std::io::stderr().write_all(format!("\n{name}: {line}\n").as_bytes());
+}
+
+fn test_name() -> String {
+    std::thread::current().name().unwrap_or("test").to_owned()
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use nix::fcntl::{Flock, FlockArg};
@@ -82,7 +82,7 @@ impl Original {
     /// Runs the daemon with the configuration of a directory, and waits until clients can connect.
     fn ready(dir: &TempDir) -> Running {
         let config = dir.path().join(CONFIG);
-        let program = Program::new(DAEMON).arg("-f").arg("-c").arg(&config).env_remove("LD_LIBRARY_PATH");
+        let program = Program::new(DAEMON).arg("-f").arg("-c").arg(&config).corosync_peer();
         let mut running = program.timeout(Duration::from_secs(600)).spawn();
         let deadline = Instant::now() + PATIENCE;
         while !running.complaints().contains(READY) {
@@ -105,7 +105,7 @@ impl Original {
 
     /// A program with the surroundings of a client of the original.
     pub fn client(&self, path: &Path) -> Program {
-        Program::new(path).env_remove("LD_LIBRARY_PATH").env_remove("EVENSONG_RUN_DIR")
+        Program::new(path).corosync_peer().env_remove("EVENSONG_RUN_DIR")
     }
 
     /// Its process id.
@@ -142,6 +142,11 @@ impl Drop for Original {
 fn shared_files() -> BTreeSet<String> {
     let entries = fs::read_dir(SHARED).into_iter().flatten().flatten();
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
+}
+
+/// One of corosync's commands, for a test that runs it on evensong's libraries or daemon.
+pub fn command(name: &str) -> PathBuf {
+    Path::new(DAEMON).with_file_name(name)
 }
 
 /// Says that a test cannot compare with the original, or fails where it must.

@@ -15,10 +15,11 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{kill, killpg, Signal};
 use nix::unistd::Pid;
 
+use crate::decoys;
 use crate::lab::Place;
 
 /// How long a program may run unless it is told otherwise.
-const PATIENCE: Duration = Duration::from_secs(30);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A program to run.
 #[derive(Clone, Debug)]
@@ -27,6 +28,7 @@ pub struct Program {
     env: BTreeMap<OsString, Option<OsString>>,
     patience: Duration,
     place: Option<Arc<Place>>,
+    corosync_peer: bool,
 }
 
 /// What is left of a program that has ended.
@@ -55,7 +57,13 @@ pub struct Running {
 impl Program {
     /// A program by its path, with an environment like ours.
     pub fn new(path: impl AsRef<OsStr>) -> Program {
-        Program { line: vec![path.as_ref().to_owned()], env: BTreeMap::new(), patience: PATIENCE, place: None }
+        Program {
+            line: vec![path.as_ref().to_owned()],
+            env: BTreeMap::new(),
+            patience: PATIENCE,
+            place: None,
+            corosync_peer: false,
+        }
     }
 
     /// One more argument.
@@ -79,6 +87,11 @@ impl Program {
     pub fn env_remove(mut self, name: impl AsRef<OsStr>) -> Program {
         self.env.insert(name.as_ref().to_owned(), None);
         self
+    }
+
+    /// Lets it use the libraries and commands of the installed corosync, which [`decoys`] otherwise hide.
+    pub fn corosync_peer(self) -> Program {
+        Program { corosync_peer: true, ..self }.env_remove("LD_LIBRARY_PATH")
     }
 
     /// Runs it under another one that runs its arguments: `prlimit`, `setpriv`, `unshare`.
@@ -108,6 +121,9 @@ impl Program {
                 Some(value) => command.env(name, value),
                 None => command.env_remove(name),
             };
+        }
+        if !self.corosync_peer {
+            decoys::guard(&mut command);
         }
         command
     }
@@ -217,16 +233,16 @@ impl Running {
 
     /// Waits for its end, at most until its time is up or for `patience`. None when it still runs.
     pub fn wait_within(&mut self, patience: Duration) -> Option<ExitStatus> {
-        let deadline = Instant::now() + patience;
+        let began = Instant::now();
         loop {
             if let Some(status) = self.ended() {
                 self.await_output();
                 return Some(status);
             }
-            if Instant::now() >= deadline {
+            if began.elapsed() >= patience {
                 return None;
             }
-            std::thread::sleep(Duration::from_millis(2));
+            crate::poll::pause(began);
         }
     }
 

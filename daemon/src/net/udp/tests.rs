@@ -139,9 +139,12 @@ fn in_own_network(test: impl FnOnce() + Send + 'static) {
             for require in ["EVENSONG_REQUIRE_LAB", "EVENSONG_REQUIRE_ALL"] {
                 assert!(std::env::var_os(require).is_none_or(|value| value != "1"), "{require}=1 needs root");
             }
-            // Written past the harness's capture, for tools/run-tests.sh.
-            let report = format!("\n{name}: SKIPPED: network namespaces need root\n");
-            std::io::Write::write_all(&mut std::io::stderr(), report.as_bytes()).expect("standard error is open");
+            // As `evensong_lab::skipped` does, on which the daemon cannot depend.
+            if let Some(log) = std::env::var_os("EVENSONG_SKIP_LOG") {
+                let report = format!("network namespaces need root: {name}\n");
+                let mut file = std::fs::File::options().create(true).append(true).open(log).expect("a writable log");
+                std::io::Write::write_all(&mut file, report.as_bytes()).expect("a writable log");
+            }
             return;
         }
         ip("link set lo up");

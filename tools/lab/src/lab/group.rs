@@ -234,7 +234,7 @@ impl Group {
 
     /// Reads what comes until `done`; false when time is up. Panics when one of `members` ends.
     fn wait(&mut self, members: &[usize], mut done: impl FnMut(&mut Group) -> bool) -> bool {
-        let deadline = Instant::now() + PATIENCE;
+        let began = Instant::now();
         loop {
             self.members.iter_mut().for_each(|member| member.read(Duration::ZERO));
             if done(self) {
@@ -249,10 +249,10 @@ impl Group {
                     panic!("{what}\n{complaints}{}", self.log_tails());
                 }
             }
-            if Instant::now() > deadline {
+            if began.elapsed() > PATIENCE {
                 return false;
             }
-            std::thread::sleep(Duration::from_millis(2));
+            crate::poll::pause(began);
         }
     }
 }

@@ -247,10 +247,10 @@ impl Lab {
         let program = compile(&source("lab/ring.c"), Against::Staged);
         let watch = |number: &usize| self.node(*number).client(&program).timeout(patience * 2).spawn();
         let mut watchers: Vec<(Running, Option<Seen>)> = numbers.iter().map(|number| (watch(number), None)).collect();
-        let deadline = Instant::now() + patience;
+        let began = Instant::now();
         loop {
             for (running, seen) in &mut watchers {
-                while let Some(line) = running.line_within(Duration::from_millis(1)) {
+                while let Some(line) = running.line_within(Duration::ZERO) {
                     *seen = parse_ring(&line);
                 }
             }
@@ -260,8 +260,16 @@ impl Lab {
                     return Ok(ring);
                 }
             }
-            if Instant::now() > deadline {
+            if began.elapsed() > patience {
                 return Err(format!("{:?}", watchers.iter().map(|(_, seen)| seen).collect::<Vec<_>>()));
+            }
+            // The benchmark times this wait, so it ends with the report of the node that is furthest behind.
+            let progress = |seen: &Option<Seen>| seen.as_ref().map(|(ring, members)| (*members == ids, *ring));
+            let (running, seen) = watchers.iter_mut().min_by_key(|(_, seen)| progress(seen)).expect("a node");
+            match running.line_within(Duration::from_millis(50)) {
+                Some(line) => *seen = parse_ring(&line),
+                // A watcher that has ended returns at once.
+                None => std::thread::sleep(Duration::from_millis(1)),
             }
         }
     }

@@ -84,8 +84,8 @@ pub(super) struct Daemon(Arc<Mutex<State>>);
 struct State {
     engine: Option<Engine>,
     running: Option<Running>,
-    /// The client libraries, if they are not the staged ones.
-    libraries: Option<PathBuf>,
+    /// The prefix of the clients' libraries and commands, if they are not the staged ones.
+    installation: Option<PathBuf>,
     /// The log of the last daemon that is gone.
     past: String,
 }
@@ -159,13 +159,16 @@ impl Node {
         Program::new(path).at(&self.place).env_remove("EVENSONG_RUN_DIR").env_remove("NOTIFY_SOCKET")
     }
 
-    /// A program with the libraries that belong to the node's daemon. Compile it against
+    /// A program with the libraries and commands that belong to the node's daemon. Compile it against
     /// `Against::Staged`: it runs on both.
     pub fn client(&self, path: impl AsRef<std::ffi::OsStr>) -> Program {
-        match self.engine() {
-            Some(Engine::Corosync) => self.program(path).env_remove("LD_LIBRARY_PATH"),
-            _ => self.program(path).env("LD_LIBRARY_PATH", self.state().libraries.clone().unwrap_or_else(stage::lib)),
+        if self.engine() == Some(Engine::Corosync) {
+            return self.program(path).corosync_peer();
         }
+        let usr = self.state().installation.clone().unwrap_or_else(stage::usr);
+        let inherited = std::env::var("PATH").unwrap_or_default();
+        let commands = format!("{0}/sbin:{0}/bin:{inherited}", usr.display());
+        self.program(path).env("LD_LIBRARY_PATH", usr.join("lib")).env("PATH", commands)
     }
 
     /// Does something in the node's namespaces, such as opening a socket: it belongs to the node, and
@@ -213,18 +216,19 @@ impl Node {
         self.launch_program(engine, self.program(executable));
     }
 
-    /// As `launch`, with the evensong below this prefix. Clients get its libraries.
+    /// As `launch`, with the evensong below this prefix. Clients get its libraries and commands.
     pub fn launch_installation(&self, usr: &Path) {
         self.launch_executable(Engine::Evensong, &usr.join("sbin/evensongd"));
-        self.state().libraries = Some(usr.join("lib"));
+        self.state().installation = Some(usr.to_owned());
     }
 
     /// As `launch`, with a daemon that the caller has prepared with `program`.
     pub fn launch_program(&self, engine: Engine, program: Program) {
         self.kill();
+        let program = if engine == Engine::Corosync { program.corosync_peer() } else { program };
         let running = program.arg("-f").env_remove("LD_LIBRARY_PATH").timeout(ALWAYS).spawn();
         let mut state = self.state();
-        (state.engine, state.running, state.libraries) = (Some(engine), Some(running), None);
+        (state.engine, state.running, state.installation) = (Some(engine), Some(running), None);
     }
 
     /// Waits until clients can connect. Panics, with the log, when the daemon ends instead.
@@ -313,13 +317,13 @@ impl Node {
 
     /// Waits for a line with these words in the log of the present daemon.
     pub fn wait_for_log(&self, words: &str) -> String {
-        let deadline = Instant::now() + PATIENCE;
+        let began = Instant::now();
         loop {
             if let Some(line) = self.log().lines().find(|line| line.contains(words)) {
                 return line.to_owned();
             }
-            assert!(Instant::now() < deadline, "node {}: no {words:?} in the log:\n{}", self.number, self.log());
-            std::thread::sleep(Duration::from_millis(5));
+            assert!(began.elapsed() < PATIENCE, "node {}: no {words:?} in the log:\n{}", self.number, self.log());
+            crate::poll::pause(began);
         }
     }
 

@@ -25,13 +25,9 @@ pub fn rerun_over_knet(filters: &[&str]) {
     assert!(!is_rerun(), "with {OVER_KNET}=1, pass `--skip over_knet`");
     let tests = Program::new(std::env::current_exe().expect("the test's path")).args(filters).env(OVER_KNET, "1");
     let done = tests.timeout(Duration::from_secs(600)).run();
-    // Indented, so that CI does not count the inner results.
-    let output = format!("{}{}", done.stdout, done.stderr).replace('\n', "\n  ");
+    let output = format!("{}{}", done.stdout, done.stderr);
     assert!(done.code() == Some(0), "{output}");
     for filter in filters {
         assert!(done.stdout.contains(filter), "no test matches {filter}:\n{output}");
-    }
-    for (_, why) in done.stderr.lines().filter_map(|line| line.split_once("SKIPPED: ")) {
-        crate::skipped(why);
     }
 }

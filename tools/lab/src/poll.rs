@@ -1,0 +1,12 @@
+//! The pause between two checks of a condition.
+
+use std::time::{Duration, Instant};
+
+const SHORTEST: Duration = Duration::from_millis(1);
+const LONGEST: Duration = Duration::from_millis(50);
+
+/// Sleeps for a sixteenth of the time since the wait `began`. A short wait ends promptly, and a long one leaves the CPUs
+/// to the other tests.
+pub fn pause(began: Instant) {
+    std::thread::sleep((began.elapsed() / 16).clamp(SHORTEST, LONGEST));
+}
