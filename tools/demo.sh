@@ -1,13 +1,14 @@
 #!/bin/sh
-# demo.sh - what make demo shows. It runs on node 1 of a sandbox, whose PATH and pkg-config name the build tree.
+# demo.sh - what make demo shows. It runs on node 1 of a sandbox, whose PATH names the build tree.
 set -eu
 
-usr=$(dirname "$(command -v evensong)")/..
+evensong=$(command -v evensong)
+usr=${evensong%/bin/evensong}
 evsbench=$EVENSONG_SANDBOX/evsbench
 ${CC:-cc} -O2 -o "$evsbench" "$(dirname "$0")/bench/c/evsbench.c" -I"$usr/include" -L"$usr/lib" -levs -lpthread
 
 echo '== Three encrypted nodes on this host. evsbench, the benchmark of openais, sends ordered messages from node 1:'
-"$evsbench" -t "${DEMO_SECONDS:-2}" -s 1,101,1001,4001,10001,20001,40001
+LD_LIBRARY_PATH=$usr/lib "$evsbench" -t "${DEMO_SECONDS:-2}" -s 1,101,1001,4001,10001,20001,40001
 echo
 echo '== Node 3 crashes:'
 evensong sandbox kill 3
@@ -16,4 +17,4 @@ echo '== evensong status on node 1:'
 # 3 means degraded, as a cluster with a dead node is.
 evensong status || [ $? = 3 ]
 echo
-echo 'To keep a sandbox running: target/stage/usr/bin/evensong sandbox (docs/TUTORIAL.md)'
+echo "To keep a sandbox running: ${evensong#"$PWD"/} sandbox. To program against it, see docs/TUTORIAL.md."

@@ -12,7 +12,7 @@ inside node2 nobody 'tar -xf /mnt/evensong-*.tar.gz
 
 step 'make demo and make check with only Rust, gcc, make and git'
 inside node1 nobody "cd tree; $(sed -n '/^    make demo/,/^$/p' README.md)"
-inside node1 root 'cd tree; DEMO_SECONDS=1 make -o stage demo'
+inside node1 root 'cd tree; DEMO_SECONDS=1 make demo CARGO=true'
 
 step 'the binary packages'
 inside node2 nobody 'cd tree; dpkg-buildpackage --build=binary --no-sign --no-pre-clean -Ppkg.evensong.rustup'

@@ -19,7 +19,7 @@ pub fn build(root: &Path, libraries: &[Library]) -> Result<Built, String> {
     if !cfg!(target_arch = "x86_64") {
         return Err("the 32-bit libraries need an x86-64 host; on a 32-bit host, run make".to_owned());
     }
-    let mut cargo = build::cargo(root, "lib32", libraries.iter().map(|library| &*library.package));
+    let mut cargo = build::cargo(root, "quick", libraries.iter().map(|library| &*library.package));
     cargo.args(["--target", TARGET, "--target-dir", "target/i686"]);
     if let Some(sources) = std_sources()? {
         // Cargo has no stable option to build the standard library, or to name its sources.
