@@ -24,8 +24,8 @@ SOAK_SECONDS ?= 14400
 # nodes:depth:depth without interrupted synchronization
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
-VERIFY = deny loom mutations sim-failover sim-relay sim-large quorum-search fuzz test-slow test-upgrade test-packages \
-         test-rpm test-emulated
+VERIFY = deny loom mutations sim-failover sim-relay sim-large quorum-search fuzz bench-check test-lib32 test-slow \
+         test-without-corosync test-upgrade test-packages test-rpm test-emulated
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -37,7 +37,35 @@ COMMIT_0.2.0   := 8b19d55c01cacc49d76a58e8f25de5854774cee5
 RELEASE_BUILDS := target/release-0.1.0 target/release-0.2.0
 RELEASE_TREE   ?= $(RELEASE_BUILDS)
 
-RUN_TESTS := bash tools/run-tests.sh
+# Property tests draw the same cases in every run; make soak draws others.
+export PROPTEST_RNG_SEED ?= 1
+
+# Each package is in one of three test builds. Cargo chooses the features of dependencies by the selected packages, so
+# a target that selects anything else compiles them again.
+#
+# These packages need the staged tree, or have few tests and large dependencies.
+SYSTEM_PACKAGES := c-tests evensong-bench evensong-headers corosync-notifyd
+SYSTEM_TESTS    := $(SYSTEM_PACKAGES:%=-p %)
+UNIT_TESTS      := --workspace --exclude evensong-sim $(SYSTEM_PACKAGES:%=--exclude %)
+SIM_TESTS       := -p evensong-sim
+
+# The one unit test that is too long for make check.
+LONG_UNIT_TEST := a_ring_outlives_any_lie
+# A test with this in its name measures time, and runs alone.
+TIMED := timed_
+# Most system tests wait for protocol timeouts, so more of them run at once than there are CPUs.
+TEST_THREADS ?= 6
+# $(call run_system_tests,THREADS,FILTER): cargo-nextest also runs tests of different programs at once.
+HAS_NEXTEST = $(shell $(CARGO) nextest --version 2>/dev/null)
+run_system_tests = $(if $(HAS_NEXTEST),$(CARGO) nextest run $(SYSTEM_TESTS) --test-threads $(1) -- $(2),\
+                       $(CARGO) test $(SYSTEM_TESTS) --tests --no-fail-fast -- --test-threads $(1) $(2))
+run_sim_tests = $(if $(HAS_NEXTEST),$(CARGO) nextest run --cargo-profile plain $(SIM_TESTS) --status-level slow,\
+                    $(CARGO) test --profile plain $(SIM_TESTS) --tests --no-fail-fast)
+TEST_PARTS = $(if $(TEST_ARGS),test-selected,$(if $(CHECK_PASSED),,check) test-unit-rest test-parallel test-timed)
+SKIP_LOG := $(CURDIR)/target/skipped-tests
+SIM_LOG  := target/sim-check.log
+
+DEMO  := target/demo/usr
 STAGE := target/stage
 TOOL  := $(STAGE)/evensong-stage
 DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbindir '$(SBINDIR)' \
@@ -45,6 +73,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
 
 .PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-rpm test-emulated abi compare clean bench-publish bench-docs \
+        test-selected test-unit-rest test-parallel test-system test-sim test-timed test-without-corosync bench-check \
         verify deny test-slow sim-hashes sim-failover sim-relay sim-large
 
 all: stage
@@ -56,16 +85,19 @@ help:
 	@echo '                   (BENCH_ARGS=--full for the long run, BENCH_ARGS=--help for all options)'
 	@echo 'make bench-publish measure the cases of docs/PERFORMANCE.md beside corosync; about 80 minutes'
 	@echo 'make bench-docs    regenerate docs/PERFORMANCE.md, its plots and the README table from the saved results'
-	@echo 'make check         unit, golden-frame and short simulator tests; no root, under a minute once built'
+	@echo 'make check         unit and golden-frame tests; no root, about a minute once built'
 	@echo 'make test          the whole test suite, then a list of skipped tests; multi-node tests need root'
 	@echo '                   (COROSYNC=1: install corosync, and fail if the comparisons with it cannot run)'
+	@echo '                   (TEST_ARGS="--test NAME": only what cargo test selects with these arguments)'
+	@echo 'make test-without-corosync  make test as root and as an ordinary user, with the files of corosync hidden'
+	@echo 'make bench-check   a short benchmark that fails if it cannot compare with corosync'
 	@echo 'make test-upgrade  build releases 0.1.0 and 0.2.0 from git history and run their clients and daemons with this build'
 	@echo '                   (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo 'make verify        the checks that are too long for CI: $(VERIFY)'
 	@echo 'make test-slow     the tests of make verify that need no release; needs root and make deps COROSYNC=1'
 	@echo 'make deny          check the licences and duplicate versions of dependencies; needs cargo-deny'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
-	@echo 'make sim-check     the simulator runs of CI: scripted cases, fixed seeds, seeds from the commit id'
+	@echo 'make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
 	@echo 'make sim-failover  50,000 simulated clusters with one bad node'
 	@echo 'make sim-relay     20,000 simulated clusters that relay bulk data under faults'
 	@echo 'make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
@@ -109,15 +141,24 @@ lib32:
 	    echo 'cc cannot link 32-bit x86 programs: install gcc-multilib (make deps)' >&2; exit 1; }
 	@$(CARGO) run -q -p evensong-stage -- stage-lib32 --generations '$(GENERATIONS)'
 
-# --workspace reuses what make test compiled
 test-lib32: need stage lib32
-	$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS) --test linking --test saf -- --ignored
+	$(CARGO) test $(SYSTEM_TESTS) $(TEST_ARGS) --test linking --test saf -- --ignored
 
-demo: stage
-	@$(STAGE)/usr/bin/evensong sandbox -- sh tools/demo.sh
+# The demo has a tree of its own, which make install never reads.
+demo:
+	@$(CARGO) build --profile quick --target-dir target -p evensongd -p evensong -p evensong-evs4
+	@install -D -t $(DEMO)/sbin target/quick/evensongd target/quick/evensong-sentinel
+	@install -D -t $(DEMO)/bin target/quick/evensong
+	@install -D -m 644 -t $(DEMO)/include/corosync include/corosync/*.h
+	@install -D target/quick/libevensong_evs4.so $(DEMO)/lib/libevs.so.4
+	@ln -sf libevs.so.4 $(DEMO)/lib/libevs.so
+	@$(DEMO)/bin/evensong sandbox -- sh tools/demo.sh
 
 bench: need stage
 	$(CARGO) run -q -p evensong-bench -- $(BENCH_ARGS)
+
+bench-check: need stage
+	$(CARGO) run -q -p evensong-bench -- --quick --vs corosync --require-vs
 
 bench-publish: need stage
 	$(CARGO) run -q -p evensong-bench -- --publish --vs corosync $(BENCH_ARGS)
@@ -125,22 +166,46 @@ bench-publish: need stage
 bench-docs:
 	$(CARGO) run -q -p evensong-bench -- --docs
 
-check:
-	@$(RUN_TESTS) $(MAKE) --no-print-directory check-tests
+check check-tests:
+	$(CARGO) test $(UNIT_TESTS) --tests $(TEST_ARGS) -- --skip $(LONG_UNIT_TEST)
 
-# left to make test: the two longest cases, and the integration tests that need the staged tree or take long
-CHECK_ARGS = $(TEST_ARGS) -- --skip a_ring_outlives_any_lie --skip case_b34_data_that_is_late
-check-tests:
-	$(CARGO) test --workspace --exclude c-tests --exclude evensong-lab --exclude evensong-bench --exclude evensong-sim --tests $(CHECK_ARGS)
-	$(CARGO) test -p c-tests -p evensong-lab -p evensong-bench -p evensong-sim --lib --bins --test prompt --test traffic $(CHECK_ARGS)
-
+# Every part runs even if an earlier one failed. The skipped tests are listed last.
+test: export EVENSONG_SKIP_LOG = $(SKIP_LOG)
 test: need stage
-	$(if $(COROSYNC),EVENSONG_REQUIRE_ORIGINAL=1 )$(RUN_TESTS) $(CARGO) test --workspace $(TEST_ARGS)
+	@: >'$(SKIP_LOG)'
+	@$(if $(COROSYNC),EVENSONG_REQUIRE_ORIGINAL=1 )$(MAKE) --no-print-directory -j1 --keep-going $(TEST_PARTS); status=$$?; \
+	    sort -u '$(SKIP_LOG)' | sed 's/^/Skipped: /'; \
+	    echo "$$(sort -u '$(SKIP_LOG)' | wc -l) skipped in whole or in part"; exit $$status
+
+test-selected:
+	$(CARGO) test --workspace $(TEST_ARGS)
+
+test-unit-rest:
+	$(CARGO) test $(UNIT_TESTS) --tests -q -- $(LONG_UNIT_TEST)
+	$(CARGO) test $(UNIT_TESTS) --doc -q
+
+# The simulator is built and run with the CPU time that the waiting system tests leave.
+test-parallel:
+	$(CARGO) test $(SYSTEM_TESTS) --tests --no-run
+	@$(MAKE) --no-print-directory -j2 --keep-going test-system test-sim; status=$$?; cat $(SIM_LOG); exit $$status
+
+# MAKEFLAGS would limit cargo to the one job of the recipe.
+test-system:
+	MAKEFLAGS= $(call run_system_tests,$(TEST_THREADS),--skip $(TIMED))
+
+test-sim:
+	MAKEFLAGS= chrt --idle 0 $(run_sim_tests) >$(SIM_LOG) 2>&1
+
+test-timed:
+	$(call run_system_tests,1,$(TIMED))
+
+test-without-corosync: need
+	bash c-tests/without-corosync.sh
 
 test-upgrade: need stage $(addsuffix /built,$(filter $(RELEASE_BUILDS),$(RELEASE_TREE)))
 	@status=0; for tree in $(abspath $(RELEASE_TREE)); do \
 	    echo "== upgrade from $$tree"; \
-	    EVENSONG_RELEASE_TREE="$$tree" $(RUN_TESTS) $(CARGO) test -p c-tests --no-fail-fast --test upgrade --test rolling \
+	    EVENSONG_RELEASE_TREE="$$tree" $(CARGO) test $(SYSTEM_TESTS) --no-fail-fast --test upgrade --test rolling \
 	        -- --ignored --skip from_corosync || status=1; \
 	done; exit $$status
 
@@ -150,7 +215,7 @@ verify:
 	EVENSONG_REQUIRE_ALL=1 $(MAKE) --no-print-directory -j1 --keep-going $(VERIFY) FUZZ_SECONDS=$(FUZZ_SECONDS)
 
 test-slow: need stage
-	$(RUN_TESTS) $(CARGO) test --workspace --no-fail-fast --test commands --test event_loop --test rolling --test stack \
+	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast --test commands --test event_loop --test rolling --test stack \
 	    -- --ignored --skip from_a_release --test-threads 1 --show-output
 
 deny:
@@ -168,19 +233,8 @@ target/release-%/built:
 sim:
 	$(CARGO) run -q --profile plain -p evensong-sim -- $(if $(SIM_ARGS),$(SIM_ARGS),--seeds 300 --keep-going)
 
-# the commit's seed: every change is tried with runs of its own, and anyone can repeat them
 sim-check:
-	$(CARGO) test --profile plain -p evensong-sim --tests
-	$(CARGO) run -q --profile plain -p evensong-sim -- --seed 1 --seeds 200 --keep-going
-	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(git rev-parse HEAD)" --seeds 200 --time 60 --keep-going
-	for profile in $(LOAD_PROFILES); do \
-	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seeds 40 --time 8 --keep-going || exit; \
-	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --knet --seeds 8 --time 2 --keep-going || exit; \
-	done
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile links --seeds 400 --time 10 --keep-going
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile saf --seeds 100 --time 4 --keep-going
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile failover --seeds 300 --time 4 --keep-going
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile relay --seeds 200 --time 4 --keep-going
+	$(run_sim_tests)
 
 sim-failover:
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile failover --seeds 50000 --keep-going
@@ -204,10 +258,12 @@ quorum-search:
 # daemons in labs first, restarts and partitions side by side; then the simulator: a quarter of the time each for
 # ordinary runs, knet links with SA Forum services and failover, flow control, and runs with half an hour of faults without a break
 soak: need stage quorum-search
+	export PROPTEST_RNG_SEED="$$(date +%s)"; echo "PROPTEST_RNG_SEED=$$PROPTEST_RNG_SEED"; \
+	    PROPTEST_CASES=4096 $(CARGO) test $(UNIT_TESTS) --tests
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
-	    $(CARGO) test -p c-tests --test storm -- --nocapture
-	$(CARGO) test -p c-tests --test diagnosis -- --ignored
-	EVENSONG_LAB_KNET=1 $(CARGO) test -p c-tests --test backpressure -- --skip over_knet
+	    $(CARGO) test $(SYSTEM_TESTS) --test storm -- --nocapture
+	$(CARGO) test $(SYSTEM_TESTS) --test diagnosis -- --ignored
+	EVENSONG_LAB_KNET=1 $(CARGO) test $(SYSTEM_TESTS) --test backpressure -- --skip over_knet
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(date +%s)000000" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
 	for profile in links saf failover; do \
@@ -235,14 +291,14 @@ fuzz:
 # a kernel and an emulator, 90 MB, are fetched once, and not installed
 watchdog: need stage
 	@sh tools/machine.sh target/machine
-	EVENSONG_MACHINE='$(CURDIR)/target/machine' $(CARGO) test -p c-tests --test watchdog -- --ignored
+	EVENSONG_MACHINE='$(CURDIR)/target/machine' $(CARGO) test $(SYSTEM_TESTS) --test watchdog -- --ignored
 
 abi: need stage
-	$(CARGO) test -p c-tests --test abi --test headers --test layout --test linking
+	$(CARGO) test $(SYSTEM_TESTS) --test abi --test headers --test layout --test linking
 
 compare: need stage
 	@$(CARGO) run -q -p evensong-stage -- original
-	EVENSONG_REQUIRE_ORIGINAL=1 $(CARGO) test -p c-tests --test same_output
+	EVENSONG_REQUIRE_ORIGINAL=1 $(CARGO) test $(SYSTEM_TESTS) --test same_output
 
 # under sudo nothing is built: it would leave files of root in target/
 install:

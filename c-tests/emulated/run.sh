@@ -79,13 +79,13 @@ for step; do
 	case $step in
 	stage) cross make stage ;;
 	unit)
-		cross env "${workarounds[@]}" bash tools/run-tests.sh cargo test --no-fail-fast --tests \
+		cross env "${workarounds[@]}" cargo test --no-fail-fast --tests \
 			-p evensong-core -p evensongd -p evensong-proto -p evensong-shm -p evensong-connection -- "${skip[@]}"
 		;;
-	abi) cross bash tools/run-tests.sh cargo test --no-fail-fast -p c-tests --test abi --test behaviour ;;
+	abi) cross cargo test --no-fail-fast -p c-tests --test abi --test behaviour ;;
 	ring)
 		env "${workarounds[@]}" EVENSONG_EMULATED_STAGE="$build/stage/usr" EVENSONG_EMULATED_CC="$build/tools/$gnu-cc" \
-			bash tools/run-tests.sh cargo test --workspace --exclude evensong-sim --test emulated -- \
+			cargo test --workspace --exclude evensong-sim --test emulated -- \
 			--ignored --test-threads 1 "${skip[@]}"
 		;;
 	*) echo "unknown step $step: choose from stage, unit, abi and ring" >&2; exit 2 ;;
