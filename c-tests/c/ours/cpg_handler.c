@@ -9,9 +9,33 @@
 static cpg_handle_t handle;
 static struct cpg_name group;
 
+static volatile sig_atomic_t in_handler;
+
+/*
+ * A handler that allocates corrupts the heap if it has interrupted malloc. That is rare, so every allocation
+ * in the handler counts as a failure.
+ */
+void *__libc_malloc(size_t size);
+void *__libc_calloc(size_t count, size_t size);
+
+void *malloc(size_t size)
+{
+	if (in_handler)
+		_exit(8);
+	return __libc_malloc(size);
+}
+
+void *calloc(size_t count, size_t size)
+{
+	if (in_handler)
+		_exit(8);
+	return __libc_calloc(count, size);
+}
+
 static void finish(int number)
 {
 	(void)number;
+	in_handler = 1;
 	cpg_leave(handle, &group);
 	cpg_finalize(handle);
 	_exit(7);

@@ -53,9 +53,9 @@ pub fn c_name(group: &GroupName) -> cpg_name {
 
 /// A name out of what C has; `None` when its length is beyond the limit.
 pub fn group_name(name: &cpg_name) -> Option<GroupName> {
-    let used = name.value.get(..name.length as usize)?;
-    let bytes: Vec<u8> = used.iter().map(|byte| *byte as u8).collect();
-    GroupName::new(&bytes)
+    // On the stack, because `cpg_leave` may run in a signal handler.
+    let bytes = name.value.map(|byte| byte as u8);
+    GroupName::new(bytes.get(..name.length as usize)?)
 }
 
 #[cfg(test)]

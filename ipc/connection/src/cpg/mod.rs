@@ -9,7 +9,7 @@ use std::time::Duration;
 
 pub(crate) use buffers::BufferTable;
 pub use buffers::SharedBuffer;
-use evensong_proto::ids::GroupName;
+use evensong_proto::ids::{GroupName, GROUP_NAME_MAX};
 use evensong_proto::{request, Status};
 pub use event::{Event, GroupChange, Message};
 pub use send::{send, try_send};
@@ -24,9 +24,21 @@ pub fn join(connection: &Connection, group: &GroupName, flags: u32) -> Result<()
     call_until_accepted(connection, request::kind::CPG_JOIN, &request::cpg_join(std::process::id(), group, flags))
 }
 
-/// Leaves a group.
+/// Leaves a group. This allocates no memory, because a signal handler that calls it may have interrupted `malloc`.
 pub fn leave(connection: &Connection, group: &GroupName) -> Result<(), Status> {
-    call_until_accepted(connection, request::kind::CPG_LEAVE, &request::cpg_leave(std::process::id(), group))
+    call_until_accepted(connection, request::kind::CPG_LEAVE, &leave_arguments(std::process::id(), group))
+}
+
+/// The pid, a filler and the length precede the name in a leave request.
+const NAME_OFFSET: usize = 12;
+
+/// The bytes of [`request::cpg_leave`], on the stack.
+fn leave_arguments(pid: u32, group: &GroupName) -> [u8; NAME_OFFSET + GROUP_NAME_MAX] {
+    let (mut arguments, name) = ([0; NAME_OFFSET + GROUP_NAME_MAX], group.bytes());
+    let words = [pid, 0, name.len() as u32].map(u32::to_ne_bytes);
+    arguments[..NAME_OFFSET].copy_from_slice(words.as_flattened());
+    arguments[NAME_OFFSET..][..name.len()].copy_from_slice(name);
+    arguments
 }
 
 /// The daemon answers `CS_ERR_BUSY` until the ring has delivered the previous join or leave.
@@ -36,6 +48,19 @@ fn call_until_accepted(connection: &Connection, kind: u16, arguments: &[u8]) -> 
             Status::Ok => return Ok(()),
             Status::Busy => std::thread::sleep(BUSY_PAUSE),
             error => return Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leave_request_has_the_bytes_that_the_protocol_defines() {
+        for len in [0, 5, GROUP_NAME_MAX] {
+            let group = GroupName::new(&vec![b'n'; len]).expect("short enough");
+            assert_eq!(leave_arguments(0x0102_0304, &group)[..], request::cpg_leave(0x0102_0304, &group));
         }
     }
 }
