@@ -108,19 +108,24 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let is_cut_off = cluster.members.len() == 1 && groups.len() == 1 && absent.len() > 1;
     let kind = |kind: Kind| if kind == Kind::Silent && is_cut_off { Kind::NoContact } else { kind };
     let forget = if cluster.layout.discovery { ". If it is gone for good, run corosync-cfgtool -R" } else { "" };
-    let is_running = |cause: &Kind| [Kind::Lossy, Kind::DataPath, Kind::Apart, Kind::Probation].contains(cause);
-    let running = groups.iter().filter(|((cause, _), _)| is_running(cause)).map(|(_, group)| group.nodes.len()).sum();
-    let problems = groups.iter().map(|((cause, _), group)| describe(cluster, kind(*cause), group, running));
+    let beyond = groups.iter().filter(|((cause, _), _)| may_be_cut_off(*cause)).map(|(_, it)| it.nodes.len()).sum();
+    let problems = groups.iter().map(|((cause, _), group)| describe(cluster, kind(*cause), group, beyond));
     problems.map(|problem| Problem { advice: problem.advice.clone() + forget, ..problem }).collect()
 }
 
-/// `running` counts the absent nodes that are in contact with this ring.
-fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<'_>, running: usize) -> Problem {
+/// Whether a fault in the network can explain this cause of an absence. Behind such a fault, a node may hear some of
+/// its peers and nothing from the others.
+fn may_be_cut_off(cause: Kind) -> bool {
+    [Kind::Lossy, Kind::DataPath, Kind::Apart, Kind::Probation, Kind::Silent].contains(&cause)
+}
+
+/// `beyond` counts the absent nodes that may be on the other side of a fault in the network.
+fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<'_>, beyond: usize) -> Problem {
     let (layout, Finding { link, detail, .. }) = (cluster.layout, reports.first);
     let (names, are, ports) = (layout.names(nodes), layout.subject(nodes, "is", "are"), layout.ports(None));
     let members = cluster.ids();
     // A fault between two sides is laid to the smaller one, even if it has shown on only one of the paths between them.
-    let fewer = if members.len() < running { &members } else { nodes };
+    let fewer = if members.len() < beyond { &members } else { nodes };
     let outside = |problem: Problem| Problem { what: format!("{are} not in the ring. {}", problem.what), ..problem };
     let start = "systemctl start corosync";
     let (blamed, what, advice) = match (kind, link) {

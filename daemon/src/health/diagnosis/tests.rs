@@ -82,6 +82,7 @@ fn a_node_that_is_alone_blames_itself_for_a_fault_that_showed_on_one_path() {
         };
         assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2])]), [1]);
         assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2, 3])]), [1]);
+        assert_eq!(blamed(&[(1, Heard, None, &[2]), (1, kind, None, &[2]), (1, Silent, None, &[3])]), [1]);
         assert_eq!(blamed(&[(1, Heard, None, &[2]), (1, kind, None, &[2]), (1, Stopped, None, &[3])]), [2]);
     }
 }
