@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{mpsc, Arc, Mutex, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -52,6 +52,16 @@ pub struct Running {
     stdin: Option<ChildStdin>,
     stderr: Arc<Mutex<String>>,
     readers: Vec<JoinHandle<()>>,
+}
+
+/// The path of `setpriv`. To find a bare name in a changed `PATH`, std would fork the whole test for every program.
+fn setpriv() -> &'static Path {
+    static FOUND: OnceLock<PathBuf> = OnceLock::new();
+    FOUND.get_or_init(|| {
+        let search = std::env::var_os("PATH").unwrap_or_default();
+        let mut candidates = std::env::split_paths(&search).map(|directory| directory.join("setpriv"));
+        candidates.find(|path| path.is_file()).expect("setpriv is not in PATH: install util-linux")
+    })
 }
 
 impl Program {
@@ -114,7 +124,7 @@ impl Program {
 
     /// As std would start it, with the process group and the parent's death seen to.
     pub fn command(&self) -> Command {
-        let mut command = Command::new("setpriv");
+        let mut command = Command::new(setpriv());
         command.args(["--pdeathsig", "KILL"]).args(&self.line).process_group(0);
         for (name, value) in &self.env {
             match value {
