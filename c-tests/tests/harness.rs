@@ -81,22 +81,38 @@ fn case_a18_a_required_test_fails_instead_of_skipping() {
     }
 }
 
+/// Runs `body` as the test harness runs a test of this name.
+fn as_test(name: &str, body: impl FnOnce() + Send + 'static) -> std::thread::Result<()> {
+    std::thread::Builder::new().name(name.to_owned()).spawn(body).expect("a thread").join()
+}
+
+#[test]
+fn only_a_test_that_runs_alone_may_measure_time() {
+    let is_accepted = |name| as_test(name, || c_tests::timed(Duration::from_secs(1), || {})).is_ok();
+    assert!(is_accepted("timed_latency") && !is_accepted("latency"));
+}
+
+/// A measurement in which each run does the next word of the plan.
+fn follow(plan: &str) {
+    let steps = std::cell::RefCell::new(plan.split(' '));
+    // Only the planned stall can reach the first margin, and nothing reaches the second.
+    let margin = Duration::from_secs(if plan.contains("stall") { 1 } else { 3600 });
+    c_tests::timed(margin, || {
+        let step = steps.borrow_mut().next().expect("a planned run");
+        println!("run: {step}");
+        if step == "stall" {
+            Program::new("sh").args(["-c", "kill -STOP $PPID; sleep 1.2; kill -CONT $PPID"]).run();
+        }
+        assert_eq!(step, "pass");
+    });
+}
+
 /// A test that fails its first runs, as its own process: stopping that process stands for a stall of the host.
 #[test]
 fn a_measurement_is_repeated_only_after_a_stall_of_the_host() {
     const CHILD: &str = "EVENSONG_TEST_STALLS";
     if let Ok(plan) = std::env::var(CHILD) {
-        let steps = std::cell::RefCell::new(plan.split(' '));
-        // Only the planned stall can reach the first margin, and nothing reaches the second.
-        let margin = Duration::from_secs(if plan.contains("stall") { 1 } else { 3600 });
-        return c_tests::timed(margin, || {
-            let step = steps.borrow_mut().next().expect("a planned run");
-            println!("run: {step}");
-            if step == "stall" {
-                Program::new("sh").args(["-c", "kill -STOP $PPID; sleep 1.2; kill -CONT $PPID"]).run();
-            }
-            assert_eq!(step, "pass");
-        });
+        return as_test("timed_plan", move || follow(&plan)).unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     }
     for (plan, runs, status) in [("fail pass", 1, 101), ("stall pass", 2, 0), ("stall stall stall pass", 3, 101)] {
         let child = Program::new(std::env::current_exe().expect("this test")).env(CHILD, plan);

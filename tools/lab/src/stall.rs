@@ -55,6 +55,10 @@ fn watch(cpu: usize, mut woke: Instant, longest_us: &Weak<AtomicU64>) {
 /// `margin` is the shortest stall that could break the test's bounds. A failure without such a stall is a fault, and fails
 /// the test at once. After such a stall the measurement is void and is taken again. A test passes only by a passing run.
 pub fn timed(margin: Duration, test: impl Fn()) {
+    let thread = std::thread::current();
+    // The test harness names a test's thread after it, or runs a single test on the main thread.
+    let name = thread.name().unwrap_or_default();
+    assert!(name.contains("timed_") || name == "main", "{name} measures time, so its name must contain timed_");
     let monitor = HostMonitor::start();
     for _ in 0..MEASUREMENTS {
         monitor.take_longest();
