@@ -7,7 +7,7 @@ use syslog::{Facility, Formatter3164, Logger, LoggerBackend};
 use zbus::blocking::connection::Builder;
 use zbus::blocking::Connection;
 
-use crate::event::{Event, Local};
+use evensong_notifyd::event::{Event, Local};
 
 /// The name of the original, of its objects and of its interface.
 const NAME: &str = "org.corosync";
