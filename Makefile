@@ -45,7 +45,7 @@ export PROPTEST_RNG_SEED ?= 1
 #
 # These packages need the staged tree, or have few tests and large dependencies.
 SYSTEM_PACKAGES := c-tests evensong-bench evensong-headers corosync-notifyd
-SYSTEM_TESTS    := $(SYSTEM_PACKAGES:%=-p %)
+SYSTEM_TESTS    := $(SYSTEM_PACKAGES:%=-p %) --no-default-features
 UNIT_TESTS      := --workspace --exclude evensong-sim $(SYSTEM_PACKAGES:%=--exclude %)
 SIM_TESTS       := -p evensong-sim
 
@@ -61,7 +61,7 @@ run_system_tests = $(if $(HAS_NEXTEST),$(CARGO) nextest run $(SYSTEM_TESTS) --te
                        $(CARGO) test $(SYSTEM_TESTS) --tests --no-fail-fast -- --test-threads $(1) $(2))
 run_sim_tests = $(if $(HAS_NEXTEST),$(CARGO) nextest run --cargo-profile plain $(SIM_TESTS) --status-level slow,\
                     $(CARGO) test --profile plain $(SIM_TESTS) --tests --no-fail-fast)
-TEST_PARTS = $(if $(TEST_ARGS),test-selected,$(if $(CHECK_PASSED),,check) test-unit-rest test-parallel test-timed)
+TEST_PARTS = $(if $(TEST_ARGS),test-selected,test-parallel test-timed)
 SKIP_LOG := $(CURDIR)/target/skipped-tests
 SIM_LOG  := target/sim-check.log
 
@@ -73,7 +73,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
 
 .PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-rpm test-emulated abi compare clean bench-publish bench-docs \
-        test-selected test-unit-rest test-parallel test-system test-sim test-timed test-without-corosync bench-check \
+        test-selected test-unit-rest test-parallel test-foreground test-system test-sim test-timed test-without-corosync bench-check \
         verify deny test-slow sim-hashes sim-failover sim-relay sim-large
 
 all: stage
@@ -171,32 +171,35 @@ check check-tests:
 
 # Every part runs even if an earlier one failed. The skipped tests are listed last.
 test: export EVENSONG_SKIP_LOG = $(SKIP_LOG)
-test: need stage
-	@: >'$(SKIP_LOG)'
+test: need
+	@mkdir -p '$(dir $(SKIP_LOG))' && : >'$(SKIP_LOG)'
 	@$(if $(COROSYNC),EVENSONG_REQUIRE_ORIGINAL=1 )$(MAKE) --no-print-directory -j1 --keep-going $(TEST_PARTS); status=$$?; \
 	    sort -u '$(SKIP_LOG)' | sed 's/^/Skipped: /'; \
 	    echo "$$(sort -u '$(SKIP_LOG)' | wc -l) skipped in whole or in part"; exit $$status
 
-test-selected:
+test-selected: stage
 	$(CARGO) test --workspace $(TEST_ARGS)
 
 test-unit-rest:
 	$(CARGO) test $(UNIT_TESTS) --tests -q -- $(LONG_UNIT_TEST)
 	$(CARGO) test $(UNIT_TESTS) --doc -q
 
-# The simulator is built and run with the CPU time that the waiting system tests leave.
+# The simulator is built and run with the CPU time that the other parts leave.
 test-parallel:
-	$(CARGO) test $(SYSTEM_TESTS) --tests --no-run
-	@$(MAKE) --no-print-directory -j2 --keep-going test-system test-sim; status=$$?; cat $(SIM_LOG); exit $$status
+	@$(MAKE) --no-print-directory -j2 --keep-going test-foreground test-sim; status=$$?; cat $(SIM_LOG); exit $$status
 
 # MAKEFLAGS would limit cargo to the one job of the recipe.
-test-system:
-	MAKEFLAGS= $(call run_system_tests,$(TEST_THREADS),--skip $(TIMED))
+test-foreground:
+	@MAKEFLAGS= $(MAKE) --no-print-directory --keep-going $(if $(CHECK_PASSED),,check) test-unit-rest test-system
 
 test-sim:
+	@mkdir -p $(dir $(SIM_LOG))
 	MAKEFLAGS= chrt --idle 0 $(run_sim_tests) >$(SIM_LOG) 2>&1
 
-test-timed:
+test-system: stage
+	$(call run_system_tests,$(TEST_THREADS),--skip $(TIMED))
+
+test-timed: stage
 	$(call run_system_tests,1,$(TIMED))
 
 test-without-corosync: need
@@ -243,7 +246,7 @@ sim-relay:
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile relay --seeds 20000 --keep-going
 
 sim-large:
-	$(CARGO) test --profile plain -p evensong-sim --test large --test relay -- --ignored
+	$(CARGO) test --profile plain -p evensong-sim --test scripted -- --ignored large:: relay::
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile large --seeds 500 --keep-going
 
 sim-hashes:

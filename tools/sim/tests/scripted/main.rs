@@ -1,0 +1,19 @@
+//! The scripted cases. They are one program, so that the code which they share is compiled once.
+
+mod classic;
+mod congestion;
+mod deliveries;
+mod failover;
+mod large;
+mod link_choice;
+mod links;
+mod partitions;
+mod prompt;
+mod readers;
+mod relay;
+mod replay;
+mod restarts;
+mod second_faults;
+mod seeds;
+mod traffic;
+mod wrap;
