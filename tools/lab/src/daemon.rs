@@ -41,8 +41,9 @@ pub struct Setup {
 /// A daemon; dropping it ends it and removes its directory.
 pub struct Daemon {
     setup: Setup,
-    dir: TempDir,
+    /// This is dropped before `dir`, so that the daemon cannot write to the directory during its removal.
     running: Option<Running>,
+    dir: TempDir,
     /// The log of a start that is over.
     past_log: String,
 }
