@@ -180,7 +180,8 @@ test: need
 test-selected: stage
 	$(CARGO) test --workspace $(TEST_ARGS)
 
-test-unit-rest:
+# The examples in the documentation run on the staged daemon.
+test-unit-rest: stage
 	$(CARGO) test $(UNIT_TESTS) --tests -q -- $(LONG_UNIT_TEST)
 	$(CARGO) test $(UNIT_TESTS) --doc -q
 
