@@ -72,6 +72,8 @@ struct people {
 	pid_t pids[16];
 };
 static struct people *people;
+/* The process that called begin(), and started all others. */
+static pid_t first_pid;
 
 UNUSED static const char *who(uint32_t pid)
 {
@@ -93,6 +95,7 @@ UNUSED static const char *who(uint32_t pid)
 UNUSED static void begin(void)
 {
 	setvbuf(stdout, NULL, _IOLBF, 0);
+	first_pid = getpid();
 	people = mmap(NULL, sizeof(*people), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	alarm(25);
 }
@@ -129,13 +132,33 @@ UNUSED static void print_name(const struct cpg_name *name)
 	}
 }
 
+/*
+ * The daemon sorts a node's members by pid. That is the order in which they started, unless the kernel's pids have wrapped
+ * in between. This returns the number of leading entries that started after such a wrap, if the list is sorted.
+ */
+UNUSED static size_t after_pid_wrap(const struct cpg_address *list, size_t count)
+{
+	size_t i, wrapped = 0;
+
+	for (i = 1; i < count; i++) {
+		if (list[i].nodeid != list[0].nodeid || list[i].pid < list[i - 1].pid)
+			return 0;
+		if (list[i - 1].pid < (uint32_t)first_pid && list[i].pid >= (uint32_t)first_pid)
+			wrapped = i;
+	}
+	return wrapped;
+}
+
 UNUSED static void print_list(const char *title, const struct cpg_address *list, size_t count)
 {
-	size_t i;
+	size_t i, first = after_pid_wrap(list, count);
 
 	printf(" %s [", title);
-	for (i = 0; i < count; i++)
-		printf("%s%u:%s/%u", i ? " " : "", list[i].nodeid, who(list[i].pid), list[i].reason);
+	for (i = 0; i < count; i++) {
+		const struct cpg_address *member = &list[(first + i) % count];
+
+		printf("%s%u:%s/%u", i ? " " : "", member->nodeid, who(member->pid), member->reason);
+	}
 	printf("]");
 }
 
