@@ -61,7 +61,10 @@ fn published() -> String {
 fn printed(program: &Path) -> Option<String> {
     let run = |engine| {
         let lab = cluster(engine, 2, 2, quorum(""))?;
-        Some(lab.node(1).client(program).run().expect_success().stdout.clone())
+        let done = lab.node(1).client(program).run();
+        // The lab's ring watchers have ended, but the daemon may not have removed them from their group yet.
+        let lines = done.expect_success().stdout.split_inclusive('\n');
+        Some(lines.filter(|line| !line.starts_with("lab.ring on ")).collect::<String>())
     };
     let ours = run(Engine::Evensong)?;
     if Engine::Corosync.is_here() {
