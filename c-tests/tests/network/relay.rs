@@ -1,5 +1,7 @@
 //! Bulk data on slow links is relayed from member to member, unless one cannot take part.
 
+use std::time::Duration;
+
 use c_tests::lab::Engine::{self, Corosync, Evensong};
 use c_tests::lab::{Config, DEEP_QUEUE};
 use nix::sys::signal::Signal;
@@ -22,13 +24,16 @@ fn sender_over_successor(cluster: &mut Cluster, count: u64) -> f64 {
     sender / successor
 }
 
+/// The sender decides from the rates that it measures, and those depend on the other load of the host.
 #[test]
-fn a_sender_behind_a_slow_link_sends_one_copy() {
-    for config in [Config::default().transport("udpu"), Config::default().knet().crypto("aes256", "sha256")] {
-        let Some(mut cluster) = shaped(&[Evensong; 4], config) else { return };
-        let ratio = sender_over_successor(&mut cluster, 200);
-        assert!(ratio < 1.5, "{ratio}");
-    }
+fn timed_a_sender_behind_a_slow_link_sends_one_copy() {
+    c_tests::timed(Duration::from_millis(100), || {
+        for config in [Config::default().transport("udpu"), Config::default().knet().crypto("aes256", "sha256")] {
+            let Some(mut cluster) = shaped(&[Evensong; 4], config) else { return };
+            let ratio = sender_over_successor(&mut cluster, 200);
+            assert!(ratio < 1.5, "{ratio}");
+        }
+    });
 }
 
 #[test]
