@@ -12,6 +12,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use c_tests::lab::{self, Config, Engine, Lab};
+use c_tests::process::find_in_path;
 use c_tests::{stage, Program, Running};
 
 /// Where each node has the libraries under test. Most of pacemaker runs as a user of its own: the
@@ -22,9 +23,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Whether these programs are installed; says so if not, or fails where labs are required.
 fn installed(programs: &[&str]) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders: Vec<_> = std::env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]).collect();
-    let absent = programs.iter().find(|name| !folders.iter().any(|folder| folder.join(name).exists()));
+    let is_in_sbin = |name: &str| ["/usr/sbin", "/sbin"].iter().any(|sbin| Path::new(sbin).join(name).exists());
+    let absent = programs.iter().find(|name| find_in_path(name).is_none() && !is_in_sbin(name));
     let Some(name) = absent else { return true };
     missing(&format!("{name} is not installed (`make deps COROSYNC=1` installs it)"));
     false

@@ -54,14 +54,16 @@ pub struct Running {
     readers: Vec<JoinHandle<()>>,
 }
 
+/// The first file of this name in the caller's `PATH`.
+pub fn find_in_path(name: &str) -> Option<PathBuf> {
+    let search = std::env::var_os("PATH")?;
+    std::env::split_paths(&search).map(|directory| directory.join(name)).find(|path| path.is_file())
+}
+
 /// The path of `setpriv`. To find a bare name in a changed `PATH`, std would fork the whole test for every program.
 fn setpriv() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
-    FOUND.get_or_init(|| {
-        let search = std::env::var_os("PATH").unwrap_or_default();
-        let mut candidates = std::env::split_paths(&search).map(|directory| directory.join("setpriv"));
-        candidates.find(|path| path.is_file()).expect("setpriv is not in PATH: install util-linux")
-    })
+    FOUND.get_or_init(|| find_in_path("setpriv").expect("setpriv is not in PATH: install util-linux"))
 }
 
 impl Program {

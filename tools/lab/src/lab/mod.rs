@@ -66,7 +66,7 @@ pub use place::Place;
 pub use rerun::{is_rerun, rerun_over_knet};
 
 use crate::compile::{compile, source, Against};
-use crate::process::Running;
+use crate::process::{find_in_path, Running};
 use network::Wires;
 
 /// Set to 1 where a missing lab is a failure.
@@ -121,9 +121,7 @@ impl Lab {
             return Err("network namespaces need root".to_owned());
         }
         for tool in ["ip", "tc", "nft"] {
-            let found = std::env::var_os("PATH")
-                .is_some_and(|path| std::env::split_paths(&path).any(|folder| folder.join(tool).exists()));
-            if !found {
+            if find_in_path(tool).is_none() {
                 return Err(format!("{tool} is not installed (`make deps` installs it)"));
             }
         }
