@@ -114,3 +114,11 @@ fn several_writers_of_nonsense_at_once_do_not_stop_the_others() {
     assert!(finish(witness) > 10 && finish(apart) > 10);
     assert!(daemon.stop().0.success(), "{}", daemon.log());
 }
+
+#[test]
+fn the_queue_of_a_client_that_has_exited_does_not_hold_up_the_others() {
+    let daemon = start();
+    let done = daemon.client(&program("life/leaver.c")).arg(daemon.pid().to_string()).run();
+    done.expect_success();
+    assert!(life::number(&done.stdout, "before") < life::number(&done.stdout, "queued") / 2, "{}", done.stdout);
+}

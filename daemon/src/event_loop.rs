@@ -126,6 +126,8 @@ pub struct EventLoop<S: Surroundings> {
     node: Node,
     ipc: Server,
     acceptor: Acceptor,
+    /// Events of descriptors since the start.
+    events_handled: u64,
     signals: SignalFd,
     epoll: Epoll,
     active: Vec<(ClientId, u32)>,
@@ -189,6 +191,7 @@ impl<S: Surroundings> EventLoop<S> {
             node,
             ipc,
             acceptor,
+            events_handled: 0,
             signals,
             epoll,
             active: Vec::new(),
@@ -395,7 +398,7 @@ impl<S: Surroundings> EventLoop<S> {
                 return true;
             }
         }
-        self.serve_leaving();
+        worked |= self.serve_leaving();
         if worked && paced {
             // Senders that missed this release get the next one.
             self.active.sort_by_key(|(_, idle)| *idle == 0);
@@ -422,7 +425,7 @@ impl<S: Surroundings> EventLoop<S> {
     fn spin_for_work(&mut self) -> io::Result<bool> {
         let start = Instant::now();
         let limit = self.spin;
-        let mut look = SPIN_LOOK;
+        let (mut look, handled) = (SPIN_LOOK, self.events_handled);
         let ready = |(id, _): &(ClientId, u32)| self.ipc.clients.get(*id).is_some_and(|client| client.wait.is_none());
         let is_in_the_way = self.neighbour.is_in_the_way() || !self.calls.may_spin();
         if !self.active.iter().any(ready) || !self.node.has_token() || is_in_the_way {
@@ -443,7 +446,8 @@ impl<S: Surroundings> EventLoop<S> {
                 if limit == self.ipc.limits().spin_max && self.calls.on_spin_failed() {
                     self.neighbour.step_aside();
                 }
-                return Ok(false);
+                // An event may leave work that only a turn does, such as closing a faulty connection.
+                return Ok(self.events_handled != handled);
             }
             // A client may wait for the answer to a bell.
             if spun >= look {
@@ -492,7 +496,7 @@ impl<S: Surroundings> EventLoop<S> {
             self.network.as_ref().and_then(|network| network.wait(now.system)),
             self.longest_sleep(),
             self.sentinel.as_ref().and_then(Sentinel::longest_sleep),
-            // The signal to stop may have been read while spinning, and a lone node has no timers.
+            // The last turn may have decided to stop, and a lone node has no timers.
             (retry || self.stop.is_some()).then_some(RETRY),
             (!self.outputs.effects.outbox.is_empty()).then_some(STORE_POLL),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
@@ -531,6 +535,7 @@ impl<S: Surroundings> EventLoop<S> {
                 count > 0 && count < EVENTS_MAX && events[..count].iter().all(|event| event.data() >= TOKEN_CLIENT);
             network.quiet_at = only_clients.then(Instant::now);
         }
+        self.events_handled += count as u64;
         let closed = self.ipc.clients.stats().closed;
         for event in &events[..count] {
             let token = event.data();

@@ -231,6 +231,12 @@ int main(int argc, char **argv)
 		lag(number);
 	} else if (SCENE("damage")) {
 		damage(number);
+	} else if (SCENE("stray-byte")) {
+		/* After a series of calls, the daemon spins for the next one when the byte arrives. */
+		for (int call = 0; call < 300; call++)
+			assert(send_pattern(0, 0) == CS_OK);
+		assert(write(CALLS, "?", 1) == 1);
+		expect_closed();
 	} else if (SCENE("truncate-buffer")) {
 		zero_copy(1);
 	} else if (SCENE("poll")) {

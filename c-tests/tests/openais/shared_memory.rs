@@ -88,6 +88,14 @@ fn a_faulty_client_loses_only_its_connection_and_leaves_nothing() {
 }
 
 #[test]
+fn a_fault_that_is_found_while_spinning_closes_the_connection_without_further_input() {
+    let Some(lab) = cluster(1, "") else { return };
+    for _ in 0..20 {
+        scene(lab.node(1), COROSYNC, "stray-byte").run().expect_success();
+    }
+}
+
+#[test]
 fn strangers_and_clients_beyond_a_full_file_system_are_refused() {
     let Some(lab) = cluster(1, "") else { return };
     let node = lab.node(1);

@@ -36,41 +36,43 @@ impl<S: Surroundings> EventLoop<S> {
         self.ipc.poll_reader(id);
         let bytes = self.ipc.limits().ring_size;
         self.leaving.push(Leaving { client: id, bytes, until: Instant::now() + LEAVING_MAX });
-        self.serve_leaving();
+        self.serve_leaver(id);
     }
 
-    pub(super) fn serve_leaving(&mut self) {
-        let mut at = 0;
-        while at < self.leaving.len() {
-            let now = self.now();
-            let leaving = &mut self.leaving[at];
-            let id = leaving.client;
-            let mut router = self.outputs.router(&mut self.network);
-            let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut router, now);
-            leaving.bytes = leaving.bytes.saturating_sub(served.bytes);
-            if served.requests > 0 {
-                leaving.until = now.system + LEAVING_MAX;
-            }
-            match served.wait {
-                _ if leaving.bytes == 0 => self.forget(id),
-                None if served.requests > 0 => {}
-                Some(_) if now.system < leaving.until => at += 1,
-                wait => {
-                    if let Some(client) = self.ipc.clients.get(id).filter(|_| wait.is_some()) {
-                        let text = format!(
-                            "Process {} has exited; its unsent messages are dropped after {} s of flow control",
-                            client.peer_pid,
-                            LEAVING_MAX.as_secs()
-                        );
-                        self.disconnects
-                            .offer(&text, now.system, |line| self.around.log(LogLevel::Warning, "IPC", line));
-                    }
-                    // A fault in its last requests is still logged.
-                    self.close_marked();
-                    self.forget(id);
+    /// Serves one batch of each client that has hung up, as for any other client. Returns whether a request was taken.
+    pub(super) fn serve_leaving(&mut self) -> bool {
+        let clients: Vec<ClientId> = self.leaving.iter().map(|leaving| leaving.client).collect();
+        clients.into_iter().fold(false, |worked, id| self.serve_leaver(id) | worked)
+    }
+
+    fn serve_leaver(&mut self, id: ClientId) -> bool {
+        let now = self.now();
+        let Some(leaving) = self.leaving.iter_mut().find(|leaving| leaving.client == id) else { return false };
+        let mut router = self.outputs.router(&mut self.network);
+        let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut router, now);
+        leaving.bytes = leaving.bytes.saturating_sub(served.bytes);
+        if served.requests > 0 {
+            leaving.until = now.system + LEAVING_MAX;
+        }
+        match served.wait {
+            _ if leaving.bytes == 0 => self.forget(id),
+            None if served.requests > 0 => {}
+            Some(_) if now.system < leaving.until => {}
+            wait => {
+                if let Some(client) = self.ipc.clients.get(id).filter(|_| wait.is_some()) {
+                    let text = format!(
+                        "Process {} has exited; its unsent messages are dropped after {} s of flow control",
+                        client.peer_pid,
+                        LEAVING_MAX.as_secs()
+                    );
+                    self.disconnects.offer(&text, now.system, |line| self.around.log(LogLevel::Warning, "IPC", line));
                 }
+                // A fault in its last requests is still logged.
+                self.close_marked();
+                self.forget(id);
             }
         }
+        served.requests > 0
     }
 
     pub(super) fn close_marked(&mut self) {
