@@ -1,0 +1,279 @@
+//! Never worse than corosync: who is removed, who loses quorum, the longest gap, and how long each node is out.
+//!
+//! Timers and random loss make one run differ from the next, also on corosync. A measure therefore counts as worse only
+//! if it is worse in each of several runs than in each of several runs of corosync. Most comparisons end after one run
+//! of each, because a single run of corosync that is as bad clears the measure.
+
+use std::fmt::Write;
+use std::time::Duration;
+
+use crate::conditions::State;
+use crate::history::History;
+use crate::nodes::Nodes;
+use crate::properties::absence::{BACK_WITHIN, LONGEST_WAIT};
+use crate::properties::removal::{has_met_short_timeout, has_used_up_budget};
+use crate::properties::{quorum, GAP_MARGIN};
+use crate::run::{length, Period, Run};
+use crate::scenario::{Action, Scenario, Step};
+use crate::verdict::{Property, Violation};
+
+/// Two gaps that differ by less are the same: the messages that measure them are a quarter of a second apart.
+const SAME_GAP: Duration = Duration::from_millis(500);
+
+/// How many runs must agree before a measure counts as worse.
+#[derive(Clone, Copy, Debug)]
+pub struct Repeats {
+    ours: u32,
+    reference: u32,
+}
+
+impl Repeats {
+    /// If the two sides are the same, a random measure raises at most one false alarm in 4,845 comparisons.
+    pub const SIMULATOR: Repeats = Repeats { ours: 4, reference: 16 };
+    /// The same figure is one in 84, since each run takes a minute.
+    pub const LAB: Repeats = Repeats { ours: 3, reference: 6 };
+}
+
+/// What is measured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    Overlap,
+    Gap,
+    /// These three are about one node, or about several of which any may be chosen as the faulty one.
+    Removed(Nodes),
+    LostQuorum(Nodes),
+    Out(Nodes),
+}
+
+/// A count or a number of seconds. Less is better.
+#[derive(Clone, Copy, Debug)]
+struct Measure {
+    value: f64,
+    /// How far the contract lets the value exceed corosync's.
+    allowance: f64,
+}
+
+impl Subject {
+    /// What can be compared in a scenario.
+    pub fn all(scenario: &Scenario) -> Vec<Subject> {
+        let conditions = crate::Conditions::of(scenario);
+        let explanations = conditions.faults(Duration::ZERO..scenario.end()).explanations();
+        let is_open = |node: &usize| {
+            let blamed = explanations.iter().filter(|blamed| blamed.contains(*node)).count();
+            0 < blamed && blamed < explanations.len()
+        };
+        let open: Nodes = scenario.cluster.all().iter().filter(is_open).collect();
+        let groups =
+            (scenario.cluster.all() - open).iter().map(Nodes::one).chain(Some(open).filter(|it| !it.is_empty()));
+        let of_nodes =
+            groups.flat_map(|nodes| [Subject::Removed(nodes), Subject::LostQuorum(nodes), Subject::Out(nodes)]);
+        Subject::overlap(scenario).into_iter().chain([Subject::Gap]).chain(of_nodes).collect()
+    }
+
+    /// The time between the changes of two sides, unless the contract allows none.
+    pub fn overlap(scenario: &Scenario) -> Option<Subject> {
+        (!scenario.cluster.quorum.decides_the_winner()).then_some(Subject::Overlap)
+    }
+
+    fn measure(self, run: &Run<'_>) -> Measure {
+        let sum = |nodes: Nodes, of: fn(&Run<'_>, usize) -> Measure| {
+            let parts = Vec::from_iter(nodes.iter().map(|node| of(run, node)));
+            Measure {
+                value: parts.iter().map(|it| it.value).sum(),
+                allowance: parts.iter().map(|it| it.allowance).sum(),
+            }
+        };
+        match self {
+            Subject::Overlap => overlap(run),
+            Subject::Gap => gap(run),
+            Subject::Removed(nodes) => sum(nodes, removed),
+            Subject::LostQuorum(nodes) => sum(nodes, lost_quorum),
+            Subject::Out(nodes) => sum(nodes, time_out),
+        }
+    }
+
+    fn property(self, run: &Run<'_>) -> Property {
+        match self {
+            Subject::Overlap => Property::OneQuorateSide,
+            Subject::Gap if is_bounded_by_corosync(run) => Property::BoundedGap,
+            Subject::Removed(_) => Property::NoNeedlessRemoval,
+            Subject::Gap | Subject::LostQuorum(_) | Subject::Out(_) => Property::WorseThanCorosync,
+        }
+    }
+
+    fn name(self) -> String {
+        match self {
+            Subject::Overlap => "seconds between the changes of the two sides".to_owned(),
+            Subject::Gap => "seconds of the longest gap".to_owned(),
+            Subject::Removed(nodes) => format!("nodes removed of {nodes}"),
+            Subject::LostQuorum(nodes) => format!("nodes that lose quorum of {nodes}"),
+            Subject::Out(nodes) => format!("seconds in contact without quorum on {nodes}"),
+        }
+    }
+}
+
+fn overlap(run: &Run<'_>) -> Measure {
+    let value = quorum::longest_overlap(run);
+    let allowance = if value <= quorum::SIMULTANEOUS { value } else { run.resolution() };
+    Measure { value: value.as_secs_f64(), allowance: allowance.as_secs_f64() }
+}
+
+fn is_bounded_by_corosync(run: &Run<'_>) -> bool {
+    run.cluster.quorum.device.is_some() || run.causes(&run.longest_gap()).single().is_none()
+}
+
+fn gap(run: &Run<'_>) -> Measure {
+    let (value, gap) = (length(&run.longest_stall()), length(&run.longest_gap()));
+    let faults = run.conditions.faults(run.whole()).explanations()[0].len() as u32;
+    let margin = if is_bounded_by_corosync(run) { SAME_GAP } else { GAP_MARGIN };
+    // The contract sets no limit for the stall of a node that is being removed.
+    let allowance = value - gap + margin + extra_patience(run) * faults;
+    Measure { value: value.as_secs_f64(), allowance: allowance.as_secs_f64() }
+}
+
+/// An operator who sets a longer failure timeout than corosync's asks for longer waits.
+fn extra_patience(run: &Run<'_>) -> Duration {
+    run.cluster.failure().saturating_sub(run.cluster.corosync_timeout())
+}
+
+/// 1 if anything happened to the node at one of these times, with an allowance of 1 if all are excused.
+///
+/// A node that is without quorum for long counts as an excused 1, because that engine has not kept it either. Otherwise
+/// the engine that readmits a node sooner would be blamed for meeting the next fault.
+fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Duration) -> bool) -> Measure {
+    // With `two_node`, a node that waits for the other one cannot remove it.
+    let concerned = if run.cluster.quorum.two_node { run.cluster.all() } else { Nodes::one(node) };
+    let is_out = concerned.iter().flat_map(|node| run.losses_of_quorum(node)).any(|loss| length(&loss) > BACK_WITHIN);
+    let happened = is_out || !times.is_empty();
+    Measure { value: happened.into(), allowance: (happened && times.iter().copied().all(is_excused)).into() }
+}
+
+fn may_be_removed(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    has_used_up_budget(run, node, time) || has_met_short_timeout(run, node, time)
+}
+
+fn removed(run: &Run<'_>, node: usize) -> Measure {
+    once(run, node, &run.removals(node), |time| may_be_removed(run, node, time))
+}
+
+/// Whether a node lacks the votes of a daemon that has ended lately. corosync may notice that only once it is back.
+fn follows_an_exit(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    let is_recent = |step: &&Step| (step.at..=step.at + run.cluster.failure() + GAP_MARGIN).contains(&time);
+    run.scenario.steps().iter().filter(is_recent).any(|step| {
+        matches!(step.action, Action::Kill(_) | Action::Stop(_))
+            && !run.conditions.at(step.at).deserving_quorum(&run.cluster).contains(node)
+    })
+}
+
+/// A removed node has lost quorum even if it is never told, which corosync allows and the contract does not. A node
+/// also loses quorum with the removal of another one whose votes it needs.
+fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
+    let losses = run.losses_of_quorum(node).into_iter().map(|period| period.start);
+    let times = Vec::from_iter(losses.chain(run.removals(node)));
+    once(run, node, &times, |time| {
+        run.cluster.all().iter().any(|other| has_met_short_timeout(run, other, time))
+            || has_used_up_budget(run, node, time)
+            || follows_an_exit(run, node, time)
+    })
+}
+
+/// The time without quorum counts only while the network would allow it, since corosync tells a node that it is out
+/// later than the contract permits. Each such time may be as long as the contract allows for a return.
+fn time_out(run: &Run<'_>, node: usize) -> Measure {
+    let deserving = |state: &State| state.deserving_quorum(&run.cluster);
+    let needless = |loss: Period| run.conditions.spans(loss, |state| deserving(state).contains(node));
+    let periods = Vec::from_iter(run.losses_of_quorum(node).into_iter().flat_map(needless));
+    let allowance = |period: &Period| {
+        let wait = if has_used_up_budget(run, node, period.end) { LONGEST_WAIT } else { BACK_WITHIN };
+        let promises_end = run.promises_end(deserving(run.conditions.at(period.start)), period.start);
+        length(period).min(wait + promises_end.saturating_sub(period.start) + extra_patience(run))
+    };
+    let total = |of: &dyn Fn(&Period) -> Duration| periods.iter().map(of).sum::<Duration>().as_secs_f64();
+    Measure { value: total(&length), allowance: total(&allowance) }
+}
+
+/// A measure that has been worse than corosync's so far.
+struct Suspect {
+    subject: Subject,
+    /// Our best and corosync's worst.
+    ours: Measure,
+    reference: f64,
+}
+
+impl Measure {
+    fn excess(self) -> f64 {
+        self.value - self.allowance
+    }
+}
+
+/// After a gamble, the same schedule is no longer the same fault for both engines.
+fn retain_comparable(suspects: &mut Vec<Suspect>, run: &Run<'_>) {
+    suspects.retain(|suspect| suspect.subject == Subject::Overlap || !run.has_gambled());
+}
+
+/// Compares a `first` history with those of `reference`. Both functions get the number of the run.
+pub fn compare(
+    first: &Run<'_>,
+    subjects: impl IntoIterator<Item = Subject>,
+    repeats: Repeats,
+    mut again: impl FnMut(u32) -> History,
+    mut reference: impl FnMut(u32) -> History,
+) -> Vec<Violation> {
+    let suspect = |subject: Subject| Suspect { subject, ours: subject.measure(first), reference: 0.0 };
+    let is_worse = |suspect: &Suspect| suspect.ours.excess() > suspect.reference;
+    let mut suspects = Vec::from_iter(subjects.into_iter().map(suspect).filter(is_worse));
+    retain_comparable(&mut suspects, first);
+    for number in 0..repeats.reference {
+        if suspects.is_empty() {
+            break;
+        }
+        let history = reference(number);
+        if let Some(text) = &history.broken {
+            return vec![Violation { property: Property::Reference, text: text.clone() }];
+        }
+        let run = Run::new(first.scenario, &history);
+        retain_comparable(&mut suspects, &run);
+        for suspect in &mut suspects {
+            suspect.reference = suspect.reference.max(suspect.subject.measure(&run).value);
+        }
+        suspects.retain(is_worse);
+        if number + 1 < repeats.ours && !suspects.is_empty() {
+            let history = again(number + 1);
+            if let Some(text) = &history.broken {
+                return vec![Violation { property: Property::Invariant, text: text.clone() }];
+            }
+            let run = Run::new(first.scenario, &history);
+            for suspect in &mut suspects {
+                let measure = suspect.subject.measure(&run);
+                suspect.ours = if measure.excess() < suspect.ours.excess() { measure } else { suspect.ours };
+            }
+            suspects.retain(is_worse);
+        }
+    }
+    let violation = |Suspect { subject, ours, reference }: Suspect| Violation {
+        property: subject.property(first),
+        text: format!(
+            "{}: {} or more, and at most {} on corosync",
+            subject.name(),
+            round(ours.value),
+            round(reference)
+        ),
+    };
+    suspects.into_iter().map(violation).collect()
+}
+
+fn round(value: f64) -> f64 {
+    (value * 1000.0).round() / 1000.0
+}
+
+/// The views of a history, and its measures that are not zero.
+pub fn summary(scenario: &Scenario, history: &History) -> String {
+    let (run, mut text) = (Run::new(scenario, history), history.to_string());
+    for subject in Subject::all(scenario) {
+        let value = round(subject.measure(&run).value);
+        if value > 0.0 {
+            writeln!(text, "  {}: {value}", subject.name()).expect("a string takes any text");
+        }
+    }
+    text
+}

@@ -1,0 +1,203 @@
+//! Random scenarios: mostly the clusters that users run, with faults that change over time, repeat, and hit a ring that
+//! is already degraded.
+
+use std::time::Duration;
+
+use crate::cluster::{Cluster, Quorum, Transport};
+use crate::nodes::Nodes;
+use crate::rng::Rng;
+use crate::scenario::{Action, Paths, Scenario, Step};
+
+/// The time after the last repair. It covers the longest wait that the contract allows.
+const AFTERMATH: u64 = 18_000;
+
+/// The scenario of a seed.
+pub fn draw(seed: u64) -> Scenario {
+    let mut rng = Rng::new(seed, 40);
+    let cluster = draw_cluster(&mut rng);
+    let timeout = cluster.failure().min(cluster.corosync_timeout()).as_millis() as u64;
+    let mut script = Script { rng, cluster, timeout, steps: Vec::new() };
+    let start = if cluster.nodes > 2 && script.rng.one_in(3) { script.degrade() } else { 0 };
+    let repair = script.steps.first().and_then(|step| step.action.repair());
+    let end = script.fault(start);
+    if repair.is_some() || script.rng.one_in(4) {
+        let offset = script.rng.below(timeout);
+        script.second_fault(start + offset, repair);
+    }
+    script.finish(end, repair)
+}
+
+fn draw_cluster(rng: &mut Rng) -> Cluster {
+    let nodes = rng.pick(&[2, 2, 2, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
+    let mut cluster = Cluster { quorum: draw_quorum(rng, nodes), ..Cluster::new(nodes) };
+    // The defaults of corosync 2 and of pcs, and the advice of cloud vendors.
+    if rng.one_in(5) {
+        cluster.token = Duration::from_secs(rng.pick(&[1, 5, 10, 10, 30]));
+    }
+    if rng.one_in(6) {
+        cluster.failure_timeout = Some(Duration::from_secs(rng.pick(&[1, 1, 2, 30])));
+    }
+    if rng.one_in(8) {
+        cluster.transport = Transport::Udpu;
+    }
+    if rng.one_in(if nodes > 3 { 2 } else { 6 }) {
+        cluster.distant = Some((1 + rng.index(nodes), Duration::from_millis(rng.pick(&[2, 5, 20]))));
+    }
+    cluster
+}
+
+fn draw_quorum(rng: &mut Rng, nodes: usize) -> Quorum {
+    let majority = Quorum::default();
+    let two_node = Quorum { two_node: true, ..majority };
+    let tie_breaker = Quorum { auto_tie_breaker: true, ..majority };
+    let device = Quorum { device: Some(Duration::from_secs(rng.pick(&[5, 30, 30]))), ..majority };
+    let wait_for_all = Quorum { wait_for_all: true, ..majority };
+    let last_man = Quorum { last_man_standing: true, ..wait_for_all };
+    let weighted = Quorum { heavy: Some(1 + rng.index(nodes)), ..majority };
+    match nodes {
+        2 => rng.pick(&[two_node, two_node, two_node, tie_breaker, tie_breaker, tie_breaker, device, weighted]),
+        4 => rng.pick(&[majority, tie_breaker, tie_breaker, device, weighted, last_man]),
+        _ => rng.pick(&[majority, majority, majority, majority, majority, wait_for_all, last_man]),
+    }
+}
+
+/// The steps so far. Times are in milliseconds.
+struct Script {
+    rng: Rng,
+    cluster: Cluster,
+    /// The shorter of the times after which the two engines remove a silent node.
+    timeout: u64,
+    steps: Vec<Step>,
+}
+
+impl Script {
+    fn at(&mut self, at: u64, action: Action) {
+        self.steps.push(Step { at: Duration::from_millis(at), action });
+    }
+
+    fn lasting(&mut self, at: u64, lasts: u64, action: Action) {
+        self.at(at, action);
+        self.at(at + lasts, action.repair().expect("it is a fault"));
+    }
+
+    fn node(&mut self) -> usize {
+        1 + self.rng.index(self.cluster.nodes)
+    }
+
+    fn hosts(&self) -> Nodes {
+        Nodes::up_to(self.cluster.hosts())
+    }
+
+    /// Two different nodes.
+    fn pair(&mut self) -> (Nodes, Nodes) {
+        let one = self.node();
+        let other = (one + self.rng.index(self.cluster.nodes - 1)) % self.cluster.nodes + 1;
+        (Nodes::one(one), Nodes::one(other))
+    }
+
+    /// The two sides of a network fault: a node and the rest, the ends of a link, or two nodes and the rest.
+    fn sides(&mut self) -> (Nodes, Nodes) {
+        let (one, other) = self.pair();
+        match self.rng.below(6) {
+            0 => (one, other),
+            1..=3 if self.cluster.nodes > 3 => (one | other, self.hosts() - one - other),
+            _ => (one, self.hosts() - one),
+        }
+    }
+
+    /// Takes a node out of the ring, and returns a time by which the rest has settled.
+    fn degrade(&mut self) -> u64 {
+        let (node, (one, other)) = (self.node(), self.pair());
+        let isolated = Paths::between(Nodes::one(node), self.hosts().without(node));
+        let link = Paths::between(one, other);
+        let actions = [Action::Stop(node), Action::Stop(node), Action::Loss(100, isolated), Action::Loss(100, link)];
+        let action = self.rng.pick(&actions);
+        self.at(0, action);
+        match action {
+            Action::Stop(_) => 5000,
+            _ => self.cluster.failure().max(self.cluster.corosync_timeout()).as_millis() as u64 + 5000,
+        }
+    }
+
+    /// A hiccup, or up to most of the timeout.
+    fn short_time(&mut self) -> u64 {
+        let most = self.rng.pick(&[1500, 1500, self.timeout / 2, self.timeout]);
+        self.rng.between(most / 4, most)
+    }
+
+    fn long_time(&mut self) -> u64 {
+        self.rng.between(self.timeout + 1000, 3 * self.timeout + 1000)
+    }
+
+    /// A cut or loss between two sides, in one direction or both.
+    fn impairment(&mut self, (one, other): (Nodes, Nodes)) -> Action {
+        let both = Paths::between(one, other);
+        let paths = self.rng.pick(&[both, both, Paths::one_way(one, other), Paths::one_way(other, one)]);
+        Action::Loss(self.rng.pick(&[100, 100, 100, 100, 100, 95, 80, 50, 20]), paths)
+    }
+
+    /// Adds the main fault, and returns when it ends.
+    fn fault(&mut self, start: u64) -> u64 {
+        let (node, sides) = (self.node(), self.sides());
+        let (impairment, cut) = (self.impairment(sides), Action::Loss(100, Paths::between(sides.0, sides.1)));
+        let pause = self.rng.pick(&[Action::Pause(node), Action::Pause(node), Action::Hang(node)]);
+        let outage = self.rng.pick(&[Action::Kill(node), Action::PowerOff(node), Action::Stop(node), pause]);
+        let (short, long) = (self.short_time(), self.long_time());
+        let (action, lasts, times) = match self.rng.below(16) {
+            0..=3 => return self.changing(start, sides),
+            4..=6 => (cut, long, 1),
+            7..=9 => (impairment, long + self.timeout, 1),
+            10 => (outage, self.rng.pick(&[short, long]), self.rng.between(1, 2)),
+            11 => (cut, self.timeout + 2000, self.rng.between(2, 4)),
+            12 => (impairment, short, self.rng.between(1, 6)),
+            13 | 14 => (pause, short, self.rng.between(2, 6)),
+            // Long enough to show whether a node that stalls the ring half of the time is removed.
+            _ => {
+                let action = self.rng.pick(&[pause, cut]);
+                return self.repeated(start, action, (short, short), 50_000 / short + 1);
+            }
+        };
+        let calm = if lasts > self.timeout { self.rng.between(4000, 12_000) } else { self.rng.between(500, 4000) };
+        self.repeated(start, action, (lasts, calm), times)
+    }
+
+    fn repeated(&mut self, start: u64, action: Action, (lasts, calm): (u64, u64), times: u64) -> u64 {
+        for time in 0..times {
+            self.lasting(start + time * (lasts + calm), lasts, action);
+        }
+        start + times * (lasts + calm) - calm
+    }
+
+    /// A connection that fails in several ways, and perhaps works in between, before it dies for a long time.
+    fn changing(&mut self, start: u64, sides: (Nodes, Nodes)) -> u64 {
+        let mut now = start;
+        for _ in 0..self.rng.between(1, 4) {
+            let (lasts, action) = (self.short_time(), self.impairment(sides));
+            self.lasting(now, lasts, action);
+            now += lasts + self.rng.pick(&[0, 0, 300, 700]);
+        }
+        let lasts = self.long_time();
+        self.lasting(now, lasts, Action::Loss(100, Paths::between(sides.0, sides.1)));
+        now + lasts
+    }
+
+    /// Something else that happens while the ring deals with the main fault. It may be the `repair` of an earlier one.
+    fn second_fault(&mut self, at: u64, repair: Option<Action>) {
+        let (node, (one, other), lasts) = (self.node(), self.pair(), self.short_time());
+        match (repair.filter(|_| self.rng.one_in(2)), self.rng.below(4)) {
+            (Some(repair), _) => self.at(at, repair),
+            (None, 0 | 1) => self.lasting(at, 100, Action::Kill(node)),
+            (None, 2) => self.lasting(at, lasts, Action::Pause(node)),
+            (None, _) => self.lasting(at, lasts, Action::Loss(100, Paths::between(one, other))),
+        }
+    }
+
+    /// Repairs what is still broken, and leaves time for all nodes to return.
+    fn finish(mut self, end: u64, repair: Option<Action>) -> Scenario {
+        let last = self.steps.iter().map(|step| step.at.as_millis() as u64).fold(end, u64::max);
+        if let Some(repair) = repair {
+            self.at(last, repair);
+        }
+        Scenario::new(self.cluster, self.steps, Duration::from_millis(last + AFTERMATH))
+    }
+}

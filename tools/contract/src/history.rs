@@ -1,0 +1,58 @@
+//! What the clients saw while a scenario was played.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::nodes::Nodes;
+
+/// The client on each node multicasts a message at this interval.
+pub const PROBE_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A quorum notification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct View {
+    /// When it arrived. The view that is current at the start of the scenario has the time 0.
+    pub at: Duration,
+    /// The sequence number of the ring.
+    pub ring: u64,
+    /// Its members.
+    pub members: Nodes,
+    /// Whether it has quorum.
+    pub quorate: bool,
+}
+
+/// What the client on one node saw, across restarts of its daemon. Each list is in the order of time.
+#[derive(Clone, Debug, Default)]
+pub struct Record {
+    /// Its quorum notifications.
+    pub views: Vec<View>,
+    /// The time and the sender of each message.
+    pub deliveries: Vec<(Duration, usize)>,
+    /// When a node was reported to have left, even if it joined again in the same change.
+    pub departures: Vec<(Duration, usize)>,
+}
+
+/// The records of all nodes.
+#[derive(Clone, Debug, Default)]
+pub struct History {
+    /// That of node 1 first.
+    pub records: Vec<Record>,
+    /// How far the recorded times may be off.
+    pub resolution: Duration,
+    /// An invariant of another checker that was broken, or a daemon that crashed. The records are incomplete then.
+    pub broken: Option<String>,
+}
+
+/// Lists the views of all nodes in the order of time.
+impl fmt::Display for History {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let numbered = (1..).zip(&self.records);
+        let mut views = Vec::from_iter(numbered.flat_map(|(node, it)| it.views.iter().map(move |view| (node, view))));
+        views.sort_by_key(|(_, view): &(usize, &View)| view.at);
+        for (node, View { at, members, quorate, .. }) in views.into_iter().filter(|(_, view)| !view.at.is_zero()) {
+            let with = if *quorate { "with" } else { "without" };
+            writeln!(f, "  at {:.3}: {node} sees {members} {with} quorum", at.as_secs_f64())?;
+        }
+        Ok(())
+    }
+}

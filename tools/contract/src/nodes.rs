@@ -1,0 +1,102 @@
+//! A set of node numbers.
+
+use std::fmt;
+use std::ops::{BitAnd, BitOr, Sub};
+
+/// Nodes are numbered from 1. The arbiter of a quorum device has the number after the last node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Nodes(u32);
+
+impl Nodes {
+    /// The empty set.
+    pub const NONE: Nodes = Nodes(0);
+    /// The most nodes in a scenario. Some checks try every subset.
+    pub const MAX: usize = 9;
+
+    /// The set of one node.
+    pub fn one(node: usize) -> Nodes {
+        assert!((1..=Nodes::MAX + 1).contains(&node), "there is no node {node}");
+        Nodes(1 << (node - 1))
+    }
+
+    /// The nodes from 1 to `last`.
+    pub fn up_to(last: usize) -> Nodes {
+        (1..=last).collect()
+    }
+
+    /// All sets of the nodes from 1 to `last`.
+    pub fn subsets(last: usize) -> impl Iterator<Item = Nodes> + Clone {
+        (0..=Nodes::up_to(last).0).map(Nodes)
+    }
+
+    /// Whether the set has this node.
+    pub fn contains(self, node: usize) -> bool {
+        self.includes(Nodes::one(node))
+    }
+
+    /// Whether the set has all of `other`.
+    pub fn includes(self, other: Nodes) -> bool {
+        self & other == other
+    }
+
+    /// The number of nodes.
+    pub fn len(self) -> usize {
+        self.0.count_ones() as usize
+    }
+
+    /// Whether there are none.
+    pub fn is_empty(self) -> bool {
+        self == Nodes::NONE
+    }
+
+    /// The nodes in ascending order.
+    pub fn iter(self) -> impl Iterator<Item = usize> + Clone {
+        (1..=Nodes::MAX + 1).filter(move |node| self.contains(*node))
+    }
+
+    /// All ordered pairs, including those of a node with itself.
+    pub fn pairs(self) -> impl Iterator<Item = (usize, usize)> {
+        self.iter().flat_map(move |one| self.iter().map(move |other| (one, other)))
+    }
+
+    /// The set without this node.
+    pub fn without(self, node: usize) -> Nodes {
+        self - Nodes::one(node)
+    }
+}
+
+impl BitOr for Nodes {
+    type Output = Nodes;
+
+    fn bitor(self, other: Nodes) -> Nodes {
+        Nodes(self.0 | other.0)
+    }
+}
+
+impl BitAnd for Nodes {
+    type Output = Nodes;
+
+    fn bitand(self, other: Nodes) -> Nodes {
+        Nodes(self.0 & other.0)
+    }
+}
+
+impl Sub for Nodes {
+    type Output = Nodes;
+
+    fn sub(self, other: Nodes) -> Nodes {
+        Nodes(self.0 & !other.0)
+    }
+}
+
+impl FromIterator<usize> for Nodes {
+    fn from_iter<I: IntoIterator<Item = usize>>(nodes: I) -> Nodes {
+        nodes.into_iter().map(Nodes::one).fold(Nodes::NONE, Nodes::bitor)
+    }
+}
+
+impl fmt::Display for Nodes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Vec::from_iter(self.iter().map(|node| node.to_string())).join(","))
+    }
+}

@@ -1,0 +1,103 @@
+//! No needless absence: a node that has two-way contact with all members is back within 3 s. One that has used up its
+//! stall budget waits for at most 15 s of contact, and nobody waits if the ring needs it for quorum, or is about to.
+
+use std::time::Duration;
+
+use super::removal::has_used_up_budget;
+use super::GAP_MARGIN;
+use crate::history::View;
+use crate::nodes::Nodes;
+use crate::run::{length, overlap, seconds, Period, Run};
+
+/// The contact after which a node is back.
+pub const BACK_WITHIN: Duration = Duration::from_secs(3);
+/// The same for a node that has used up its stall budget.
+pub const LONGEST_WAIT: Duration = Duration::from_secs(15);
+
+pub fn check(run: &Run<'_>) -> Option<String> {
+    let periods = run.periods();
+    let mut pairs = run.cluster.all().pairs().filter(|(member, node)| member != node);
+    let late = pairs.find_map(|(member, node)| check_pair(run, &periods, member, node));
+    late.or_else(|| run.cluster.all().iter().find_map(|node| check_quorum(run, node)))
+}
+
+/// Finds a loss of quorum that a node's ring would have avoided by admitting nodes that were already waiting.
+fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
+    // A quorum device takes its own time to move the vote.
+    let losses = run.losses_of_quorum(node).into_iter().filter(|_| run.cluster.quorum.device.is_none());
+    losses.filter(|loss| loss.start > BACK_WITHIN).find_map(|loss| {
+        let since = loss.start - BACK_WITHIN;
+        let before = run.view_at(node, since).filter(|view| view.quorate)?;
+        let after = run.view_at(node, loss.end).filter(|view| view.quorate)?;
+        let newcomers = after.members - before.members;
+        let is_waiting = |newcomer: usize| run.view_at(newcomer, since).is_none_or(|view| !view.quorate);
+        let is_avoidable = !newcomers.is_empty()
+            && newcomers.iter().all(is_waiting)
+            && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
+            && !after.members.iter().any(|member| may_have_old_promises(run, member, loss.start));
+        is_avoidable.then(|| {
+            format!("node {node} loses quorum at {}, although {newcomers} had contact before", seconds(loss.start))
+        })
+    })
+}
+
+/// Whether a node's previous daemon has ended so recently that its promises can still be valid.
+fn may_have_old_promises(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    let since = time.saturating_sub(run.cluster.failure() + GAP_MARGIN);
+    run.conditions.during(since..time).windows(2).any(|pair| pair[0].runs(node) && pair[1].started(node).is_none())
+}
+
+/// Follows the time for which `node` is missing from the ring of `member`.
+fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> Option<String> {
+    // The contact without any disturbance, and the contact since the last fault of the node itself.
+    let (mut undisturbed, mut total) = (Duration::ZERO, Duration::ZERO);
+    let mut is_needed_for = Duration::ZERO;
+    for period in periods {
+        let ring = run.view_at(member, period.start).filter(|ring| !ring.members.contains(node));
+        let Some(ring) = ring.filter(|ring| can_join(run, ring, node, period.start)) else {
+            (undisturbed, is_needed_for) = (Duration::ZERO, Duration::ZERO);
+            if ring.is_none() || run.conditions.faults(period.start..period.start).involve(node) {
+                total = Duration::ZERO;
+            }
+            continue;
+        };
+        let contact = length(period) - promise_wait(run, ring, node, period);
+        undisturbed += contact;
+        total += contact;
+        is_needed_for = if ring.quorate { Duration::ZERO } else { is_needed_for + contact };
+        // With `two_node` both rings are quorate, and either node can be the one that waits.
+        let may_wait = || {
+            let is_quorate = run.view_at(node, period.start).is_some_and(|own| own.quorate);
+            has_used_up_budget(run, node, period.start) || is_quorate && has_used_up_budget(run, member, period.start)
+        };
+        let is_late = is_needed_for > BACK_WITHIN || total > LONGEST_WAIT || undisturbed > BACK_WITHIN && !may_wait();
+        if is_late {
+            return Some(format!(
+                "node {node} is still outside the ring {} at {}, after {} of contact",
+                ring.members,
+                seconds(period.end),
+                seconds(total)
+            ));
+        }
+    }
+    None
+}
+
+/// Whether the node has contact with all members of a ring. It leaves its own ring only for a better one, and never
+/// waits for a worse one: there it is the other side that is absent.
+fn can_join(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> bool {
+    let companions = match run.view_at(node, time) {
+        Some(own) if own.quorate && !ring.quorate => return false,
+        Some(own) if own.quorate == ring.quorate => own.members,
+        _ => Nodes::NONE,
+    };
+    run.conditions.at(time).in_contact(ring.members | Nodes::one(node) | companions)
+}
+
+/// The part of a period in which a ring without quorum may wait for the promises of a restarted daemon.
+fn promise_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
+    match ring.quorate {
+        true => Duration::ZERO,
+        false => overlap(period, &(Duration::ZERO..run.promises_end(ring.members | Nodes::one(node), period.start))),
+    }
+}

@@ -1,0 +1,60 @@
+//! A bounded gap: a fault of one node or link stops delivery among the others for at most *F* + 2 s, counted from the
+//! last delivery, and a hung daemon for at most *S* + 2 s.
+//!
+//! Proxmox HA resets a node that delivers nothing for 50 s. With two faults, and with a quorum device, whose arbiter
+//! has timeouts of its own, the bound is corosync's gap.
+
+use std::time::Duration;
+
+use super::GAP_MARGIN;
+use crate::nodes::Nodes;
+use crate::run::{length, overlap, seconds, Period, Run};
+
+/// A time in which `receiver` got nothing from `sender`.
+struct Gap {
+    sender: usize,
+    receiver: usize,
+    period: Period,
+}
+
+impl Gap {
+    /// The part that the contract allows. A fault that comes after it neither causes nor excuses the rest.
+    fn allowed(&self, run: &Run<'_>) -> Period {
+        let until = |timeout: Duration| self.period.start..self.period.start + timeout + GAP_MARGIN;
+        let silence = until(run.cluster.failure());
+        match run.causes(&silence).has_hang {
+            true => until(run.cluster.stall_limit()),
+            false => silence,
+        }
+    }
+
+    fn spares(&self, blamed: Nodes) -> bool {
+        !blamed.contains(self.sender) && !blamed.contains(self.receiver)
+    }
+}
+
+pub fn check(run: &Run<'_>) -> Option<String> {
+    if run.cluster.quorum.device.is_some() {
+        return None;
+    }
+    let of_pair = |(sender, receiver): (usize, usize)| {
+        run.gaps(sender, receiver).into_iter().map(move |period| Gap { sender, receiver, period })
+    };
+    let is_too_long = |gap: &Gap| gap.period.end > gap.allowed(run).end;
+    let long = Vec::from_iter(run.cluster.all().pairs().flat_map(of_pair).filter(is_too_long));
+    // Either end of a bad link may be the one that is removed, so the others must have suffered in both cases.
+    let hits_the_others = |gap: &&Gap| {
+        let simultaneous = || long.iter().filter(|other| !overlap(&other.period, &gap.allowed(run)).is_zero());
+        run.causes(&gap.allowed(run)).single().is_some_and(|explanations| {
+            explanations.iter().any(|blamed| gap.spares(*blamed))
+                && explanations.iter().all(|blamed| simultaneous().any(|other| other.spares(*blamed)))
+        })
+    };
+    let Gap { sender, receiver, period } = long.iter().find(hits_the_others)?;
+    Some(format!(
+        "node {receiver} gets nothing from node {sender} for {} after {}; the failure timeout is {}",
+        seconds(length(period)),
+        seconds(period.start),
+        seconds(run.cluster.failure())
+    ))
+}

@@ -1,0 +1,42 @@
+//! Groups stay together: nodes that reach each other and are on the same side of a split never see each other leave,
+//! even in a minority.
+//!
+//! dlm kills a node that leaves and returns with its lockspaces, however short its absence was.
+
+use std::time::Duration;
+
+use super::GAP_MARGIN;
+use crate::conditions::State;
+use crate::nodes::Nodes;
+use crate::run::{length, seconds, Run};
+
+/// Cuts that happen within this time are one split.
+const ONE_SPLIT: Duration = Duration::from_millis(100);
+
+pub fn check(run: &Run<'_>) -> Option<String> {
+    run.cluster.all().iter().find_map(|witness| {
+        let mut departures = run.record(witness).departures.iter();
+        let (at, node) = departures.find(|(at, node)| are_on_one_side(run, witness, *node, *at))?;
+        Some(format!("node {witness} sees node {node} leave at {}, although they are on one side", seconds(*at)))
+    })
+}
+
+/// Whether two nodes have had contact, and nothing has told them apart, for as long as any fault can take effect.
+fn are_on_one_side(run: &Run<'_>, one: usize, other: usize, time: Duration) -> bool {
+    // A timeout can expire during a change that an earlier one has started.
+    let recently = time.saturating_sub(2 * (run.cluster.stall_limit() + GAP_MARGIN))..time;
+    let (both, states) = (Nodes::from_iter([one, other]), run.conditions.during(recently.clone()));
+    let have_same_reach = |state: &State| {
+        let paths = |node: usize, third: usize| [state.loss(node, third), state.loss(third, node)];
+        // Random loss can hit one of them harder.
+        let is_steady = |loss: &u8| [0, 100].contains(loss);
+        let is_same =
+            |third: usize| paths(one, third) == paths(other, third) && paths(one, third).iter().all(is_steady);
+        (run.cluster.all() - both).iter().all(is_same)
+    };
+    let blames_a_third = |explanations: Vec<Nodes>| explanations.iter().all(|blamed| (*blamed & both).is_empty());
+    let apart = run.conditions.spans(recently.clone(), |state| !have_same_reach(state));
+    states.iter().all(|state| state.in_contact(both))
+        && (apart.iter().map(length).sum::<Duration>() <= ONE_SPLIT
+            || run.conditions.faults(recently).single().is_some_and(blames_a_third))
+}

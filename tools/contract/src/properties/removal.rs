@@ -1,0 +1,81 @@
+//! No needless removal: a node that corosync keeps is kept, unless it has used up its stall budget or the configured
+//! failure timeout is shorter than corosync's. A node that keeps stalling the ring half of the time is out within 90 s.
+//!
+//! Every removal gets a node fenced, but a node that is never removed can stop the whole cluster.
+
+use std::time::Duration;
+
+use crate::run::{length, overlap, seconds, Period, Run, SHORTEST_STALL};
+
+/// With the default failure timeout, stalls that total less than this remove nobody.
+const BUDGET: Duration = Duration::from_secs(20);
+/// Nor do this many, whatever their length.
+const FREE_STALLS: usize = 2;
+/// The longest time for which a member may stall the ring half of the time.
+const PATIENCE: Duration = Duration::from_secs(90);
+
+/// Checks that no member stalls the ring for too long. Whether a removal was needless, only corosync can show.
+pub fn check(run: &Run<'_>) -> Option<String> {
+    let patience = run.cluster.scaled(PATIENCE).max(PATIENCE);
+    for (witness, node) in run.cluster.all().pairs().filter(|(witness, node)| witness != node) {
+        let stalls = run.stalls(witness);
+        let periods = stalls.iter().map(|stall| stall.start..stall.start + patience);
+        for period in periods.filter(|period| period.end <= run.scenario.end()) {
+            // A stall that still lasts may be a silence, which has its own timeout.
+            let ended = stalls.iter().filter(|stall| period.start <= stall.start && stall.end <= period.end);
+            let stalled: Duration = ended.clone().map(length).sum();
+            if ended.count() > FREE_STALLS
+                && 2 * stalled >= patience
+                && is_kept_and_to_blame(run, witness, node, &period)
+            {
+                return Some(format!(
+                    "node {node} stalls the ring for {} of the {} after {}, and stays",
+                    seconds(stalled),
+                    seconds(patience),
+                    seconds(period.start)
+                ));
+            }
+        }
+    }
+    None
+}
+
+/// Whether the witness keeps one ring with a node that caused all faults of a period, although the rest is a majority.
+fn is_kept_and_to_blame(run: &Run<'_>, witness: usize, node: usize, period: &Period) -> bool {
+    let Some(view) = run.view_at(witness, period.start).filter(|view| view.members.contains(node)) else {
+        return false;
+    };
+    let votes = |nodes: crate::Nodes| nodes.iter().map(|node| run.cluster.quorum.votes(node)).sum::<u32>();
+    let device = u32::from(run.cluster.quorum.device.is_some());
+    2 * votes(view.members.without(node)) > votes(run.cluster.all()) + device
+        && !run.record(witness).departures.iter().any(|(at, _)| period.contains(at))
+        && run.causes(period).single().is_some_and(|explanations| {
+            explanations.iter().any(|blamed| blamed.contains(node))
+                && explanations.iter().any(|blamed| !blamed.contains(witness))
+        })
+}
+
+/// Whether the stalls that began before this time, and that a node can have caused, exhaust its budget.
+pub fn has_used_up_budget(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    run.cluster.all().without(node).iter().any(|witness| {
+        let mut stalls = run.stalls(witness);
+        stalls.retain(|stall| stall.start < time && run.conditions.faults(stall.clone()).involve(node));
+        // The messages of the clients are too far apart to show these.
+        let faults = run.conditions.spans(Duration::ZERO..time, |state| state.is_impaired(node));
+        let is_unseen = |fault: &Period| stalls.iter().all(|stall| overlap(stall, fault).is_zero());
+        let brief = Vec::from_iter(faults.into_iter().filter(|it| length(it) < SHORTEST_STALL && is_unseen(it)));
+        stalls.extend(brief);
+        stalls.len() > FREE_STALLS && stalls.iter().map(length).sum::<Duration>() >= run.cluster.scaled(BUDGET)
+    })
+}
+
+/// Whether a failure timeout that is shorter than corosync's can just have run out for a node. The manual tells
+/// operators to choose twice the longest silence that they want to survive.
+pub fn has_met_short_timeout(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    let failure = run.cluster.failure();
+    let recently = time.saturating_sub(2 * failure + super::GAP_MARGIN)..time;
+    let faults = run.conditions.spans(recently.clone(), |state| state.is_impaired(node));
+    failure < run.cluster.corosync_timeout()
+        && run.conditions.faults(recently).involve(node)
+        && faults.iter().any(|fault| length(fault) >= failure / 2)
+}

@@ -1,0 +1,176 @@
+//! A history beside the conditions under which it was recorded, and the facts that several checks need.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::cluster::Cluster;
+use crate::conditions::{Conditions, Faults, State};
+use crate::history::{History, Record, View, PROBE_INTERVAL};
+use crate::nodes::Nodes;
+use crate::properties::GAP_MARGIN;
+use crate::scenario::{Action, Scenario};
+
+/// A message that is delayed for this long has met a stall.
+const STALL: Duration = Duration::from_millis(600);
+/// A shorter time between two deliveries is no stall.
+pub const SHORTEST_STALL: Duration = STALL.saturating_add(PROBE_INTERVAL);
+
+/// A period of time.
+pub type Period = Range<Duration>;
+
+pub fn length(period: &Period) -> Duration {
+    period.end - period.start
+}
+
+pub fn overlap(one: &Period, other: &Period) -> Duration {
+    one.end.min(other.end).saturating_sub(one.start.max(other.start))
+}
+
+/// For messages.
+pub fn seconds(time: Duration) -> String {
+    format!("{:.3} s", time.as_secs_f64())
+}
+
+/// One playing of a scenario.
+pub struct Run<'a> {
+    pub scenario: &'a Scenario,
+    pub cluster: Cluster,
+    pub conditions: Conditions,
+    history: &'a History,
+}
+
+impl<'a> Run<'a> {
+    pub fn new(scenario: &'a Scenario, history: &'a History) -> Run<'a> {
+        assert_eq!(history.records.len(), scenario.cluster.nodes, "each node has a record");
+        Run { scenario, cluster: scenario.cluster, conditions: Conditions::of(scenario), history }
+    }
+
+    pub fn record(&self, node: usize) -> &'a Record {
+        &self.history.records[node - 1]
+    }
+
+    pub fn resolution(&self) -> Duration {
+        self.history.resolution
+    }
+
+    pub fn whole(&self) -> Period {
+        Duration::ZERO..self.scenario.end()
+    }
+
+    /// The latest view of the daemon that the node has at this time.
+    pub fn view_at(&self, node: usize, time: Duration) -> Option<&'a View> {
+        let started = self.conditions.at(time).started(node)?;
+        self.record(node).views.iter().rfind(|view| view.at <= time).filter(|view| view.at >= started)
+    }
+
+    /// The periods in which neither the conditions nor any view changed.
+    pub fn periods(&self) -> Vec<Period> {
+        let views = self.history.records.iter().flat_map(|record| &record.views).map(|view| view.at);
+        let steps = self.scenario.steps().iter().map(|step| step.at);
+        let mut times = Vec::from_iter(views.chain(steps).filter(|time| *time < self.scenario.end()));
+        times.push(self.scenario.end());
+        times.sort_unstable();
+        times.dedup();
+        times.windows(2).map(|pair| pair[0]..pair[1]).collect()
+    }
+
+    /// The faults that can have caused what happened in a period. A fault has its last effect one timeout later.
+    pub fn causes(&self, period: &Period) -> Faults {
+        self.conditions.faults(period.start.saturating_sub(self.cluster.stall_limit() + GAP_MARGIN)..period.end)
+    }
+
+    /// The stalls between the deliveries of one sender's messages to one receiver, while both keep their daemons.
+    pub fn gaps(&self, sender: usize, receiver: usize) -> Vec<Period> {
+        let deliveries = self.record(receiver).deliveries.iter().filter(|(_, from)| *from == sender);
+        let mut times = vec![Duration::ZERO];
+        times.extend(deliveries.map(|(at, _)| *at).filter(|at| *at < self.scenario.end()));
+        times.push(self.scenario.end());
+        let is_stall = |period: &Period| length(period) >= SHORTEST_STALL;
+        let while_both_live = |Range { start, end }: Period| {
+            start..end.min(self.conditions.life_end(sender, start)).min(self.conditions.life_end(receiver, start))
+        };
+        times.windows(2).map(|pair| pair[0]..pair[1]).filter(is_stall).map(while_both_live).filter(is_stall).collect()
+    }
+
+    /// The periods in which a node's ring delivered nothing, not even the node's own messages.
+    pub fn stalls(&self, node: usize) -> Vec<Period> {
+        self.gaps(node, node)
+    }
+
+    /// The longest stall of any node, without the time for which that node itself stood still.
+    pub fn longest_stall(&self) -> Period {
+        self.longest_stall_where(|_, _| true)
+    }
+
+    /// The same among the stalls that end in a quorate ring, which leaves out those of a node that is being removed.
+    pub fn longest_gap(&self) -> Period {
+        let is_quorate = |node: usize, time: Duration| self.view_at(node, time).is_some_and(|view| view.quorate);
+        self.longest_stall_where(|node, stall| is_quorate(node, stall.end + self.resolution()))
+    }
+
+    fn longest_stall_where(&self, counts: impl Fn(usize, &Period) -> bool) -> Period {
+        let mut stalls = Vec::new();
+        for node in self.cluster.all().iter() {
+            for stall in self.stalls(node).into_iter().filter(|stall| counts(node, stall)) {
+                let still = self.conditions.spans(stall.clone(), |state| !state.runs(node));
+                stalls.push(stall.start + still.iter().map(length).sum::<Duration>()..stall.end);
+            }
+        }
+        stalls.into_iter().max_by_key(length).unwrap_or_default()
+    }
+
+    /// Whether a ring has chosen between the ends of a bad link, and another fault follows that link's. No engine can
+    /// know which choice will pay off.
+    pub fn has_gambled(&self) -> bool {
+        let mut departures = self.history.records.iter().flat_map(|record| &record.departures);
+        let is_choice = |at: Duration| {
+            self.conditions.during(at.saturating_sub(self.cluster.corosync_timeout())..at).iter().any(State::has_choice)
+        };
+        self.conditions.has_fault_after_choice() && departures.any(|(at, _)| is_choice(*at))
+    }
+
+    /// Until when a restarted daemon among `nodes` may honour its predecessor's promises to a node that it cannot reach.
+    pub fn promises_end(&self, nodes: Nodes, time: Duration) -> Duration {
+        let state = self.conditions.at(time);
+        let is_partitioned = (self.cluster.all() - nodes).iter().any(|it| !state.in_contact(nodes | Nodes::one(it)));
+        let restarted = nodes.iter().filter_map(|node| state.started(node)).filter(|at| !at.is_zero()).max();
+        restarted.filter(|_| is_partitioned).map_or(Duration::ZERO, |at| at + self.cluster.failure())
+    }
+
+    /// When quorate rings removed a node whose daemon still existed. Pacemaker would have fenced it each time.
+    pub fn removals(&self, node: usize) -> Vec<Duration> {
+        let mut removals = Vec::new();
+        for witness in self.cluster.all().without(node).iter() {
+            let record = self.record(witness);
+            for (at, _) in record.departures.iter().filter(|(_, left)| *left == node) {
+                // A departure and its view are reported in either order.
+                let next = record.views.iter().find(|view| view.at + self.resolution() >= *at);
+                let heard = record.deliveries.iter().rfind(|(time, from)| *from == node && time < at);
+                let has_same_daemon = self.conditions.life_end(node, heard.map_or(Duration::ZERO, |it| it.0)) > *at;
+                if has_same_daemon && next.is_some_and(|view| view.quorate) {
+                    removals.push(*at);
+                }
+            }
+        }
+        removals.sort_unstable();
+        removals
+    }
+
+    /// The periods from each loss of quorum, and from each start of a daemon, until the node has quorum or its daemon ends.
+    pub fn losses_of_quorum(&self, node: usize) -> Vec<Period> {
+        let views = &self.record(node).views;
+        let is_loss = |next: &usize| {
+            let (before, after) = (views[next - 1], views[*next]);
+            before.quorate && !after.quorate && self.conditions.life_end(node, before.at) >= after.at
+        };
+        // Each has its time, and the index of the first view that can end it.
+        let losses = (1..views.len()).filter(is_loss).map(|next| (views[next].at, next));
+        let starts = self.scenario.steps().iter().filter(|step| step.action == Action::Start(node));
+        let starts = starts.map(|step| (step.at, views.partition_point(|view| view.at < step.at).max(1)));
+        let period = |(start, next): (Duration, usize)| {
+            let regained = views.iter().skip(next).find(|view| view.quorate);
+            start..regained.map_or(Duration::MAX, |view| view.at).min(self.conditions.life_end(node, start))
+        };
+        losses.chain(starts).map(period).collect()
+    }
+}

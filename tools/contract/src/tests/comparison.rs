@@ -1,0 +1,89 @@
+use super::Story;
+use crate::{judge, judge_reference, Engine, Property, Repeats};
+
+fn cut() -> Story {
+    Story::of("nodes 3; at 0: cut 3 - * for 5; end at 30")
+}
+
+fn blip() -> Story {
+    cut().ring(4.0, &[1, 2, 3], false).ring(4.1, &[1, 2, 3], true)
+}
+
+#[test]
+fn a_loss_of_quorum_counts_however_short_it_is() {
+    assert_eq!(blip().beside(&cut()), [Property::WorseThanCorosync]);
+    assert_eq!(cut().beside(&blip()), []);
+}
+
+#[test]
+fn one_run_in_which_the_engines_agree_clears_a_measure() {
+    for (agreeing, number) in [(Engine::Evensong, 2), (Engine::Corosync, 5)] {
+        let is_bad = |engine, run| (engine == Engine::Evensong) != ((engine, run) == (agreeing, number));
+        let play = |engine, run| if is_bad(engine, run) { blip() } else { cut() }.history;
+        assert_eq!(judge(&cut().scenario, Repeats::LAB, play), []);
+    }
+}
+
+#[test]
+fn either_end_of_a_bad_link_may_go_whatever_follows() {
+    for later in ["", "at 15: kill 1;"] {
+        let start = Story::of(&format!("nodes 3; at 0: cut 1 - 2; {later} end at 15.1"));
+        let without_1 = start.clone().ring(7.0, &[1], false).ring(8.0, &[2, 3], true);
+        let without_2 = start.ring(7.0, &[2], false).ring(8.0, &[1, 3], true);
+        assert_eq!([without_1.beside(&without_2), without_2.beside(&without_1)], [[], []]);
+    }
+}
+
+#[test]
+fn the_self_check_can_raise_an_alarm() {
+    let alarms =
+        judge_reference(&cut().scenario, Repeats::LAB, |run| if run % 2 == 0 { blip() } else { cut() }.history);
+    assert!(!alarms.is_empty() && alarms.iter().all(|alarm| alarm.property == Property::Reference));
+}
+
+#[test]
+fn a_broken_run_is_never_judged_as_good() {
+    let mut broken = cut();
+    broken.history.broken = Some("a daemon has crashed".to_owned());
+    assert_eq!(broken.beside(&cut()), [Property::Invariant]);
+    assert_eq!(blip().beside(&broken), [Property::Reference]);
+}
+
+#[test]
+fn a_node_may_learn_sooner_than_on_corosync_that_it_is_out() {
+    let start = Story::of("nodes 3; at 0: cut 2 - 3; end at 40");
+    let ours = start.clone().ring(7.0, &[3], false).ring(8.0, &[1, 2], true);
+    assert_eq!(ours.beside(&start.ring(11.0, &[1, 2], true).ring(15.0, &[3], false)), []);
+}
+
+#[test]
+fn a_restarted_daemon_may_wait_for_a_node_that_it_cannot_reach() {
+    let back = |at| {
+        let story = Story::of("nodes 3; at 0: power-off 3; at 20: kill 1 for 1; end at 40").ring(8.0, &[1, 2], true);
+        story.ring(20.1, &[2], false).ring(21.0, &[1], false).ring(at, &[1, 2], true)
+    };
+    assert_eq!(back(32.0).beside(&back(21.1)), []);
+    assert!(back(32.3).beside(&back(21.1)).contains(&Property::WorseThanCorosync));
+}
+
+#[test]
+fn an_exit_excuses_no_loss_of_quorum_while_the_votes_suffice() {
+    let stopped = Story::of("nodes 3; at 0: stop 3; end at 10");
+    let blip = stopped.clone().ring(0.1, &[1, 2], false).ring(0.2, &[1, 2], true);
+    assert_eq!(blip.beside(&stopped.ring(0.1, &[1, 2], true)), [Property::WorseThanCorosync]);
+}
+
+#[test]
+fn a_bad_link_that_removes_nobody_does_not_end_the_comparison() {
+    let start = Story::of("nodes 3; at 0: lose 1% 1 - 2 for 0.01; at 20: pause 3 for 2; end at 30");
+    let removed = start.clone().ring(21.0, &[1, 2], true).ring(22.0, &[3], false).ring(23.0, &[1, 2, 3], true);
+    assert!(removed.beside(&start).contains(&Property::NoNeedlessRemoval));
+}
+
+#[test]
+fn a_node_that_corosync_has_not_readmitted_may_be_removed() {
+    let start = Story::of("nodes 3; at 0: kill 3 for 1; at 2: cut 3 - *; end at 30").ring(0.1, &[1, 2], true);
+    let start = start.ring(1.0, &[3], false);
+    let readmitted = start.clone().ring(1.5, &[1, 2, 3], true).ring(9.0, &[3], false).ring(10.0, &[1, 2], true);
+    assert_eq!(readmitted.beside(&start), []);
+}

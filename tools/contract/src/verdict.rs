@@ -1,0 +1,131 @@
+//! Plays a scenario as often as its checks need, and lists what is violated.
+
+use std::cell::RefCell;
+use std::fmt;
+
+use crate::comparison::{compare, Repeats, Subject};
+use crate::history::History;
+use crate::properties;
+use crate::run::Run;
+use crate::scenario::Scenario;
+
+/// The daemon that all nodes of a run use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Engine {
+    /// The one under test.
+    Evensong,
+    /// The reference.
+    Corosync,
+}
+
+/// What a run can violate: the five properties of the contract, and four other checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Property {
+    /// A running node loses quorum before a quorate ring removes it.
+    OneQuorateSide,
+    /// A fault stops the other nodes for a bounded time.
+    BoundedGap,
+    /// A node that corosync keeps is kept, and one that keeps stalling the ring is not.
+    NoNeedlessRemoval,
+    /// A node that has contact again is soon back.
+    NoNeedlessAbsence,
+    /// Nodes on one side of a split never see each other leave.
+    GroupsStayTogether,
+    /// A node loses quorum, or waits, where it does not on corosync.
+    WorseThanCorosync,
+    /// An `expect` line of the scenario is false of evensong.
+    Expectation,
+    /// Another checker failed, or a daemon crashed.
+    Invariant,
+    /// One of the last two happened in a run of corosync, so the scenario or the model of corosync is wrong.
+    Reference,
+}
+
+/// A property that does not hold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    /// Which one.
+    pub property: Property,
+    /// What was seen.
+    pub text: String,
+}
+
+/// Applies all checks. `play` gets the engine and the number of its run, and should vary the timing with that number.
+pub fn judge(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
+    judge_by(scenario, Subject::all(scenario), repeats, play)
+}
+
+/// Applies the checks that one run decides. It plays more only if two sides change too far apart.
+pub fn judge_once(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
+    judge_by(scenario, Vec::from_iter(Subject::overlap(scenario)), repeats, play)
+}
+
+fn judge_by(
+    scenario: &Scenario,
+    subjects: Vec<Subject>,
+    repeats: Repeats,
+    mut play: impl FnMut(Engine, u32) -> History,
+) -> Vec<Violation> {
+    let history = play(Engine::Evensong, 0);
+    if let Some(text) = history.broken {
+        return vec![Violation { property: Property::Invariant, text }];
+    }
+    let (run, play) = (Run::new(scenario, &history), RefCell::new(play));
+    let mut violations = properties::check(&run);
+    violations.extend(unmet(&run, Engine::Evensong, Property::Expectation));
+    let again = |number: u32| play.borrow_mut()(Engine::Evensong, number);
+    let reference = |number: u32| play.borrow_mut()(Engine::Corosync, number);
+    violations.extend(compare(&run, subjects, repeats, again, reference));
+    violations
+}
+
+/// Checks the checks: corosync must meet the scenario's expectations of it, and must not be worse than itself. `play`
+/// gets a different number for each run.
+pub fn judge_reference(scenario: &Scenario, repeats: Repeats, mut play: impl FnMut(u32) -> History) -> Vec<Violation> {
+    let history = play(0);
+    if let Some(text) = history.broken {
+        return vec![Violation { property: Property::Reference, text }];
+    }
+    let (run, play) = (Run::new(scenario, &history), RefCell::new(play));
+    let again = |number: u32| play.borrow_mut()(2 * number);
+    let reference = |number: u32| play.borrow_mut()(2 * number + 1);
+    let alarms = compare(&run, Subject::all(scenario), repeats, again, reference).into_iter();
+    let alarms = alarms.map(|alarm| Violation { property: Property::Reference, ..alarm });
+    unmet(&run, Engine::Corosync, Property::Reference).into_iter().chain(alarms).collect()
+}
+
+fn unmet(run: &Run<'_>, engine: Engine, property: Property) -> Vec<Violation> {
+    let texts = run.scenario.expectations.iter().filter_map(|expectation| expectation.check(run, engine));
+    texts.map(|text| Violation { property, text }).collect()
+}
+
+impl fmt::Display for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Engine::Evensong => "evensong",
+            Engine::Corosync => "corosync",
+        })
+    }
+}
+
+impl fmt::Display for Property {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Property::OneQuorateSide => "one-quorate-side",
+            Property::BoundedGap => "bounded-gap",
+            Property::NoNeedlessRemoval => "no-needless-removal",
+            Property::NoNeedlessAbsence => "no-needless-absence",
+            Property::GroupsStayTogether => "groups-stay-together",
+            Property::WorseThanCorosync => "worse-than-corosync",
+            Property::Expectation => "expectation",
+            Property::Invariant => "invariant",
+            Property::Reference => "reference",
+        })
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.property, self.text)
+    }
+}
