@@ -114,6 +114,13 @@ impl Node {
         self
     }
 
+    /// A new node that retransmits a lost token only after `token_retransmit`, as corosync does, for the simulator.
+    #[cfg(feature = "simulated")]
+    pub fn retransmitting_slowly(mut self) -> Node {
+        self.shared.ring.retransmit_slowly();
+        self
+    }
+
     /// A new node that delivers only until it has this many `outputs` in each `interval`, for the simulator.
     #[cfg(feature = "simulated")]
     pub fn delivering_slowly(mut self, outputs: usize, interval: crate::time::Span) -> Node {

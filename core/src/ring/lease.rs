@@ -221,6 +221,7 @@ impl Supervisor {
             self.admission.poll(node, Some(terms.timeout), env.now);
             if self.position.protected {
                 let exhausted = matches!(member.rejected, Some(Cause::Stalls { .. } | Cause::Conflict(_)));
+                let exhausted = exhausted || !env.rules.on(Mutation::ShortProbation);
                 self.admission.probation.on_removal(node, member.incarnation, exhausted, env.base_token(), env.now);
             }
         }

@@ -6,6 +6,7 @@
 //! On a leased ring, the [`Supervisor`] decides which nodes leave and join.
 
 mod backoff;
+mod corosync;
 mod exclusions;
 mod gather;
 mod loss;
@@ -18,6 +19,7 @@ use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
 use self::backoff::{Announce, Backoff};
+use self::corosync::{is_stand_in, GrowingLists};
 use self::exclusions::{Exclusions, PROBE};
 use self::gather::GatherState;
 use self::loss::{Action, LossMonitor, Situation};
@@ -118,6 +120,8 @@ pub struct Membership {
     installed: RingId,
     members: Vec<NodeId>,
     round: Round,
+    /// Replaces `round` in the simulator's stand-in for corosync.
+    lists: GrowingLists,
     pub supervisor: Supervisor,
     exclusions: Exclusions,
     backoff: Backoff,
@@ -142,6 +146,7 @@ impl Membership {
             installed: ring,
             members: Vec::new(),
             round: Round::new(config.seed ^ u64::from(config.node.0)),
+            lists: GrowingLists::default(),
             supervisor: Supervisor::new(config),
             exclusions: Exclusions::default(),
             backoff: Backoff::default(),
@@ -226,6 +231,7 @@ impl Membership {
         (self.state, self.timers) = (State::Left, Timers::default());
         self.loss.stop();
         self.round.stop();
+        self.lists.stop();
     }
 
     pub fn on_suspicion(&mut self, suspicion: Suspicion, call: &mut Call<'_>) -> Option<Transition> {
@@ -306,6 +312,9 @@ impl Membership {
 
     /// Enters gather, a closed one if possible, and sends the first join.
     fn enter_gather(&mut self, call: &mut Call<'_>) -> Transition {
+        if is_stand_in(call.env) {
+            return self.enter_corosync_gather(call);
+        }
         self.shift_to_gather(false, call);
         self.announce(call)
     }
@@ -377,6 +386,7 @@ impl Membership {
     fn adopt(&mut self, ring: RingId, call: &mut Call<'_>) {
         (self.ring, self.ring_seq_max, self.timers) = (ring, self.ring_seq_max.max(ring.seq), Timers::default());
         self.round.stop();
+        self.lists.stop();
         self.counters.gathered_in_vain = 0;
         if call.env.rules.on(Mutation::RingSeqStore) {
             call.outputs.push_back(Output::StoreRingSeq { seq: ring.seq });
@@ -386,7 +396,7 @@ impl Membership {
     /// Takes a join or leave message.
     pub fn on_join(&mut self, frame: &[u8], header: FrameHeader, call: &mut Call<'_>) -> Option<Transition> {
         let Env { me, now, .. } = *call.env;
-        let gathering = self.state == State::Gather && !self.round.is_closed();
+        let gathering = self.state == State::Gather && !self.round.is_closed() && !is_stand_in(call.env);
         if self.loss.is_withdrawn() {
             return None;
         } else if gathering {
@@ -404,6 +414,9 @@ impl Membership {
         }
         if join.leaves && join.ring_seq >= self.installed.seq && self.members.contains(&join.from) {
             call.outputs.push_back(self.leaves.record(join.from).into());
+        }
+        if is_stand_in(call.env) {
+            return self.on_corosync_join(&join, call);
         }
         let mark = frame.get(join.size()..).and_then(Mark::decode);
         self.round.on_mark(join.from, mark.is_some());
@@ -484,6 +497,9 @@ impl Membership {
             return None;
         }
         self.counters.foreign += 1;
+        if is_stand_in(call.env) {
+            return self.on_corosync_stranger(from, call);
+        }
         let now = call.env.now;
         if self.is_stale(from, ring) || !self.supervisor.passes_multicast(from, call) {
             return None;
@@ -500,6 +516,9 @@ impl Membership {
             self.counters.bad_frames += 1;
             return None;
         };
+        if is_stand_in(call.env) && ring != self.ring {
+            return self.on_corosync_stranger(from, call);
+        }
         let is_probe = frame.len() >= call.full_frame;
         if ring == self.ring || from == me || self.is_stale(from, ring) {
             return None;
@@ -596,8 +615,12 @@ impl Membership {
             return None;
         }
         let complete = self.origin(call).is_complete(&token, own);
+        let is_proposed = match is_stand_in(call.env) {
+            true => self.lists.proposed() == token.addrs,
+            false => self.round.proposed() == token.addrs,
+        };
         match &mut self.state {
-            State::Gather if self.round.proposed() == token.addrs && token.ring.seq > self.ring.seq => {
+            State::Gather if is_proposed && token.ring.seq > self.ring.seq => {
                 self.supervisor.permits(&token.addrs, call).then(|| self.shift_to_commit(token, call)).flatten()
             }
             State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
@@ -670,6 +693,9 @@ impl Membership {
         env: &Env,
         outputs: &mut Outputs,
     ) -> [TotemConfchg; 2] {
+        if is_stand_in(env) {
+            self.lists.on_install(&members);
+        }
         self.backoff.installed(&members, env.now);
         self.supervisor.on_install(self.ring, &members, env, outputs);
         let outside = self.round.finish(&members);
@@ -701,6 +727,7 @@ impl Membership {
             .merge_detect
             .min(self.timers.probe)
             .min(self.round.next_timer())
+            .min(self.lists.next_timer())
             .min(supervisor)
             .min(self.loss.next_timer())
     }
@@ -714,6 +741,8 @@ impl Membership {
         } else if self.timers.probe.expire(due) && self.exclusions.has_unreachable() {
             self.send_merge_detect(call);
             self.timers.probe.set(now.after(PROBE));
+        } else if is_stand_in(env) && self.lists.next_timer().deadline() == Some(due) {
+            return self.on_corosync_timer(due, call);
         } else if self.round.poll_join(due, &mut self.supervisor, call) {
             return self.check_consensus(call);
         } else if self.round.poll_consensus(due, env) {
@@ -744,6 +773,9 @@ impl Membership {
 
     /// Takes a loss probe. That of a withdrawn node replaces its last join, which was probably lost.
     pub fn on_probe(&mut self, from: NodeId, probe: Probe, call: &mut Call<'_>) -> Option<Transition> {
+        if is_stand_in(call.env) {
+            return None;
+        }
         let has_left = self.loss.on_probe(from, probe, (self.installed.seq, &self.members), call.env, call.outputs);
         let members = match &self.state {
             _ if !has_left || self.supervisor.is_closed() => return None,
@@ -783,9 +815,10 @@ impl Membership {
     }
 
     /// Asserts the invariants.
-    pub fn check(&self, me: NodeId) {
+    pub fn check(&self, env: &Env) {
+        let me = env.me;
         assert!(self.members.is_sorted() && self.installed.seq <= self.ring.seq && self.ring.seq <= self.ring_seq_max);
-        self.round.check(self.state == State::Gather);
+        self.round.check(self.state == State::Gather && !is_stand_in(env));
         assert!(self.is_operational() || !self.timers.merge_detect.min(self.timers.probe).is_running());
         match &self.state {
             State::Operational => assert!(self.members.contains(&me) && self.ring == self.installed),

@@ -182,6 +182,12 @@ impl<M> Ring<M> {
         Mutation::NOT_IN_COROSYNC.into_iter().for_each(|rule| self.env.rules.switch_off(rule));
     }
 
+    /// Makes the stand-in retransmit a lost token as late as corosync does.
+    #[cfg(feature = "simulated")]
+    pub fn retransmit_slowly(&mut self) {
+        self.env.rules.switch_off(Mutation::QuickRetransmit);
+    }
+
     /// Starts the sequence numbers of every ring here instead of at 0. All nodes must do so before they start.
     #[cfg(feature = "simulated")]
     pub fn number_from(&mut self, start: Seq) {
@@ -782,7 +788,7 @@ impl<M> Ring<M> {
     pub fn check(&self) {
         let view = self.membership.view();
         let regular_token = self.membership.expects_token(view.ring);
-        self.membership.check(self.env.me);
+        self.membership.check(&self.env);
         self.detector.check(regular_token || self.membership.is_committing());
         self.ordering.check(regular_token && !view.operational);
         self.policy.check(&self.env);

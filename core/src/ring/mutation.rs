@@ -75,13 +75,24 @@ pub enum Mutation {
     LossProbes,
     /// Each ring gets a new salt for its session keys. The simulator applies this.
     FreshSalts,
+    /// Failure marks of a gather expire. Without this rule the gather is corosync's.
+    ExpiringMarks,
+    /// A lost token is retransmitted after a few rotation times.
+    QuickRetransmit,
+    /// A silent member is removed as soon as the promise to it has expired.
+    SilentRemoval,
+    /// The first removal of a node earns only a short probation.
+    ShortProbation,
+    /// Nodes that step down get time to form a ring together.
+    MinorityRing,
 }
 
 impl Mutation {
     /// The rules that the stand-in for corosync lacks.
-    pub const NOT_IN_COROSYNC: [Mutation; 3] = [Mutation::Exclusions, Mutation::IdleCount, Mutation::LossProbes];
+    pub const NOT_IN_COROSYNC: [Mutation; 4] =
+        [Mutation::Exclusions, Mutation::IdleCount, Mutation::LossProbes, Mutation::ExpiringMarks];
     /// The rules of the self-test.
-    pub const ALL: [Mutation; 30] = [
+    pub const ALL: [Mutation; 33] = [
         Mutation::RetransmitList,
         Mutation::Asking,
         Mutation::LowerAru,
@@ -112,6 +123,9 @@ impl Mutation {
         Mutation::StepDown,
         Mutation::PromiseWait,
         Mutation::StallBudget,
+        Mutation::SilentRemoval,
+        Mutation::ShortProbation,
+        Mutation::MinorityRing,
     ];
 }
 

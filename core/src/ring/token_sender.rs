@@ -5,6 +5,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
 use super::env::{send, successor, Env, Outputs};
+use super::mutation::Mutation;
 use super::timer::{Jitter, Timer};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
@@ -115,7 +116,7 @@ impl TokenSender {
 
     fn transmit(&mut self, activity: Activity, env: &Env, outputs: &mut Outputs) {
         if let Some((to, token)) = self.last.clone() {
-            let mut timeout = self.timeout(activity, env.config.token_retransmit);
+            let mut timeout = self.next_timeout(activity, env);
             // A fixed interval could hit every outage of a flapping link, while the statuses that pass keep its node in.
             if self.retries > 0 && timeout == env.config.token_retransmit && env.terms.is_some() {
                 timeout.0 -= self.jitter.below(Span(timeout.0 / 3)).0;
@@ -128,12 +129,18 @@ impl TokenSender {
     /// The ring is no longer idle, so a lost token must not cost the whole configured time.
     pub fn hasten(&mut self, activity: Activity, env: &Env) {
         self.retries = 0;
-        self.timer.hasten(env.now.after(self.timeout(activity, env.config.token_retransmit)));
+        self.timer.hasten(env.now.after(self.next_timeout(activity, env)));
     }
 
     /// The token is back at this node, or the ring has ended.
     pub fn stop(&mut self) {
         self.timer.stop();
+    }
+
+    /// corosync always waits for the configured time, as evensong does on an idle ring.
+    fn next_timeout(&self, activity: Activity, env: &Env) -> Span {
+        let activity = if env.rules.on(Mutation::QuickRetransmit) { activity } else { Activity::Idle };
+        self.timeout(activity, env.config.token_retransmit)
     }
 
     /// Doubles with each retransmission, up to the `configured` time.

@@ -8,6 +8,7 @@ use evensong_core::run::Run;
 use evensong_core::time::Instant;
 use evensong_proto::ids::NodeId;
 
+use crate::contract::Libknet;
 use crate::faults::Trap;
 use crate::knet::Endpoint;
 use crate::network;
@@ -64,6 +65,8 @@ pub struct Daemon {
     pub node: Recorder,
     /// Its transport, in a run over knet.
     pub knet: Option<Endpoint>,
+    /// Its links, if it stands in for corosync over knet in a reference run.
+    pub libknet: Option<Libknet>,
     /// The client of its quorum device.
     pub device: Option<Device>,
     /// Its sentinel.
@@ -146,7 +149,7 @@ impl Host {
         let first = self.inbox.pop_front()?;
         let stride = first.len();
         let mut bytes = first.to_vec();
-        let coalesces = self.slow == 0 && self.endpoint().is_none();
+        let coalesces = self.slow == 0 && self.endpoint().is_none() && self.libknet().is_none();
         while coalesces && bytes.len().is_multiple_of(stride.max(1)) {
             match self.inbox.front().filter(|next| !next.is_empty() && next.len() <= stride) {
                 Some(next) => bytes.extend_from_slice(next),
@@ -164,6 +167,11 @@ impl Host {
     /// The knet transport of its daemon.
     pub fn endpoint(&mut self) -> Option<&mut Endpoint> {
         self.daemon.as_mut()?.knet.as_mut()
+    }
+
+    /// The libknet links of its daemon.
+    pub fn libknet(&mut self) -> Option<&mut Libknet> {
+        self.daemon.as_mut()?.libknet.as_mut()
     }
 
     /// A machine that was never started.

@@ -5,6 +5,7 @@
 //! - [`world`], [`queue`], [`network`], [`host`], `lives`, `lists`: what there is and what happens
 //! - [`faults`]: what goes wrong
 //! - [`failover`], [`sentinel`]: one bad node of every kind, and the process that reports on a daemon
+//! - [`contract`]: scenarios, the random search and the explorer, checked against the membership contract and corosync
 //! - [`knet`]: the knet transport, its links and their faults
 //! - [`clients`], [`payload`], [`quorum_device`]: programs and their messages
 //! - [`submission`], [`recorder`]: the calls into a node, and their replay
@@ -21,6 +22,7 @@
 
 pub mod check;
 pub mod clients;
+pub mod contract;
 pub mod failover;
 pub mod faults;
 pub mod growth;
@@ -37,7 +39,6 @@ pub mod queue;
 pub mod quorum_device;
 pub mod quorum_options;
 pub mod recorder;
-pub mod rng;
 pub mod run;
 pub mod saf;
 pub mod scenario;
@@ -50,3 +51,5 @@ pub mod trace;
 pub mod words;
 pub mod workload;
 pub mod world;
+
+pub use evensong_contract::rng;

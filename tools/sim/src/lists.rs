@@ -2,7 +2,7 @@
 //! again, each in its own time.
 //!
 //! A daemon sends to the hosts of its list and takes nothing from others, as `udpu` does. Votes stay as
-//! they are: `expected_votes` would be set in the file.
+//! they are, as if `expected_votes` were set in the file, except in a scenario.
 
 use evensong_core::config::{DataPath, NodeConfig, TotemConfig, TotemOptions};
 use evensong_core::input::Input;
@@ -10,6 +10,7 @@ use evensong_proto::ids::NodeId;
 
 use crate::knet::Configuration;
 use crate::queue::Event;
+use crate::quorum_options::Rule;
 use crate::world::World;
 
 /// Latest time at which a daemon reads its file after a change, in nanoseconds.
@@ -24,6 +25,7 @@ impl World {
         let on_list = self.options.ids.iter().zip(&self.lists[at]).filter(|(_, on)| **on);
         let mut nodes: Vec<NodeId> = on_list.map(|(id, _)| NodeId(*id)).collect();
         nodes.sort_unstable();
+        let voters = if matches!(self.options.quorum, Rule::Given(_)) { &nodes } else { &all };
         let fast_membership = if host.is_capable() { self.options.totem.fast_membership } else { Some(false) };
         let relay = if host.is_capable() && !self.options.multicast { self.options.totem.relay } else { Some(false) };
         NodeConfig {
@@ -35,7 +37,7 @@ impl World {
             honour_safe: self.options.honour_safe,
             always_frame: self.options.always_frame,
             config_version: host.config_version,
-            quorum: self.options.quorum.options(&all, host.votes),
+            quorum: self.options.quorum.options(voters, host.votes),
             seed: crate::rng::mix(self.options.seed ^ u64::from(host.life) << 32 ^ at as u64),
             totem: TotemConfig::derive(&TotemOptions { fast_membership, relay, ..self.options.totem }, nodes.len()),
             readers: self.options.readers,

@@ -1,8 +1,10 @@
 //! The lives of daemons: they start, die, stop in order, stand still; and the end of all faults.
 
+use evensong_contract::Transport;
 use evensong_core::input::Input;
 use evensong_core::ring::number;
 
+use crate::contract::Libknet;
 use crate::faults::Trap;
 use crate::host::{Daemon, Host, NEVER};
 use crate::knet::Endpoint;
@@ -40,12 +42,15 @@ impl World {
         let knet = self.open_knet(at, config.seed);
         let (first_seq, rule_off) = (self.options.start(), self.options.rule_off);
         let slow_delivery = self.options.slow_delivery.filter(|_| at.is_multiple_of(2));
-        let setup = Setup { config, first_seq, corosync: self.hosts[at].plain, slow_delivery, rule_off };
+        let (corosync, reference) = (self.hosts[at].plain, self.options.reference.is_some());
+        let setup = Setup { config, first_seq, corosync, reference, slow_delivery, rule_off };
+        let libknet = (self.options.reference == Some(Transport::Knet)).then(|| Libknet::start(self, at));
         let node = Recorder::new(setup, self.recorded_host == Some(at));
         let host = &mut self.hosts[at];
         host.daemon = Some(Box::new(Daemon {
             node,
             knet,
+            libknet,
             device: None,
             sentinel: Sentinel::default(),
             tick_at: NEVER,

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
+use evensong_sim::contract::suite::Contract;
 use evensong_sim::growth::Growth;
 use evensong_sim::knet::{over_knet, overloaded_by_corosync, KnetOptions};
 use evensong_sim::measure::Measurement;
@@ -55,6 +56,9 @@ struct Args {
     /// Run each seed twice to check determinism.
     #[arg(long)]
     twice: bool,
+    /// Fail also for the kinds of faults that known-faults.txt tolerates.
+    #[arg(long)]
+    strict: bool,
     /// Continue after a failed seed.
     #[arg(long)]
     keep_going: bool,
@@ -77,6 +81,8 @@ enum Command {
     Measure(Box<Measurement>),
     /// Print how the costs of membership changes and of an idle ring grow with the nodes.
     Growth(Growth),
+    /// Play scenarios, and check them against the membership contract and against corosync.
+    Contract(Contract),
 }
 
 /// Sums over all seeds.
@@ -118,6 +124,16 @@ fn main() -> ExitCode {
         Some(Command::Growth(growth)) => {
             growth.run();
             return ExitCode::SUCCESS;
+        }
+        Some(Command::Contract(contract)) => {
+            run::catch_panics();
+            return match contract.run() {
+                Ok(passed) => ExitCode::from(if passed { 0 } else { 10 }),
+                Err(text) => {
+                    eprintln!("{text}");
+                    ExitCode::from(2)
+                }
+            };
         }
         None => {}
     }
@@ -173,7 +189,7 @@ fn mutations(only: Option<&str>, first: u64, most: u64) -> ExitCode {
     for rule in chosen {
         match evensong_sim::selftest::look_for(rule, first, most) {
             Some(caught) => {
-                println!("{rule:?}: noticed by seed {} ({} tried): {:?}", caught.seed, caught.tried, caught.outcome);
+                println!("{rule:?}: noticed by seed {} ({} tried): {}", caught.seed, caught.tried, caught.failure);
             }
             None => {
                 missed += 1;
@@ -204,6 +220,7 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     }
     options.plain_hosts = args.corosync.map_or(options.plain_hosts, Corosync::hosts);
     options.events_max = args.events.unwrap_or(options.events_max);
+    options.strict = args.strict;
     options.wrap = args.wrap.unwrap_or(options.wrap);
     #[cfg(feature = "mutation")]
     if let Some(name) = &args.without {
@@ -258,6 +275,9 @@ fn tell(args: &Args, seed: u64, word: &str, what: &str, report: &Report) {
     }
     if let Some(profile) = clap::ValueEnum::to_possible_value(&args.profile) {
         command += &format!(" --profile {}", profile.get_name());
+    }
+    if args.strict {
+        command += " --strict";
     }
     if args.knet {
         command += " --knet";

@@ -2,6 +2,7 @@
 //! in some runs and strong in others (swarm testing: a fault that is always on hides what
 //! happens without it).
 
+use evensong_contract::Transport;
 use evensong_core::config::{ReaderLimits, TotemOptions};
 use evensong_core::ring::mutation::Mutation;
 use evensong_core::seq::Seq;
@@ -161,6 +162,8 @@ pub struct Options {
     /// Hosts that the others take for nodes of the original, and therefore treat with its rules: window,
     /// packing, and messages that a change cut in two.
     pub plain_hosts: usize,
+    /// All hosts stand in for corosync over this transport, with its token retransmission and libknet's link states.
+    pub reference: Option<Transport>,
     /// Frames, and hops of the token, that a ring numbers before their numbers wrap; 0: numbers start at 0.
     pub wrap: u32,
     /// Clients.
@@ -177,6 +180,8 @@ pub struct Options {
     pub quorum: Rule,
     /// A rule of the protocol that is switched off, for the self-test.
     pub rule_off: Option<Mutation>,
+    /// The kinds of faults that `known-faults.txt` tolerates fail the run too.
+    pub strict: bool,
 }
 
 /// How many nodes emulate corosync.
@@ -343,6 +348,7 @@ impl Options {
             store: 0,
             wiped: 0,
             plain_hosts: 0,
+            reference: None,
             wrap: 0,
             load: ClientLoad {
                 cpg: 4,
@@ -362,6 +368,7 @@ impl Options {
             plan: None,
             quorum: Rule::None,
             rule_off: None,
+            strict: false,
         }
     }
 }

@@ -70,6 +70,13 @@ pub enum Event {
         /// In which of its lives.
         life: u32,
     },
+    /// The heartbeat thread of libknet wakes up.
+    Heartbeat {
+        /// Which host.
+        host: usize,
+        /// In which of its lives.
+        life: u32,
+    },
     /// A sentinel sends a packet.
     Emit {
         /// Its host.

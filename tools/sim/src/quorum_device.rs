@@ -110,18 +110,25 @@ impl Device {
         }
         let (stage, ring, next) = (device.stage, device.ring.clone(), now + device.rng.between(1, interval));
         let blocked = busy || device.awaits_reply || device.hangs_until > now || stage == Stage::Track && !synced;
-        device.awaits_reply |= !blocked;
         world.queue.push(next, Event::Device { host: at, life });
         if blocked {
             return;
         }
+        let vote = match (stage, world.qnetd.as_mut()) {
+            (Stage::Poll, Some(qnetd)) => qnetd.ask(at, &ring, now),
+            (Stage::Poll, None) => Some(arbitrate(world, at, &ring)),
+            _ => Some(false),
+        };
+        // The client does not poll while it waits for the arbiter.
+        let Some(votes) = vote else { return };
+        Device::of(world, at).expect("it runs").awaits_reply = true;
         let name = NAME.to_vec();
         let request = match stage {
             // CS_TRACK_CHANGES, which starts with the current ring.
             Stage::Track => Request::TrackStart { context: 0, flags: 2, lists: true },
             Stage::Register => Request::Register { name },
             Stage::MasterWins => Request::MasterWins { name, wins: world.options.quorum.master_wins() },
-            Stage::Poll => Request::Poll { name, votes: arbitrate(world, at, &ring), ring: Some(ring.0) },
+            Stage::Poll => Request::Poll { name, votes, ring: Some(ring.0) },
         };
         let request = evensong_proto::Request::Control(Box::new(request.into()));
         world.request(at, DEVICE, request);

@@ -1,5 +1,6 @@
 //! Draws the votequorum options of a run.
 
+use evensong_contract::Quorum;
 use evensong_core::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
 use evensong_core::service::votequorum::settings::Settings;
 use evensong_proto::ids::NodeId;
@@ -19,6 +20,8 @@ pub enum Rule {
     Majority,
     /// Votequorum, with the options that this seed yields.
     Drawn(u64),
+    /// Votequorum, with the options of a scenario.
+    Given(Quorum),
 }
 
 impl Rule {
@@ -45,6 +48,7 @@ impl Rule {
                 let nodes = nodes.iter().map(|node| NodeVotes { node: *node, votes: 1 }).collect();
                 return QuorumOptions { votequorum: true, nodes, ..QuorumOptions::default() };
             }
+            Rule::Given(quorum) => return given_options(quorum, nodes),
             Rule::Drawn(seed) => seed,
         };
         let rng = &mut Rng::new(seed, 7);
@@ -54,6 +58,23 @@ impl Rule {
                 return QuorumOptions { tracked_votes, ..options };
             }
         }
+    }
+}
+
+fn given_options(quorum: Quorum, ids: &[NodeId]) -> QuorumOptions {
+    QuorumOptions {
+        votequorum: true,
+        nodes: ids.iter().map(|node| NodeVotes { node: *node, votes: quorum.votes(node.0 as usize) }).collect(),
+        two_node: quorum.two_node,
+        wait_for_all: quorum.wait_for_all.then_some(true),
+        last_man_standing: quorum.last_man_standing,
+        auto_tie_breaker: quorum.auto_tie_breaker,
+        device: quorum.device.map(|sync_timeout| DeviceOptions {
+            votes: Some(1),
+            timeout_ms: None,
+            sync_timeout_ms: Some(sync_timeout.as_millis() as u32),
+        }),
+        ..QuorumOptions::default()
     }
 }
 

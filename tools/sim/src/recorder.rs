@@ -23,6 +23,8 @@ pub struct Setup {
     pub first_seq: Seq,
     /// It stands in for corosync.
     pub corosync: bool,
+    /// It is part of a reference run; see [`Options::reference`](crate::options::Options::reference).
+    pub reference: bool,
     /// See [`Options::slow_delivery`](crate::options::Options::slow_delivery).
     pub slow_delivery: Option<(usize, Span)>,
     /// The rule that the self-test switches off.
@@ -33,6 +35,7 @@ impl Setup {
     fn create(&self) -> Node {
         let node = Node::new(self.config.clone()).numbering_from(self.first_seq);
         let node = if self.corosync { node.emulating_corosync() } else { node };
+        let node = if self.reference { node.retransmitting_slowly() } else { node };
         let node =
             self.slow_delivery.into_iter().fold(node, |node, (outputs, each)| node.delivering_slowly(outputs, each));
         #[cfg(feature = "mutation")]

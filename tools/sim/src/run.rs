@@ -83,11 +83,12 @@ pub fn catch_panics() {
 pub fn run(options: Options, trace_lines: usize) -> Report {
     let mut world = World::new(options, trace_lines);
     let result = catch_unwind(AssertUnwindSafe(|| play(&mut world)));
-    let outcome = result.unwrap_or_else(|_| {
-        let text = PANIC.with(|text| text.borrow_mut().take());
-        Outcome::Crash(text.unwrap_or_else(|| "a panic".to_owned()))
-    });
-    report(&world, outcome)
+    report(&world, result.unwrap_or_else(|_| Outcome::Crash(last_panic())))
+}
+
+/// What the panic said that was just caught.
+pub(crate) fn last_panic() -> String {
+    PANIC.with(|text| text.borrow_mut().take()).unwrap_or_else(|| "a panic".to_owned())
 }
 
 /// What there is to say about a world.

@@ -1,9 +1,11 @@
 //! Shows that the checkers notice a broken protocol: each rule is switched off alone, and some seed
 //! must fail that passes with the rule on.
 
+use evensong_contract::Property as Contract;
 use evensong_core::ring::mutation::Mutation;
 
 use crate::check::Property;
+use crate::contract::{suite, Player};
 use crate::options::{Options, Profile};
 use crate::run::{run, Outcome};
 
@@ -15,7 +17,7 @@ pub struct Caught {
     /// Seeds that were tried.
     pub tried: u64,
     /// What failed.
-    pub outcome: Outcome,
+    pub failure: String,
 }
 
 /// Runs up to `most` seeds from `first` on without `rule`. Seeds that fail anyway do not count.
@@ -36,9 +38,11 @@ pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         Mutation::SafQuorum | Mutation::SafRevocation => (&[Profile::Saf], Some(Property::LockExclusion)),
         Mutation::SafResendOrder => (&[Profile::Saf], Some(Property::DeliveryOrder)),
         Mutation::SafEventsOnce | Mutation::SafMessagesOnce => (&[Profile::Saf], Some(Property::SingleDelivery)),
-        Mutation::StepDown => (&[Profile::Failover], Some(Property::MinorityFirst)),
-        Mutation::PromiseWait => (&[Profile::Failover], Some(Property::EarlyRemoval)),
-        Mutation::StallBudget => (&[Profile::Failover], Some(Property::Containment)),
+        Mutation::StepDown => return breach(rule, Contract::OneQuorateSide, first, most),
+        Mutation::SilentRemoval => return breach(rule, Contract::BoundedGap, first, most),
+        Mutation::PromiseWait | Mutation::StallBudget => return breach(rule, Contract::NoNeedlessRemoval, first, most),
+        Mutation::ShortProbation => return breach(rule, Contract::NoNeedlessAbsence, first, most),
+        Mutation::MinorityRing => return breach(rule, Contract::GroupsStayTogether, first, most),
         _ => (&[Profile::Mixed, Profile::Lossy, Profile::Partition, Profile::Crash, Profile::Plain], None),
     };
     (0..most).find_map(|n| {
@@ -51,6 +55,17 @@ pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
             _ => check.is_none() && outcome != Outcome::Ok,
         };
         let caught = failed && run(with, 0).outcome == Outcome::Ok;
-        caught.then_some(Caught { seed, tried: n + 1, outcome })
+        caught.then_some(Caught { seed, tried: n + 1, failure: format!("{outcome:?}") })
+    })
+}
+
+/// Looks for a random schedule that keeps a property of the membership contract with the rule, and breaks it without.
+fn breach(rule: Mutation, property: Contract, first: u64, most: u64) -> Option<Caught> {
+    (0..most).find_map(|n| {
+        let seed = first.wrapping_add(n);
+        let (scenario, with) = suite::drawn(seed);
+        let violation = |player: Player| suite::check(&scenario, player).into_iter().find(|it| it.property == property);
+        let failure = violation(Player { rule_off: Some(rule), ..with })?.to_string();
+        violation(with).is_none().then_some(Caught { seed, tried: n + 1, failure })
     })
 }

@@ -16,6 +16,7 @@ use crate::check::membership::Membership;
 use crate::check::quorum::OBSERVER;
 use crate::check::{Checker, Property, Wrong};
 use crate::clients::Client;
+use crate::contract::{Libknet, Qnetd, Witness};
 use crate::failover::Replays;
 use crate::faults::{Fault, Moment};
 use crate::host::{Clock, Host, NEVER};
@@ -57,6 +58,10 @@ pub struct World {
     pub checker: Checker,
     /// The checkers of fast membership.
     pub membership: Membership,
+    /// Records what clients see, while a scenario is played.
+    pub witness: Option<Witness>,
+    /// The arbiter of a scenario with a quorum device.
+    pub qnetd: Option<Qnetd>,
     /// Frames to replay.
     pub replays: Replays,
     /// All clients that there ever were.
@@ -138,6 +143,8 @@ impl World {
         let mut world = World {
             totem,
             membership: Membership::new(&options, &totem),
+            witness: None,
+            qnetd: None,
             replays: Replays::new(&options),
             now: 0,
             queue: Queue::default(),
@@ -262,6 +269,7 @@ impl World {
             }
             Event::Device { host, life } if self.hosts[host].life == life => Device::run(self, host),
             Event::Sentinel { host, life } if self.hosts[host].life == life => Sentinel::watch(self, host),
+            Event::Heartbeat { host, life } if self.hosts[host].life == life => Libknet::beat(self, host),
             Event::Emit { from, to, packet } => self.emit(from, to, packet),
             Event::Saf { program } => Programs::run(self, program),
             Event::Reread { host } => self.reread(host),
@@ -270,7 +278,7 @@ impl World {
             Event::Link(event) => Injector::run(self, event),
             Event::Key { host, event } => Rollout::run(self, host, event),
             Event::Start { host, life } if self.hosts[host].life == life => self.start(host),
-            Event::Device { .. } | Event::Sentinel { .. } | Event::Start { .. } => {}
+            Event::Device { .. } | Event::Sentinel { .. } | Event::Heartbeat { .. } | Event::Start { .. } => {}
         }
     }
 
@@ -311,6 +319,9 @@ impl World {
 
     /// A daemon has read from its socket.
     fn receive(&mut self, at: usize, input: Input) {
+        if let (Input::Packet { bytes }, Some(_)) = (&input, self.hosts[at].libknet()) {
+            return Libknet::receive(self, at, bytes);
+        }
         let now = self.local(at);
         match (input, &self.knet, self.hosts[at].endpoint()) {
             (Input::Packet { bytes }, Some(knet), Some(endpoint)) => {
@@ -365,7 +376,7 @@ impl World {
         if host.daemon.is_none() {
             return;
         }
-        let frame = if self.knet.is_some() { frame } else { host.disguise(frame) };
+        let frame = if self.knet.is_some() || host.libknet().is_some() { frame } else { host.disguise(frame) };
         if host.busy_until <= self.now && host.inbox.is_empty() && host.slow == 0 {
             self.receive(at, Input::Packet { bytes: frame });
             return Server::run(self, at);
@@ -419,6 +430,10 @@ impl World {
     fn transmit(&mut self, at: usize, to: NodeId, frame: &Bytes) {
         let now = self.local(at);
         self.replays.record(self.host_of(to), frame);
+        self.witness.iter_mut().for_each(|witness| witness.on_frame(self.now));
+        if self.hosts[at].libknet().is_some() {
+            return Libknet::send(self, at, to, frame);
+        }
         if let Some(endpoint) = self.hosts[at].endpoint() {
             endpoint.send(to, frame, now);
             return self.flush_knet(at);
@@ -694,6 +709,7 @@ impl World {
             trace.line(self.now, &format!("{}: -> {text}", host.id.0));
         }
         let number = |client: ClientId| daemon.clients[client.0 as usize - 1];
+        self.witness.iter_mut().for_each(|witness| witness.on_output(at, &output, self.now));
         if let Output::CpgDeliver { to, payload, .. } | Output::EvsDeliver { to, payload, .. } = output {
             if let Some(program) = self.clients[number(to) as usize].program {
                 self.workload.deliver(program, bytes(payload), self.now);

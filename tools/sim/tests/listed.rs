@@ -1,6 +1,8 @@
-//! The runs that `seeds.txt` lists.
+//! The runs that `seeds.txt` and `known-faults.txt` list.
 
-use std::process::Command;
+use std::process::{Command, Output};
+
+use evensong_contract::known;
 
 /// The exit codes of a broken invariant and of a run that did not settle.
 const FAULTS: [Option<i32>; 2] = [Some(10), Some(11)];
@@ -14,11 +16,15 @@ fn run_lines(first: usize) {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
+fn simulate(flag: &str, arguments: &str) -> Output {
+    let mut simulator = Command::new(env!("CARGO_BIN_EXE_evensong-sim"));
+    simulator.arg(flag).args(arguments.split_whitespace()).output().expect("it starts")
+}
+
 fn problem(line: &str) -> Option<String> {
     assert!(!line.contains("--time"), "a time limit makes the verdict depend on the machine: {line}");
     let known = line.strip_prefix("known ");
-    let mut simulator = Command::new(env!("CARGO_BIN_EXE_evensong-sim"));
-    let done = simulator.args(known.unwrap_or(line).split(' ')).arg("--keep-going").output().expect("it starts");
+    let done = simulate("--keep-going", known.unwrap_or(line));
     let expectation = match known {
         Some(_) if !FAULTS.contains(&done.status.code()) => "must still fail; if it is fixed, remove \"known\"",
         None if !done.status.success() => "must pass",
@@ -36,4 +42,14 @@ fn odd_lines_of_the_seed_list() {
 #[test]
 fn even_lines_of_the_seed_list() {
     run_lines(1);
+}
+
+#[test]
+fn each_tolerated_fault_still_exists() {
+    for (kind, arguments) in known::read().lines().filter_map(|line| known::entry("tolerated", line)) {
+        let done = simulate("--strict", arguments);
+        let output = String::from_utf8_lossy(&done.stdout);
+        let has_failed = FAULTS.contains(&done.status.code()) && output.contains(&format!("({kind})"));
+        assert!(has_failed, "{kind} no longer occurs with{arguments}; if it is fixed, remove its line\n{output}");
+    }
 }

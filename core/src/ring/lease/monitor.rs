@@ -331,7 +331,8 @@ impl Monitor {
     /// When this node must have a smaller ring, if it could be quorate now.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
         let nodes = self.leases.all().map(|(node, _)| node).chain([scene.env.me]);
-        scene.rule.could_be_quorate(nodes).then(|| expiry.after(Span(terms.margin().0 / 2)))
+        let time = if scene.env.rules.on(Mutation::MinorityRing) { terms.margin().0 / 2 } else { 0 };
+        scene.rule.could_be_quorate(nodes).then(|| expiry.after(Span(time)))
     }
 
     /// With an expired lease, keeps only the members that it still hears, or none if their ring does not form in time.
@@ -351,8 +352,9 @@ impl Monitor {
 
     fn reject_silent(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
+        let delay = if scene.env.rules.on(Mutation::SilentRemoval) { Span(0) } else { terms.stall_limit };
         let is_silent = |(node, member): &(NodeId, &Member)| match scene.env.rules.on(Mutation::PromiseWait) {
-            true => self.leases.silent_at(*node, member, terms) <= now,
+            true => self.leases.silent_at(*node, member, terms).after(delay) <= now,
             false => now.since(member.answered).0 >= terms.timeout.0 / 2,
         };
         let silent: Vec<_> =

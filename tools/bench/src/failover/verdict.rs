@@ -71,7 +71,8 @@ mod tests {
 
     /// Three nodes, each of which reports one change: its time and the new members.
     fn after(case: Case, changes: [(f64, &[usize]); 3]) -> Histories {
-        let view = |time, members: &[usize]| View { time, quorate: members.len() > 1, members: members.to_vec() };
+        let view =
+            |time, members: &[usize]| View { time, ring: 0, quorate: members.len() > 1, members: members.to_vec() };
         let history =
             |(time, members)| History { views: vec![view(0.0, &[1, 2, 3]), view(time, members)], ..History::default() };
         Histories { case, nodes: changes.map(history).into() }

@@ -1,14 +1,17 @@
-//! The invariants of fast membership: minority first, no early removal and containment.
+//! The parts of the membership contract that the fault profiles check as they run: minority first, no early removal and
+//! containment. [`crate::contract`] checks all of it, in scenarios.
 
 mod containment;
 mod minority;
 mod service;
+mod tolerated;
 
 use evensong_core::config::TotemConfig;
 
-pub use self::containment::Containment;
+pub use self::containment::{Containment, GapLimit};
 use self::minority::MinorityFirst;
 pub use self::service::Service;
+use self::tolerated::Tolerated;
 use super::{wrong, Checked, Checker, Property};
 use crate::host::Host;
 use crate::options::Options;
@@ -61,8 +64,9 @@ impl Timeouts {
 }
 
 /// The checkers. Only the first applies to every run.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Membership {
+    tolerated: Tolerated,
     minority: Option<MinorityFirst>,
     /// The first configuration that must have all nodes.
     complete_from: Option<usize>,
@@ -76,7 +80,7 @@ impl Membership {
     /// The checkers of a run.
     pub fn new(options: &Options, totem: &TotemConfig) -> Membership {
         let minority = Timeouts::of(totem).and_then(|timeouts| MinorityFirst::new(options, timeouts));
-        Membership { minority, complete_from: None, containment: None, service: None }
+        Membership { minority, tolerated: Tolerated::new(options.strict), ..Membership::default() }
     }
 
     /// From now on nothing happens that may remove a node.
@@ -87,14 +91,14 @@ impl Membership {
     /// Checks the state after a host's outputs.
     pub fn check(&mut self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
         if let Some(minority) = &mut self.minority {
-            minority.check(checker, hosts, at, now)?;
+            minority.check(checker, hosts, &self.tolerated, at, now)?;
         }
         let new = self.complete_from.map_or(&[][..], |first| &checker.configs[first..]);
         if let Some(config) = new.iter().find(|config| config.members.len() < hosts.len()) {
             return wrong(Property::EarlyRemoval, format!("{} follows a fault that is too short", config.name()));
         }
         match &mut self.containment {
-            Some(containment) => containment.check(checker, self.service.as_ref(), at, now),
+            Some(containment) => containment.check(checker, self.service.as_ref(), &self.tolerated, at, now),
             None => Ok(()),
         }
     }

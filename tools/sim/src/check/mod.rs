@@ -25,7 +25,7 @@
 //! | Promptness: on a ring at rest, what is sent, comes or goes is everywhere within a few rotations, whatever the timers are and also if one frame is lost | Totem 4 | `prompt` |
 //! | Flow control: load alone changes no membership; no sender starves; no disconnect below the limits; backlogs are bounded; no hold outlives its reader | `docs/FLOW-CONTROL.md` | [`flow`] |
 //! | Links: a failure that leaves a working link changes no membership; link state and path MTU converge | `docs/PROTOCOL.md` | [`links`] |
-//! | Fast membership: the minority loses quorum first; a short fault removes nobody; one bad node neither separates the others nor stalls them for long | `docs/PROTOCOL.md` | [`membership`] |
+//! | Fast membership: the minority loses quorum first; a short fault removes nobody; one bad node neither separates the others nor stalls them for long | `docs/CONTRACT.md` | [`membership`] |
 //! | SA Forum services: equal replicas, lock exclusion, order and single delivery of events and messages | `docs/SAF.md` | [`crate::saf`] |
 //! | Liveness: after the faults one ring of all that run, everything sent delivered, views agree | Totem 4 | [`settle`] |
 

@@ -1,10 +1,11 @@
 //! Carries out a [`Plan`], and tells the checkers what it entitles the nodes to.
 
+use evensong_contract::{GAP_MARGIN, OUT_AFTER_CRASH};
 use evensong_proto::ids::NodeId;
 use evensong_proto::{Guarantee, Request};
 
 use super::{Direction, NodeFault, Plan, Replays};
-use crate::check::membership::{Containment, Service, Timeouts};
+use crate::check::membership::{Containment, GapLimit, Service, Timeouts};
 use crate::host::NEVER;
 use crate::payload::NUMBERED;
 use crate::quorum_options::Rule;
@@ -64,9 +65,9 @@ impl<'a> Trial<'a> {
         let is_ambiguous = matches!(plan.fault, NodeFault::Partial { .. }) && plan.second.is_some();
         if is_contained && !is_ambiguous {
             let is_bounded = plan.second.is_none() && !is_long_path(plan.fault, &timeouts);
-            let stalls = is_bounded.then(|| stall_bounds(&plan, &timeouts, world.options.load.safe > 0));
-            world.membership.containment = Some(Containment::new(&world.checker, healthy.clone(), stalls));
-            world.membership.service = Some(Service::new(&healthy, 20 * timeouts.token));
+            let limit = is_bounded.then(|| gap_limit(&plan, &timeouts));
+            world.membership.containment = Some(Containment::new(&world.checker, healthy.clone(), limit));
+            world.membership.service = Some(Service::new(&healthy));
         }
         if is_survived(&plan, &timeouts, outvotes_the_rest(world, plan.bad)) {
             world.membership.forbid_removals(&world.checker);
@@ -208,24 +209,23 @@ fn is_survived(plan: &Plan, timeouts: &Timeouts, alone: bool) -> bool {
     plan.second.is_none() && plan.lasts < limit
 }
 
-/// The longest single stall that the fault may cause, and the most within the window of the stall budget.
-fn stall_bounds(plan: &Plan, timeouts: &Timeouts, has_safe: bool) -> (u64, u64) {
-    let Timeouts { failure, stall_limit, token, tick, .. } = *timeouts;
-    let slow = |time: u64| time + time / 100;
-    // A frame that arrives late, or a replayed "stalled", is contact.
-    let is_replayed = plan.replay_every > 0;
-    let silence = match plan.fault {
-        NodeFault::Stall | NodeFault::Overload { .. } => stall_limit + 4 * tick,
-        _ => failure,
+/// The contract's bound on the gap that a fault causes.
+fn gap_limit(plan: &Plan, timeouts: &Timeouts) -> GapLimit {
+    let margin = GAP_MARGIN.as_nanos() as u64;
+    let (silence, hang) = (timeouts.failure + margin, timeouts.stall_limit + margin);
+    let (time, kind) = match plan.fault {
+        NodeFault::Crash => (OUT_AFTER_CRASH.as_nanos() as u64, "gap-after-crash"),
+        NodeFault::Stall if plan.replay_every > 0 => (hang, "gap-with-replays"),
+        NodeFault::Stall => (hang, "gap-after-hang"),
+        NodeFault::Overload { .. } => (hang, "gap-with-overload"),
+        NodeFault::Loss(..) | NodeFault::PeriodicLoss { .. } => (silence, "gap-with-loss"),
+        NodeFault::Flap { .. } => (silence, "gap-with-flaps"),
+        NodeFault::Latency(..) => (silence, "gap-with-delay"),
+        NodeFault::Partial { .. } => (silence, "gap-with-partial-cut"),
+        _ if plan.replay_every > 0 => (silence, "gap-with-replays"),
+        NodeFault::None | NodeFault::Cut(_) | NodeFault::PowerOff | NodeFault::Freeze | NodeFault::Blackout => {
+            (silence, "gap-after-silence")
+        }
     };
-    // The budget ends a stall after S + 1 s, and the removal waits for the last promise.
-    let exhausted = stall_limit + 1000 * MILLI + failure;
-    let longest = match plan.fault {
-        NodeFault::Crash => 0,
-        NodeFault::PowerOff | NodeFault::Freeze | NodeFault::Stall | NodeFault::Cut(_) if !is_replayed => silence,
-        _ => exhausted,
-    };
-    let total = slow(longest.max(silence) + 2 * silence + 3 * token) + CHANGE;
-    // A message behind a safe one needs several rotations, and an intermittent fault can stall each of them.
-    (if has_safe && longest == exhausted { total } else { slow(longest) + CHANGE }, total)
+    GapLimit { time, kind }
 }

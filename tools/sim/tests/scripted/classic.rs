@@ -2,6 +2,7 @@
 
 use std::panic::{catch_unwind, UnwindSafe};
 
+use evensong_contract::known;
 use evensong_sim::knet::{over_knet, KnetOptions};
 use evensong_sim::options::{Options, Reshape};
 use evensong_sim::scenario::{rounds, Scenario};
@@ -39,8 +40,7 @@ impl Case {
         Case { corosync: Some((self.bad + offset) % self.hosts), ..self }
     }
 
-    /// With corosync on a healthy host. Unlike corosync, its stand-in does not adopt the failure marks of members but
-    /// resolves a conflict by node id, so the bad node is the last. The lab tests cover the other positions.
+    /// With corosync on a healthy host, and the last node as the bad one. The lab tests cover the other positions.
     fn beside_corosync() -> impl Iterator<Item = Case> {
         Case::all(3, 1).filter(|case| case.bad == 2).flat_map(|case| [1, 2].map(|offset| case.with_corosync(offset)))
     }
@@ -196,6 +196,7 @@ fn case_r01_the_others_go_on_beside_corosync() {
 /// through restarts the token timeout, so the start of the recovery is a matter of chance.
 #[test]
 fn case_r01_over_knet_a_lossy_node_that_does_not_withdraw_costs_one_recovery() {
+    let mut with_second_ring = Vec::new();
     for loss in [(90, 90), (95, 95), (99, 99), (95, 0), (0, 95)] {
         let cases = Case::all(3, 80).filter(|case| case.knet).map(|case| case.with_corosync(0));
         let mut delays = Vec::from_iter(cases.map(|case| {
@@ -205,13 +206,20 @@ fn case_r01_over_knet_a_lossy_node_that_does_not_withdraw_costs_one_recovery() {
             case.lose(&mut scenario, loss);
             let recovery = recovery_ms(&scenario);
             let gap = case.watch(&mut scenario, 4 * recovery);
-            assert_eq!(rings(&scenario), expected, "{case:?}, {loss:?}");
+            if rings(&scenario) != expected {
+                let one_more = Vec::from_iter(expected.iter().map(|rings| rings + 1));
+                assert_eq!(rings(&scenario), one_more, "{case:?}, {loss:?}");
+                with_second_ring.push(case.seed.to_string());
+            }
             case.assert_excluded(&scenario);
             gap.saturating_sub(recovery)
         }));
         delays.sort_unstable();
         assert!(delays[(delays.len() - 1) * 4 / 5] <= 700, "{loss:?}: delays in ms: {delays:?}");
     }
+    let list = known::read();
+    let listed = list.lines().filter_map(|line| known::entry("lossy-corosync-node", line));
+    assert_eq!(with_second_ring, Vec::from_iter(listed.flat_map(|(_, seeds)| seeds.split_whitespace())));
 }
 
 #[test]

@@ -94,6 +94,8 @@ fn case_b30_an_original_that_does_not_hear_one_node_costs_three_changes_at_most(
         scenario.world.calm = true;
         let last = hosts - 1;
         scenario.world.hosts.iter_mut().enumerate().for_each(|(at, host)| host.plain = at == last);
+        // Before the daemons have started, there is no node that lacks a ring.
+        scenario.run(1);
         scenario.wait_for_one_ring(1500);
         let before = scenario.rings(0);
         scenario.cut_one_way(deaf_to, last);

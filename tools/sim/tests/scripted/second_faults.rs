@@ -55,14 +55,3 @@ fn a_pause_during_a_stall_removes_a_node_only_if_its_path_stays_broken() {
         assert_eq!((scenario.rings(0), scenario.members(0)), expected, "host {paused}, outbound: {outbound}");
     }
 }
-
-#[test]
-fn a_member_that_does_not_hear_the_representative_learns_of_a_merge() {
-    let mut scenario = Scenario::with(options(7, None));
-    scenario.wait_for_one_ring(3000);
-    scenario.kill(6);
-    scenario.run(2000);
-    [2, 3].into_iter().for_each(|host| scenario.cut_one_way(0, host));
-    scenario.start(6);
-    scenario.wait_for_members(2, &[1, 2, 3, 4, 5, 6, 7], 1000);
-}

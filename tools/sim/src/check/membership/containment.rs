@@ -1,16 +1,25 @@
-//! Containment: whatever one node does, the healthy ones keep quorum and each other, and their stalls are bounded.
+//! Containment: whatever one node does, the healthy ones keep quorum and each other, and the gaps in their
+//! deliveries stay within the contract.
 
-use super::Service;
+use super::{Service, Tolerated};
 use crate::check::{wrong, Checked, Checker, Property};
 
 const MILLI: u64 = 1_000_000;
+
+/// The longest gap that a fault may cause.
+#[derive(Clone, Copy, Debug)]
+pub struct GapLimit {
+    /// In nanoseconds.
+    pub time: u64,
+    /// What a longer one is called in the list of known faults.
+    pub kind: &'static str,
+}
 
 /// Watches the healthy hosts.
 #[derive(Debug)]
 pub struct Containment {
     healthy: Vec<usize>,
-    /// The longest single stall, and the most within the window of [`Service::recent_stalls`]; `None`: no bounds.
-    stalls: Option<(u64, u64)>,
+    limit: Option<GapLimit>,
     /// By host: whether it has had quorum since the watch began.
     had_quorum: Vec<bool>,
     /// Configurations examined so far.
@@ -19,12 +28,19 @@ pub struct Containment {
 
 impl Containment {
     /// Begins to watch a ring of all nodes.
-    pub fn new(checker: &Checker, healthy: Vec<usize>, stalls: Option<(u64, u64)>) -> Containment {
+    pub fn new(checker: &Checker, healthy: Vec<usize>, limit: Option<GapLimit>) -> Containment {
         let had_quorum = (0..checker.views.len()).map(|host| checker.is_quorate(host)).collect();
-        Containment { healthy, stalls, had_quorum, seen: checker.configs.len() }
+        Containment { healthy, limit, had_quorum, seen: checker.configs.len() }
     }
 
-    pub(super) fn check(&mut self, checker: &Checker, service: Option<&Service>, at: usize, now: u64) -> Checked {
+    pub(super) fn check(
+        &mut self,
+        checker: &Checker,
+        service: Option<&Service>,
+        known: &Tolerated,
+        at: usize,
+        now: u64,
+    ) -> Checked {
         let fail = |text| wrong(Property::Containment, text);
         let new = &checker.configs[std::mem::replace(&mut self.seen, checker.configs.len())..];
         // A failure during the rotation that installs a ring leaves some members on the old one. As in every Totem
@@ -42,14 +58,11 @@ impl Containment {
         if std::mem::replace(&mut self.had_quorum[at], is_quorate) && !is_quorate {
             return fail(format!("the healthy node {} lost quorum", checker.views[at].node.0));
         }
-        let (Some(service), Some((longest, total))) = (service, self.stalls) else { return Ok(()) };
-        let stall = service.stall(now);
-        if stall > longest.max(Service::STALL) {
-            return fail(format!("delivery has stalled for more than {} ms", longest / MILLI));
+        match service.zip(self.limit) {
+            Some((service, GapLimit { time, kind })) if service.gap(now) > time => {
+                known.or_wrong(kind, Property::Containment, || format!("nothing is delivered for {} ms", time / MILLI))
+            }
+            _ => Ok(()),
         }
-        if stall > Service::STALL && service.recent_stalls(now) > total {
-            return fail(format!("recent stalls total more than {} ms", total / MILLI));
-        }
-        Ok(())
     }
 }

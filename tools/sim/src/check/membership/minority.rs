@@ -5,14 +5,13 @@
 //!
 //! 1. `two_node` or `master_wins` is set, or *R* has no node of the majority (docs/QUORUM.md).
 //! 2. *R* or a later ring of the node has a member without fast membership.
-//! 3. A daemon of the majority ended within the failure timeout, and its promises with it.
-//! 4. The node's daemon is paused, or resumed less than a tick, a guard time and a sixteenth of the pause ago.
-//! 5. The node has installed a later ring, and waits for its quorum device.
+//! 3. The node's daemon is paused when the majority's ring is installed.
+//! 4. The node has installed a later ring, and waits for its quorum device.
 
 use evensong_core::service::votequorum::settings::Settings;
 use evensong_proto::ids::NodeId;
 
-use super::Timeouts;
+use super::{Timeouts, Tolerated};
 use crate::check::config::Config;
 use crate::check::{wrong, Checked, Checker, Property};
 use crate::host::Host;
@@ -28,7 +27,16 @@ pub struct MinorityFirst {
     /// Configurations examined so far.
     seen: usize,
     /// By host: the latest majority, if it omits that host.
-    omitted_by: Vec<Option<usize>>,
+    omitted_by: Vec<Option<Majority>>,
+}
+
+/// A ring with a majority of the votes.
+#[derive(Clone, Copy, Debug)]
+struct Majority {
+    config: usize,
+    installed_at: u64,
+    /// One of its daemons was restarted so recently that its predecessor's promises can still be valid.
+    follows_restart: bool,
 }
 
 impl MinorityFirst {
@@ -62,7 +70,7 @@ impl MinorityFirst {
         2 * present.map(|(_, votes)| votes).sum::<u32>() > self.expected
     }
 
-    pub fn check(&mut self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
+    pub fn check(&mut self, checker: &Checker, hosts: &[Host], known: &Tolerated, at: usize, now: u64) -> Checked {
         for index in std::mem::replace(&mut self.seen, checker.configs.len())..checker.configs.len() {
             let config = &checker.configs[index];
             if config.transitional || !self.is_majority(config) {
@@ -71,13 +79,13 @@ impl MinorityFirst {
             let is_member = |host: &Host| config.members.contains(&host.id);
             let memory = self.timeouts.failure + self.timeouts.guard;
             let forgot = |host: &Host| is_member(host) && host.ended_at.is_some_and(|ended| now < ended + memory);
-            let has_promises = !hosts.iter().any(forgot);
+            let majority = Majority { config: index, installed_at: now, follows_restart: hosts.iter().any(forgot) };
             for (at, host) in hosts.iter().enumerate() {
-                self.omitted_by[at] = (has_promises && !is_member(host)).then_some(index);
-                self.check_host(checker, hosts, at, now)?;
+                self.omitted_by[at] = (!is_member(host)).then_some(majority);
+                self.check_host(checker, hosts, known, at, now)?;
             }
         }
-        self.check_host(checker, hosts, at, now)
+        self.check_host(checker, hosts, known, at, now)
     }
 
     /// The regular configuration in which a running host is quorate.
@@ -90,24 +98,32 @@ impl MinorityFirst {
         self.is_majority(&checker.configs[regular]).then_some(regular)
     }
 
-    fn check_host(&self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
-        let Some(later) = self.omitted_by[at] else { return Ok(()) };
+    fn check_host(&self, checker: &Checker, hosts: &[Host], known: &Tolerated, at: usize, now: u64) -> Checked {
+        let Some(Majority { config: later, installed_at, follows_restart }) = self.omitted_by[at] else {
+            return Ok(());
+        };
         let Some(earlier) = self.quorate_in(checker, at).filter(|earlier| *earlier < later) else { return Ok(()) };
         let (ring, majority, host) = (&checker.configs[earlier], &checker.configs[later], &hosts[at]);
         let is_classic = |config: &Config| {
             config.members.contains(&host.id)
                 && hosts.iter().any(|other| !other.is_capable() && config.members.contains(&other.id))
         };
+        // A daemon that was paused at the installation needs time to read its sockets when it resumes.
+        let is_catching_up =
+            |until: u64| now < until + self.timeouts.tick + self.timeouts.guard + (until - host.paused_at) / 16;
+        let recent_pause = host.paused_until.filter(|until| is_catching_up(*until));
         if ring.ring.seq >= majority.ring.seq
             || !ring.members.iter().any(|node| majority.members.contains(node))
             || checker.configs[earlier..].iter().any(is_classic)
-            || host.paused_until.is_some_and(|until| {
-                now < until + self.timeouts.tick + self.timeouts.guard + (until - host.paused_at) / 16
-            })
+            || recent_pause.is_some_and(|until| installed_at <= until)
         {
             return Ok(());
         }
-        let text = format!("node {} is still quorate in {}, beside {}", host.id.0, ring.name(), majority.name());
-        wrong(Property::MinorityFirst, text)
+        let text = || format!("node {} is still quorate in {}, beside {}", host.id.0, ring.name(), majority.name());
+        match (follows_restart, recent_pause) {
+            (true, _) => known.or_wrong("quorate-after-restart", Property::MinorityFirst, text),
+            (false, Some(_)) => known.or_wrong("quorate-after-pause", Property::MinorityFirst, text),
+            (false, None) => wrong(Property::MinorityFirst, text()),
+        }
     }
 }

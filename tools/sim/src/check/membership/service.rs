@@ -10,8 +10,8 @@ use crate::payload::Content;
 pub struct Service {
     /// The client.
     pub sender: u32,
-    /// The time over which [`Service::recent_stalls`] sums.
-    window: u64,
+    /// When a message last reached the last healthy host.
+    completed: u64,
     /// The healthy hosts, and how many messages each has delivered.
     delivered: Vec<(usize, usize)>,
     /// When the client first tried to send each message.
@@ -27,9 +27,16 @@ impl Service {
     pub const STALL: u64 = 600_000_000;
 
     /// Nothing was sent yet.
-    pub fn new(healthy: &[usize], window: u64) -> Service {
+    pub fn new(healthy: &[usize]) -> Service {
         let delivered = healthy.iter().map(|host| (*host, 0)).collect();
-        Service { sender: u32::MAX, window, delivered, offered: Vec::new(), latencies: Vec::new(), stalls: Vec::new() }
+        Service {
+            sender: u32::MAX,
+            completed: 0,
+            delivered,
+            offered: Vec::new(),
+            latencies: Vec::new(),
+            stalls: Vec::new(),
+        }
     }
 
     /// The client wants to send its next message.
@@ -52,6 +59,7 @@ impl Service {
         }
         let offered = self.offered[self.latencies.len()];
         self.latencies.push(now - offered);
+        self.completed = now;
         match self.stalls.last_mut() {
             _ if now - offered <= Service::STALL => {}
             Some(last) if offered <= last.end => last.end = now,
@@ -64,11 +72,9 @@ impl Service {
         self.offered.get(self.latencies.len()).map_or(0, |offered| now - offered)
     }
 
-    /// The sum of the stalls within the window, including the present one.
-    pub fn recent_stalls(&self, now: u64) -> u64 {
-        let (from, present) = (now.saturating_sub(self.window), now - self.stall(now));
-        let past = self.stalls.iter().map(|stall| stall.end.min(present).saturating_sub(stall.start.max(from)));
-        past.sum::<u64>() + now - present.max(from)
+    /// For how long no message has reached all healthy hosts, although one is under way.
+    pub fn gap(&self, now: u64) -> u64 {
+        self.stall(now).min(now - self.completed)
     }
 
     /// The percentage of all messages that took at most `limit`.
@@ -82,15 +88,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overlapping_stalls_count_once_and_old_ones_expire() {
+    fn overlapping_stalls_count_once_and_a_gap_begins_with_a_waiting_message() {
         const SECOND: u64 = 1_000_000_000;
-        let mut service = Service::new(&[0, 2], 10 * SECOND);
+        let mut service = Service::new(&[0, 2]);
         [0, 1, 5].into_iter().for_each(|at| service.offer(at * SECOND));
         for (host, at) in [(0, 0), (1, 0), (0, 1), (2, 2), (2, 3)] {
             service.deliver(host, at * SECOND);
         }
         assert_eq!(service.latencies, [2 * SECOND; 2]);
-        assert_eq!([7, 12].map(|now| service.recent_stalls(now * SECOND) / SECOND), [3 + 2, 1 + 7]);
+        assert_eq!(service.stalls.as_slice(), std::slice::from_ref(&(0..3 * SECOND)));
+        assert_eq!(service.gap(7 * SECOND), 2 * SECOND);
         assert_eq!([SECOND, 2 * SECOND].map(|limit| service.percent_within(limit)), [0, 66]);
     }
 }

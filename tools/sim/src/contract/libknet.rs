@@ -1,0 +1,134 @@
+//! When libknet 1.25 takes a link down and up again, for reference runs with one link.
+//!
+//! This decides much of corosync's behaviour under loss, because nothing is sent on a link that is down, and what
+//! arrives on it is dropped. Evensong's own engine is more patient, so it cannot stand in.
+
+use bytes::Bytes;
+use evensong_core::input::Input;
+use evensong_proto::ids::NodeId;
+
+use crate::queue::Event;
+use crate::world::World;
+
+/// The heartbeat thread sends pings and checks timeouts only at this interval.
+const BEAT: u64 = 200_000_000;
+const BEATS_PER_SECOND: u64 = 5;
+/// corosync's default `knet_pong_count`. The link comes up with the pong after these.
+const PONG_COUNT: u64 = 2;
+/// The factor on the timeout of a link that has just timed out or been created. It falls by one each second.
+const BACKOFF: u64 = 10;
+
+/// The first byte of a packet. The second is the sending host.
+const DATA: u8 = 0;
+const PING: u8 = 1;
+const PONG: u8 = 2;
+
+/// The link to one peer. Times are in nanoseconds.
+#[derive(Clone, Copy, Debug)]
+struct Link {
+    is_up: bool,
+    /// The timely pongs since the last timeout, which need not be consecutive.
+    pongs: u64,
+    last_ping: Option<u64>,
+    last_pong: Option<u64>,
+    round_trip: u64,
+    backoff: u64,
+    /// The timeout with the backoff, as of the last full second.
+    patience: u64,
+}
+
+/// The links of one daemon.
+#[derive(Debug)]
+pub struct Libknet {
+    /// `knet_ping_timeout`. Pings are sent twice as often.
+    timeout: u64,
+    beats: u64,
+    links: Vec<Link>,
+}
+
+impl Libknet {
+    /// All links are down.
+    pub(crate) fn start(world: &mut World, host: usize) -> Libknet {
+        world.queue.push(world.now + BEAT, Event::Heartbeat { host, life: world.hosts[host].life });
+        let timeout = world.totem.token.0 / PONG_COUNT;
+        let (backoff, patience) = (BACKOFF, BACKOFF * timeout);
+        let link = Link { is_up: false, pongs: 0, last_ping: None, last_pong: None, round_trip: 0, backoff, patience };
+        Libknet { timeout, beats: 0, links: vec![link; world.hosts.len()] }
+    }
+
+    fn of(world: &mut World, host: usize) -> &mut Libknet {
+        world.hosts[host].libknet().expect("the daemon runs")
+    }
+
+    /// Sends the pings that are due, and takes silent links down.
+    pub(crate) fn beat(world: &mut World, host: usize) {
+        let now = world.now;
+        world.queue.push(now + BEAT, Event::Heartbeat { host, life: world.hosts[host].life });
+        if world.hosts[host].busy_until > now {
+            return;
+        }
+        for peer in Libknet::of(world, host).advance(now).into_iter().filter(|peer| *peer != host) {
+            emit(world, (host, peer), PING, &now.to_le_bytes());
+        }
+    }
+
+    /// Returns the hosts to ping.
+    fn advance(&mut self, now: u64) -> Vec<usize> {
+        self.beats += 1;
+        let mut due = Vec::new();
+        for (peer, link) in self.links.iter_mut().enumerate() {
+            if self.beats.is_multiple_of(BEATS_PER_SECOND) {
+                link.backoff = (link.backoff - 1).max(1);
+                link.patience = self.timeout * link.backoff + 2 * link.round_trip;
+            }
+            if link.last_ping.is_none_or(|last| now - last >= self.timeout / 2) {
+                link.last_ping = Some(now);
+                due.push(peer);
+            }
+            if link.last_pong.is_some_and(|last| now - last >= link.patience) {
+                *link = Link { is_up: false, pongs: 0, last_pong: None, backoff: BACKOFF, ..*link };
+            }
+        }
+        due
+    }
+
+    fn on_pong(&mut self, peer: usize, sent: u64, now: u64) {
+        let link = &mut self.links[peer];
+        link.last_pong = Some(now);
+        if now - sent <= self.timeout {
+            link.round_trip = if link.pongs == 0 { now - sent } else { link.round_trip.min(now - sent) };
+            link.pongs += 1;
+            link.is_up |= link.pongs > PONG_COUNT;
+        }
+    }
+
+    /// Sends a frame to one node or to all, on the links that are up.
+    pub(crate) fn send(world: &mut World, host: usize, to: NodeId, frame: &[u8]) {
+        for peer in 0..world.hosts.len() {
+            if Libknet::of(world, host).links[peer].is_up && (to == NodeId(0) || to == world.hosts[peer].id) {
+                emit(world, (host, peer), DATA, frame);
+            }
+        }
+    }
+
+    /// Takes a packet.
+    pub(crate) fn receive(world: &mut World, host: usize, packet: &Bytes) {
+        let (peer, body, now) = (usize::from(packet[1]), packet.slice(2..), world.now);
+        match packet[0] {
+            PING => emit(world, (host, peer), PONG, &body),
+            PONG => {
+                let sent = u64::from_le_bytes(body[..].try_into().expect("a pong returns the time of its ping"));
+                Libknet::of(world, host).on_pong(peer, sent, now);
+            }
+            _ if Libknet::of(world, host).links[peer].is_up => {
+                world.feed(host, Input::Packet { bytes: world.hosts[host].disguise(body) });
+            }
+            _ => {}
+        }
+    }
+}
+
+fn emit(world: &mut World, (from, to): (usize, usize), kind: u8, body: &[u8]) {
+    let packet = Bytes::from([&[kind, from as u8], body].concat());
+    world.network.send(&mut world.queue, world.now, from, to, &packet);
+}

@@ -1,0 +1,212 @@
+//! One run of a scenario.
+
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::time::Duration;
+
+use evensong_contract::{Action, Engine, History, Quorum, Scenario, State, Step, Transport, PROBE_INTERVAL};
+use evensong_core::config::TotemOptions;
+use evensong_core::ring::mutation::Mutation;
+use evensong_proto::{Guarantee, Request};
+
+use super::{Qnetd, Witness};
+use crate::check::membership::Membership;
+use crate::knet::{over_knet, KnetOptions};
+use crate::options::{Corosync, Options};
+use crate::payload::NUMBERED;
+use crate::quorum_options::Rule;
+use crate::rng::{mix, Rng};
+use crate::run::last_panic;
+use crate::world::World;
+
+const MILLI: u64 = 1_000_000;
+const SECOND: u64 = 1000 * MILLI;
+/// How soon a client repeats a message that its daemon has refused.
+const RETRY: u64 = 25 * MILLI;
+/// The longest time for the first ring to form.
+const FORMATION: u64 = 120 * SECOND;
+
+/// How scenarios are played.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Player {
+    /// With the number of the run, it decides the timing and which packets are lost.
+    pub seed: u64,
+    /// A rule that evensong lacks, for the self-test.
+    pub rule_off: Option<Mutation>,
+    /// The token rests after three idle rotations instead of 30, which saves most events.
+    pub rests_early: bool,
+    /// The number of final trace lines to print.
+    pub trace_lines: usize,
+}
+
+impl Player {
+    /// Plays a scenario.
+    pub fn play(self, scenario: &Scenario, engine: Engine, number: u32) -> History {
+        self.play_with_sends(scenario, engine, number).0
+    }
+
+    /// The same, and also returns the times at which nodes sent frames.
+    pub fn play_with_sends(self, scenario: &Scenario, engine: Engine, number: u32) -> (History, Vec<Duration>) {
+        let mut world = self.world(scenario, engine, number);
+        let played = catch_unwind(AssertUnwindSafe(|| {
+            settle(&mut world, engine)?;
+            Performance::new(&mut world, scenario).play();
+            match witness(&mut world).is_storm() {
+                true => Err(format!("in run {number}, the nodes form rings without end")),
+                false => Ok(()),
+            }
+        }));
+        world.trace.lines().for_each(|line| println!("{line}"));
+        let wrong = world.wrong.map(|wrong| format!("{:?}: {}", wrong.property, wrong.text));
+        let broken = wrong.or(played.unwrap_or_else(|_| Err(last_panic())).err());
+        let (records, sends) = world.witness.expect("it was set").finish();
+        (History { records, resolution: Duration::ZERO, broken }, sends)
+    }
+
+    fn world(self, scenario: &Scenario, engine: Engine, number: u32) -> World {
+        let cluster = scenario.cluster;
+        let millis = |time: Duration| time.as_millis() as u32;
+        let mut options = crate::failover::options(cluster.nodes, None);
+        options.totem = TotemOptions {
+            token: Some(millis(cluster.token)),
+            failure_timeout: cluster.failure_timeout.map(millis),
+            seqno_unchanged_const: self.rests_early.then_some(3),
+            ..options.totem
+        };
+        (options.seed, options.quorum) = (mix(self.seed) ^ u64::from(number), Rule::Given(cluster.quorum));
+        (options.link.jitter, options.late_start) = (options.link.delay / 2, 200 * MILLI);
+        let options = match (engine, cluster.transport) {
+            (Engine::Corosync, transport) => {
+                Options { reference: Some(transport), plain_hosts: Corosync::All.hosts(), ..options }
+            }
+            (Engine::Evensong, Transport::Knet) => {
+                over_knet(Options { rule_off: self.rule_off, ..options }, KnetOptions::new(1))
+            }
+            (Engine::Evensong, Transport::Udpu) => Options { rule_off: self.rule_off, ..options },
+        };
+        let mut world = World::new(options, self.trace_lines);
+        world.membership = Membership::default();
+        world.witness = Some(Witness::new(cluster.nodes));
+        world.qnetd = cluster.quorum.device.map(|_| Qnetd::new(cluster.nodes));
+        if let Some((node, delay)) = cluster.distant {
+            for other in 0..cluster.nodes {
+                world.network.link_mut(node - 1, other).delay += nanos(delay);
+                world.network.link_mut(other, node - 1).delay += nanos(delay);
+            }
+        }
+        world
+    }
+}
+
+fn nanos(time: Duration) -> u64 {
+    time.as_nanos() as u64
+}
+
+fn witness(world: &mut World) -> &mut Witness {
+    world.witness.as_mut().expect("a scenario has one")
+}
+
+/// Waits for the ring of all nodes, and then for a random moment of its timers.
+fn settle(world: &mut World, engine: Engine) -> Result<(), String> {
+    while !witness(world).is_settled() {
+        if world.now > FORMATION || world.wrong.is_some() {
+            return Err("no quorate ring of all nodes forms".to_owned());
+        }
+        world.run_until(world.now + 100 * MILLI);
+    }
+    // libknet is more patient with a link during its first ten seconds.
+    let rest = if engine == Engine::Corosync { 10 * SECOND } else { SECOND };
+    let phase = if world.qnetd.is_some() { 8 * SECOND } else { SECOND };
+    world.run_until(world.now + rest + Rng::new(world.options.seed, 41).below(phase));
+    Ok(())
+}
+
+/// A scenario under way. It moves the world's time.
+struct Performance<'a> {
+    world: &'a mut World,
+    scenario: &'a Scenario,
+    state: State,
+    start: u64,
+    next_probe: u64,
+    /// By host: whether its client has a message to send.
+    is_due: Vec<bool>,
+}
+
+impl<'a> Performance<'a> {
+    fn new(world: &'a mut World, scenario: &'a Scenario) -> Performance<'a> {
+        let (start, is_due) = (world.now, vec![false; world.hosts.len()]);
+        let next_probe = start + 1 + Rng::new(world.options.seed, 42).below(nanos(PROBE_INTERVAL));
+        Performance { world, scenario, state: State::new(&scenario.cluster), start, next_probe, is_due }
+    }
+
+    fn play(mut self) {
+        // The clients already send when the first fault comes. Otherwise timeouts would count from a resting token.
+        self.run_until(PROBE_INTERVAL);
+        self.start = self.world.now;
+        witness(self.world).begin(self.start);
+        for (index, step) in self.scenario.steps().iter().enumerate() {
+            self.run_until(step.at);
+            self.take(*step, &self.scenario.steps()[index + 1..]);
+        }
+        self.run_until(self.scenario.end());
+    }
+
+    fn run_until(&mut self, time: Duration) {
+        let end = self.start + nanos(time);
+        while self.world.now < end && self.world.wrong.is_none() && !witness(self.world).is_storm() {
+            let next_retry = self.next_probe - (self.next_probe - self.world.now - 1) / RETRY * RETRY;
+            let next = if self.is_due.contains(&true) { next_retry } else { self.next_probe };
+            self.world.run_until(next.min(end));
+            if self.world.now == self.next_probe {
+                self.next_probe += nanos(PROBE_INTERVAL);
+                self.is_due.fill(true);
+            }
+            if self.world.now == next {
+                for host in 0..self.is_due.len() {
+                    self.is_due[host] = self.is_due[host] && self.is_refused(host);
+                }
+            }
+        }
+    }
+
+    /// Lets a host's client send its message, unless the host has no daemon that runs.
+    fn is_refused(&mut self, at: usize) -> bool {
+        let world = &mut *self.world;
+        let host = &world.hosts[at];
+        let Some(daemon) = host.daemon.as_ref().filter(|_| host.busy_until <= world.now) else { return false };
+        if !daemon.node.has_room() {
+            return true;
+        }
+        let client = world.checker.views[at].observer as usize;
+        let request = |payload| Request::EvsMcastJoined { guarantee: Guarantee::Agreed, payload };
+        world.put(client, NUMBERED as u32, world.clients[client].groups, false, request);
+        false
+    }
+
+    fn take(&mut self, step: Step, later: &[Step]) {
+        let (world, cluster) = (&mut *self.world, self.scenario.cluster);
+        self.state.apply(step).expect("a scenario has only possible steps");
+        world.note(&step.action.to_string());
+        world.qnetd.iter_mut().for_each(|qnetd| qnetd.follow(&self.state));
+        let resumes = later.iter().find(|later| Some(later.action) == step.action.repair());
+        let lasts = nanos(resumes.map_or(self.scenario.end() + PROBE_INTERVAL, |later| later.at) - step.at);
+        match step.action {
+            Action::Loss(..) => {
+                for (from, to) in cluster.all().pairs() {
+                    world.network.link_mut(from - 1, to - 1).loss = u32::from(self.state.loss(from, to)) * 10_000;
+                }
+            }
+            Action::Kill(node) => _ = world.crash(node - 1),
+            Action::PowerOff(node) => _ = world.power_off(node - 1),
+            Action::Stop(node) => _ = world.stop(node - 1),
+            Action::Start(node) => world.start(node - 1),
+            Action::Hang(node) => world.pause(node - 1, lasts),
+            Action::Pause(node) => world.freeze(node - 1, lasts),
+            Action::Resume(_) => {}
+            Action::Remove(node) => {
+                world.options.quorum = Rule::Given(Quorum { two_node: false, ..cluster.quorum });
+                world.listed[node - 1] = false;
+                (0..cluster.nodes).for_each(|host| world.reread(host));
+            }
+        }
+    }
+}

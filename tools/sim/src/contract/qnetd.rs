@@ -1,0 +1,89 @@
+//! corosync-qnetd with the algorithm `ffsplit`, as far as it decides when a ring gets the vote of the quorum device.
+//!
+//! The arbiter waits until the connected clients report consistent rings. A client that is cut off cannot report, so
+//! the others wait until the arbiter has dropped it.
+
+use evensong_contract::{Health, State};
+use evensong_proto::ids::{NodeId, RingId};
+
+const SECOND: u64 = 1_000_000_000;
+/// The interval of a client's echo requests: 0.8 times the default `timeout` of the device.
+const HEARTBEAT: u64 = 8 * SECOND;
+/// The arbiter drops a client from which it has received nothing for this long.
+const DEAD_PEER: u64 = 12 * SECOND;
+/// A client gives up its connection when an echo request is still unanswered at the time of the next.
+const GIVES_UP: u64 = 2 * HEARTBEAT;
+
+/// The ring that a client reports.
+type Report = (RingId, Vec<NodeId>);
+
+/// One node's client. Times are in nanoseconds.
+#[derive(Clone, Debug, Default)]
+struct Client {
+    is_reachable: bool,
+    /// `None` while the arbiter has no connection with it.
+    report: Option<Report>,
+    /// When it last exchanged a message with the arbiter.
+    heard: u64,
+    /// The ring for which it has an answer, and that answer.
+    vote: Option<(RingId, bool)>,
+}
+
+/// The arbiter and its clients.
+#[derive(Debug)]
+pub struct Qnetd {
+    clients: Vec<Client>,
+}
+
+impl Qnetd {
+    pub(super) fn new(hosts: usize) -> Qnetd {
+        Qnetd { clients: vec![Client { is_reachable: true, ..Client::default() }; hosts] }
+    }
+
+    /// Follows a step of the scenario. TCP overcomes any loss but a cut.
+    pub(super) fn follow(&mut self, state: &State) {
+        let arbiter = self.clients.len() + 1;
+        for (node, client) in (1..).zip(&mut self.clients) {
+            client.is_reachable = state.loss(node, arbiter).max(state.loss(arbiter, node)) < 100;
+            match state.health(node) {
+                // The client exits with its daemon, and the kernel closes its connection.
+                Health::Down if client.is_reachable => (client.report, client.vote) = (None, None),
+                Health::Down | Health::Off => client.vote = None,
+                Health::Running | Health::Hung | Health::Paused => {}
+            }
+        }
+    }
+
+    /// The vote that a host's client casts in its ring; `None` while it waits for the arbiter.
+    pub(crate) fn ask(&mut self, host: usize, ring: &Report, now: u64) -> Option<bool> {
+        for client in self.clients.iter_mut().filter(|client| now - client.heard >= DEAD_PEER) {
+            client.report = None;
+        }
+        let client = &mut self.clients[host];
+        if !client.is_reachable && now - client.heard >= GIVES_UP {
+            return Some(false);
+        }
+        if client.is_reachable {
+            if client.report.as_ref() != Some(ring) || now - client.heard >= HEARTBEAT {
+                (client.report, client.heard) = (Some(ring.clone()), now);
+            }
+            if let Some(winner) = self.winner() {
+                self.clients[host].vote = Some((ring.0, winner == Some(ring.0)));
+            }
+        }
+        self.clients[host].vote.filter(|(of, _)| *of == ring.0).map(|(_, vote)| vote)
+    }
+
+    /// `None` while the reports contradict each other. Otherwise the ring that gets the vote, if any has half of the
+    /// nodes: the one with more members, then more connected clients, then the lowest node.
+    fn winner(&self) -> Option<Option<RingId>> {
+        let reports = || self.clients.iter().filter_map(|client| client.report.as_ref());
+        let of = |node: &NodeId| self.clients[node.0 as usize - 1].report.as_ref();
+        let is_stable = reports().all(|report| report.1.iter().filter_map(of).all(|other| other == report));
+        let rank = |(ring, members): &&Report| {
+            (members.len(), members.iter().filter_map(of).count(), std::cmp::Reverse(ring.rep))
+        };
+        let best = reports().filter(|(_, members)| 2 * members.len() >= self.clients.len()).max_by_key(rank);
+        is_stable.then_some(best.map(|(ring, _)| *ring))
+    }
+}
