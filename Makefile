@@ -17,6 +17,9 @@ BENCH_ARGS ?=
 TEST_ARGS  ?=
 SIM_ARGS   ?=
 SCENARIOS  ?=
+SCENARIO   ?=
+SEED       ?= 1
+SCHEDULES  ?= 30
 RELEASES   ?= bookworm trixie
 ARCHES     ?= aarch64 s390x
 FUZZ_SECONDS ?= 120
@@ -24,8 +27,8 @@ SOAK_SECONDS ?= 14400
 # nodes:depth:depth without interrupted synchronization
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
-VERIFY = deny loom mutations sim-failover sim-relay sim-large quorum-search fuzz bench-check test-lib32 test-slow \
-         test-without-corosync test-upgrade test-packages test-rpm test-emulated
+VERIFY = deny loom mutations sim-contract sim-failover sim-relay sim-large quorum-search fuzz bench-check test-lib32 test-slow \
+         lab-scenarios lab-compare lab-self-check test-without-corosync test-upgrade test-packages test-rpm test-emulated
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -74,7 +77,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
 .PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-rpm test-emulated abi compare clean bench-publish bench-docs \
         test-selected test-unit-rest test-parallel test-foreground test-system test-sim test-timed test-without-corosync bench-check \
-        verify deny test-slow sim-hashes sim-failover sim-relay sim-large
+        verify deny test-slow sim-hashes sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check
 
 all: stage
 
@@ -98,6 +101,10 @@ help:
 	@echo 'make deny          check the licences and duplicate versions of dependencies; needs cargo-deny'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
+	@echo 'make sim-contract  the membership contract in the simulator: 1000 random schedules, and the explorer at depth two'
+	@echo 'make lab-scenarios the scenario files on real daemons, beside corosync; needs root (SCENARIO=FILE: only this one)'
+	@echo 'make lab-compare   random fault schedules on real daemons, beside corosync; needs root (SEED=1 SCHEDULES=30)'
+	@echo 'make lab-self-check the same with corosync on both sides, which must raise no alarm'
 	@echo 'make sim-failover  50,000 simulated clusters with one bad node'
 	@echo 'make sim-relay     20,000 simulated clusters that relay bulk data under faults'
 	@echo 'make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
@@ -239,6 +246,25 @@ sim:
 
 sim-check:
 	$(run_sim_tests)
+
+# Each command runs even if an earlier one failed.
+sim-contract:
+	@status=0; for suite in 'search --seeds 1000' 'self-check --seeds 1000' 'explore --depth 2'; do \
+	    $(CARGO) run -q --profile plain -p evensong-sim -- contract $$suite || status=1; \
+	done; exit $$status
+
+# $(call run_in_lab,FILTER)
+run_in_lab = EVENSONG_REQUIRE_ALL=1 EVENSONG_SEED='$(SEED)' EVENSONG_SCHEDULES='$(SCHEDULES)' \
+             $(CARGO) test $(SYSTEM_TESTS) --test scenarios -- --ignored --test-threads 1 --nocapture $(1)
+
+lab-scenarios: need stage
+	$(if $(SCENARIO),EVENSONG_SCENARIO='$(abspath $(SCENARIO))' )$(call run_in_lab,files_on_)
+
+lab-compare: need stage
+	$(call run_in_lab,random_schedules)
+
+lab-self-check: need stage
+	$(call run_in_lab,corosync_beside_itself)
 
 sim-failover:
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile failover --seeds 50000 --keep-going

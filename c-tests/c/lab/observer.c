@@ -1,8 +1,9 @@
 /*
  * Reports what a client on this node is told, and when:
  *
- *   view SECONDS QUORATE MEMBER...   each quorum notification, the current state first; SECONDS since 1970
- *   got INDEX DELAY                  each probe, and the seconds since it was due to be sent
+ *   view SECONDS QUORATE RING MEMBER...   each quorum notification, the current state first; SECONDS since 1970
+ *   got SECONDS NODE INDEX DELAY          each probe, its sender, and the seconds since it was due to be sent
+ *   left SECONDS NODE                     each observer whose node has left the ring
  *
  * A number on its standard input makes it send that many probes, four per second. A probe that the daemon refuses is
  * sent later, and the wait counts as delay. It exits when its input ends or its daemon is gone.
@@ -37,17 +38,28 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t 
 {
 	struct probe probe;
 
-	(void)handle, (void)group, (void)node, (void)pid;
+	(void)handle, (void)group, (void)pid;
 	if (len != sizeof probe)
 		exit(4);
 	memcpy(&probe, msg, sizeof probe);
-	printf("got %ld %.6f\n", probe.index, now() - probe.due);
+	printf("got %.6f %u %ld %.6f\n", now(), node, probe.index, now() - probe.due);
+}
+
+static void confchg(cpg_handle_t handle, const struct cpg_name *group, const struct cpg_address *members,
+		    size_t member_count, const struct cpg_address *left, size_t left_count,
+		    const struct cpg_address *joined, size_t joined_count)
+{
+	(void)handle, (void)group, (void)members, (void)member_count, (void)joined, (void)joined_count;
+	for (size_t at = 0; at < left_count; at++) {
+		if (left[at].reason == CPG_REASON_NODEDOWN)
+			printf("left %.6f %u\n", now(), left[at].nodeid);
+	}
 }
 
 static void view(quorum_handle_t handle, uint32_t quorate, uint64_t seq, uint32_t count, uint32_t *members)
 {
-	(void)handle, (void)seq;
-	printf("view %.6f %u", now(), quorate);
+	(void)handle;
+	printf("view %.6f %u %llu", now(), quorate, (unsigned long long)seq);
 	for (uint32_t at = 0; at < count; at++)
 		printf(" %u", members[at]);
 	puts("");
@@ -78,7 +90,7 @@ int main(void)
 	struct pollfd polled[3] = {{STDIN_FILENO, POLLIN, 0}, {-1, POLLIN, 0}, {-1, POLLIN, 0}};
 	struct cpg_name group = {.length = 12, .value = "lab.observer"};
 	struct sched_param priority = {.sched_priority = 99};
-	cpg_callbacks_t cpg_callbacks = {deliver, NULL};
+	cpg_callbacks_t cpg_callbacks = {deliver, confchg};
 	quorum_callbacks_t quorum_callbacks = {view};
 	struct probe next = {0, 0};
 	quorum_handle_t quorum;

@@ -6,6 +6,7 @@
 //! `stage` finds the built files, `compile` builds C clients, `process` runs one program, `daemon` evensong's daemon,
 //! `original` corosync, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice` is
 //! a seeded random number generator. `decoys` hides an installed corosync from all of them, and `stall` watches the host.
+//! `scenario` plays the fault scenarios of `evensong-contract` in a lab.
 
 pub mod compile;
 pub mod daemon;
@@ -17,6 +18,7 @@ pub mod observer;
 pub mod original;
 mod poll;
 pub mod process;
+pub mod scenario;
 pub mod stage;
 pub mod stall;
 

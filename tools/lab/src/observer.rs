@@ -20,6 +20,8 @@ pub fn now() -> f64 {
 pub struct View {
     /// When the client received it; see [`now`].
     pub time: f64,
+    /// The sequence number of the ring.
+    pub ring: u64,
     /// Whether the node has quorum.
     pub quorate: bool,
     /// Node ids, in ascending order.
@@ -33,6 +35,10 @@ pub struct History {
     pub views: Vec<View>,
     /// The delay of each probe that arrived, in seconds, by its index.
     pub delays: BTreeMap<usize, f64>,
+    /// When each probe arrived, and the node that sent it.
+    pub deliveries: Vec<(f64, usize)>,
+    /// When a node was reported to have left the ring, even if it joined again in the same change.
+    pub departures: Vec<(f64, usize)>,
 }
 
 impl History {
@@ -57,11 +63,16 @@ impl History {
     fn take(&mut self, line: &str) -> Option<()> {
         let mut words = line.split(' ');
         match (words.next()?, words.next()?, words.next()?) {
-            ("got", index, delay) => _ = self.delays.insert(index.parse().ok()?, delay.parse().ok()?),
+            ("got", time, node) => {
+                self.deliveries.push((time.parse().ok()?, node.parse().ok()?));
+                self.delays.insert(words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+            }
+            ("left", time, node) => self.departures.push((time.parse().ok()?, node.parse().ok()?)),
             ("view", time, quorate) => {
+                let ring = words.next()?.parse().ok()?;
                 let mut members: Vec<usize> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
                 members.sort_unstable();
-                self.views.push(View { time: time.parse().ok()?, quorate: quorate != "0", members });
+                self.views.push(View { time: time.parse().ok()?, ring, quorate: quorate != "0", members });
             }
             _ => return None,
         }

@@ -18,6 +18,7 @@ pub struct Config {
     sections: String,
     members: Option<Vec<usize>>,
     ids: Vec<(usize, u32)>,
+    votes: BTreeMap<usize, u32>,
     cipher: String,
     hash: String,
     key_seed: u64,
@@ -40,6 +41,7 @@ impl Default for Config {
             sections: String::new(),
             members: None,
             ids: Vec::new(),
+            votes: BTreeMap::new(),
             cipher: "none".to_owned(),
             hash: "none".to_owned(),
             key_seed: 0,
@@ -181,6 +183,12 @@ impl Config {
         self
     }
 
+    /// `quorum_votes` of a node.
+    pub fn votes(mut self, number: usize, votes: u32) -> Config {
+        self.votes.insert(number, votes);
+        self
+    }
+
     /// The id of a node.
     pub fn id_of(&self, number: usize) -> u32 {
         self.ids.iter().rfind(|(of, _)| *of == number).map_or(number as u32, |(_, id)| *id)
@@ -206,6 +214,7 @@ impl Config {
                 let address = if self.ipv6 || self.ipv6_links.contains(link) { link_address_v6 } else { link_address };
                 let _written = writeln!(text, "    ring{link}_addr: {}", address(number, *link));
             }
+            text.extend(self.votes.get(&number).map(|votes| format!("    quorum_votes: {votes}\n")));
             let _written = writeln!(text, "    name: node{number}\n    nodeid: {}\n  }}", self.id_of(number));
         }
         text + "}\n"

@@ -46,6 +46,7 @@
 
 mod compare;
 mod config;
+mod delay;
 mod group;
 mod link;
 mod network;
@@ -59,6 +60,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
 pub use config::{address, address_v6, link_address, link_address_v6, Config};
+pub use delay::Delay;
 pub use group::Group;
 pub use link::{Link, LinkStats, DEEP_QUEUE, SHALLOW_QUEUE};
 pub use node::{Engine, Node};

@@ -9,7 +9,9 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use super::delay::{self, Delay};
 use super::node::Node;
 use super::place::{self, Place};
 use super::{config, Lab, Link};
@@ -19,8 +21,8 @@ use crate::process::Program;
 const LOSS: &str = "table netdev lab {\n  chain loss { }\n  chain in {\n\
     type filter hook ingress device \"eth0\" priority 0\n    jump loss\n  }\n}\n";
 /// Rules of the bridge: from which port to which nothing passes.
-const CUTS: &str = "table bridge lab {\n  set cuts { type ifname . ifname; }\n  chain between {\n\
-    type filter hook forward priority 0\n    iifname . oifname @cuts drop\n  }\n}\n";
+const CUTS: &str = "table bridge lab {\n  set cuts { type ifname . ifname; }\n  chain paths { }\n  chain between {\n\
+    type filter hook forward priority 0\n    iifname . oifname @cuts drop\n    jump paths\n  }\n}\n";
 
 /// Sender, receiver and link; no link means all links.
 type Cut = (usize, usize, Option<u8>);
@@ -173,6 +175,31 @@ impl Lab {
             let _written = writeln!(text, "add rule netdev lab loss numgen random mod 100 < {percent} drop");
         }
         self.rules(number, &text);
+    }
+
+    /// Replaces, in one step, the percentages that link 0 loses from a sender to a receiver. Call `single` first.
+    pub fn set_path_losses(&self, losses: &[(usize, usize, u8)]) {
+        let mut text = "flush chain bridge lab paths\n".to_owned();
+        for (from, to, percent) in losses {
+            let path = format!("ether saddr {} oifname {}", mac(*from, 0), port(*to, 0));
+            let chance = if *percent < 100 { format!("numgen random mod 100 < {percent}") } else { String::new() };
+            text += &format!("add rule bridge lab paths {path} {chance} drop\n");
+        }
+        self.wires.nft(&text).unwrap_or_else(|why| panic!("{why}"));
+    }
+
+    /// Delays everything that a node sends and receives on link 0. Only `set_path_losses` can cut it off afterwards.
+    pub fn delay(&self, number: usize, delay: Duration) -> Delay {
+        let [near, far] = ["near", "far"].map(|end| format!("{end}{number}"));
+        let taps = [near.clone(), far.clone()]
+            .map(|name| self.wires.place.run(move || delay::open_tap(&name)).expect("/dev/net/tun is available"));
+        let text = format!(
+            "link add name distant{number} up type bridge mcast_snooping 0\nlink set {} master distant{number}\n\
+             link set {far} master distant{number} up\nlink set {near} master bridge0 up\n",
+            port(number, 0)
+        );
+        self.wires.ip(&text).unwrap_or_else(|why| panic!("{why}"));
+        Delay::between(taps, delay)
     }
 
     /// A node silently loses IP packets above this size, as behind a tunnel that sends no ICMP. Call `single`

@@ -5,7 +5,8 @@ use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::Signal;
+use nix::sys::signal::{kill, Signal};
+use nix::unistd::Pid;
 
 use super::config;
 use super::place::{self, Place};
@@ -22,7 +23,7 @@ const ALWAYS: Duration = Duration::from_secs(24 * 3600);
 /// waits for processes that lost their parent.
 const FIRST: &str = "set -e; mount -t proc proc /proc; \
     [ ! -e /proc/sysrq-trigger ] || mount --bind /dev/null /proc/sysrq-trigger; \
-    echo ready; while :; do sleep 3600 & wait $!; done";
+    echo ready; while :; do sleep 3600 & wait $! || :; done";
 
 /// Which daemon runs on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -231,11 +232,15 @@ impl Node {
         (state.engine, state.running, state.installation) = (Some(engine), Some(running), None);
     }
 
+    /// Whether clients can connect.
+    pub fn is_ready(&self) -> bool {
+        self.log().contains(self.engine().expect("a daemon was started").ready())
+    }
+
     /// Waits until clients can connect. Panics, with the log, when the daemon ends instead.
     pub fn ready(&self) {
-        let word = self.engine().expect("a daemon was started").ready();
         let deadline = Instant::now() + PATIENCE;
-        while !self.log().contains(word) {
+        while !self.is_ready() {
             if !self.is_running() {
                 self.kill();
                 panic!("node {}: the daemon ended at its start:\n{}", self.number, self.log());
@@ -293,6 +298,19 @@ impl Node {
     /// Sends a signal to the daemon.
     pub fn signal(&self, signal: Signal) {
         assert!(self.running(|running| running.signal(signal)), "node {}: the daemon has ended", self.number);
+    }
+
+    /// Sends a signal to every process of the node except its process 1, as if it hit the whole host.
+    pub fn signal_all(&self, signal: Signal) {
+        let namespace = |pid: u32| std::fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
+        let own = namespace(self.first_pid()).expect("the node exists");
+        assert_ne!(Some(&own), namespace(std::process::id()).as_ref(), "a node has its own process namespace");
+        let entries = std::fs::read_dir("/proc").expect("/proc is readable").flatten();
+        let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        for pid in pids.filter(|pid: &u32| *pid != self.first_pid() && namespace(*pid).as_ref() == Some(&own)) {
+            // A process that has just ended needs no signal.
+            let _gone = kill(Pid::from_raw(pid as i32), signal);
+        }
     }
 
     /// Whether its daemon runs.
