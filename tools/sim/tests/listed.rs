@@ -16,9 +16,14 @@ fn run_lines(first: usize) {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
+/// Adds the flag, unless the arguments begin with a subcommand.
 fn simulate(flag: &str, arguments: &str) -> Output {
     let mut simulator = Command::new(env!("CARGO_BIN_EXE_evensong-sim"));
-    simulator.arg(flag).args(arguments.split_whitespace()).output().expect("it starts")
+    simulator
+        .args(arguments.trim_start().starts_with("--").then_some(flag))
+        .args(arguments.split_whitespace())
+        .output()
+        .expect("it starts")
 }
 
 fn problem(line: &str) -> Option<String> {

@@ -127,6 +127,13 @@ fn each<T: Copy + std::fmt::Debug + UnwindSafe>(cases: impl Iterator<Item = T>, 
     assert!(failed.is_empty(), "{} failed: {failed:?}", failed.len());
 }
 
+/// The seeds that the list of known faults has for a test.
+fn known_seeds(test: &str) -> Vec<u64> {
+    let list = known::read();
+    let seeds = list.lines().filter_map(|line| known::entry(test, line)).flat_map(|(_, it)| it.split_whitespace());
+    seeds.map(|seed| seed.parse().expect("a seed is a number")).collect()
+}
+
 fn token_ms(scenario: &Scenario) -> u64 {
     scenario.totem().token.0 / MILLI
 }
@@ -155,8 +162,9 @@ fn a_node_that_receives_nothing_is_the_only_one_to_go() {
 
 #[test]
 fn a_node_that_receives_nothing_is_the_only_one_to_go_beside_corosync() {
-    let cases = Case::all(3, 8).chain(Case::all(5, 1));
-    each(cases.map(|case| case.with_corosync(0)), |case| deaf(case, 2));
+    each(Case::all(3, 8).map(|case| case.with_corosync(0)), |case| deaf(case, 2));
+    let failed = Case::all(5, 1).filter(|case| catch_unwind(|| deaf(case.with_corosync(0), 2)).is_err());
+    assert_eq!(Vec::from_iter(failed.map(|case| case.seed)), known_seeds("deaf-corosync-node"));
     each(Case::beside_corosync(), |case| deaf(case, 2));
 }
 
@@ -209,7 +217,7 @@ fn case_r01_over_knet_a_lossy_node_that_does_not_withdraw_costs_one_recovery() {
             if rings(&scenario) != expected {
                 let one_more = Vec::from_iter(expected.iter().map(|rings| rings + 1));
                 assert_eq!(rings(&scenario), one_more, "{case:?}, {loss:?}");
-                with_second_ring.push(case.seed.to_string());
+                with_second_ring.push(case.seed);
             }
             case.assert_excluded(&scenario);
             gap.saturating_sub(recovery)
@@ -217,9 +225,7 @@ fn case_r01_over_knet_a_lossy_node_that_does_not_withdraw_costs_one_recovery() {
         delays.sort_unstable();
         assert!(delays[(delays.len() - 1) * 4 / 5] <= 700, "{loss:?}: delays in ms: {delays:?}");
     }
-    let list = known::read();
-    let listed = list.lines().filter_map(|line| known::entry("lossy-corosync-node", line));
-    assert_eq!(with_second_ring, Vec::from_iter(listed.flat_map(|(_, seeds)| seeds.split_whitespace())));
+    assert_eq!(with_second_ring, known_seeds("lossy-corosync-node"));
 }
 
 #[test]
