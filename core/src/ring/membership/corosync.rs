@@ -22,6 +22,10 @@ use crate::wire::join::Join;
 /// nodes that have marked each other would answer each other's joins with new rings forever.
 const SINGLETON_TIME: Span = Span::from_millis(1);
 
+/// Two corosync nodes that do not adopt each other's marks answer every join with a join, as fast as their CPUs allow.
+/// The stand-in repeats the same lists only after this time, so that such a flood can be simulated.
+const REPEAT_AFTER: Span = Span::from_millis(5);
+
 /// Whether this node is the stand-in.
 #[inline]
 pub fn is_stand_in(env: &Env) -> bool {
@@ -40,6 +44,8 @@ pub struct GrowingLists {
     awaits_commit: bool,
     /// When the ring of one that was installed last is complete.
     deaf_until: Option<Instant>,
+    /// The time of the last join, and the sizes of its lists. Since they only grow, equal sizes mean equal lists.
+    last_join: Option<(Instant, [usize; 2])>,
 }
 
 impl GrowingLists {
@@ -100,8 +106,11 @@ impl Membership {
     /// corosync receives its own join too, so it checks for consensus each time.
     fn send_corosync_join(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         let Env { me, now, has_peers, .. } = *call.env;
-        self.lists.join.set(now.after(call.env.config.join));
-        if has_peers {
+        let sizes = [self.lists.proc.len(), self.lists.failed.len()];
+        let repeated = self.lists.last_join.filter(|(at, last)| *last == sizes && now < at.after(REPEAT_AFTER));
+        self.lists.join.set(repeated.map_or(now.after(call.env.config.join), |(at, _)| at.after(REPEAT_AFTER)));
+        if has_peers && repeated.is_none() {
+            self.lists.last_join = Some((now, sizes));
             let [proc, failed] = [&self.lists.proc, &self.lists.failed].map(|list| list.iter().copied().collect());
             broadcast_join(&Join { from: me, leaves: false, proc, failed, ring_seq: self.ring.seq }, call.outputs);
         }
