@@ -83,14 +83,14 @@ fn assert_only_known(cases: Vec<Case>, check: fn(&Case) -> Vec<Violation>) {
 }
 
 #[test]
-#[ignore = "takes several minutes: make lab-scenarios"]
+#[ignore = "takes up to 20 minutes: make lab-scenarios"]
 fn files_on_evensong() {
     assert_only_known(files(), Case::check);
 }
 
 /// The simulator's stand-in meets the same expectations, which ties it to the real corosync.
 #[test]
-#[ignore = "takes several minutes: make lab-scenarios"]
+#[ignore = "takes up to 20 minutes: make lab-scenarios"]
 fn files_on_corosync() {
     assert_only_known(files(), Case::check_reference);
 }

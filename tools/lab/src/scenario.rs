@@ -92,7 +92,8 @@ impl<'a> Performance<'a> {
         }
         lab.start(&all, engine);
         it.connect_clients();
-        lab.wait_until("all nodes have one quorate ring", || {
+        // Daemons that start together can miss each other's joins, which costs corosync a timeout or two.
+        lab.wait_longer_until(2 * cluster.corosync_timeout(), "all nodes have one quorate ring", || {
             let mut histories = it.observers.iter_mut().flatten().map(Observer::history);
             histories.all(|history| history.has_members(&all) && history.views.last().is_some_and(|view| view.quorate))
         });

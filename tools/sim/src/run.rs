@@ -150,7 +150,8 @@ pub fn play(world: &mut World) -> Outcome {
 /// When the last frame arrives that was sent until now.
 fn last_arrival(world: &World) -> u64 {
     let link = world.options.link;
-    let held_up = if link.reorder > 0 || link.duplicate > 0 { link.held_up } else { 0 };
+    // The copy of a reordered frame is held up a second time.
+    let held_up = link.held_up * (u64::from(link.reorder > 0) + u64::from(link.duplicate > 0));
     // A stale knet packet can displace a new one with its number until the next ping, and a link that lost a ping
     // is suspect until then.
     let ping = if world.knet.is_some() { world.totem.token.0 } else { 0 };

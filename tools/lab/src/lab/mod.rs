@@ -165,8 +165,14 @@ impl Lab {
 
     /// Polls a condition. Panics with the logs if it does not come true.
     #[track_caller]
-    pub fn wait_until(&self, what: &str, mut holds: impl FnMut() -> bool) {
-        let deadline = Instant::now() + PATIENCE;
+    pub fn wait_until(&self, what: &str, holds: impl FnMut() -> bool) {
+        self.wait_longer_until(Duration::ZERO, what, holds);
+    }
+
+    /// The same for something that may take this much time even on an idle machine.
+    #[track_caller]
+    pub fn wait_longer_until(&self, takes: Duration, what: &str, mut holds: impl FnMut() -> bool) {
+        let deadline = Instant::now() + takes + PATIENCE;
         while !holds() {
             assert!(Instant::now() < deadline, "timed out waiting until {what}\n{}", self.log_tails());
             std::thread::sleep(Duration::from_millis(100));
