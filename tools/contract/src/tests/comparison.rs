@@ -1,3 +1,5 @@
+//! The comparison with corosync: what counts as worse, and what must not.
+
 use super::Story;
 use crate::{judge, judge_reference, Engine, Property, Repeats};
 

@@ -1,3 +1,5 @@
+//! Reading and printing scenarios.
+
 use crate::{draw, parse, scenario_files};
 
 #[test]

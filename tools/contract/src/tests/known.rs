@@ -1,3 +1,5 @@
+//! Reading and recording the list of known faults.
+
 use crate::known::Findings;
 use crate::{Property, Violation};
 

@@ -1,3 +1,5 @@
+//! The five properties, just inside and just outside each bound.
+
 use super::Story;
 use crate::Property::*;
 
