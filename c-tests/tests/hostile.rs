@@ -120,5 +120,5 @@ fn the_queue_of_a_client_that_has_exited_does_not_hold_up_the_others() {
     let daemon = start();
     let done = daemon.client(&program("life/leaver.c")).arg(daemon.pid().to_string()).run();
     done.expect_success();
-    assert!(life::number(&done.stdout, "before") < life::number(&done.stdout, "queued") / 2, "{}", done.stdout);
+    assert_eq!(done.stdout, "parent\nchild\n");
 }

@@ -1,67 +1,87 @@
 /*
- * While the daemon is stopped, a child queues many messages and exits, and then its parent queues one.
+ * While the daemon is stopped, a child queues many messages and exits, and then its parent queues half as many.
  *
- * leaver DAEMON_PID. Prints "queued N before N": the child's messages, and those that were delivered before the
- * parent's. It ends once all have been delivered.
+ * leaver DAEMON_PID. Prints "parent" and "child" in the order in which their last messages are delivered.
  */
 #include <assert.h>
-#include <corosync/cpg.h>
+#include <corosync/evs.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define MESSAGES 20000
+/* More than the daemon serves before it notices the exit, which takes two polls of its descriptors. */
+#define MESSAGES 25000
 
-static unsigned delivered, before;
+/* Nobody reads the second group, so no backpressure interrupts the child's queue. */
+static const struct evs_group heard = {"heard"}, unheard = {"unheard"};
+static int delivered;
 
-static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *message,
-		    size_t len)
+static void deliver(hdb_handle_t handle, unsigned int node, const void *message, size_t len)
 {
-	(void)handle, (void)group, (void)node, (void)message, (void)len;
-	if (pid == (uint32_t)getpid())
-		before = delivered;
+	(void)handle, (void)node;
+	printf("%.*s\n", (int)len, (const char *)message);
 	delivered++;
 }
 
-static cpg_handle_t join(void)
+static evs_handle_t connect_to_daemon(void)
 {
-	static cpg_callbacks_t callbacks = {deliver, NULL};
-	static const struct cpg_name group = {6, "leaver"};
-	cpg_handle_t handle;
+	static evs_callbacks_t callbacks = {deliver, NULL};
+	evs_handle_t handle;
 
-	assert(cpg_initialize(&handle, &callbacks) == CS_OK);
-	assert(cpg_join(handle, &group) == CS_OK);
+	assert(evs_initialize(&handle, &callbacks) == EVS_OK);
 	return handle;
 }
 
-static void send_one(cpg_handle_t handle)
+static void send_text(evs_handle_t handle, const struct evs_group *group, char *text)
 {
-	assert(cpg_mcast_joined(handle, CPG_TYPE_AGREED, &(struct iovec){"message", 7}, 1) == CS_OK);
+	assert(evs_mcast_groups(handle, EVS_TYPE_AGREED, group, 1, &(struct iovec){text, strlen(text)}, 1) == EVS_OK);
+}
+
+static void queue(evs_handle_t handle, int fillers, char *last)
+{
+	for (int sent = 0; sent < fillers; sent++)
+		send_text(handle, &unheard, "filler");
+	send_text(handle, &heard, last);
+}
+
+static void await_stop(pid_t pid)
+{
+	char path[32], state = 0;
+
+	snprintf(path, sizeof path, "/proc/%d/stat", pid);
+	while (state != 'T') {
+		FILE *file;
+
+		usleep(10000);
+		assert((file = fopen(path, "r")) && fscanf(file, "%*d %*s %c", &state) == 1);
+		fclose(file);
+	}
 }
 
 int main(int argc, char **argv)
 {
-	cpg_handle_t handle = join();
+	evs_handle_t handle = connect_to_daemon();
 	pid_t daemon;
 	int status;
 
 	assert(argc == 2);
 	daemon = atoi(argv[1]);
+	assert(evs_join(handle, &heard, 1) == EVS_OK);
 	if (!fork()) {
-		handle = join();
+		handle = connect_to_daemon();
 		assert(!kill(daemon, SIGSTOP));
-		for (int sent = 0; sent < MESSAGES; sent++)
-			send_one(handle);
+		await_stop(daemon);
+		queue(handle, 2 * MESSAGES, "child");
 		_exit(0);
 	}
 	assert(wait(&status) > 0);
-	send_one(handle);
+	queue(handle, MESSAGES, "parent");
 	assert(!kill(daemon, SIGCONT));
 	assert(status == 0);
-	while (delivered < MESSAGES + 1)
-		assert(cpg_dispatch(handle, CS_DISPATCH_ONE) == CS_OK);
-	printf("queued %d before %u\n", MESSAGES, before);
+	while (delivered < 2)
+		assert(evs_dispatch(handle, EVS_DISPATCH_ONE) == EVS_OK);
 	return 0;
 }
