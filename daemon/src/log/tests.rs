@@ -84,11 +84,14 @@ fn a_target_that_hangs_costs_messages_but_no_time() {
     let logger = start(&quiet(&path)).expect("starts");
     let begin = Instant::now();
     let long = "x".repeat(1000);
+    let mut has_dropped = false;
     for _ in 0..QUEUE_MAX + 1000 {
         put(&logger, Level::Info, &long);
+        // The log's thread resets the count when it reports it, which it still can if it starts late.
+        has_dropped |= logger.queue.dropped.load(Ordering::Relaxed) > 0;
     }
     assert!(begin.elapsed() < Duration::from_secs(1), "logging took {:?}", begin.elapsed());
-    assert!(logger.queue.dropped.load(Ordering::Relaxed) > 0);
+    assert!(has_dropped);
     let begin = Instant::now();
     drop(logger);
     assert!(begin.elapsed() < FLUSH_MAX * 2, "the end waits for a bounded time");
