@@ -4,13 +4,15 @@ use std::collections::VecDeque;
 
 use evensong_proto::ids::{NodeId, RingId};
 
-use super::lease::Terms;
 use super::mutation::Rules;
+use super::terms::Terms;
 use crate::config::{DataPath, NodeConfig, TotemConfig};
 use crate::features::RingFeatures;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::run::Run;
+use crate::seq::Seq;
 use crate::time::{Instant, Span};
+use crate::wire::commit::CommitEntry;
 
 pub type Outputs = VecDeque<Output>;
 
@@ -139,6 +141,28 @@ impl Env {
     pub fn is_adaptive(&self) -> bool {
         self.features.adaptive_window.is_some()
     }
+}
+
+/// The rest of the ring during one call of the membership protocol.
+#[derive(Debug)]
+pub struct Call<'a> {
+    pub env: &'a Env,
+    pub outputs: &'a mut Outputs,
+    /// This node's state on the installed ring.
+    pub entry: CommitEntry,
+    /// The highest sequence number of the current ring, and its sender.
+    pub high: (Seq, NodeId),
+    /// The member that does not receive, if the ring has stalled.
+    pub stalled: Option<NodeId>,
+    /// This node has just resumed from a pause, so the frames that it reads may be old.
+    pub resumed: bool,
+    pub syncing: bool,
+    /// The last configuration still waits for delivery, so this node cannot commit to another ring.
+    pub installing: bool,
+    /// When the ring last delivered; `None` during a membership change.
+    pub progress: Option<Instant>,
+    /// Bytes of a full data frame.
+    pub full_frame: usize,
 }
 
 /// The ring on which the token circulates. During recovery this is the new ring.

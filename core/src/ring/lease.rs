@@ -17,11 +17,12 @@ mod conflict;
 mod demand;
 mod exchange;
 mod monitor;
+mod negotiation;
 mod pacer;
 mod position;
 mod probation;
+mod promises;
 mod table;
-mod terms;
 
 use std::collections::BTreeMap;
 
@@ -35,15 +36,14 @@ pub use self::demand::Demand;
 use self::exchange::{Exchange, Receipt};
 pub use self::monitor::SyncWait;
 use self::monitor::{Monitor, Poll, Scene};
+use self::negotiation::Negotiation;
 pub use self::position::Route;
 use self::position::{Phase, Position, Sender};
 use self::table::Member;
-use self::terms::Negotiation;
-pub use self::terms::Terms;
-use super::env::{log, send, Env, Outputs};
-use super::membership::Call;
+use super::env::{log, send, Call, Env, Outputs};
 use super::mutation::Mutation;
 use super::notices;
+use super::terms::Terms;
 use super::timer::Timer;
 use crate::config::{DataPath, NodeConfig};
 use crate::health::{Fault, Standing};
@@ -253,7 +253,7 @@ impl Supervisor {
     }
 
     fn permitted_from(&self, members: &[NodeId], env: &Env) -> Instant {
-        let from = self.monitor.leases.permits_from(members, env.me, &self.rule);
+        let from = self.monitor.leases.promises.bind_until(members, &self.monitor.leases.rivals(env.me), &self.rule);
         Some(from).filter(|_| env.rules.on(Mutation::PromiseWait)).unwrap_or_default()
     }
 

@@ -26,7 +26,7 @@ use self::loss::{Action, LossMonitor, Situation};
 use self::origin::Origin;
 use self::round::{broadcast_join, Round};
 use super::detector::Suspicion;
-use super::env::{log, send, Env, Outputs, View, ALL};
+use super::env::{log, send, Call, Env, Outputs, View, ALL};
 use super::lease::{Demand, Route, Supervisor};
 use super::mutation::Mutation;
 use super::notices::{self, Leaves};
@@ -35,7 +35,6 @@ use super::timer::Timer;
 use crate::config::{DataPath, NodeConfig};
 use crate::health::{Disruptions, Fault};
 use crate::output::{LogLevel, Output};
-use crate::seq::Seq;
 use crate::stats::RingCounters;
 use crate::time::Instant;
 use crate::wire::commit::{CommitEntry, CommitToken};
@@ -77,28 +76,6 @@ pub enum Transition {
     AwaitToken,
     /// The ring continues, and the last token is to be retransmitted soon.
     RetransmitToken,
-}
-
-/// The rest of the ring during one call.
-#[derive(Debug)]
-pub struct Call<'a> {
-    pub env: &'a Env,
-    pub outputs: &'a mut Outputs,
-    /// This node's state on the installed ring.
-    pub entry: CommitEntry,
-    /// The highest sequence number of the current ring, and its sender.
-    pub high: (Seq, NodeId),
-    /// The member that does not receive, if the ring has stalled.
-    pub stalled: Option<NodeId>,
-    /// This node has just resumed from a pause, so the frames that it reads may be old.
-    pub resumed: bool,
-    pub syncing: bool,
-    /// The last configuration still waits for delivery, so this node cannot commit to another ring.
-    pub installing: bool,
-    /// When the ring last delivered; `None` during a membership change.
-    pub progress: Option<Instant>,
-    /// Bytes of a full data frame.
-    pub full_frame: usize,
 }
 
 #[derive(Debug, Default)]

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
-use super::terms::Terms;
+use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::wire::status::{Incarnation, Status};
 

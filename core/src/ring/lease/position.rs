@@ -2,8 +2,7 @@
 
 use evensong_proto::ids::{NodeId, RingId};
 
-use crate::ring::env::Env;
-use crate::ring::membership::Call;
+use crate::ring::env::{Call, Env};
 use crate::time::Instant;
 use crate::wire::commit::CommitToken;
 use crate::wire::status::{flag, Mark};

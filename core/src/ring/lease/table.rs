@@ -13,7 +13,9 @@ use super::budget::STALL;
 use super::cause::Cause;
 use super::conflict::Unanswered;
 use super::exchange::Echo;
-use super::terms::{Agreement, Terms};
+use super::negotiation::Agreement;
+use super::promises::Promises;
+use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
@@ -68,14 +70,6 @@ impl Member {
     }
 }
 
-/// The latest promise to a node. It outlives the ring.
-#[derive(Clone, Copy, Debug)]
-struct Promise {
-    until: Instant,
-    incarnation: Incarnation,
-    ring_seq: u64,
-}
-
 /// The leases of one node.
 #[derive(Debug, Default)]
 pub struct Leases {
@@ -84,7 +78,7 @@ pub struct Leases {
     pub since: Instant,
     pub terms: Option<Terms>,
     members: BTreeMap<NodeId, Member>,
-    promises: BTreeMap<NodeId, Promise>,
+    pub promises: Promises,
     /// The last two token visits. [`Leases::update`] applies them to the members, so that a visit takes constant time.
     visit: Option<Instant>,
     renewed: Option<Instant>,
@@ -97,7 +91,8 @@ impl Leases {
     /// Starts to watch a ring, before its first visit.
     pub fn watch(&mut self, agreement: Agreement, me: NodeId, now: Instant) {
         self.update();
-        self.promises.retain(|_, promise| promise.until > now);
+        let peers = agreement.members.iter().copied().filter(|(node, _)| *node != me);
+        self.promises.follow_token(peers, agreement.ring.seq, now);
         let mut old = std::mem::take(&mut self.members);
         for (node, incarnation) in agreement.members.into_iter().filter(|(node, _)| *node != me) {
             let kept = old.remove(&node).filter(|member| member.incarnation == incarnation);
@@ -115,6 +110,7 @@ impl Leases {
     pub fn clear(&mut self) -> BTreeMap<NodeId, Member> {
         self.update();
         self.terms = None;
+        self.promises.follow_token([], 0, Instant(0));
         std::mem::take(&mut self.members)
     }
 
@@ -139,6 +135,9 @@ impl Leases {
     #[inline]
     pub fn on_visit(&mut self, now: Instant) {
         (self.renewed, self.outdated) = (self.visit.replace(now), true);
+        if let Some(terms) = self.terms {
+            self.promises.on_token(now + terms.timeout);
+        }
     }
 
     /// The last visit.
@@ -262,8 +261,7 @@ impl Leases {
         let member = self.members.get_mut(&node).filter(|member| member.rejected.is_none());
         let (Some(terms), Some(member)) = (self.terms, member) else { return };
         member.promised_at = member.promised_at.max(at);
-        let until = at.after(terms.timeout).max(self.promises.get(&node).map_or(at, |promise| promise.until));
-        self.promises.insert(node, Promise { until, incarnation: member.incarnation, ring_seq: self.ring.seq });
+        self.promises.make(node, member.incarnation, self.ring.seq, at + terms.timeout);
     }
 
     /// New frames of a member's long visit have arrived. Its statuses wait behind them, so they earn a promise, which
@@ -275,8 +273,8 @@ impl Leases {
 
     /// How long the promise to an active member lasts, from the arrival of its stamp.
     pub fn promise_since(&self, node: NodeId, echo: Echo) -> Span {
-        let promise = self.promises.get(&node).filter(|it| it.incarnation == echo.incarnation && self.is_active(node));
-        promise.map_or(Span(0), |promise| promise.until.since(echo.arrived))
+        let until = self.promises.until(node, echo.incarnation).filter(|_| self.is_active(node));
+        until.map_or(Span::ZERO, |until| until.since(echo.arrived))
     }
 
     /// A member has received what this node sent at `sent`, and its promise lasts for `timeout` from then.
@@ -300,9 +298,10 @@ impl Leases {
     pub fn reject(&mut self, node: NodeId, cause: Cause) -> bool {
         self.update();
         let Some(member) = self.members.get_mut(&node) else { return false };
+        self.promises.stop_renewing(node);
         if cause.releases() {
             member.released = true;
-            self.promises.remove(&node);
+            self.promises.release(node, member.incarnation, u64::MAX);
         }
         let was_active = member.rejected.is_none();
         // An exit says more than any suspicion before it.
@@ -316,15 +315,14 @@ impl Leases {
     /// describes a member.
     pub fn release(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64) -> bool {
         self.update();
-        let fits = |promise: &Promise| promise.incarnation == incarnation && promise.ring_seq < ring_seq;
-        let released = self.promises.get(&node).is_some_and(fits) && self.promises.remove(&node).is_some();
+        let released = self.promises.release(node, incarnation, ring_seq);
         let member = self.get(node).filter(|member| member.incarnation == incarnation && !member.released);
         member.is_some() && (released || self.ring.seq < ring_seq)
     }
 
     /// When an active member counts as silent. The promise to it has expired by then.
     pub fn silent_at(&self, node: NodeId, member: &Member, terms: Terms) -> Instant {
-        let promised = self.promises.get(&node).map_or(member.promised_at, |promise| promise.until);
+        let promised = self.promises.until(node, member.incarnation).unwrap_or(member.promised_at);
         let limit = member.promised_at.after(terms.stall_limit).after(terms.ticks(4));
         member.stalled_at.map_or(promised, |at| at.after(terms.timeout).min(limit).max(promised))
     }
@@ -366,18 +364,8 @@ impl Leases {
         Some(outvoted.max(first_lapse))
     }
 
-    /// From when this node may join a ring of these sorted `members`.
-    pub fn permits_from(&self, members: &[NodeId], me: NodeId, rule: &QuorumRule) -> Instant {
-        if self.promises.is_empty() || !rule.could_be_quorate(members.iter().copied()) {
-            return Instant(0);
-        }
-        // If the nodes that have given this one up could be quorate too, neither side steps down, and each would wait for
-        // the other's confirmation. A majority always waits.
-        let rivals = self.nodes(|member| member.rejects.binary_search(&me).is_ok());
-        let is_rivalry = rule.could_be_quorate(rivals.iter().copied()) && !rule.is_majority(members.iter().copied());
-        let rivals = if is_rivalry { rivals } else { Vec::new() };
-        let binding = |node: &NodeId| members.binary_search(node).is_err() && rivals.binary_search(node).is_err();
-        let promises = self.promises.iter().filter(|(node, _)| binding(node));
-        promises.map(|(_, promise)| promise.until).max().unwrap_or_default()
+    /// The members that have given this node up, sorted.
+    pub fn rivals(&self, me: NodeId) -> Vec<NodeId> {
+        self.nodes(|member| member.rejects.binary_search(&me).is_ok())
     }
 }

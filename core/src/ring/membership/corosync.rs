@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use evensong_proto::ids::NodeId;
 
 use super::round::broadcast_join;
-use super::{Call, Membership, State, Timers, Transition};
-use crate::ring::env::Env;
+use super::{Membership, State, Timers, Transition};
+use crate::ring::env::{Call, Env};
 use crate::ring::mutation::Mutation;
 use crate::ring::number;
 use crate::ring::timer::Timer;

@@ -13,9 +13,8 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::gather::GatherState;
-use super::Call;
 use crate::config::DataPath;
-use crate::ring::env::{send, successor, Env, Outputs, ALL, LARGE_RING};
+use crate::ring::env::{send, successor, Call, Env, Outputs, ALL, LARGE_RING};
 use crate::ring::lease::Supervisor;
 use crate::ring::mutation::Mutation;
 use crate::ring::timer::{Jitter, Timer};

@@ -1,4 +1,4 @@
-//! The timeouts of a leased ring, and their negotiation in the commit token.
+//! The negotiation of a leased ring in the commit token.
 //!
 //! The representative appends an offer to the commit token, and each member raises it to its own timeouts. A daemon
 //! without fast membership forwards the token without the offer, so the second rotation tells all whether the ring is
@@ -9,61 +9,14 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use crate::config::FailureConfig;
 use crate::output::SentinelOrders;
+use crate::ring::terms::Terms;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
 use crate::wire::commit::{CommitToken, LeaseOffer};
 use crate::wire::status::{Body, Incarnation, StatusFrame};
 
-const TICK_MAX: Span = Span::from_millis(200);
-/// With a shorter hold, an idle daemon would use more CPU time than corosync.
-const HOLD_MIN: Span = Span::from_millis(80);
-const MARGIN_MIN: Span = Span::from_millis(100);
 /// The other nodes get this long to reload a lower timeout too, so that one new ring applies it.
 const RELOAD_SPREAD: Span = Span::from_millis(2000);
-
-/// The timeouts that the members have agreed on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Terms {
-    /// How long a promise lasts.
-    pub timeout: Span,
-    pub stall_limit: Span,
-}
-
-impl Terms {
-    pub fn ticks(self, count: u64) -> Span {
-        Span(count * (self.timeout.0 / 25).min(TICK_MAX.0))
-    }
-
-    /// The longest hold of an idle token.
-    pub fn hold(self) -> Span {
-        self.ticks(2).min(HOLD_MIN).max(self.ticks(1))
-    }
-
-    /// A lease of this age is renewed by status. The token of an idle ring renews it from the visit before the last.
-    pub fn late(self) -> Span {
-        Span(2 * self.hold().0 + self.ticks(1).0)
-    }
-
-    /// Whether the setting is below the default.
-    pub fn is_shortened(self) -> bool {
-        self.timeout < self.stall_limit
-    }
-
-    /// The time that a node has to react, of which stepping down may take half.
-    pub fn margin(self) -> Span {
-        self.ticks(1).max(MARGIN_MIN)
-    }
-
-    /// How long the holder of a whole promise relies on it.
-    pub fn lease(self) -> Span {
-        self.lease_of(self.timeout)
-    }
-
-    /// The same for a promise of any length. Clock rates may differ by 1 %.
-    pub fn lease_of(self, promise: Span) -> Span {
-        Span(promise.0.saturating_sub(self.margin().0 + promise.0 / 100))
-    }
-}
 
 /// A leased ring in recovery.
 #[derive(Debug)]
@@ -182,12 +135,5 @@ mod tests {
             negotiation.conclude(&token);
             assert_eq!(negotiation.renew.is_running(), renews);
         }
-    }
-
-    #[test]
-    fn the_rest_of_a_promise_keeps_the_whole_margin() {
-        let terms = Terms { timeout: Span::from_millis(8000), stall_limit: Span::from_millis(8000) };
-        let leases = [8000, 1000, 150].map(|ms| terms.lease_of(Span::from_millis(ms)));
-        assert_eq!(leases, [7720, 790, 0].map(Span::from_millis));
     }
 }

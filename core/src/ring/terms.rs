@@ -1,0 +1,64 @@
+//! The timeouts of a leased ring, and those that follow from them.
+
+use crate::time::Span;
+
+const TICK_MAX: Span = Span::from_millis(200);
+/// With a shorter hold, an idle daemon would use more CPU time than corosync.
+const HOLD_MIN: Span = Span::from_millis(80);
+const MARGIN_MIN: Span = Span::from_millis(100);
+
+/// The timeouts that the members have agreed on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Terms {
+    /// How long a promise lasts.
+    pub timeout: Span,
+    pub stall_limit: Span,
+}
+
+impl Terms {
+    pub fn ticks(self, count: u64) -> Span {
+        Span(count * (self.timeout.0 / 25).min(TICK_MAX.0))
+    }
+
+    /// The longest hold of an idle token.
+    pub fn hold(self) -> Span {
+        self.ticks(2).min(HOLD_MIN).max(self.ticks(1))
+    }
+
+    /// A lease of this age is renewed by status. The token of an idle ring renews it from the visit before the last.
+    pub fn late(self) -> Span {
+        Span(2 * self.hold().0 + self.ticks(1).0)
+    }
+
+    /// Whether the setting is below the default.
+    pub fn is_shortened(self) -> bool {
+        self.timeout < self.stall_limit
+    }
+
+    /// The time that a node has to react, of which stepping down may take half.
+    pub fn margin(self) -> Span {
+        self.ticks(1).max(MARGIN_MIN)
+    }
+
+    /// How long the holder of a whole promise relies on it.
+    pub fn lease(self) -> Span {
+        self.lease_of(self.timeout)
+    }
+
+    /// The same for a promise of any length. Clock rates may differ by 1 %.
+    pub fn lease_of(self, promise: Span) -> Span {
+        Span(promise.0.saturating_sub(self.margin().0 + promise.0 / 100))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rest_of_a_promise_keeps_the_whole_margin() {
+        let terms = Terms { timeout: Span::from_millis(8000), stall_limit: Span::from_millis(8000) };
+        let leases = [8000, 1000, 150].map(|ms| terms.lease_of(Span::from_millis(ms)));
+        assert_eq!(leases, [7720, 790, 0].map(Span::from_millis));
+    }
+}
