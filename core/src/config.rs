@@ -3,12 +3,14 @@
 mod data_path;
 mod failure;
 mod faults;
+mod inherited;
 pub mod quorum;
 mod readers;
 
 pub use data_path::DataPath;
 pub use failure::{FailureConfig, FAILURE_TIMEOUT_MS};
 pub use faults::{faults, Bound, Fault};
+pub use inherited::Inherited;
 pub use readers::ReaderLimits;
 
 use evensong_proto::ids::NodeId;
@@ -30,6 +32,8 @@ pub struct NodeConfig {
     pub discovery: bool,
     /// Sequence number of the last ring that this node was in (0: none).
     pub last_ring_seq: u64,
+    /// The promises of the daemon that ran here before. Only the value at the start counts.
+    pub inherited: Inherited,
     /// Bytes of a datagram as configured (`totem.netmtu`): a recovery copy of a frame fills it.
     pub frame_size: u32,
     /// How data travels.
@@ -246,6 +250,13 @@ pub fn payload_limit(config: &NodeConfig) -> usize {
 }
 
 impl NodeConfig {
+    /// The timers that the ring uses: those of `totem`, with a failure timeout that suits the quorum device.
+    pub fn ring_timers(&self) -> TotemConfig {
+        let sync_timeout = self.quorum.device.as_ref().and_then(|device| device.sync_timeout_ms).filter(|ms| *ms > 0);
+        let failure = self.totem.failure.map(|failure| sync_timeout.map_or(failure, |ms| failure.with_device(ms)));
+        TotemConfig { failure, ..self.totem }
+    }
+
     /// Whether other nodes can join the ring.
     pub fn has_peers(&self) -> bool {
         self.discovery || self.nodes.iter().any(|node| *node != self.node)
@@ -261,6 +272,7 @@ impl Default for NodeConfig {
             nodes: vec![NodeId(1)],
             discovery: false,
             last_ring_seq: 0,
+            inherited: Inherited::default(),
             frame_size: 1500,
             data_path: DataPath::default(),
             honour_safe: true,

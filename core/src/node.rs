@@ -34,7 +34,7 @@ use self::service_sync::{Progress, ServiceSync};
 pub use self::shared::Counters;
 use self::shared::Shared;
 use self::statistics::Statistics;
-use crate::config::NodeConfig;
+use crate::config::{Inherited, NodeConfig};
 use crate::flow::wire::FlowMessage;
 use crate::flow::{self, Flow, ReaderState};
 use crate::health::{Report, Standing};
@@ -63,6 +63,8 @@ pub struct Node {
     sync: ServiceSync,
     statistics: Statistics,
     health: MonitorState,
+    /// Whether votequorum has been told to suspend quorum.
+    is_suspended: bool,
 }
 
 impl Node {
@@ -75,6 +77,7 @@ impl Node {
             sync: ServiceSync::default(),
             statistics: Statistics::default(),
             health: MonitorState::default(),
+            is_suspended: false,
             shared: Shared::new(config),
         }
     }
@@ -142,7 +145,8 @@ impl Node {
             Input::Start => {
                 self.statistics.start(&mut control.maps, shared);
                 control.call_each(shared, |service, context| service.start(context));
-                shared.ring.start(now, &mut shared.outputs);
+                self.update_quorum_rule();
+                self.shared.ring.start(now, &mut self.shared.outputs);
             }
             Input::Tick => self.tick(),
             Input::Packet { bytes } => self.on_packets(&bytes.into()),
@@ -189,6 +193,7 @@ impl Node {
             self.update_quorum_rule();
         }
         self.drain_ring();
+        self.follow_suspension();
     }
 
     /// Executes a client's oldest requests as far as flow control admits them. The caller drains the outputs
@@ -373,6 +378,20 @@ impl Node {
         self.shared.ring.supervisor().set_rule(rule);
     }
 
+    /// Tells votequorum when the leases suspend this node's quorum, or stop doing so.
+    #[inline]
+    fn follow_suspension(&mut self) {
+        let ring = &self.shared.ring;
+        // The verdict of the previous ring must not return before the services know the next one.
+        let suspends = ring.membership().supervisor.suspends_quorum() || self.is_suspended && ring.is_installing();
+        if std::mem::replace(&mut self.is_suspended, suspends) != suspends {
+            self.control.call(&mut self.shared, |registry, context| {
+                registry.instance_mut::<Votequorum>().suspend(suspends, context);
+            });
+            self.update_quorum_rule();
+        }
+    }
+
     /// Passes what the ring delivers to the services, whose reactions may let it deliver more.
     fn drain_ring(&mut self) {
         loop {
@@ -465,6 +484,8 @@ impl Node {
         }
         self.control.call_each(&mut self.shared, |service, context| service.on_config(change, context));
         if !change.transitional {
+            self.update_quorum_rule();
+            self.follow_suspension();
             self.sync.start(change, &self.control.registry);
             self.advance_sync();
             if change.members.len() == 1 {
@@ -607,6 +628,11 @@ impl Node {
     /// The failure timeout of the ring; `None` unless it is leased.
     pub fn failure_timeout(&self) -> Option<Span> {
         self.shared.ring.membership().supervisor.terms().map(|terms| terms.timeout)
+    }
+
+    /// What a daemon that replaces this one at `now` would inherit.
+    pub fn promises(&self, now: Instant) -> Inherited {
+        self.shared.ring.membership().supervisor.bequest(now)
     }
 
     /// The members that recent stalls are charged to, and the nodes on probation, as of the latest call.

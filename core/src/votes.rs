@@ -1,10 +1,10 @@
-//! Which sets of nodes can be quorate, as far as leases need to know.
+//! Which sets of nodes can be quorate, as far as leases need to know. The quorum provider supplies the numbers.
 
 use std::collections::BTreeMap;
 
 use evensong_proto::ids::NodeId;
 
-/// The quorum rule, simplified so that it errs towards "could be quorate". By default every set could be.
+/// The quorum rule. Where it is in doubt, a set could be quorate and is not sure to be. By default every set could be.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumRule {
     /// The votes of the known nodes.
@@ -15,6 +15,10 @@ pub struct QuorumRule {
     pub with_help: u32,
     /// The fewest that are quorate without it, and exclude a second quorate ring.
     pub unaided: u32,
+    /// With a tie-breaker, the nodes of which one decides a tie; empty if that could be any.
+    pub tie_holders: Option<Vec<NodeId>>,
+    /// `None` without a quorum provider. Otherwise the members of the ring in which this node is quorate, if it is.
+    pub quorate_ring: Option<Vec<NodeId>>,
 }
 
 impl QuorumRule {
@@ -22,7 +26,7 @@ impl QuorumRule {
     pub fn majority_of(nodes: &[NodeId]) -> QuorumRule {
         let total = nodes.len() as u32;
         let votes = nodes.iter().map(|node| (*node, 1)).collect();
-        QuorumRule { votes, total, with_help: total / 2 + 1, unaided: total / 2 + 1 }
+        QuorumRule { votes, total, with_help: total / 2 + 1, unaided: total / 2 + 1, ..QuorumRule::default() }
     }
 
     /// The votes that a node is known to have.
@@ -30,18 +34,69 @@ impl QuorumRule {
         self.votes.get(&node).map_or(0, |votes| u64::from(*votes))
     }
 
-    pub(crate) fn could_be_quorate(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
-        let votes: Option<u64> =
-            nodes.into_iter().map(|node| self.votes.get(&node).map(|votes| u64::from(*votes))).sum();
-        votes.is_none_or(|votes| votes >= self.with_help.into())
+    pub(crate) fn sum(&self, nodes: impl IntoIterator<Item = NodeId>) -> u64 {
+        nodes.into_iter().map(|node| self.votes_of(node)).sum()
+    }
+
+    pub(crate) fn could_be_quorate(&self, nodes: &[NodeId]) -> bool {
+        let has_unknown = nodes.iter().any(|node| !self.votes.contains_key(node));
+        has_unknown || self.could_suffice(self.sum(nodes.iter().copied()), |node| nodes.contains(&node))
+    }
+
+    fn could_suffice(&self, votes: u64, has: impl Fn(NodeId) -> bool) -> bool {
+        let may_have_holder = |holders: &Vec<NodeId>| holders.is_empty() || holders.iter().any(|node| has(*node));
+        votes >= self.unaided.into()
+            || votes >= self.with_help.into() && self.tie_holders.as_ref().is_none_or(may_have_holder)
     }
 
     pub(crate) fn is_majority(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
-        self.total > 0 && nodes.into_iter().map(|node| self.votes_of(node)).sum::<u64>() >= self.unaided.into()
+        self.total > 0 && self.sum(nodes) >= self.unaided.into()
     }
 
-    /// Whether nodes with these votes cannot be quorate, while all others could.
-    pub(crate) fn is_outvoted(&self, votes: u64) -> bool {
-        votes < self.with_help.into() && u64::from(self.total).saturating_sub(votes) >= self.with_help.into()
+    /// Whether a side must give way: all other nodes could be quorate, and the configuration leaves it no equal claim.
+    /// It has these `votes`, and the nodes for which `has` is true.
+    pub(crate) fn is_outvoted(&self, votes: u64, has: impl Fn(NodeId) -> bool) -> bool {
+        let has_holder = |holders: &Vec<NodeId>| !holders.is_empty() && holders.iter().all(|node| has(*node));
+        let has_claim = votes >= self.unaided.into()
+            || votes >= self.with_help.into() && self.tie_holders.as_ref().is_none_or(has_holder);
+        !has_claim && self.could_suffice(u64::from(self.total).saturating_sub(votes), |node| !has(node))
+    }
+
+    /// Whether there are nodes outside these sorted `members`, and they must give way to them.
+    pub(crate) fn outvotes_the_rest(&self, members: &[NodeId]) -> bool {
+        let is_outside = |node: NodeId| members.binary_search(&node).is_err();
+        let rest = u64::from(self.total).saturating_sub(self.sum(members.iter().copied()));
+        (rest > 0 || self.votes.keys().any(|node| is_outside(*node))) && self.is_outvoted(rest, is_outside)
+    }
+
+    /// Whether these sorted `members` include the ring in which this node is quorate.
+    pub(crate) fn extends_quorum(&self, members: &[NodeId]) -> bool {
+        let is_included = |ring: &Vec<NodeId>| ring.iter().all(|node| members.binary_search(node).is_ok());
+        self.quorate_ring.as_ref().is_some_and(|ring| !ring.is_empty() && is_included(ring))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn halves(tie_holders: Option<&[u32]>) -> [(bool, bool); 2] {
+        let tie_holders = tie_holders.map(|ids| ids.iter().copied().map(NodeId).collect());
+        let rule = QuorumRule { with_help: 2, tie_holders, ..QuorumRule::majority_of(&[1, 2, 3, 4].map(NodeId)) };
+        let judge =
+            |half: [NodeId; 2]| (rule.could_be_quorate(&half), rule.is_outvoted(2, |node| half.contains(&node)));
+        [[1, 2], [3, 4]].map(|half| judge(half.map(NodeId)))
+    }
+
+    #[test]
+    fn the_half_without_the_tie_breaker_gives_way_and_in_doubt_both_do() {
+        assert_eq!(halves(Some(&[1])), [(true, false), (false, true)]);
+        assert_eq!(halves(Some(&[1, 3])), [(true, true); 2]);
+        assert_eq!(halves(Some(&[])), [(true, true); 2]);
+    }
+
+    #[test]
+    fn with_a_device_neither_half_gives_way() {
+        assert_eq!(halves(None), [(true, false); 2]);
     }
 }

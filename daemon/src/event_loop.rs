@@ -29,6 +29,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use evensong_core::config::Inherited;
 use evensong_core::input::Input;
 use evensong_core::map::Map;
 use evensong_core::node::Node;
@@ -111,6 +112,8 @@ pub trait Surroundings {
     fn ring_seq_is_pending(&mut self) -> bool;
     /// Stores the most votes that were ever expected.
     fn store_expected_votes(&mut self, votes: u32);
+    /// Records the promises of the stopped node for its successor.
+    fn leave_promises(&mut self, promises: Inherited);
     /// Opens the log's files again.
     fn reopen_logs(&mut self);
     /// The log does as the map says from now on.
@@ -240,6 +243,7 @@ impl<S: Surroundings> EventLoop<S> {
         }
         // The last frames, which say that this node leaves, are sent as part of it.
         self.input(Input::Stop);
+        self.around.leave_promises(self.node.promises(self.now().core));
         self.ipc.clients.flush();
         // Whoever was killed by others is not to come back by itself.
         if let Some(watchdog) = self.watchdog.take().filter(|_| status == 0) {

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use evensong_core::config::Inherited;
 use evensong_core::input::{Input, MapEdit};
 use evensong_core::map::Map;
 use evensong_core::node::Node;
@@ -23,7 +24,7 @@ use crate::history::{event, History, Record};
 use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, tell, Level, Subsystem};
 use crate::net;
-use crate::process::{self, Background, Instance, PidFile, State, Writer};
+use crate::process::{self, Background, Instance, PidFile, PromiseRecord, State, Writer};
 use crate::sentinel::Sentinel;
 use crate::stats::CONFIG_FILE;
 
@@ -89,6 +90,8 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     let state = state_in(&config.system.state_dir);
     let previous = config.system.previous_state_dir.as_deref().map(state_in);
     (config.node.last_ring_seq, config.node.quorum.tracked_votes) = process::restore(&state, previous.as_ref());
+    let has_state = config.node.last_ring_seq > 0 || state.has_ring_seq();
+    config.node.inherited = PromiseRecord::new(&dir).take(&config.node, has_state);
     let (state_dir, node) = (config.system.state_dir.clone(), config.node.node.0);
     let result = serve(config, &dir, signals, background, state, version);
     if let Err(error) = &result {
@@ -125,7 +128,8 @@ fn serve(
     process::prepare(&config.system, config.limits.clients_max);
     let (work_dir, writer) = (config.system.state_dir.clone(), Writer::new(state, config.node.last_ring_seq));
     let lock_memory = config.system.lock_memory;
-    let around = Process { source: config.source.clone(), background, work_dir, writer, lock_memory };
+    let promises = PromiseRecord::new(dir);
+    let around = Process { source: config.source.clone(), background, work_dir, writer, promises, lock_memory };
     let kept_max = crate::sys::memory::usable().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
     let ipc = Server::new(Limits { kept_max, ..config.limits });
     let alone = config::standalone_links(&config);
@@ -175,6 +179,7 @@ struct Process {
     background: Option<Background>,
     work_dir: PathBuf,
     writer: Writer,
+    promises: PromiseRecord,
     lock_memory: bool,
 }
 
@@ -216,6 +221,10 @@ impl Surroundings for Process {
 
     fn store_expected_votes(&mut self, votes: u32) {
         self.writer.store_expected_votes(votes);
+    }
+
+    fn leave_promises(&mut self, promises: Inherited) {
+        self.promises.leave(promises, self.writer.stored_ring_seq());
     }
 
     fn state_dir(&self) -> PathBuf {

@@ -6,6 +6,9 @@ pub use crate::wire::commit::FAILURE_TIMEOUT_MS;
 /// `token_coefficient` does not raise the default above this, which keeps a large cluster within a watchdog of 60 s.
 const COEFFICIENT_CAP_MS: u32 = 30_000;
 
+/// The time after which corosync-qnetd drops a silent client.
+const ARBITER_TIMEOUT: Span = Span::from_millis(12_000);
+
 /// A ring uses the highest timeouts of its members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailureConfig {
@@ -25,6 +28,13 @@ impl FailureConfig {
         let ms = |ms: u32| Span::from_millis(ms.max(*FAILURE_TIMEOUT_MS.start()).into());
         let timeout = ms(setting_ms.filter(|ms| *ms != 0).unwrap_or(default));
         FailureConfig { timeout, stall_limit: ms(default).max(timeout), token: Span::from_millis(token_ms.into()) }
+    }
+
+    /// A ring that is formed too early gives up its quorum device before the arbiter has dropped the missing node. So
+    /// the timeout is raised as far as that needs, but not above the one that corosync would have.
+    pub(super) fn with_device(self, sync_timeout_ms: u32) -> FailureConfig {
+        let needed = ARBITER_TIMEOUT - Span::from_millis(sync_timeout_ms.into());
+        FailureConfig { timeout: self.timeout.max(needed.min(self.stall_limit)), ..self }
     }
 }
 

@@ -57,8 +57,8 @@ impl Env {
     pub fn new(config: &NodeConfig) -> Env {
         Env {
             me: config.node,
-            config: config.totem,
-            configured: config.totem,
+            config: config.ring_timers(),
+            configured: config.ring_timers(),
             terms: None,
             config_version: config.config_version,
             nodes: config.nodes.len(),

@@ -22,6 +22,7 @@ mod pacer;
 mod position;
 mod probation;
 mod promises;
+mod suspension;
 mod table;
 
 use std::collections::BTreeMap;
@@ -39,13 +40,14 @@ use self::monitor::{Monitor, Poll, Scene};
 use self::negotiation::Negotiation;
 pub use self::position::Route;
 use self::position::{Phase, Position, Sender};
+pub use self::promises::Permit;
 use self::table::Member;
 use super::env::{log, send, Call, Env, Outputs};
 use super::mutation::Mutation;
 use super::notices;
 use super::terms::Terms;
 use super::timer::Timer;
-use crate::config::{DataPath, NodeConfig};
+use crate::config::{DataPath, Inherited, NodeConfig};
 use crate::health::{Fault, Standing};
 use crate::output::{LogLevel, Output};
 use crate::time::{Instant, Span};
@@ -70,6 +72,8 @@ pub struct Supervisor {
     position: Position,
     /// When the proposal will be permitted.
     permit: Timer,
+    /// The predecessor's promises, until the start gives them a time.
+    inherited: Inherited,
 }
 
 /// Transitions of the membership protocol.
@@ -77,7 +81,7 @@ impl Supervisor {
     /// The protocol of a node that has not started.
     pub fn new(config: &NodeConfig) -> Supervisor {
         let mut negotiation = Negotiation::default();
-        negotiation.reset(config.totem.failure);
+        negotiation.reset(config.ring_timers().failure);
         Supervisor {
             exchange: Exchange::new(config.seed),
             negotiation,
@@ -86,7 +90,13 @@ impl Supervisor {
             rule: QuorumRule::default(),
             position: Position::new(),
             permit: Timer::default(),
+            inherited: config.inherited.clone(),
         }
+    }
+
+    /// The node starts.
+    pub fn start(&mut self, now: Instant) {
+        self.monitor.leases.promises.inherit(std::mem::take(&mut self.inherited), now);
     }
 
     /// Applies changed settings through a new ring. Timeouts that only follow the size of the nodelist wait for the next.
@@ -117,6 +127,7 @@ impl Supervisor {
 
     /// Gather begins or continues. It is open if `classic`, and stays so until a ring is installed.
     pub fn on_gather(&mut self, classic: bool, env: &Env) {
+        self.monitor.leases.promises.abandon();
         self.position.open |= classic || !self.negotiation.trusted;
         if self.position.gather(env.now) == Phase::Forming || self.position.open {
             self.abort_merge(env);
@@ -142,9 +153,19 @@ impl Supervisor {
         self.admission.full_size.extend(peers);
     }
 
-    /// This node, the member at index `at`, forwards a commit token in its first rotation.
+    /// This node adopts a ring.
+    pub fn on_adoption(&mut self, permit: &Permit) {
+        self.monitor.leases.promises.adopt(permit);
+        self.negotiation.owed = permit.owed();
+    }
+
+    /// This node, the member at index `at` of the adopted ring, forwards a commit token in its first rotation.
     pub fn on_commit(&mut self, token: &mut CommitToken, at: usize, env: &Env) {
         self.negotiation.sign(token, at, env.config.failure, self.exchange.incarnation);
+        if let Some(offer) = &mut token.lease {
+            offer.owed_ms = offer.owed_ms.max(u32::try_from(self.negotiation.owed.as_millis()).unwrap_or(u32::MAX));
+            offer.extends_quorum |= self.rule.extends_quorum(&token.addrs);
+        }
         self.monitor.leases.reinstate(&token.addrs, env.now);
         (self.position.phase, self.position.committed) = (Phase::Forming, token.ring.seq);
     }
@@ -178,6 +199,13 @@ impl Supervisor {
 
     /// A ring is installed, and its services begin to synchronize.
     pub fn on_install(&mut self, ring: RingId, members: &[NodeId], env: &Env, outputs: &mut Outputs) {
+        let owed = self.negotiation.owed;
+        self.monitor.suspension.on_install(owed, env.now);
+        if owed > Span::ZERO && self.rule.quorate_ring.is_some() {
+            log(outputs, LogLevel::Notice, notices::owed(owed));
+        } else if members.len() > 1 && self.negotiation.terms.is_some() {
+            self.monitor.leases.promises.settle_inheritance();
+        }
         if members.len() == 1 {
             self.negotiation.reset(env.config.failure);
         } else {
@@ -202,6 +230,7 @@ impl Supervisor {
             return;
         }
         self.position.phase = Phase::Settled;
+        self.monitor.suspension.on_synchronized();
         self.position.padding *= usize::from(!self.position.protected);
         if let Some(terms) = self.monitor.leases.terms {
             let former = self.monitor.leases.take_rejected();
@@ -252,22 +281,26 @@ impl Supervisor {
         nodes.iter().copied().find(|node| self.position.protected && self.position.members.binary_search(node).is_ok())
     }
 
-    fn permitted_from(&self, members: &[NodeId], env: &Env) -> Instant {
-        let from = self.monitor.leases.promises.bind_until(members, &self.monitor.leases.rivals(env.me), &self.rule);
-        Some(from).filter(|_| env.rules.on(Mutation::PromiseWait)).unwrap_or_default()
+    fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
+        let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
+        self.monitor.leases.promises.permit(members, &self.monitor.leases.rivals(env.me), &self.rule, now)
     }
 
-    /// The safety rule: whether this node may join a ring of these sorted members now. If not, it stops renewing the
-    /// promises that stand in the way, and a review follows when they have expired.
-    pub fn permits(&mut self, members: &[NodeId], call: &mut Call<'_>) -> bool {
-        self.monitor.leases.update();
-        let from = self.permitted_from(members, call.env);
-        if from > call.env.now {
+    /// Permits a ring of these sorted members. If promises forbid it, this node stops renewing them, and a review
+    /// follows when they have expired.
+    pub fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
+        let permit = self.ask_permit(members, call.env);
+        if let Err(from) = permit {
             self.permit.set(from);
             self.monitor.reject_all(|node| !members.contains(&node), Cause::Omitted, call.env.now, call.outputs);
             self.report_news(call);
         }
-        from <= call.env.now
+        permit.ok()
+    }
+
+    /// Permits a ring of one at once.
+    pub fn permit_alone(&self, env: &Env) -> Permit {
+        self.monitor.leases.promises.permit_alone(env.me, &self.monitor.leases.rivals(env.me), &self.rule, env.now)
     }
 }
 
@@ -581,7 +614,7 @@ impl Supervisor {
         }
         let mut members = [hosts, &self.position.members].concat();
         members.sort_unstable();
-        self.permitted_from(&members, env) <= env.now
+        self.ask_permit(&members, env).is_ok()
     }
 
     /// The representative of a protected ring proposes a merge with the accepted candidates.
@@ -716,7 +749,13 @@ impl Supervisor {
     /// When [`Supervisor::on_timer`] is due.
     #[inline]
     pub fn next_timer(&self) -> Timer {
-        self.monitor.pacer.next_timer().min(self.admission.timer).min(self.permit).min(self.negotiation.renew)
+        self.monitor
+            .pacer
+            .next_timer()
+            .min(self.admission.timer)
+            .min(self.permit)
+            .min(self.negotiation.renew)
+            .min(self.monitor.suspension.next_timer())
     }
 
     /// Handles one timer that expires at `due`.
@@ -728,7 +767,7 @@ impl Supervisor {
             Some(Demand::Review)
         } else if self.admission.timer.expire(due) {
             self.check_foreign(call)
-        } else if !self.negotiation.renew.expire(due) {
+        } else if self.monitor.suspension.expire(due) || !self.negotiation.renew.expire(due) {
             None
         } else if self.position.is_forming() {
             self.negotiation.renew.set(call.env.now.after(admission::PERIOD));
@@ -744,6 +783,17 @@ impl Supervisor {
     /// The terms of the ring in recovery or operation, if it is leased.
     pub fn terms(&self) -> Option<Terms> {
         self.negotiation.terms
+    }
+
+    /// Whether this node must tell its clients that it is not quorate.
+    #[inline]
+    pub fn suspends_quorum(&self) -> bool {
+        self.monitor.suspension.is_active()
+    }
+
+    /// What a daemon inherits that replaces this one at `now`.
+    pub fn bequest(&self, now: Instant) -> Inherited {
+        self.monitor.leases.promises.bequest(now)
     }
 
     /// Whether at least two other members of a leased ring have a majority without this node.

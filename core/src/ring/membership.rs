@@ -27,7 +27,7 @@ use self::origin::Origin;
 use self::round::{broadcast_join, Round};
 use super::detector::Suspicion;
 use super::env::{log, send, Call, Env, Outputs, View, ALL};
-use super::lease::{Demand, Route, Supervisor};
+use super::lease::{Demand, Permit, Route, Supervisor};
 use super::mutation::Mutation;
 use super::notices::{self, Leaves};
 use super::number;
@@ -186,7 +186,10 @@ impl Membership {
     }
 
     pub fn start(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        (self.state == State::Idle).then(|| self.enter_gather(call))
+        (self.state == State::Idle).then(|| {
+            self.supervisor.start(call.env.now);
+            self.enter_gather(call)
+        })
     }
 
     /// Replaces a working ring.
@@ -340,11 +343,9 @@ impl Membership {
     fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         let (me, agreed) = (call.env.me, self.round.has_consensus(call.env));
         let members = self.round.proposed();
-        let agreed = agreed && self.supervisor.permits(members, call);
-        if agreed {
-            self.supervisor.on_consensus();
-        }
-        if !agreed || members.first() != Some(&me) {
+        let permit = agreed.then(|| self.supervisor.permit(members, call)).flatten()?;
+        self.supervisor.on_consensus();
+        if members.first() != Some(&me) {
             return None;
         }
         if members.len() == 1 {
@@ -352,7 +353,7 @@ impl Membership {
             return Some(self.install_singleton(call));
         }
         let token = CommitToken::new(self.next_ring(me), members.to_vec(), self.round.is_marked());
-        self.shift_to_commit(token, call)
+        self.shift_to_commit(token, permit, call)
     }
 
     fn next_ring(&self, me: NodeId) -> RingId {
@@ -360,7 +361,9 @@ impl Membership {
     }
 
     /// Adopts a ring id. It is stored before it is sent, so that no two rings share one.
-    fn adopt(&mut self, ring: RingId, call: &mut Call<'_>) {
+    fn adopt(&mut self, ring: RingId, members: &[NodeId], permit: Permit, call: &mut Call<'_>) {
+        assert_eq!(members, permit.members(), "the permit is for another ring");
+        self.supervisor.on_adoption(&permit);
         (self.ring, self.ring_seq_max, self.timers) = (ring, self.ring_seq_max.max(ring.seq), Timers::default());
         self.round.stop();
         self.lists.stop();
@@ -598,7 +601,8 @@ impl Membership {
         };
         match &mut self.state {
             State::Gather if is_proposed && token.ring.seq > self.ring.seq => {
-                self.supervisor.permits(&token.addrs, call).then(|| self.shift_to_commit(token, call)).flatten()
+                let permit = self.supervisor.permit(&token.addrs, call)?;
+                self.shift_to_commit(token, permit, call)
             }
             State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
                 Some(self.shift_to_recovery(token, call))
@@ -620,11 +624,11 @@ impl Membership {
         }
     }
 
-    fn shift_to_commit(&mut self, mut token: CommitToken, call: &mut Call<'_>) -> Option<Transition> {
+    fn shift_to_commit(&mut self, mut token: CommitToken, permit: Permit, call: &mut Call<'_>) -> Option<Transition> {
         let at = token.memb_index as usize;
         token.addrs.get(at).filter(|node| **node == call.env.me && !call.installing)?;
         self.origin(call).sign(&mut token, at);
-        self.adopt(token.ring, call);
+        self.adopt(token.ring, &token.addrs, permit, call);
         self.supervisor.on_commit(&mut token, at, call.env);
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
@@ -645,7 +649,7 @@ impl Membership {
 
     fn install_singleton(&mut self, call: &mut Call<'_>) -> Transition {
         let me = call.env.me;
-        self.adopt(self.next_ring(me), call);
+        self.adopt(self.next_ring(me), &[me], self.supervisor.permit_alone(call.env), call);
         let transitional = self.members.iter().copied().filter(|node| *node == me).collect();
         let changes = self.install(vec![me], transitional, call.env, call.outputs);
         self.look_for_peers(call.env);

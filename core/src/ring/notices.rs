@@ -40,6 +40,15 @@ pub fn unreachable(node: NodeId) -> String {
     format!("No two-way connectivity with node {}; forming a ring without it. Check firewall and routing", node.0)
 }
 
+/// The line for a ring that must wait before it is quorate.
+pub fn owed(time: Span) -> String {
+    format!(
+        "Withholding quorum for {} ms, or until all nodes have joined: an absent node may still count on a vote of \
+         this ring, for example from before a restart",
+        time.as_millis()
+    )
+}
+
 /// The line of a node that leaves because it misses a frame.
 pub fn failed_to_receive(RingId { rep, seq }: RingId, frame: Seq, rotations: u32) -> String {
     format!(

@@ -1,5 +1,6 @@
 //! The timeouts of a leased ring, and those that follow from them.
 
+use crate::config::FailureConfig;
 use crate::time::Span;
 
 const TICK_MAX: Span = Span::from_millis(200);
@@ -15,7 +16,18 @@ pub struct Terms {
     pub stall_limit: Span,
 }
 
+impl From<FailureConfig> for Terms {
+    fn from(config: FailureConfig) -> Terms {
+        Terms { timeout: config.timeout, stall_limit: config.stall_limit }
+    }
+}
+
 impl Terms {
+    /// How long a whole promise binds its maker.
+    pub fn promise(self) -> Span {
+        self.timeout
+    }
+
     pub fn ticks(self, count: u64) -> Span {
         Span(count * (self.timeout.0 / 25).min(TICK_MAX.0))
     }

@@ -10,7 +10,7 @@
 //! | 37 | 4 | number n of members, 1 to 384 |
 //! | 41 | 4n | the members, ascending |
 //! | 41+4n | 24n | their entries: previous ring id 12, aru 4, high delivered 4, received flag 4 |
-//! | 41+28n | 12+4n | optional [`LeaseOffer`]: `evl1`, two timeouts in milliseconds, the incarnations |
+//! | 41+28n | 17+4n | optional [`LeaseOffer`]: `evl2`, three times in milliseconds, a flag byte, the incarnations |
 //!
 //! A compact token has 1 in the header's `encapsulated` field, and in place of the members and their entries:
 //!
@@ -36,7 +36,7 @@ use crate::seq::Seq;
 /// The range of a ring's failure timeout, and so of `evensong.failure_timeout_ms`.
 pub const FAILURE_TIMEOUT_MS: RangeInclusive<u32> = 500..=3_600_000;
 const COMPACT: u8 = 1;
-const LEASE_MAGIC: [u8; 4] = *b"evl1";
+const LEASE_MAGIC: [u8; 4] = *b"evl2";
 
 /// Size of a commit token without members.
 pub const COMMIT: usize = 41;
@@ -66,12 +66,16 @@ pub struct CommitToken {
 }
 
 /// The terms of a leased ring: the highest timeouts of the members so far.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaseOffer {
     /// The failure timeout.
     pub timeout_ms: u32,
     /// The stall limit.
     pub stall_limit_ms: u32,
+    /// For how long a restarted member's predecessor has promised not to be quorate without a node that is absent.
+    pub owed_ms: u32,
+    /// The ring has all members of a quorate one, so no absent node can be quorate.
+    pub extends_quorum: bool,
     /// One for each member.
     pub incarnations: Vec<Incarnation>,
 }
@@ -81,9 +85,11 @@ impl LeaseOffer {
         reader.array("lease magic").ok().filter(|magic| *magic == LEASE_MAGIC)?;
         let timeout_ms = reader.u32("timeout").ok().filter(|ms| FAILURE_TIMEOUT_MS.contains(ms))?;
         let stall_limit_ms = reader.u32("stall limit").ok().filter(|ms| *ms >= timeout_ms)?;
+        let owed_ms = reader.u32("owed time").ok()?;
+        let extends_quorum = reader.u8("extends quorum").ok()? != 0;
         let incarnations =
             (0..members).map(|_| reader.u32("incarnation").ok().map(Incarnation)).collect::<Option<_>>()?;
-        Some(LeaseOffer { timeout_ms, stall_limit_ms, incarnations })
+        Some(LeaseOffer { timeout_ms, stall_limit_ms, owed_ms, extends_quorum, incarnations })
     }
 }
 
@@ -109,7 +115,7 @@ impl CommitToken {
 
     /// Bytes of the classic frame for this many members, with its [`LeaseOffer`].
     pub fn leased_size(members: usize) -> usize {
-        COMMIT + (4 + COMMIT_ENTRY) * members + LEASE_MAGIC.len() + 2 * 4 + 4 * members
+        COMMIT + (4 + COMMIT_ENTRY) * members + LEASE_MAGIC.len() + 3 * 4 + 1 + 4 * members
     }
 
     /// Appends the frame of this hop.
@@ -134,6 +140,8 @@ impl CommitToken {
             writer.bytes(&LEASE_MAGIC);
             writer.u32(offer.timeout_ms);
             writer.u32(offer.stall_limit_ms);
+            writer.u32(offer.owed_ms);
+            writer.u8(offer.extends_quorum.into());
             offer.incarnations.iter().for_each(|incarnation| writer.u32(incarnation.0));
         }
     }

@@ -1,15 +1,16 @@
 //! The frames of fast membership. `docs/PROTOCOL.md` has their layout.
 //!
 //! Status and sentinel frames are hold cancel frames for ring 0, which does not exist, so corosync and earlier releases
-//! ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect.
+//! ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect. The tags of release 0.3.0
+//! end in 1 instead of 2, so it and this release take each other for daemons without fast membership.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
 
 use super::frame::{read_nodes, read_ring, write_nodes, write_ring, FrameHeader, FrameType, HOLD_CANCEL};
 
-const MAGIC: [u8; 4] = *b"evs1";
-const MARK_MAGIC: [u8; 4] = *b"evm1";
+const MAGIC: [u8; 4] = *b"evs2";
+const MARK_MAGIC: [u8; 4] = *b"evm2";
 const TYPE_AT: usize = 3;
 
 /// Bits of [`Status::flags`] and [`Mark::flags`].

@@ -464,6 +464,7 @@ fn node_config(
         nodes,
         discovery: legacy::applies(root),
         last_ring_seq: 0,
+        inherited: Default::default(),
         frame_size: frame_size(root, transport, &mut Problems::default()),
         data_path: match transport {
             TransportKind::Udpu => DataPath::Unicast,

@@ -7,6 +7,7 @@ mod instance;
 mod migration;
 mod pid_file;
 mod privileges;
+mod promises;
 mod state;
 mod writer;
 
@@ -16,5 +17,6 @@ pub use instance::Instance;
 pub use migration::restore;
 pub use pid_file::PidFile;
 pub use privileges::prepare;
+pub use promises::PromiseRecord;
 pub use state::State;
 pub use writer::Writer;

@@ -55,6 +55,11 @@ impl State {
         }
     }
 
+    /// Whether the file with that number exists, whatever it contains.
+    pub fn has_ring_seq(&self) -> bool {
+        self.ring.symlink_metadata().is_ok()
+    }
+
     /// Stores the number of a ring. A failure is a message and false, and the ring goes on.
     pub fn store_ring_seq(&self, seq: u64) -> bool {
         self.store(&self.ring, &seq.to_ne_bytes(), "after a restart ring ids may repeat")

@@ -95,6 +95,11 @@ impl Writer {
         false
     }
 
+    /// The ring sequence number that is on the disk.
+    pub fn stored_ring_seq(&self) -> u64 {
+        self.desk.papers().stored
+    }
+
     /// Stores the most votes that were ever expected, soon.
     pub fn store_expected_votes(&mut self, votes: u32) {
         self.hand_over(|papers| papers.votes = Some(votes));

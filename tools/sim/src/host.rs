@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use evensong_core::config::Inherited;
 use evensong_core::input::Input;
 use evensong_core::run::Run;
 use evensong_core::time::Instant;
@@ -114,6 +115,8 @@ pub struct Host {
     pub frozen_until: u64,
     /// When a daemon last ended.
     pub ended_at: Option<u64>,
+    /// The record of promises that it left, if it stopped in order, and its clock then.
+    pub bequest: Option<(Instant, Inherited)>,
     /// What an input costs it, in nanoseconds.
     pub slow: u64,
     /// It stands in for a node of the original: says and hears only what that would.
@@ -189,6 +192,7 @@ impl Host {
             paused_until: None,
             frozen_until: 0,
             ended_at: None,
+            bequest: None,
             slow,
             plain: false,
             incapable: false,

@@ -33,6 +33,7 @@ impl World {
             node: host.id,
             cluster_name: "sim".to_owned(),
             last_ring_seq: host.stored,
+            inherited: Default::default(),
             frame_size: self.options.frame_size,
             honour_safe: self.options.honour_safe,
             always_frame: self.options.always_frame,

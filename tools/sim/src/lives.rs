@@ -1,8 +1,10 @@
 //! The lives of daemons: they start, die, stop in order, stand still; and the end of all faults.
 
 use evensong_contract::Transport;
+use evensong_core::config::{Inherited, NodeConfig};
 use evensong_core::input::Input;
 use evensong_core::ring::number;
+use evensong_core::time::Span;
 
 use crate::contract::Libknet;
 use crate::faults::Trap;
@@ -38,7 +40,8 @@ impl World {
         if self.listed[at] {
             self.lists[at] = self.listed.clone();
         }
-        let config = self.config_of(at);
+        let mut config = self.config_of(at);
+        config.inherited = self.inheritance(at, &config);
         let knet = self.open_knet(at, config.seed);
         let (first_seq, rule_off) = (self.options.start(), self.options.rule_off);
         let slow_delivery = self.options.slow_delivery.filter(|_| at.is_multiple_of(2));
@@ -70,6 +73,16 @@ impl World {
         self.connect_clients(at);
         Device::start(self, at);
         crate::saf::Programs::start(self, at);
+    }
+
+    /// What a starting daemon knows of its predecessor's promises. Only one that stopped in order has left a record.
+    fn inheritance(&mut self, at: usize, config: &NodeConfig) -> Inherited {
+        let now = self.local(at);
+        match self.hosts[at].bequest.take() {
+            Some((ended, record)) => Inherited { left: record.left - now.since(ended), ..record },
+            None if config.last_ring_seq == 0 => Inherited::default(),
+            None => Inherited::unknown(config, Span::ZERO),
+        }
     }
 
     fn open_knet(&mut self, at: usize, nonce: u64) -> Option<Endpoint> {
@@ -114,6 +127,8 @@ impl World {
         self.note(&format!("node {} stops", self.hosts[at].id.0));
         self.feed(at, Input::Stop);
         if self.hosts[at].daemon.is_some() {
+            let (now, host) = (self.local(at), &mut self.hosts[at]);
+            host.bequest = host.daemon.as_ref().map(|daemon| (now, daemon.node.promises(now)));
             Sentinel::on_exit(self, at);
             self.end(at);
         }

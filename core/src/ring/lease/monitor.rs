@@ -8,6 +8,7 @@ use super::conflict;
 use super::exchange::Exchange;
 use super::pacer::Pacer;
 use super::position::Phase;
+use super::suspension::Suspension;
 use super::table::{Leases, Member};
 use super::Demand;
 use crate::config::MAX_MESSAGES;
@@ -75,6 +76,7 @@ pub struct Monitor {
     pub leases: Leases,
     pub budget: StallBudget,
     pub pacer: Pacer,
+    pub suspension: Suspension,
     pub sync: SyncWait,
     pub gather_began: Instant,
     /// The ring's highest sequence number at the last check, and when it was seen to grow.
@@ -97,11 +99,11 @@ impl Monitor {
         Monitor { pacer: Pacer::new(seed), ..Monitor::default() }
     }
 
-    /// Forgets everything but the promises of earlier rings.
+    /// Forgets everything but the promises of earlier rings, and what they owe.
     pub fn start_over(&mut self) {
-        let Monitor { leases, mut pacer, .. } = std::mem::take(self);
+        let Monitor { leases, mut pacer, suspension, .. } = std::mem::take(self);
         pacer.stop();
-        *self = Monitor { leases, pacer, ..Monitor::default() };
+        *self = Monitor { leases, pacer, suspension, ..Monitor::default() };
     }
 
     /// A token visit that has `sent` frames. `progress`: the ring delivers.
@@ -328,14 +330,15 @@ impl Monitor {
         log(scene.outputs, LogLevel::Warning, text);
     }
 
-    /// When this node must have a smaller ring, if it could be quorate now.
+    /// When this node must have lost quorum, if it could be quorate now.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
-        let nodes = self.leases.all().map(|(node, _)| node).chain([scene.env.me]);
+        let nodes = Vec::from_iter(self.leases.all().map(|(node, _)| node).chain([scene.env.me]));
         let time = if scene.env.rules.on(Mutation::MinorityRing) { terms.margin().0 / 2 } else { 0 };
-        scene.rule.could_be_quorate(nodes).then(|| expiry.after(Span(time)))
+        scene.rule.could_be_quorate(&nodes).then(|| expiry.after(Span(time)))
     }
 
-    /// With an expired lease, keeps only the members that it still hears, or none if their ring does not form in time.
+    /// With an expired lease, keeps only the members that it still hears. If their ring is late, quorum is suspended.
+    /// Without a quorum provider, only a ring of one can tell the clients.
     fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
@@ -346,6 +349,10 @@ impl Monitor {
             self.reject(node, Cause::Outvoted(time), now, scene.outputs);
         }
         self.hard_deadline(expiry, terms, scene).filter(|deadline| *deadline <= now)?;
+        if scene.rule.quorate_ring.is_some() && scene.env.rules.on(Mutation::MinorityRing) {
+            self.suspension.step_down();
+            return None;
+        }
         self.reject_all(|_| true, Cause::Resigned, now, scene.outputs);
         Some(Demand::Singleton)
     }

@@ -44,6 +44,8 @@ pub struct Negotiation {
     reloaded: Option<FailureConfig>,
     /// The terms of the last ring that reached recovery.
     pub terms: Option<Terms>,
+    /// For how long that ring must do without quorum, because of the promises that its members have inherited.
+    pub owed: Span,
     /// That ring, until its regular token arrives.
     pub agreement: Option<Agreement>,
     /// Every node that may be quorate with this one obeys its lease, so leases may replace the classic timeouts.
@@ -58,7 +60,7 @@ impl Negotiation {
         (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
         if at == 0 {
             let incarnations = vec![Incarnation::default(); token.addrs.len()];
-            token.lease = Some(LeaseOffer { timeout_ms: 0, stall_limit_ms: 0, incarnations });
+            token.lease = Some(LeaseOffer { incarnations, ..LeaseOffer::default() });
         }
         let ms = |span: Span| u32::try_from(span.0 / 1_000_000).unwrap_or(u32::MAX);
         token.lease = token.lease.take().zip(own).map(|(mut offer, own)| {
@@ -78,11 +80,11 @@ impl Negotiation {
             members: token.addrs.iter().copied().zip(offer.incarnations.iter().copied()).collect(),
         });
         self.terms = self.agreement.as_ref().map(|agreement| agreement.terms);
+        let owing = token.lease.as_ref().filter(|offer| !offer.extends_quorum);
+        self.owed = owing.map_or(Span::ZERO, |offer| ms(offer.owed_ms));
         self.trusted &= self.terms.is_some();
         // Another member has offered what this node loaded after it had signed.
-        let is_met =
-            |own: &FailureConfig| self.terms == Some(Terms { timeout: own.timeout, stall_limit: own.stall_limit });
-        if self.reloaded.as_ref().is_some_and(is_met) {
+        if self.reloaded.is_some_and(|own| self.terms == Some(own.into())) {
             self.renew.stop();
         }
     }
@@ -117,7 +119,7 @@ mod tests {
         let config =
             |ms| FailureConfig { timeout: Span::from_millis(ms), stall_limit: Span::from_millis(ms), token: Span(1) };
         for (agreed, renews) in [(6600, false), (2200, true)] {
-            let lease = Some(LeaseOffer { timeout_ms: agreed, stall_limit_ms: agreed, incarnations: Vec::new() });
+            let lease = Some(LeaseOffer { timeout_ms: agreed, stall_limit_ms: agreed, ..LeaseOffer::default() });
             let (ring, addrs, entries) = Default::default();
             let token = CommitToken {
                 token_seq: Default::default(),

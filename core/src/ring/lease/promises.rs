@@ -1,12 +1,41 @@
-//! The promises that this node has made.
+//! The safety rule: no two sides of a split are quorate at once.
+//!
+//! A promise says: "until this time, I am quorate in no ring without you". A node steps down before the promises that it
+//! holds have run out, so it is enough that every node keeps the promises that it has made. [`Promises`] records them,
+//! and issues the [`Permit`] without which no ring is adopted. A wrong decision elsewhere costs only availability.
+//!
+//! A promise ends early only if its holder is known not to rely on it: its daemon has ended, or it has confirmed a later
+//! ring. A ring waits for the promises of its members, with two exceptions that form at once and [owe](Permit::owed)
+//! the rest of the time: a ring of one that the protocol falls back to, and a ring that breaks only inherited promises.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::NodeId;
 
-use crate::time::Instant;
+use crate::config::Inherited;
+use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
+
+/// The permission to adopt a ring.
+#[derive(Debug)]
+pub struct Permit {
+    members: Vec<NodeId>,
+    could_be_quorate: bool,
+    owed: Span,
+}
+
+impl Permit {
+    /// The sorted members.
+    pub fn members(&self) -> &[NodeId] {
+        &self.members
+    }
+
+    /// For how long the ring must not report quorum.
+    pub fn owed(&self) -> Span {
+        self.owed
+    }
+}
 
 /// The latest promise to a node. It outlives the ring.
 #[derive(Clone, Copy, Debug)]
@@ -25,9 +54,37 @@ pub struct Promises {
     made: BTreeMap<NodeId, Promise>,
     /// The end of the promise that the last token visit made. It is kept once, so that a visit takes constant time.
     by_token: Instant,
+    /// The end of the predecessor's promises, and their holders if those are known.
+    inherited: (Instant, Option<Vec<NodeId>>),
+    /// The ring that was adopted last, if it could be quorate. A promise to any other node would be false.
+    adopted: Option<Vec<NodeId>>,
 }
 
 impl Promises {
+    /// Takes over the promises of the daemon that ran here before.
+    pub fn inherit(&mut self, inherited: Inherited, now: Instant) {
+        self.inherited = (now + inherited.left, inherited.holders);
+    }
+
+    /// This node is in a ring that owes nothing and could be quorate, so no node relies on its predecessor any more.
+    pub fn settle_inheritance(&mut self) {
+        if self.adopted.is_some() {
+            self.inherited = Default::default();
+        }
+    }
+
+    /// What a daemon inherits that replaces this one at `now`.
+    pub fn bequest(&self, now: Instant) -> Inherited {
+        let valid = || self.made.iter().map(|(node, it)| (*node, self.end_of(it))).filter(|(_, end)| *end > now);
+        let (inherited_until, inherited_holders) = self.inherited.clone();
+        let earlier = if inherited_until > now { inherited_holders } else { Some(Vec::new()) };
+        let holders = earlier.map(|earlier| earlier.into_iter().chain(valid().map(|(node, _)| node)));
+        Inherited {
+            left: valid().map(|(_, end)| end).fold(inherited_until, Instant::max).since(now),
+            holders: holders.map(|holders| Vec::from_iter(BTreeSet::from_iter(holders))),
+        }
+    }
+
     /// From now on, the token renews the promises to these `peers` and to no others.
     pub fn follow_token(
         &mut self,
@@ -39,6 +96,7 @@ impl Promises {
         self.made.retain(|_, promise| promise.until > now);
         self.by_token = Instant(0);
         for (node, incarnation) in peers {
+            assert!(self.may_promise(node), "the token of a ring that was not adopted");
             let until = self.made.get(&node).map_or(now, |promise| promise.until);
             self.made.insert(node, Promise { until, incarnation, ring_seq, follows_token: true });
         }
@@ -50,10 +108,17 @@ impl Promises {
         self.by_token = self.by_token.max(until);
     }
 
-    /// Makes a promise to one node. No promise is ever shortened.
+    /// Makes a promise to one node. No promise is ever shortened, and none is made that the adopted ring breaks.
     pub fn make(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64, until: Instant) {
+        if !self.may_promise(node) {
+            return;
+        }
         let promise = self.made.entry(node).or_insert(Promise { until, incarnation, ring_seq, follows_token: false });
         *promise = Promise { until: promise.until.max(until), incarnation, ring_seq, ..*promise };
+    }
+
+    fn may_promise(&self, node: NodeId) -> bool {
+        self.adopted.as_ref().is_none_or(|members| members.binary_search(&node).is_ok())
     }
 
     /// Lets the promise to a node run out.
@@ -84,15 +149,57 @@ impl Promises {
 
     /// Until when the promises forbid a ring of these sorted `members`. The sorted `rivals` have given this node up.
     pub fn bind_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
-        if self.made.is_empty() || !rule.could_be_quorate(members.iter().copied()) {
+        if self.made.is_empty() || !rule.could_be_quorate(members) {
             return Instant(0);
         }
         // If the rivals could be quorate too, neither side steps down, and each would wait for the other's
         // confirmation. A majority always waits.
-        let is_rivalry = rule.could_be_quorate(rivals.iter().copied()) && !rule.is_majority(members.iter().copied());
+        let is_rivalry = rule.could_be_quorate(rivals) && !rule.is_majority(members.iter().copied());
         let rivals = if is_rivalry { rivals } else { &[] };
         let binding = |node: &NodeId| members.binary_search(node).is_err() && rivals.binary_search(node).is_err();
         let promises = self.made.iter().filter(|(node, _)| binding(node));
         promises.map(|(_, promise)| self.end_of(promise)).max().unwrap_or_default()
+    }
+
+    /// Permits a ring of these sorted `members`, or says from when it will.
+    pub fn permit(
+        &self,
+        members: &[NodeId],
+        rivals: &[NodeId],
+        rule: &QuorumRule,
+        now: Instant,
+    ) -> Result<Permit, Instant> {
+        match self.bind_until(members, rivals, rule) {
+            until if until > now => Err(until),
+            _ => Ok(self.permit_owing(members, Instant(0), rule, now)),
+        }
+    }
+
+    /// Permits a ring of one at once.
+    pub fn permit_alone(&self, me: NodeId, rivals: &[NodeId], rule: &QuorumRule, now: Instant) -> Permit {
+        let until = if rule.outvotes_the_rest(&[me]) { self.bind_until(&[me], rivals, rule) } else { Instant(0) };
+        self.permit_owing(&[me], until, rule, now)
+    }
+
+    fn permit_owing(&self, members: &[NodeId], until: Instant, rule: &QuorumRule, now: Instant) -> Permit {
+        assert!(members.is_sorted(), "the members of a ring are sorted");
+        let (inherited_until, holders) = &self.inherited;
+        let lacks_holder = |holders: &Vec<NodeId>| holders.iter().any(|node| members.binary_search(node).is_err());
+        let is_bound =
+            *inherited_until > now && holders.as_ref().is_none_or(lacks_holder) && rule.outvotes_the_rest(members);
+        let until = if is_bound { until.max(*inherited_until) } else { until };
+        Permit { members: members.to_vec(), could_be_quorate: rule.could_be_quorate(members), owed: until.since(now) }
+    }
+
+    /// This node adopts a ring.
+    pub fn adopt(&mut self, permit: &Permit) {
+        self.adopted = permit.could_be_quorate.then(|| permit.members.clone());
+        let outside = Vec::from_iter(self.made.keys().copied().filter(|node| !self.may_promise(*node)));
+        outside.into_iter().for_each(|node| self.stop_renewing(node));
+    }
+
+    /// The adopted ring has ended, or was never installed.
+    pub fn abandon(&mut self) {
+        self.adopted = None;
     }
 }

@@ -353,13 +353,13 @@ impl Leases {
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
         let first_lapse = self.members.values().map(|member| Leases::lapses_at(member, terms)).min()?;
-        let mut promises: Vec<_> = self.all().map(|(node, member)| (member.lease_until, rule.votes_of(node))).collect();
-        promises.push((Instant(0), 0));
-        promises.sort_unstable();
-        let mut votes = rule.votes_of(me) + promises.iter().map(|(_, votes)| votes).sum::<u64>();
-        let (outvoted, _) = promises.into_iter().find(|(_, lost)| {
-            votes -= lost;
-            rule.is_outvoted(votes)
+        let mut lapses = Vec::from_iter(self.all().map(|(node, member)| (member.lease_until, node)));
+        lapses.push((Instant(0), NodeId(0)));
+        lapses.sort_unstable();
+        let mut votes = rule.sum(self.members.keys().copied().chain([me]));
+        let (outvoted, _) = lapses.into_iter().find(|(at, lost)| {
+            votes -= rule.votes_of(*lost);
+            rule.is_outvoted(votes, |node| node == me || self.get(node).is_some_and(|it| it.lease_until > *at))
         })?;
         Some(outvoted.max(first_lapse))
     }

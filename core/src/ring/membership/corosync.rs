@@ -127,7 +127,8 @@ impl Membership {
             self.lists.deaf_until = Some(call.env.now.after(SINGLETON_TIME));
             return Some(transition);
         }
-        self.shift_to_commit(CommitToken::new(self.next_ring(me), members, false), call)
+        let permit = self.supervisor.permit(&members, call)?;
+        self.shift_to_commit(CommitToken::new(self.next_ring(me), members, false), permit, call)
     }
 
     pub(super) fn on_corosync_join(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Transition> {

@@ -138,7 +138,7 @@ impl Round {
             (closed.proposal, closed.permitted) = (proposal, false);
         }
         let was_permitted = closed.permitted;
-        closed.permitted = was_permitted || supervisor.permits(&closed.proposal, call);
+        closed.permitted = was_permitted || supervisor.permit(&closed.proposal, call).is_some();
         closed.permitted && !was_permitted
     }
 

@@ -111,7 +111,21 @@ impl Votequorum {
             Some(_) => threshold.needed.min((basis / 2).max(present.total.div_ceil(2))),
             None => threshold.needed.min(unaided).saturating_sub(nodes.device_votes),
         };
-        QuorumRule { votes, total: basis.saturating_sub(nodes.device_votes), with_help, unaided }
+        QuorumRule {
+            votes,
+            total: basis.saturating_sub(nodes.device_votes),
+            with_help,
+            unaided,
+            tie_holders: self.state.tie_holders(),
+            quorate_ring: Some(if self.state.shows_quorum() { self.state.shown.members.clone() } else { Vec::new() }),
+        }
+    }
+
+    /// Tells clients that this node is not quorate while the ring protocol `suspends` its quorum.
+    pub fn suspend(&mut self, suspends: bool, context: &mut Context<'_>) {
+        if self.enabled {
+            self.state.suspend(suspends, context);
+        }
     }
 
     /// The votes and the quorum device of a member; `None` unless this is the quorum provider.
@@ -316,7 +330,7 @@ impl ControlService for Votequorum {
     }
 
     fn activate(&mut self, context: &mut Context<'_>) {
-        self.state.view.synchronizing = false;
+        self.state.end_synchronization();
         self.reported = false;
         self.ballot.close();
         let (policy, state) = self.policy();

@@ -129,7 +129,7 @@ pub fn describe(state: &LocalState, node: NodeId) -> Result<Info, Status> {
     let settings = &state.settings;
     let flags = [
         (state.two_node(), info::TWO_NODE),
-        (state.quorate, info::QUORATE),
+        (state.shows_quorum(), info::QUORATE),
         (settings.wait_for_all, info::WAIT_FOR_ALL),
         (settings.last_man_standing, info::LAST_MAN_STANDING),
         (settings.tie_breaker.is_some(), info::AUTO_TIE_BREAKER),

@@ -51,11 +51,24 @@ pub struct Threshold {
     pub tracked: u32,
 }
 
+/// Whether the ring protocol hides this node's quorum from clients. The members' count does not depend on it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Suspension {
+    #[default]
+    None,
+    Active,
+    /// It ends with the verdict of the ring that is synchronizing.
+    Ending,
+}
+
 #[derive(Clone, Debug)]
 pub struct LocalState {
     pub options: QuorumOptions,
     pub settings: Settings,
     pub view: View,
+    /// The ring of the verdict: the last one that has synchronized.
+    pub shown: View,
+    pub suspension: Suspension,
     pub nodes: Nodes,
     pub device: Device,
     pub subscribers: Subscribers,
@@ -80,6 +93,8 @@ impl LocalState {
             options: config.quorum.clone(),
             settings: Settings::default(),
             view: View::default(),
+            shown: View::default(),
+            suspension: Suspension::None,
             nodes: Nodes::new(config.node),
             device: Device::default(),
             subscribers: Subscribers::default(),
@@ -127,13 +142,18 @@ impl LocalState {
         if !self.settings.wait_for_all && self.settings.wait_follows && self.waiting {
             self.set_waiting(false, context);
         }
+        // Each message is counted by itself. What lowers the threshold comes first, so that quorum is not lost between.
+        let expect = Message::Expect { node: me.node, votes: self.settings.expected };
+        if self.settings.expected < me.expected {
+            send(context, expect.clone());
+        }
         self.send_nodeinfo(0, context);
         self.send_device_votes(context);
         if self.settings.votes != me.votes {
             send(context, Message::Votes { node: me.node, votes: self.settings.votes });
         }
-        if self.settings.expected != me.expected {
-            send(context, Message::Expect { node: me.node, votes: self.settings.expected });
+        if self.settings.expected > me.expected {
+            send(context, expect);
         }
     }
 
@@ -188,6 +208,41 @@ impl LocalState {
         self.view = View { ring, members: members.to_vec(), synchronizing: true };
         self.device.on_ring(context.now.after(self.settings.device.sync_timeout));
         !absent.is_empty()
+    }
+
+    /// The current ring becomes that of the verdict.
+    pub fn end_synchronization(&mut self) {
+        self.view.synchronizing = false;
+        self.shown.clone_from(&self.view);
+        if self.suspension == Suspension::Ending {
+            self.suspension = Suspension::None;
+        }
+    }
+
+    /// Begins or ends the suspension, and announces a change of the verdict.
+    pub fn suspend(&mut self, suspends: bool, context: &mut Context<'_>) {
+        let before = self.shows_quorum();
+        self.suspension = match (suspends, self.suspension) {
+            (true, _) => Suspension::Active,
+            (false, Suspension::Active | Suspension::Ending) if self.view.synchronizing => Suspension::Ending,
+            (false, _) => Suspension::None,
+        };
+        if self.shows_quorum() != before {
+            self.announce(context);
+        }
+    }
+
+    /// The verdict that clients get.
+    pub fn shows_quorum(&self) -> bool {
+        self.quorate && self.suspension == Suspension::None
+    }
+
+    /// With a tie-breaker, its node in each ring that is or may be the latest primary; none if there has been none.
+    pub fn tie_holders(&self) -> Option<Vec<NodeId>> {
+        let tie_breaker = Some(self.settings.tie_breaker.as_ref()?);
+        let forming = self.view.synchronizing.then(|| self.as_primary());
+        let holders = self.history.candidates().chain(&forming).filter_map(|primary| primary.holder(tie_breaker));
+        Some(holders.filter(|_| self.history.primary().epoch > Epoch::START).collect())
     }
 
     /// Whether the new ring starts `last_man_standing_window`.
@@ -384,7 +439,7 @@ impl LocalState {
 
     /// Passes the verdict to the quorum service and to the subscribers.
     pub fn announce(&self, context: &mut Context<'_>) {
-        let (quorate, ring, members) = (self.quorate, self.view.ring, self.view.members.clone());
+        let (quorate, ring, members) = (self.shows_quorum(), self.shown.ring, self.shown.members.clone());
         context.verdicts.push(Verdict { quorate, ring, members });
         self.subscribers.notify(context, |cookie| self.quorum_event(cookie));
     }
@@ -398,7 +453,7 @@ impl LocalState {
         // Corosync gives the device no state.
         let device = self.device.is_registered().then_some(NodeState { node: DEVICE_ID, state: 0 });
         let nodes = nodes.chain(device).collect();
-        Event::Quorum { context: cookie, quorate: self.quorate, ring: self.view.ring, nodes }
+        Event::Quorum { context: cookie, quorate: self.shows_quorum(), ring: self.view.ring, nodes }
     }
 
     pub fn nodelist_event(&self, cookie: u64) -> Event {

@@ -72,7 +72,7 @@ proptest! {
     #[test]
     fn a_truncated_or_impossible_lease_offer_is_none(timeout_ms in 0u32..1000, stall_limit_ms in 0u32..2000) {
         let (addrs, ring) = (vec![NodeId(1), NodeId(2)], RingId { rep: NodeId(1), seq: 8 });
-        let lease = Some(LeaseOffer { timeout_ms, stall_limit_ms, incarnations: vec![Incarnation(7); 2] });
+        let lease = Some(LeaseOffer { timeout_ms, stall_limit_ms, owed_ms: 40, extends_quorum: true, incarnations: vec![Incarnation(7); 2] });
         let entries = vec![CommitEntry::default(); 2];
         let (token, mut bytes) = (CommitToken { token_seq: Seq(1), ring, retrans: 0, memb_index: 1, addrs, entries, lease, compact: false }, Vec::new());
         token.encode(NodeId(1), NodeId(2), Order::Big, &mut bytes);

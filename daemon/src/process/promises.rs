@@ -1,0 +1,131 @@
+//! The record with which a daemon hands its promises to the next one (`docs/PROTOCOL.md`, "The safety rule").
+//!
+//! A daemon that stops in order writes which nodes may still rely on it, and until when. In any other case its successor
+//! assumes the worst that the host's uptime allows. The record is in the run directory, so a stalled disk cannot delay
+//! it, and so that either it or the ring sequence number shows that a daemon has run here.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use evensong_core::config::{Inherited, NodeConfig};
+use evensong_core::time::Span;
+use evensong_proto::ids::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::log::{self, Subsystem};
+use crate::sys::clock::boot_time;
+
+const FILE: &str = "promises";
+
+/// The contents of the file. It is empty while a daemon runs.
+#[derive(Debug, Deserialize, Serialize)]
+struct Record {
+    boot: String,
+    /// The stored ring sequence number. If that has changed, a daemon that keeps no record has run since.
+    ring_seq: u64,
+    /// The boot time at which the last promise ends.
+    until: Duration,
+    holders: Option<Vec<u32>>,
+}
+
+/// The record of one run directory.
+#[derive(Debug)]
+pub struct PromiseRecord {
+    path: PathBuf,
+}
+
+impl PromiseRecord {
+    /// The record in `run_dir`.
+    pub fn new(run_dir: &Path) -> PromiseRecord {
+        PromiseRecord { path: run_dir.join(FILE) }
+    }
+
+    /// Reads and empties the record. `has_state`: the state directory shows that a daemon has run here.
+    pub fn take(&self, config: &NodeConfig, has_state: bool) -> Inherited {
+        let (now, has_record) = (boot_time(), self.path.symlink_metadata().is_ok());
+        let record = std::fs::read(&self.path).ok().and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());
+        let is_current = |it: &Record| Some(&it.boot) == boot_id().as_ref() && it.ring_seq == config.last_ring_seq;
+        match (self.write(&[]), record.filter(is_current)) {
+            (true, Some(Record { until, holders, .. })) => Inherited {
+                left: span(until.saturating_sub(now)),
+                holders: holders.map(|holders| holders.into_iter().map(NodeId).collect()),
+            },
+            (true, None) if !has_record && !has_state => Inherited::default(),
+            _ => Inherited::unknown(config, span(now)),
+        }
+    }
+
+    /// Records the promises of a daemon that has stopped, beside the ring sequence number that it has stored.
+    pub fn leave(&self, promises: Inherited, ring_seq: u64) {
+        let Some(boot) = boot_id() else { return };
+        let holders = promises.holders.map(|holders| holders.into_iter().map(|node| node.0).collect());
+        let record = Record { boot, ring_seq, until: boot_time() + Duration::from_nanos(promises.left.0), holders };
+        self.write(&serde_json::to_vec(&record).expect("the record has only numbers and text"));
+    }
+
+    fn write(&self, contents: &[u8]) -> bool {
+        let written = std::fs::write(&self.path, contents);
+        if let Err(error) = &written {
+            let (path, consequence) = (self.path.display(), "after a restart, quorum may wait for absent nodes");
+            log::warning!(Subsystem::Totem, "Cannot write {path}: {error}; {consequence}");
+        }
+        written.is_ok()
+    }
+}
+
+fn boot_id() -> Option<String> {
+    std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok().map(|id| id.trim().to_owned())
+}
+
+fn span(time: Duration) -> Span {
+    Span(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_core::config::{TotemConfig, TotemOptions};
+
+    use super::*;
+
+    /// Its failure timeout is longer than any uptime.
+    fn config(last_ring_seq: u64) -> NodeConfig {
+        let mut totem = TotemConfig::derive(&TotemOptions::default(), 3);
+        totem.failure.as_mut().expect("it is the default").timeout = Span(u64::MAX / 2);
+        NodeConfig { last_ring_seq, totem, ..NodeConfig::default() }
+    }
+
+    fn is_careful(inherited: Inherited) -> bool {
+        inherited.holders.is_none() && inherited.left > Span::from_millis(3_600_000)
+    }
+
+    #[test]
+    fn only_the_next_daemon_gets_the_record_of_an_orderly_stop() {
+        let dir = tempfile::tempdir().unwrap();
+        let record = PromiseRecord::new(dir.path());
+        assert_eq!(record.take(&config(0), false), Inherited::default());
+        let promises = Inherited { left: Span::from_millis(600_000), holders: Some(vec![NodeId(2)]) };
+        record.leave(promises.clone(), 260);
+        let taken = record.take(&config(260), true);
+        assert_eq!(taken.holders, promises.holders);
+        assert!((Span::from_millis(300_000)..=promises.left).contains(&taken.left), "{taken:?}");
+        assert!(is_careful(record.take(&config(260), true)), "that daemon has crashed");
+    }
+
+    #[test]
+    fn a_missing_old_or_corrupt_file_makes_a_node_careful() {
+        let dir = tempfile::tempdir().unwrap();
+        let (record, path) = (PromiseRecord::new(dir.path()), dir.path().join(FILE));
+        let leave = || record.leave(Inherited { left: Span::ZERO, holders: Some(Vec::new()) }, 260);
+        assert!(is_careful(record.take(&config(260), true)), "no record");
+        leave();
+        assert!(is_careful(record.take(&config(0), false)), "no ring sequence number");
+        leave();
+        assert!(is_careful(record.take(&config(516), true)), "another release has run since");
+        leave();
+        let text = std::fs::read_to_string(&path).unwrap();
+        for damaged in [text.replace(&boot_id().unwrap(), "earlier"), text[..text.len() - 1].to_owned()] {
+            std::fs::write(&path, &damaged).unwrap();
+            assert!(is_careful(record.take(&config(260), true)), "{damaged}");
+        }
+    }
+}
