@@ -637,8 +637,7 @@ impl Node {
 
     /// The members that recent stalls are charged to, and the nodes on probation, as of the latest call.
     pub fn standings(&self) -> Vec<Standing> {
-        let token = self.shared.config.totem.failure.map_or(Span(0), |failure| failure.token);
-        self.shared.ring.membership().supervisor.standings(token, self.shared.now)
+        self.shared.ring.membership().supervisor.standings(self.shared.now)
     }
 
     /// Whether the ring delivers, and why not. The caller drains the outputs afterwards.

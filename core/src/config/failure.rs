@@ -6,6 +6,8 @@ pub use crate::wire::commit::FAILURE_TIMEOUT_MS;
 /// `token_coefficient` does not raise the default above this, which keeps a large cluster within a watchdog of 60 s.
 const COEFFICIENT_CAP_MS: u32 = 30_000;
 
+/// The stall budget with the default failure timeout. It scales with the setting.
+const STALL_BUDGET_MS: u64 = 20_000;
 /// The time after which corosync-qnetd drops a silent client.
 const ARBITER_TIMEOUT: Span = Span::from_millis(12_000);
 
@@ -16,8 +18,10 @@ pub struct FailureConfig {
     pub timeout: Span,
     /// The same for a stalled daemon on a running host, and the longest stall of the ring.
     pub stall_limit: Span,
-    /// `totem.token` without the coefficient: the unit of the stall budget and of probation.
+    /// `totem.token` without the coefficient.
     pub token: Span,
+    /// For how long one member may stall the ring before it is removed.
+    pub stall_budget: Span,
 }
 
 impl FailureConfig {
@@ -27,7 +31,9 @@ impl FailureConfig {
         let default = classic_ms.min(unscaled_ms.max(COEFFICIENT_CAP_MS));
         let ms = |ms: u32| Span::from_millis(ms.max(*FAILURE_TIMEOUT_MS.start()).into());
         let timeout = ms(setting_ms.filter(|ms| *ms != 0).unwrap_or(default));
-        FailureConfig { timeout, stall_limit: ms(default).max(timeout), token: Span::from_millis(token_ms.into()) }
+        let stall_budget = Span::from_millis(STALL_BUDGET_MS * timeout.as_millis() / ms(default).as_millis());
+        let token = Span::from_millis(token_ms.into());
+        FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget }
     }
 
     /// A ring that is formed too early gives up its quorum device before the arbiter has dropped the missing node. So

@@ -127,6 +127,11 @@ impl Env {
         self.config.failure.map_or(self.config.token, |failure| failure.token)
     }
 
+    /// For how long one member may stall the ring.
+    pub fn stall_budget(&self) -> Span {
+        self.config.failure.map_or(Span(u64::MAX), |failure| failure.stall_budget)
+    }
+
     /// Whether the ring is leased, so that all members relay, and too large for frames from all to all.
     pub fn is_large(&self) -> bool {
         self.nodes > LARGE_RING && self.terms.is_some()

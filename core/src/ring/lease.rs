@@ -11,19 +11,20 @@
 //! | `Admission` | which foreign nodes may join, after their `Probation` |
 
 mod admission;
-mod budget;
 mod cause;
-mod conflict;
 mod demand;
 mod exchange;
 mod monitor;
 mod negotiation;
 mod pacer;
 mod position;
-mod probation;
 mod promises;
+mod quarantine;
+mod responses;
+mod stall;
 mod suspension;
 mod table;
+mod verdict;
 
 use std::collections::BTreeMap;
 
@@ -138,7 +139,7 @@ impl Supervisor {
     /// A merge has failed. Its hosts blame the guests, unless a member or a classic daemon has interfered.
     fn abort_merge(&mut self, env: &Env) {
         let blames = self.position.protected && !self.position.open && !self.monitor.leases.has_rejected();
-        self.admission.abort_merge(blames.then(|| env.base_token()), env.now);
+        self.admission.abort_merge(blames.then(|| env.stall_budget()), env.now);
     }
 
     /// All proposed members agree. The commit token may take long to come.
@@ -190,7 +191,7 @@ impl Supervisor {
     fn watch(&mut self, env: &Env, outputs: &mut Outputs) {
         let Some(agreement) = self.negotiation.agreement.take() else { return };
         if self.monitor.leases.terms.is_none() {
-            self.monitor.budget.on_progress(env.now);
+            self.monitor.stalls.on_progress(env.now);
         }
         outputs.push_back(Output::Sentinel(Box::new(agreement.sentinel_orders(env.me, self.exchange.incarnation))));
         (self.position.ring, self.admission.merge) = (agreement.ring, None);
@@ -221,7 +222,7 @@ impl Supervisor {
             self.dismiss(former, watched, env);
             outputs.push_back(Output::Sentinel(Box::default()));
         }
-        self.admission.on_install(members, env.now);
+        self.admission.on_install(members);
     }
 
     /// Services are synchronized, so the quorum verdict no longer depends on former members.
@@ -242,17 +243,18 @@ impl Supervisor {
 
     /// Former members become foreign nodes.
     fn dismiss(&mut self, former: BTreeMap<NodeId, Member>, terms: Terms, env: &Env) {
+        let stall = env.now.since(self.monitor.stalls.progress()) - terms.hold();
         for (node, member) in former {
-            self.monitor.budget.forget(node);
             if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
                 continue;
             }
             self.admission.poll(node, Some(terms.timeout), env.now);
-            if self.position.protected {
-                let exhausted = matches!(member.rejected, Some(Cause::Stalls { .. } | Cause::Conflict(_)));
-                let exhausted = exhausted || !env.rules.on(Mutation::ShortProbation);
-                self.admission.probation.on_removal(node, member.incarnation, exhausted, env.base_token(), env.now);
+            let quarantine = &mut self.admission.quarantine;
+            // A ring without a majority cannot tell whose fault it was.
+            if self.position.protected && member.rejected != Some(Cause::Omitted) {
+                quarantine.charge(node, member.incarnation, stall, env.stall_budget(), env.now);
             }
+            quarantine.on_removal(node, member.incarnation, env.rules.on(Mutation::ShortProbation));
         }
     }
 
@@ -545,7 +547,7 @@ impl Supervisor {
         let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
         // Every member had committed to the watched ring before its token came here.
         let applies = ring == leases.ring || sent >= leases.since;
-        let was_late = leases.is_late(leases.get(from)?, budget::STALL, sent);
+        let was_late = leases.is_late(leases.get(from)?, stall::STALL, sent);
         let member = leases.get_mut(from)?;
         if member.incarnation != run {
             let (old, is_successor) = (member.incarnation, sent >= member.since);
@@ -566,7 +568,7 @@ impl Supervisor {
             }
         }
         self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.position.members.contains(node)), now);
-        self.monitor.leases.promise(from, now);
+        self.monitor.leases.reward(from, sent, self.exchange.contact(from).round_trip, now);
         let demand = is_news.then(|| self.check(call)).flatten();
         demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
     }
@@ -593,7 +595,7 @@ impl Supervisor {
         }
         if is_host && self.position.protected {
             // Both sides of a split can have a majority only if they count differently.
-            let is_current = self.position.phase == Phase::Settled && !self.monitor.budget.is_stalled(now);
+            let is_current = self.position.phase == Phase::Settled && !self.monitor.stalls.is_stalled(now);
             return (is_apart && is_current).then_some(Demand::Merge(from));
         }
         if is_host && raised != 0 {
@@ -621,7 +623,7 @@ impl Supervisor {
     fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
         // During synchronization other members may still be in recovery, unless it only waits for a quorum device.
         let is_stable = match self.position.phase {
-            Phase::Settled => !self.monitor.budget.is_stalled(env.now),
+            Phase::Settled => !self.monitor.stalls.is_stalled(env.now),
             phase => phase == Phase::Synchronizing && self.monitor.sync.device,
         };
         if !self.position.protected || self.position.members.first() != Some(&env.me) || !is_stable {
@@ -682,7 +684,7 @@ impl Supervisor {
     fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
         // A busy large ring takes some time to rotate, and longer to change. A round of requests would prolong both.
         let usual = self.monitor.leases.slack().0 * if self.position.phase == Phase::Settled { 1 } else { 2 };
-        let stalled = self.monitor.budget.is_stalled(Instant(call.env.now.0.saturating_sub(usual)));
+        let stalled = self.monitor.stalls.is_stalled(Instant(call.env.now.0.saturating_sub(usual)));
         let asked = self.monitor.leases.ask(all, stalled, call.env.now);
         asked.into_iter().for_each(|node| self.request_status(node, call));
     }
@@ -701,10 +703,10 @@ impl Supervisor {
     }
 
     fn check(&mut self, call: &mut Call<'_>) -> Option<Demand> {
-        let (env, kept_out) = (call.env, self.admission.on_probation(call.env.now).len());
+        let (env, quarantine) = (call.env, &mut self.admission.quarantine);
         let Supervisor { rule, exchange, position: Position { phase, members, protected, .. }, .. } = self;
         let (phase, hosts) = (*phase, protected.then_some(&members[..]));
-        let mut scene = Scene { env, outputs: call.outputs, rule, exchange, phase, high: call.high, kept_out, hosts };
+        let mut scene = Scene { env, outputs: call.outputs, rule, exchange, phase, high: call.high, quarantine, hosts };
         let (poll, demand) = self.monitor.check(&mut scene);
         let news = self.report_news(call);
         if poll != Poll::None && news.is_none() {
@@ -834,9 +836,9 @@ impl Supervisor {
     }
 
     /// The nodes with recent stalls or on probation.
-    pub fn standings(&self, token: Span, now: Instant) -> Vec<Standing> {
+    pub fn standings(&self, now: Instant) -> Vec<Standing> {
         let charged = self.monitor.leases.active().filter_map(|(node, _)| {
-            let (stalls, stalled) = self.monitor.budget.charges(node, token, now);
+            let (stalls, stalled) = self.admission.quarantine.charges(node, now);
             (stalls > 0).then_some(Standing { node, stalls, stalled, probation: Span(0) })
         });
         let waiting = self.admission.on_probation(now).into_iter().filter(|_| self.position.protected);

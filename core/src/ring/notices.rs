@@ -40,6 +40,18 @@ pub fn unreachable(node: NodeId) -> String {
     format!("No two-way connectivity with node {}; forming a ring without it. Check firewall and routing", node.0)
 }
 
+/// The line for a stall, with the member that it is charged to and that member's recent stalls.
+pub fn stalled(duration: Span, culprit: Option<(NodeId, (u32, Span))>) -> String {
+    let cause = culprit.map_or_else(
+        || "; no single node missed most status requests".to_owned(),
+        |(node, (count, total))| {
+            let total = total.as_millis();
+            format!(": node {} missed most status requests (recent stalls charged to it: {count}, {total} ms)", node.0)
+        },
+    );
+    format!("The ring stalled for {} ms{cause}", duration.as_millis())
+}
+
 /// The line for a ring that must wait before it is quorate.
 pub fn owed(time: Span) -> String {
     format!(

@@ -7,11 +7,13 @@ const TICK_MAX: Span = Span::from_millis(200);
 /// With a shorter hold, an idle daemon would use more CPU time than corosync.
 const HOLD_MIN: Span = Span::from_millis(80);
 const MARGIN_MIN: Span = Span::from_millis(100);
+/// The most by which a promise exceeds the failure timeout, so that no gap is noticeably longer than on corosync.
+const GUARD_MAX: Span = Span::from_millis(300);
 
 /// The timeouts that the members have agreed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Terms {
-    /// How long a promise lasts.
+    /// The failure timeout.
     pub timeout: Span,
     pub stall_limit: Span,
 }
@@ -23,9 +25,15 @@ impl From<FailureConfig> for Terms {
 }
 
 impl Terms {
-    /// How long a whole promise binds its maker.
+    /// How long a whole promise binds its maker. Its holder needs a guard time to step down, and would leave before
+    /// corosync removes it if that were taken from the timeout.
     pub fn promise(self) -> Span {
-        self.timeout
+        self.timeout + (self.margin() + self.timeout / 100).min(GUARD_MAX)
+    }
+
+    /// No status is believed that states a longer one.
+    pub fn longest_promise(self) -> Span {
+        self.stall_limit.max(self.promise())
     }
 
     pub fn ticks(self, count: u64) -> Span {
@@ -54,7 +62,7 @@ impl Terms {
 
     /// How long the holder of a whole promise relies on it.
     pub fn lease(self) -> Span {
-        self.lease_of(self.timeout)
+        self.lease_of(self.promise())
     }
 
     /// The same for a promise of any length. Clock rates may differ by 1 %.

@@ -37,6 +37,8 @@ pub mod flag {
     pub const CANDIDATE: u16 = 1 << 9;
     /// This join belongs to a closed gather.
     pub const CLOSED: u16 = 1 << 10;
+    /// A member has kept the sender waiting in this stall.
+    pub const WAITING: u16 = 1 << 11;
 }
 
 /// A random number that identifies one run of a daemon.

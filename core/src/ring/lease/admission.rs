@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::position::{Phase, Position};
-use super::probation::Probation;
+use super::quarantine::Quarantine;
 use crate::config::DataPath;
 use crate::health::Fault;
 use crate::observation::{Departure, Observation};
@@ -107,7 +107,7 @@ impl Merge {
 #[derive(Debug, Default)]
 pub struct Admission {
     foreign: BTreeMap<NodeId, Foreign>,
-    pub probation: Probation,
+    pub quarantine: Quarantine,
     /// The nodes whose path has dropped full-size frames.
     pub full_size: BTreeSet<NodeId>,
     pub merge: Option<Merge>,
@@ -164,11 +164,11 @@ impl Admission {
     }
 
     /// A ring of these members is installed.
-    pub fn on_install(&mut self, members: &[NodeId], now: Instant) {
+    pub fn on_install(&mut self, members: &[NodeId]) {
         (self.merge, self.has_merged) = (None, self.has_merged || members.len() > 1);
         for node in members {
             self.forget(*node);
-            self.probation.on_admission(*node, now);
+            self.quarantine.on_admission(*node);
         }
     }
 
@@ -179,11 +179,11 @@ impl Admission {
 
     /// Takes the mark of a join or merge-detect. A node without one runs the classic protocol.
     pub fn on_mark(&mut self, node: NodeId, mark: Option<Mark>, now: Instant) {
-        let Some(Mark { flags, incarnation, .. }) = mark else { return self.forget(node) };
-        if self.probation.has_restarted(node, incarnation) {
+        if self.quarantine.forget_unless(node, mark.map(|mark| mark.incarnation)) {
             // It may have a lower `netmtu` now.
             self.full_size.remove(&node);
         }
+        let Some(Mark { flags, .. }) = mark else { return self.forget(node) };
         self.on_sign(node, now);
         if let Some(foreign) = self.foreign.get_mut(&node) {
             let of_mark = flag::PROTECTED | flag::CANDIDATE;
@@ -204,6 +204,7 @@ impl Admission {
 
     /// Takes a fresh status. `answers`: it echoes a later stamp than any before. Returns the flags that it has raised.
     pub fn on_status(&mut self, node: NodeId, run: Incarnation, status: Status, answers: bool, now: Instant) -> u16 {
+        self.quarantine.forget_unless(node, Some(run));
         let Some(foreign) = self.entry(node, now) else { return 0 };
         let since = foreign.contact_since(now).filter(|_| foreign.incarnation == run);
         let raised = status.flags & !since.map_or(0, |_| foreign.flags);
@@ -257,14 +258,14 @@ impl Admission {
     /// The rest of a candidate's probation; `None` without contact.
     pub fn remaining(&self, node: NodeId, now: Instant) -> Option<Span> {
         let foreign = self.foreign.get(&node)?;
-        Some(foreign.contact_since(now)?.after(self.probation.of(node, foreign.incarnation)).since(now))
+        Some(foreign.contact_since(now)?.after(self.quarantine.wait(node)).since(now))
     }
 
     /// The nodes on probation that are known to run, with the contact that they still need.
     pub fn on_probation(&self, now: Instant) -> Vec<(NodeId, Span)> {
         let running = self.foreign.iter().filter(|(_, foreign)| now < foreign.flags_at.after(MEMORY));
-        let needed = |(node, foreign): (&NodeId, &Foreign)| {
-            (*node, self.remaining(*node, now).unwrap_or_else(|| self.probation.of(*node, foreign.incarnation)))
+        let needed = |(node, _): (&NodeId, &Foreign)| {
+            (*node, self.remaining(*node, now).unwrap_or_else(|| self.quarantine.wait(*node)))
         };
         running.map(needed).filter(|(_, time)| time.0 > 0).collect()
     }
@@ -298,7 +299,7 @@ impl Admission {
     /// The nodes in contact that stay outside although their probation is over.
     fn kept_apart(&self, now: Instant) -> Vec<NodeId> {
         let is_apart = |(node, foreign): &(&NodeId, &Foreign)| {
-            let due = |since: Instant| since.after(self.probation.of(**node, foreign.incarnation)).after(PATIENCE);
+            let due = |since: Instant| since.after(self.quarantine.wait(**node)).after(PATIENCE);
             foreign.contact_since(now).is_some_and(|since| due(since) < now)
         };
         self.foreign.iter().filter(is_apart).map(|(node, _)| *node).collect()
@@ -360,7 +361,7 @@ impl Admission {
             };
             if members.first() == Some(first) && members.iter().all(fits) {
                 // A node with a record comes alone, so that a failure is charged to no other.
-                if members.iter().any(|node| self.probation.of(*node, self.foreign[node].incarnation).0 > 0) {
+                if members.iter().any(|node| self.quarantine.wait(*node) > Span::ZERO) {
                     return members.clone();
                 }
                 guests.extend(members);
@@ -381,14 +382,16 @@ impl Admission {
         self.timer.set(now.after(PERIOD));
     }
 
-    /// Abandons the merge. Its guests must pass the check again, after a probation if `penalty` has the token timeout.
-    pub fn abort_merge(&mut self, penalty: Option<Span>, now: Instant) {
-        for node in self.merge.take().map_or_else(Vec::new, |merge| merge.members) {
+    /// Abandons the merge. Its guests must pass the check again. If they are to blame, the time counts against the `budget`.
+    pub fn abort_merge(&mut self, budget: Option<Span>, now: Instant) {
+        let Some(Merge { members, began, .. }) = self.merge.take() else { return };
+        for node in members {
             let Some(foreign) = self.foreign.get_mut(&node) else { continue };
             foreign.flags &= !(flag::ACCEPTED | flag::READY);
-            if let Some(token) = penalty {
+            if let Some(budget) = budget {
                 foreign.contact = None;
-                self.probation.on_removal(node, foreign.incarnation, false, token, now);
+                self.quarantine.charge(node, foreign.incarnation, now.since(began), budget, now);
+                self.quarantine.on_removal(node, foreign.incarnation, true);
             }
         }
     }

@@ -110,7 +110,7 @@ impl Exchange {
         terms: Option<Terms>,
         now: Instant,
     ) -> Receipt {
-        let (max_age, longest_promise) = (echo_age(terms), terms.map_or(Span(0), |terms| terms.stall_limit));
+        let (max_age, longest_promise) = (echo_age(terms), terms.map_or(Span(0), Terms::longest_promise));
         let sent = (self.offset..=self.last_stamp).contains(&status.echo).then(|| Instant(status.echo - self.offset));
         let contact = self.entry(from);
         let same_run = contact.heard.is_some() && contact.incarnation == run;

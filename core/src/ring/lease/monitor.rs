@@ -2,28 +2,34 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::budget::{StallBudget, STALL};
 use super::cause::Cause;
-use super::conflict;
 use super::exchange::Exchange;
 use super::pacer::Pacer;
 use super::position::Phase;
+use super::quarantine::Quarantine;
+use super::stall::{Stall, StallClock, STALL};
 use super::suspension::Suspension;
 use super::table::{Leases, Member};
+use super::verdict::{self, Evidence};
 use super::Demand;
 use crate::config::MAX_MESSAGES;
 use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Env, Outputs};
 use crate::ring::mutation::Mutation;
+use crate::ring::notices;
 use crate::ring::terms::Terms;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::flag;
 
-/// An answer may take this much longer than the last one.
+/// An answer may take this much longer than one and a half round trips.
 const JITTER: Span = Span::from_millis(50);
+/// The longest round trip for which that allowance is made.
+const LONG_PATH: Span = Span::from_millis(1000);
+/// A member has missed a request lately if it was one of this many.
+const LATELY_TICKS: u64 = 4;
 /// The stall limit is counted from the last progress, which precedes a member's last frame.
 const LIMIT_MARGIN: Span = Span::from_millis(1000);
 /// A busy host reads queued frames at least this much faster than they arrived.
@@ -57,8 +63,7 @@ pub struct Scene<'a> {
     pub phase: Phase,
     /// The highest sequence number of the ring, and its sender.
     pub high: (Seq, NodeId),
-    /// Running nodes on probation.
-    pub kept_out: usize,
+    pub quarantine: &'a mut Quarantine,
     /// The members of the installed ring, if it is protected.
     pub hosts: Option<&'a [NodeId]>,
 }
@@ -74,7 +79,7 @@ impl Scene<'_> {
 #[derive(Debug, Default)]
 pub struct Monitor {
     pub leases: Leases,
-    pub budget: StallBudget,
+    pub stalls: StallClock,
     pub pacer: Pacer,
     pub suspension: Suspension,
     pub sync: SyncWait,
@@ -88,6 +93,8 @@ pub struct Monitor {
     stamps_due: bool,
     /// Frames of a long visit are still arriving here.
     receiving: bool,
+    /// A member has kept this node waiting in this stall.
+    waiting: bool,
     /// Since when all members answer although the token is late.
     all_answer: Option<Instant>,
     /// Members were given up since [`Monitor::take_news`], and whether the others may not know why.
@@ -111,9 +118,9 @@ impl Monitor {
     pub fn on_visit(&mut self, terms: Terms, progress: bool, sent: u32, now: Instant) {
         self.leases.on_visit(now);
         if progress {
-            self.budget.on_progress(now);
+            self.stalls.on_progress(now);
         }
-        (self.all_answer, self.receiving) = (None, false);
+        (self.all_answer, self.receiving, self.waiting) = (None, false, false);
         self.pacer.check_at(self.quiet_until(terms));
         if now < self.quiet_until(terms) {
             self.pacer.end_grace();
@@ -128,14 +135,15 @@ impl Monitor {
     /// Until when no status requests are needed.
     #[inline]
     fn quiet_until(&self, terms: Terms) -> Instant {
-        self.leases.renewed().after(terms.late()).min(self.budget.due())
+        self.leases.renewed().after(terms.late()).min(self.stalls.due())
     }
 
     /// The flags that describe this node's side of a stall.
     pub fn flags(&self, phase: Phase, now: Instant) -> u16 {
         let flags = [
-            (flag::STALLED, self.leases.terms.is_some() && self.budget.is_stalled(now)),
+            (flag::STALLED, self.leases.terms.is_some() && self.stalls.is_stalled(now)),
             (flag::RECEIVING, self.receiving),
+            (flag::WAITING, self.waiting),
             (flag::DEVICE, self.sync.device && phase == Phase::Synchronizing),
         ];
         flags.iter().filter(|(_, set)| *set).fold(0, |all, (flag, _)| all | flag)
@@ -147,7 +155,7 @@ impl Monitor {
         if !self.leases.reject(node, cause) {
             return;
         }
-        self.budget.restart_wait(now);
+        self.stalls.restart_wait(now);
         outputs.extend(cause.observation(node).map(Into::into));
         self.news = Some(self.news.unwrap_or(false) || !matches!(cause, Cause::Ended | Cause::Left));
         match cause {
@@ -195,7 +203,8 @@ impl Monitor {
         let lapsed = self.leases.all().map(|(_, member)| now.since(Leases::lapses_at(member, terms))).min();
         let reading = Span(lapsed.unwrap_or_default().0 / READING_SPEEDUP).min(READING_MAX);
         self.pacer.resume(Span(terms.margin().0 + 2 * round_trip.min(terms.margin()).0 + reading.0), now);
-        self.budget.skip_sample(now);
+        self.leases.excuse_all(now);
+        self.stalls.observe(true, now);
     }
 
     /// Applies the rules. Returns the status requests that are due, and what else must happen.
@@ -206,6 +215,10 @@ impl Monitor {
             return (Poll::None, None);
         };
         self.leases.update();
+        if let Some(stall) = self.stalls.take_ended() {
+            self.settle(stall, terms, scene);
+            self.leases.excuse_all(now);
+        }
         if now < self.quiet_until(terms) && !self.leases.has_rejected() && self.reports().next().is_none() {
             self.pacer.check_at(self.quiet_until(terms));
             self.pacer.set_deadline(None);
@@ -223,7 +236,7 @@ impl Monitor {
         let demand = self.step_down(terms, scene).or_else(|| {
             self.reject_silent(terms, scene);
             self.resolve_conflicts(terms, scene);
-            (poll == Poll::Due).then(|| self.enforce_budget(terms, scene)).flatten()
+            (poll == Poll::Due).then(|| self.enforce_limit(terms, scene)).flatten()
         });
         self.pacer.set_deadline(self.next_expiry(terms, scene));
         (if poll == Poll::Due && self.needs_round(terms, scene) { Poll::All } else { poll }, demand)
@@ -252,12 +265,13 @@ impl Monitor {
         let gathering = scene.phase == Phase::Gather && !self.leases.has_rejected() && self.reports().next().is_none();
         let to_all = self.gather_began.after(scene.env.gather_patience());
         let joins_due = Some(self.gather_began).filter(|_| gathering && now.since(to_all) > STALL);
+        if previous < self.stalls.progress() {
+            self.leases.excuse_all(now);
+        }
         for (node, member) in self.leases.all_mut() {
-            let Some(asked) = member.awaited.take() else { continue };
-            let missed =
-                scene.exchange.contact(node).replied < asked || joins_due.is_some_and(|at| member.joined_at < at);
-            member.unanswered.record(missed);
-            member.missed_at = if missed { now } else { member.missed_at };
+            let contact = scene.exchange.contact(node);
+            let allowance = contact.round_trip.min(LONG_PATH) * 3 / 2 + JITTER;
+            member.responses.judge(contact.replied, allowance, joins_due.is_some_and(|at| member.joined_at < at), now);
         }
         let (high, origin) = scene.high;
         if std::mem::replace(&mut self.high.0, high) != high {
@@ -271,63 +285,65 @@ impl Monitor {
         self.receiving = is_late(self.high.1) && now.since(self.high.1) <= STALL;
         let (receiving, device) = (self.anyone_says(flag::RECEIVING, scene), self.anyone_says(flag::DEVICE, scene));
         if device {
-            self.budget.restart_wait(now);
+            self.stalls.restart_wait(now);
         }
         let is_explained = receiving || self.leases.awaits_round() || !self.leases.late(terms.late(), now).is_empty();
         self.all_answer = (!is_explained).then(|| self.all_answer.unwrap_or(now));
-        if let Some(previous) = self.budget.sample_due(now) {
-            self.sample(previous, receiving || device, terms, scene);
+        self.stalls.observe(receiving || device, now);
+        if receiving {
+            self.leases.on_reception(now);
+            self.leases.excuse_all(now);
+        }
+        self.review_trust(terms, now);
+    }
+
+    fn review_trust(&mut self, terms: Terms, now: Instant) {
+        let (worst, is_explained) = (self.leases.worst_wait(now), self.leases.has_rejected());
+        self.waiting = verdict::has_suspect(worst);
+        for (_, member) in self.leases.all_mut() {
+            member.trust = verdict::trust(Evidence {
+                waited: member.responses.waited(now),
+                worst,
+                has_missed_lately: member.responses.has_missed_within(terms.ticks(LATELY_TICKS), now),
+                is_waiting: member.flags & flag::WAITING != 0,
+                is_explained,
+            });
         }
     }
 
-    fn sample(&mut self, previous: Instant, excused: bool, terms: Terms, scene: &mut Scene<'_>) {
-        let (now, token, peers) =
-            (scene.env.now, scene.env.base_token(), self.leases.nodes(|it| it.rejected.is_none()));
-        let asks_all = self.leases.slack().0 == 0;
-        let has_missed = |node: &NodeId| {
-            // On a long path the answer to the previous request may still be on its way.
-            let contact = scene.exchange.contact(*node);
-            let transit = Span(contact.round_trip.min(LIMIT_MARGIN).0 + JITTER.0);
-            let is_silent = |member: &Member| match asks_all {
-                true => {
-                    member.missed_at > previous
-                        && contact.answered < previous
-                        && now.since(contact.answered).0 > transit.0 + terms.ticks(1).0
-                }
-                // Otherwise the few that happen to be asked again would be charged with a shared outage.
-                false => member.is_overdue(transit, now),
-            };
-            // Steady loss can hold up the token although no silence lasts that long.
-            let is_lossy = |member: &Member| {
-                member.missed_at > previous
-                    && 2 * contact.round_trip.0 < terms.ticks(1).0
-                    && member.unanswered.is_evident()
-            };
-            self.leases.get(*node).is_some_and(|member| is_silent(member) || is_lossy(member))
-        };
-        let silence = |node| (node, now.since(scene.exchange.contact(node).answered));
-        let missed = (!excused).then(|| peers.iter().copied().filter(has_missed).map(silence).collect());
-        let Some(stall) = self.budget.sample(&peers, missed, token, now) else { return };
-        scene
-            .outputs
-            .push_back(Observation::Stall { duration: stall.duration(), charged: stall.charged.clone() }.into());
-        if stall.misses.is_empty() {
-            return;
-        }
-        let (ms, samples, worst) = (stall.duration().0 / 1_000_000, stall.samples, stall.charged.first().copied());
-        let text = match worst.map(|node| (node, stall.misses[&node])) {
-            Some((node, misses)) => {
-                let (count, total) = self.budget.charges(node, token, now);
-                format!(
-                    "The ring stalled for {ms} ms: node {} missed {misses} of {samples} status requests \
-                     (recent stalls charged to it: {count}, {} ms)",
-                    node.0,
-                    total.0 / 1_000_000
-                )
+    /// Charges a stall that has ended, and removes a member that has used up its budget with it.
+    fn settle(&mut self, stall: Stall, terms: Terms, scene: &mut Scene<'_>) {
+        let (now, duration) = (scene.env.now, stall.duration());
+        let charged = if stall.is_chargeable() { self.leases.culprits(2, now) } else { Vec::new() };
+        scene.outputs.push_back(Observation::Stall { duration, charged: charged.clone() }.into());
+        let mut exhausted = Vec::new();
+        for (node, member) in self.leases.active().filter(|(node, _)| charged.contains(node)) {
+            // The token may have been held before the fault began.
+            let (run, time) = (member.incarnation, duration - terms.hold());
+            // The other members must have seen enough to take this node's side.
+            if scene.quarantine.charge(node, run, time, scene.env.stall_budget(), stall.end())
+                && member.responses.is_evidently_faulty()
+            {
+                exhausted.push(node);
             }
-            None => format!("The ring stalled for {ms} ms; no single node missed most status requests"),
-        };
-        log(scene.outputs, LogLevel::Warning, text);
+        }
+        let culprit = charged.first().map(|node| (*node, scene.quarantine.charges(*node, stall.end())));
+        if self.leases.worst_wait(now) > Span::ZERO {
+            log(scene.outputs, LogLevel::Warning, notices::stalled(duration, culprit));
+        }
+        // Under loss on all links, single stalls are charged at random.
+        let levels = self.leases.active().map(|(node, _)| (scene.quarantine.charges(node, now).1, node));
+        let worst = verdict::outliers(levels.collect(), 4).into_iter().find(|node| exhausted.contains(node));
+        if let Some(node) = worst.filter(|node| self.can_spare(*node, scene)) {
+            let (count, total) = scene.quarantine.charges(node, stall.end());
+            self.reject(node, Cause::Stalls { count, total }, now, scene.outputs);
+        }
+    }
+
+    /// Whether a member may be removed for its stalls: the rest must be a majority.
+    fn can_spare(&self, node: NodeId, scene: &Scene<'_>) -> bool {
+        let rest = self.leases.active().map(|(other, _)| other).filter(|other| *other != node);
+        scene.rule.is_majority(rest.chain([scene.env.me])) && scene.env.rules.on(Mutation::StallBudget)
     }
 
     /// When this node must have lost quorum, if it could be quorate now.
@@ -342,9 +358,12 @@ impl Monitor {
     fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
-        let lapsing = |(_, member): &(NodeId, &Member)| Leases::lapses_at(member, terms) <= now.after(terms.late());
+        let lapsing = |(_, member): &(NodeId, &Member)| {
+            let has_missed = member.responses.has_missed_within(terms.ticks(LATELY_TICKS), now);
+            Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
+        };
         let silent: Vec<_> =
-            self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.answered))).collect();
+            self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.responses.answered()))).collect();
         for (node, time) in silent {
             self.reject(node, Cause::Outvoted(time), now, scene.outputs);
         }
@@ -361,11 +380,11 @@ impl Monitor {
         let now = scene.env.now;
         let delay = if scene.env.rules.on(Mutation::SilentRemoval) { Span(0) } else { terms.stall_limit };
         let is_silent = |(node, member): &(NodeId, &Member)| match scene.env.rules.on(Mutation::PromiseWait) {
-            true => self.leases.silent_at(*node, member, terms).after(delay) <= now,
-            false => now.since(member.answered).0 >= terms.timeout.0 / 2,
+            true => self.leases.silent_at(*node, member).after(delay) <= now,
+            false => now.since(member.responses.answered()) >= terms.timeout / 2,
         };
         let silent: Vec<_> =
-            self.leases.active().filter(is_silent).map(|(node, it)| (node, Leases::silence(it, now))).collect();
+            self.leases.active().filter(is_silent).map(|(node, it)| (node, silence(it, now))).collect();
         silent.into_iter().for_each(|(node, cause)| self.reject(node, cause, now, scene.outputs));
     }
 
@@ -389,8 +408,7 @@ impl Monitor {
         let silent = self.leases.late(Span(terms.lease().0 / 2), now);
         let confirmed = self.reports().filter(|(by, _, node)| silent.contains(node) && !silent.contains(by));
         for node in confirmed.map(|(.., node)| node).collect::<Vec<_>>() {
-            let cause =
-                self.leases.get(node).map_or(Cause::Omitted, |member| Cause::Silent(now.since(member.answered)));
+            let cause = self.leases.get(node).map_or(Cause::Omitted, |member| silence(member, now));
             self.reject(node, cause, now, scene.outputs);
         }
         let pairs = || self.reports().filter(|(by, ..)| !silent.contains(by));
@@ -398,51 +416,42 @@ impl Monitor {
         let parties = [one, other];
         let is_single = pairs().all(|(by, _, node)| parties.contains(&by) && parties.contains(&node));
         let precedes = |node: NodeId| node < scene.env.me && !parties.contains(&node) && !silent.contains(&node);
-        let is_failing = |member: &Member| member.unanswered.is_evident() && member.is_overdue(STALL, now);
+        let is_failing = |it: &Member| it.responses.is_evidently_faulty() && it.responses.is_overdue(STALL, now);
         let margins = match is_single {
             true if parties.iter().filter_map(|node| self.leases.get(*node)).any(is_failing) => 1,
             true if self.leases.active().any(|(node, _)| precedes(node)) => 5,
             _ => 2,
         };
         if pairs().any(|(_, member, _)| now.since(member.rejects_since).0 >= margins * terms.margin().0) {
-            let unanswered = |node| self.leases.get(node).map(|member| member.unanswered).unwrap_or_default();
-            let losers = conflict::losers(pairs().map(|(by, _, node)| (by, node)), unanswered);
+            let loss = |node| self.leases.get(node).map_or(0, |member| member.responses.loss());
+            let losers = verdict::losers(pairs().map(|(by, _, node)| (by, node)), loss);
             losers.into_iter().for_each(|(node, with)| self.reject(node, Cause::Conflict(with), now, scene.outputs));
         }
     }
 
-    /// Removes a member that has exhausted its stall budget, and ends a stall that has reached the limit.
-    fn enforce_budget(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
-        let (now, me, peers) = (scene.env.now, scene.env.me, self.leases.nodes(|member| member.rejected.is_none()));
-        let waited = self.budget.waited(now);
-        let at_limit = waited.0 >= terms.stall_limit.0 + LIMIT_MARGIN.0;
+    /// Ends a stall that has reached the limit although the token passes or all members answer.
+    fn enforce_limit(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
+        let (now, waited) = (scene.env.now, self.stalls.waited(scene.env.now));
+        if waited < terms.stall_limit + LIMIT_MARGIN {
+            return None;
+        }
+        let is_stuck = scene.phase == Phase::Synchronizing && now.since(self.high.1) >= terms.stall_limit;
         let stuck = match self.sync.missing[..] {
-            [node]
-                if at_limit && scene.phase == Phase::Synchronizing && now.since(self.high.1) >= terms.stall_limit =>
-            {
-                peers.contains(&node).then_some((node, Cause::Stalls { count: 1, total: waited }))
-            }
+            [node] if is_stuck && self.leases.is_active(node) => Some(node),
             _ => None,
         };
-        let affordable = |(node, _): &(NodeId, Cause)| {
-            let stalled =
-                self.leases.active().filter(|(other, it)| other != node && it.flags & flag::STALLED != 0).count();
-            2 * stalled >= peers.len().max(2) - 1
-                && scene.kept_out < ((peers.len() + 1 + scene.kept_out) / 4).max(1)
-                && scene.rule.is_majority(peers.iter().copied().filter(|other| other != node).chain([me]))
-                && scene.env.rules.on(Mutation::StallBudget)
+        let is_shared = |node: &NodeId| {
+            let witnesses = || self.leases.active().filter(|(other, _)| other != node);
+            2 * witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count() >= witnesses().count().max(1)
         };
-        // The other members must have seen enough to take this node's side.
-        let is_evident = |node: NodeId| self.leases.get(node).is_some_and(|member| member.unanswered.is_evident());
-        let exhausted = self.budget.exhausted(&peers, at_limit, scene.env.base_token(), now);
-        let culprit = exhausted.filter(|(node, _)| at_limit || is_evident(*node)).or(stuck);
-        if let Some((node, cause)) = culprit.filter(affordable) {
-            self.reject(node, cause, now, scene.outputs);
+        let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
+        let culprit = self.leases.culprits(4, now).first().copied().filter(|_| is_chargeable).or(stuck);
+        if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(*node, scene)) {
+            self.reject(node, Cause::Stalls { count: 1, total: waited }, now, scene.outputs);
             return None;
         }
         let has_token = now.since(self.leases.visit()) < terms.stall_limit;
         let demand = match scene.phase {
-            _ if !at_limit => return None,
             // A member that receives the token but no data leaves by itself.
             Phase::Settled if has_token => return None,
             Phase::Forming | Phase::Synchronizing if has_token && now.since(self.high.1) < terms.stall_limit => {
@@ -454,7 +463,7 @@ impl Monitor {
             Phase::Gather => Demand::Open,
             _ => Demand::Gather,
         };
-        self.budget.restart_wait(now);
+        self.stalls.restart_wait(now);
         let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.0 / 1_000_000);
         log(scene.outputs, LogLevel::Warning, text);
         // Another attempt with the same guests could stall just as long.
@@ -471,8 +480,12 @@ impl Monitor {
     /// The next instant at which time alone changes a verdict.
     fn next_expiry(&self, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
         let expiry = self.leases.expiry(scene.env.me, scene.rule);
-        let silent = self.leases.active().map(|(node, member)| self.leases.silent_at(node, member, terms));
+        let silent = self.leases.active().map(|(node, member)| self.leases.silent_at(node, member));
         let own = [expiry, expiry.and_then(|expiry| self.hard_deadline(expiry, terms, scene))];
         silent.chain(own.into_iter().flatten()).filter(|at| *at > scene.env.now).min()
     }
+}
+
+fn silence(member: &Member, now: Instant) -> Cause {
+    Cause::Silent(now.since(member.responses.answered()))
 }

@@ -116,8 +116,10 @@ mod tests {
 
     #[test]
     fn a_reload_during_the_commit_needs_another_ring_only_for_other_terms() {
-        let config =
-            |ms| FailureConfig { timeout: Span::from_millis(ms), stall_limit: Span::from_millis(ms), token: Span(1) };
+        let config = |ms| {
+            let time = Span::from_millis(ms);
+            FailureConfig { timeout: time, stall_limit: time, token: time, stall_budget: time }
+        };
         for (agreed, renews) in [(6600, false), (2200, true)] {
             let lease = Some(LeaseOffer { timeout_ms: agreed, stall_limit_ms: agreed, ..LeaseOffer::default() });
             let (ring, addrs, entries) = Default::default();

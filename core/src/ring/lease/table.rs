@@ -1,20 +1,20 @@
-//! The promises that this node has made and received, and the members that it has given up.
+//! The members of the watched ring: the promises that this node exchanges with them, and which it has given up.
 //!
-//! A promise says: "for the failure timeout from now, I join no ring that could be quorate without you". Receiving the
-//! token is a promise to all members, and its return proves theirs, made after this node's previous visit. While the
-//! token is late, status frames carry promises. A node whose received promises no longer prevent a quorum without it
-//! steps down, a guard time before they expire at their makers.
+//! Receiving the token is a promise to all members, and its return proves theirs, made after this node's previous visit.
+//! While the token is late, status frames carry promises. The promises that a node holds are its lease. When they no
+//! longer prevent a quorum without it, it steps down, a guard time before they expire at their makers.
 
 use std::collections::BTreeMap;
 
 use evensong_proto::ids::{NodeId, RingId};
 
-use super::budget::STALL;
 use super::cause::Cause;
-use super::conflict::Unanswered;
 use super::exchange::Echo;
 use super::negotiation::Agreement;
 use super::promises::Promises;
+use super::responses::Responses;
+use super::stall::STALL;
+use super::verdict::{self, Answer, Trust};
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
@@ -33,21 +33,14 @@ pub struct Member {
     pub incarnation: Incarnation,
     /// When this incarnation was first watched.
     pub since: Instant,
-    /// It has received something that this node sent at this time.
-    pub answered: Instant,
-    /// The last status request, and the same until its answer is judged.
-    asked: Instant,
-    pub awaited: Option<Instant>,
-    /// The first request after its last answer.
-    first_asked: Instant,
-    /// The requests that it has missed, and when the last was noticed.
-    pub unanswered: Unanswered,
-    pub missed_at: Instant,
+    pub responses: Responses,
+    pub trust: Trust,
     /// The arrival of its last join.
     pub joined_at: Instant,
     /// Until when this node relies on its promises.
     lease_until: Instant,
-    promised_at: Instant,
+    /// The end of the last promise that it got without any doubt, or of the time that its sentinel has won for it.
+    term: Instant,
     /// The last report of its sentinel.
     stalled_at: Option<Instant>,
     pub rejected: Option<Cause>,
@@ -56,18 +49,6 @@ pub struct Member {
     pub flags: u16,
     pub rejects: Vec<NodeId>,
     pub rejects_since: Instant,
-}
-
-impl Member {
-    /// Whether it has missed a request and not answered that or a later one.
-    fn is_missing(&self) -> bool {
-        self.answered < self.first_asked && self.first_asked < self.missed_at
-    }
-
-    /// Whether that request is older than `time`.
-    pub fn is_overdue(&self, time: Span, now: Instant) -> bool {
-        self.is_missing() && now.since(self.first_asked) > time
-    }
 }
 
 /// The leases of one node.
@@ -83,6 +64,8 @@ pub struct Leases {
     visit: Option<Instant>,
     renewed: Option<Instant>,
     outdated: bool,
+    /// When the frames of a long visit were last known to arrive somewhere. That is progress, as a visit is.
+    received: Instant,
     /// When all members that were due were last asked.
     round: Option<Instant>,
 }
@@ -97,7 +80,8 @@ impl Leases {
         for (node, incarnation) in agreement.members.into_iter().filter(|(node, _)| *node != me) {
             let kept = old.remove(&node).filter(|member| member.incarnation == incarnation);
             let (since, lease_until) = kept.map_or((now, Instant(0)), |member| (member.since, member.lease_until));
-            self.members.insert(node, Member { incarnation, since, lease_until, answered: now, ..Member::default() });
+            let responses = Responses::new(now);
+            self.members.insert(node, Member { incarnation, since, lease_until, responses, ..Member::default() });
         }
         for (node, member) in old {
             self.members.insert(node, Member { rejected: member.rejected.or(Some(Cause::Omitted)), ..member });
@@ -136,7 +120,7 @@ impl Leases {
     pub fn on_visit(&mut self, now: Instant) {
         (self.renewed, self.outdated) = (self.visit.replace(now), true);
         if let Some(terms) = self.terms {
-            self.promises.on_token(now + terms.timeout);
+            self.promises.on_token(now + terms.promise());
         }
     }
 
@@ -159,7 +143,7 @@ impl Leases {
         for node in self.active().map(|(node, _)| node).collect::<Vec<_>>() {
             self.promise(node, visit);
             if let Some(renewed) = self.renewed {
-                self.on_answer(node, renewed, terms.timeout);
+                self.on_answer(node, renewed, terms.promise());
             }
         }
     }
@@ -214,7 +198,8 @@ impl Leases {
 
     /// Whether a member has not answered for `time`, apart from the pause in which a large ring has not asked it.
     pub fn is_late(&self, member: &Member, time: Span, now: Instant) -> bool {
-        now.since(member.answered).0 > time.0 + if member.is_missing() { 0 } else { self.slack().0 }
+        now.since(member.responses.answered())
+            > time + if member.responses.is_missing() { Span::ZERO } else { self.slack() }
     }
 
     /// The active members that are late by `time`.
@@ -237,38 +222,61 @@ impl Leases {
         let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
         let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);
         let is_due = |member: &Member| match member.stalled_at.filter(|at| now.since(*at) < REST_MAX) {
-            Some(_) => now.since(member.asked) >= REST_MAX,
-            None => now.since(member.answered) >= rest,
+            Some(_) => now.since(member.responses.asked()) >= REST_MAX,
+            None => now.since(member.responses.answered()) >= rest,
         };
         let runs = |member: &Member| !matches!(member.rejected, Some(Cause::Ended | Cause::Left));
         self.round = if is_round { Some(now) } else { self.round };
         let mut asked: Vec<_> = self.all_mut().filter(|(_, member)| runs(member) && (all || is_due(member))).collect();
         if !is_round {
-            asked.retain(|(_, member)| member.is_missing() || now.since(member.missed_at) < slack);
-            asked.sort_by_key(|(_, member)| (!member.is_missing(), member.asked));
+            asked.retain(|(_, member)| member.responses.has_missed_within(slack, now));
+            asked.sort_by_key(|(_, member)| (!member.responses.is_missing(), member.responses.asked()));
             asked.truncate(FOLLOW_UPS);
         }
         let record = |(node, member): (NodeId, &mut Member)| {
-            (member.asked, member.awaited) = (now, member.awaited.or(Some(now)));
-            member.first_asked = if member.first_asked > member.answered { member.first_asked } else { now };
+            member.responses.on_request(now);
             node
         };
         asked.into_iter().map(record).collect()
     }
 
-    /// Makes a promise to an active member.
-    pub fn promise(&mut self, node: NodeId, at: Instant) {
-        let member = self.members.get_mut(&node).filter(|member| member.rejected.is_none());
-        let (Some(terms), Some(member)) = (self.terms, member) else { return };
-        member.promised_at = member.promised_at.max(at);
-        self.promises.make(node, member.incarnation, self.ring.seq, at + terms.timeout);
+    /// Makes a whole promise to an active member.
+    fn promise(&mut self, node: NodeId, at: Instant) {
+        if let Some(terms) = self.terms {
+            self.promise_until(node, at + terms.promise(), Trust::Clear);
+        }
+    }
+
+    fn promise_until(&mut self, node: NodeId, until: Instant, trust: Trust) {
+        let Some(member) = self.members.get_mut(&node).filter(|member| member.rejected.is_none()) else { return };
+        if trust == Trust::Clear {
+            member.term = member.term.max(until);
+        }
+        self.promises.make(node, member.incarnation, self.ring.seq, until);
+    }
+
+    /// Makes the promise that a member earns with a status, which proves contact at `proof`.
+    pub fn reward(&mut self, node: NodeId, proof: Instant, round_trip: Span, now: Instant) {
+        let (Some(terms), Some(&Member { trust, term, .. })) = (self.terms, self.get(node)) else { return };
+        let answer = Answer { proof, now, stall_began: self.stall_began(), term, delay: self.slack() + round_trip };
+        self.promise_until(node, verdict::promise_end(trust, answer, terms), trust);
+    }
+
+    /// The start of the clock of the current stall.
+    fn stall_began(&self) -> Instant {
+        self.visit().max(self.received)
+    }
+
+    /// This node or a member still receives the frames of a long visit.
+    pub fn on_reception(&mut self, now: Instant) {
+        self.received = now;
     }
 
     /// New frames of a member's long visit have arrived. Its statuses wait behind them, so they earn a promise, which
     /// ends no later than the stall limit after its last answer.
     pub fn on_frames(&mut self, node: NodeId, now: Instant) {
         let (Some(terms), Some(member)) = (self.terms, self.get(node)) else { return };
-        self.promise(node, now.min(member.answered.after(Span(terms.stall_limit.0.saturating_sub(terms.timeout.0)))));
+        self.promise(node, now.min(member.responses.answered() + (terms.stall_limit - terms.timeout)));
     }
 
     /// How long the promise to an active member lasts, from the arrival of its stamp.
@@ -280,17 +288,19 @@ impl Leases {
     /// A member has received what this node sent at `sent`, and its promise lasts for `timeout` from then.
     pub fn on_answer(&mut self, node: NodeId, sent: Instant, timeout: Span) {
         let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
-        member.answered = member.answered.max(sent);
+        member.responses.on_answer(sent);
         if timeout.0 > 0 {
-            let lease = terms.lease_of(timeout.min(terms.stall_limit));
+            let lease = terms.lease_of(timeout.min(terms.longest_promise()));
             member.lease_until = member.lease_until.max(sent.after(lease));
         }
     }
 
-    /// Takes a sentinel's report of a stalled daemon.
+    /// Takes a sentinel's report of a stalled daemon. It postpones the removal up to the stall limit, and promises nothing.
     pub fn on_stalled(&mut self, node: NodeId, incarnation: Incarnation, now: Instant) {
+        let Some(terms) = self.terms else { return };
+        let limit = self.stall_began() + terms.stall_limit + terms.ticks(4);
         if let Some(member) = self.members.get_mut(&node).filter(|member| member.incarnation == incarnation) {
-            member.stalled_at = Some(now);
+            (member.stalled_at, member.term) = (Some(now), member.term.max(limit.min(now + terms.timeout)));
         }
     }
 
@@ -321,15 +331,26 @@ impl Leases {
     }
 
     /// When an active member counts as silent. The promise to it has expired by then.
-    pub fn silent_at(&self, node: NodeId, member: &Member, terms: Terms) -> Instant {
-        let promised = self.promises.until(node, member.incarnation).unwrap_or(member.promised_at);
-        let limit = member.promised_at.after(terms.stall_limit).after(terms.ticks(4));
-        member.stalled_at.map_or(promised, |at| at.after(terms.timeout).min(limit).max(promised))
+    pub fn silent_at(&self, node: NodeId, member: &Member) -> Instant {
+        self.promises.until(node, member.incarnation).unwrap_or_default().max(member.term)
     }
 
-    /// The cause for a member that is silent at `now`.
-    pub fn silence(member: &Member, now: Instant) -> Cause {
-        Cause::Silent(now.since(member.promised_at))
+    /// The longest time for which a member has kept this node waiting in this stall.
+    pub fn worst_wait(&self, now: Instant) -> Span {
+        self.members.values().map(|member| member.responses.waited(now)).max().unwrap_or_default()
+    }
+
+    /// The active members that have kept this node waiting for more than `factor` times as long as most, worst first.
+    pub fn culprits(&self, factor: u64, now: Instant) -> Vec<NodeId> {
+        verdict::outliers(self.active().map(|(node, member)| (member.responses.waited(now), node)).collect(), factor)
+    }
+
+    /// Starts the evidence of a stall anew.
+    pub fn excuse_all(&mut self, now: Instant) {
+        for member in self.members.values_mut() {
+            member.responses.excuse(now);
+            member.trust = Trust::Clear;
+        }
     }
 
     /// The pause of a large ring between rounds of status requests. Every member asks every other, which would keep an

@@ -1,0 +1,151 @@
+//! How one member answers status requests. This is the only measure of its silence and of its packet loss.
+
+use crate::time::{Instant, Span};
+
+/// The unit of [`Responses::loss`].
+const ONE_MISS: u32 = 1 << 16;
+/// So many recent misses are no accident: a fault of the member itself would have shown at every other member too.
+const EVIDENT: u32 = 5 * ONE_MISS;
+
+/// The requests to a member, and what became of them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Responses {
+    /// It has received something that this node sent at this time.
+    answered: Instant,
+    /// The last request, the first since the last answer, and the oldest that is not judged yet.
+    asked: Instant,
+    first_asked: Instant,
+    awaited: Option<Instant>,
+    /// When the last miss was noticed.
+    missed_at: Instant,
+    loss: u32,
+    /// The time that went into missed requests of this stall, up to the last miss or answer.
+    waited: Span,
+}
+
+impl Responses {
+    pub fn new(now: Instant) -> Responses {
+        Responses { answered: now, ..Responses::default() }
+    }
+
+    pub fn on_request(&mut self, now: Instant) {
+        (self.asked, self.awaited) = (now, self.awaited.or(Some(now)));
+        if self.first_asked <= self.answered {
+            self.first_asked = now;
+        }
+    }
+
+    /// The member has received what this node `sent`.
+    pub fn on_answer(&mut self, sent: Instant) {
+        if self.is_missing() && sent >= self.first_asked {
+            self.waited = self.waited(sent);
+        }
+        self.answered = self.answered.max(sent);
+    }
+
+    /// Judges the oldest request, unless its reply is still within the `allowance`. The member has `replied` to a request
+    /// of that time. `is_remiss`: it owes something else, which makes this a miss in any case.
+    pub fn judge(&mut self, replied: Instant, allowance: Span, is_remiss: bool, now: Instant) {
+        let Some(asked) = self.awaited.take_if(|asked| replied >= *asked || now.since(*asked) > allowance) else {
+            return;
+        };
+        self.loss -= self.loss.div_ceil(32);
+        if replied < asked || is_remiss {
+            self.waited = if self.is_missing() { self.waited(now) } else { self.waited + now.since(asked) };
+            (self.loss, self.missed_at) = (self.loss + ONE_MISS, now);
+        }
+    }
+
+    /// Forgets the time that this node has waited. The reason is not the member's, or the stall is over.
+    pub fn excuse(&mut self, now: Instant) {
+        (self.waited, self.awaited) = (Span::ZERO, None);
+        if self.is_missing() {
+            self.missed_at = now;
+        }
+    }
+
+    pub fn answered(&self) -> Instant {
+        self.answered
+    }
+
+    pub fn asked(&self) -> Instant {
+        self.asked
+    }
+
+    /// For how long the member has kept this node waiting in this stall.
+    pub fn waited(&self, now: Instant) -> Span {
+        self.waited + if self.is_missing() { now.since(self.missed_at) } else { Span::ZERO }
+    }
+
+    /// Whether it has missed a request and not answered that or a later one.
+    pub fn is_missing(&self) -> bool {
+        self.answered < self.first_asked && self.first_asked < self.missed_at
+    }
+
+    /// Whether that request is older than `time`.
+    pub fn is_overdue(&self, time: Span, now: Instant) -> bool {
+        self.is_missing() && now.since(self.first_asked) > time
+    }
+
+    pub fn has_missed_within(&self, time: Span, now: Instant) -> bool {
+        self.is_missing() || now.since(self.missed_at) < time
+    }
+
+    /// Its recent misses. Each judged request takes 1/32 off.
+    pub fn loss(&self) -> u32 {
+        self.loss
+    }
+
+    pub fn is_evidently_faulty(&self) -> bool {
+        self.loss >= EVIDENT
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ALLOWANCE: Span = Span::from_millis(50);
+
+    fn at(ms: u64) -> Instant {
+        Instant(0) + Span::from_millis(ms)
+    }
+
+    /// Asks every 200 ms from second 1 on, and gets the answers that `pattern` marks with an x.
+    fn after(pattern: &str) -> (Responses, Instant) {
+        let (mut responses, mut now, mut replied) = (Responses::default(), at(1000), at(0));
+        for answer in pattern.chars() {
+            responses.on_request(now);
+            if answer == 'x' {
+                replied = now;
+                responses.on_answer(now);
+            }
+            now = now + Span::from_millis(200);
+            responses.judge(replied, ALLOWANCE, false, now);
+        }
+        (responses, now)
+    }
+
+    #[test]
+    fn silence_and_loss_both_count_as_waiting() {
+        for (pattern, ms) in [("xxxx", 0), ("x...", 600), ("..x.x", 600)] {
+            let (responses, now) = after(pattern);
+            assert_eq!(responses.waited(now), Span::from_millis(ms), "{pattern}");
+        }
+    }
+
+    #[test]
+    fn a_reply_that_is_still_on_a_long_path_is_no_miss() {
+        let mut responses = Responses::default();
+        responses.on_request(at(1000));
+        responses.judge(at(0), Span::from_millis(500), false, at(1200));
+        responses.judge(at(1000), Span::from_millis(500), false, at(1400));
+        assert_eq!((responses.loss(), responses.waited(at(1400))), (0, Span::ZERO));
+    }
+
+    #[test]
+    fn six_misses_are_evident_and_answers_erase_them() {
+        assert_eq!([".....", "......"].map(|pattern| after(pattern).0.is_evidently_faulty()), [false, true]);
+        assert_eq!(after(&["......", &"x".repeat(400)].concat()).0.loss(), 0);
+    }
+}

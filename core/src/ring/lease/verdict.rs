@@ -1,0 +1,171 @@
+//! The decisions about members, as pure functions of the evidence.
+//!
+//! A member is removed when the promise to it runs out, so the main decision is how far an answer extends that promise.
+//! A stall has one clock, which starts at the last token visit. The member that causes it must be out one failure
+//! timeout later, however often it answers meanwhile. Any other member needs as much time as corosync would give it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evensong_proto::ids::NodeId;
+
+use crate::ring::terms::Terms;
+use crate::time::{Instant, Span};
+
+/// The promise to a suspect. It spans several status requests, and fits into the 2 s that a removal may take.
+const SHORT_PROMISE: Span = Span::from_millis(1200);
+/// A member that has kept this node waiting for less is no suspect.
+const SUSPECT_AFTER: Span = Span::from_millis(300);
+
+/// What a member has to do with the current stall.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Trust {
+    /// Nothing, as far as is known.
+    #[default]
+    Clear,
+    /// It may be the cause, but answers now or is not the likeliest one.
+    Doubted,
+    /// It is the likeliest cause, and still misses requests.
+    Failing,
+}
+
+/// What this node knows of a member during a stall.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Evidence {
+    /// For how long it has kept this node waiting, and the longest such time of any member.
+    pub waited: Span,
+    pub worst: Span,
+    pub has_missed_lately: bool,
+    /// It reports that it waits for a member itself.
+    pub is_waiting: bool,
+    /// Another member is being removed, which explains the stall.
+    pub is_explained: bool,
+}
+
+/// Whether the longest wait for any member makes that one a suspect.
+pub fn has_suspect(worst: Span) -> bool {
+    worst >= SUSPECT_AFTER
+}
+
+pub fn trust(evidence: Evidence) -> Trust {
+    let Evidence { waited, worst, has_missed_lately, is_waiting, is_explained } = evidence;
+    match has_suspect(worst) {
+        // The fault is between two other members, and either can be the cause.
+        false if is_waiting => Trust::Doubted,
+        true if waited >= worst * 3 / 4 && has_missed_lately && !is_explained => Trust::Failing,
+        true if waited >= worst / 2 => Trust::Doubted,
+        _ => Trust::Clear,
+    }
+}
+
+/// The times on which the promise for an answer depends.
+#[derive(Clone, Copy, Debug)]
+pub struct Answer {
+    /// When this node sent what the member has answered, and when the answer arrived.
+    pub proof: Instant,
+    pub now: Instant,
+    pub stall_began: Instant,
+    /// The end of the last promise that the member got without any doubt.
+    pub term: Instant,
+    /// What a long path and the rare requests of a large ring add to the time between two answers.
+    pub delay: Span,
+}
+
+/// The end of the promise that an answer earns.
+pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
+    let Answer { proof, now, stall_began, term, delay } = answer;
+    let short = (SHORT_PROMISE + delay * 2).min(terms.promise());
+    match trust {
+        // The margins let a link that recovers at the last moment pass the token.
+        Trust::Failing => (proof + short).min(term + terms.margin() * 2),
+        Trust::Doubted => now + short,
+        Trust::Clear => {
+            // corosync waits for the token, and then gathers in rounds of 6/11 of the timeout. A node that is heard in
+            // one round stays until the end of the next.
+            let round = terms.timeout * 6 / 11;
+            let rounds = now.since(stall_began + (terms.timeout - round)).0.div_ceil(round.0);
+            (stall_began + terms.promise() + round * rounds).clamp(now + short, now + terms.promise())
+        }
+    }
+}
+
+/// The nodes whose measure is more than `factor` times the median, worst first. What all share singles out nobody.
+pub fn outliers(mut measures: Vec<(Span, NodeId)>, factor: u64) -> Vec<NodeId> {
+    measures.sort_unstable();
+    let Some(&(median, _)) = measures.get(measures.len().saturating_sub(1) / 2) else { return Vec::new() };
+    measures.into_iter().rev().take_while(|(measure, _)| *measure > median * factor).map(|(_, node)| node).collect()
+}
+
+/// The nodes to give up so that no conflict remains, each with one of its opponents. The first is the one with the most
+/// conflicts, then with the highest `loss` towards this node, then with the highest id.
+pub fn losers(
+    pairs: impl IntoIterator<Item = (NodeId, NodeId)>,
+    loss: impl Fn(NodeId) -> u32,
+) -> Vec<(NodeId, NodeId)> {
+    let mut opponents: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
+    for (one, other) in pairs {
+        opponents.entry(one).or_default().insert(other);
+        opponents.entry(other).or_default().insert(one);
+    }
+    let mut losers = Vec::new();
+    while let Some((node, others)) = opponents.iter().max_by_key(|(node, others)| (others.len(), loss(**node), **node))
+    {
+        let (node, Some(opponent)) = (*node, others.first().copied()) else { break };
+        losers.push((node, opponent));
+        opponents.remove(&node);
+        opponents.values_mut().for_each(|others| _ = others.remove(&node));
+    }
+    losers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn loser_ids(pairs: &[(u32, u32)], lossy: u32, misses: u32) -> Vec<u32> {
+        let pairs = pairs.iter().map(|(one, other)| (NodeId(*one), NodeId(*other)));
+        losers(pairs, |node| if node.0 == lossy { misses } else { 0 }).iter().map(|(node, _)| node.0).collect()
+    }
+
+    #[test]
+    fn conflicts_count_first_then_misses_then_the_id() {
+        assert_eq!(loser_ids(&[(1, 2), (3, 1)], 3, 50), [1]);
+        assert_eq!(loser_ids(&[(1, 2), (2, 1)], 1, 1), [1]);
+        assert_eq!(loser_ids(&[(1, 2)], 1, 0), [2]);
+        assert_eq!(loser_ids(&[(1, 2), (3, 4)], 0, 0), [4, 2]);
+    }
+
+    /// The end of the promise for an answer `ms` into a stall, with a timeout of 11 s and a promise of 11.3 s.
+    fn end(trust: Trust, ms: u64) -> u64 {
+        let terms = Terms { timeout: Span::from_millis(11_000), stall_limit: Span::from_millis(11_000) };
+        let (stall_began, delay) = (Instant(0), Span::ZERO);
+        let (now, term) = (stall_began + Span::from_millis(ms), stall_began + terms.promise());
+        promise_end(trust, Answer { proof: now, now, stall_began, term, delay }, terms).since(stall_began).as_millis()
+    }
+
+    #[test]
+    fn a_failing_member_cannot_outlast_the_clock_of_the_stall() {
+        assert_eq!([1000, 10_000, 11_000, 30_000].map(|ms| end(Trust::Failing, ms)), [2200, 11_200, 11_700, 11_700]);
+    }
+
+    #[test]
+    fn a_clear_member_gets_the_rounds_of_corosync() {
+        assert_eq!([1000, 5000, 6100, 11_000].map(|ms| end(Trust::Clear, ms)), [11_300, 11_300, 17_300, 17_300]);
+    }
+
+    #[test]
+    fn only_the_likeliest_cause_is_failing() {
+        let of = |waited, is_explained| {
+            let [waited, worst] = [waited, 4000].map(Span::from_millis);
+            trust(Evidence { waited, worst, has_missed_lately: true, is_waiting: true, is_explained })
+        };
+        assert_eq!([4000, 2500, 1000].map(|ms| of(ms, false)), [Trust::Failing, Trust::Doubted, Trust::Clear]);
+        assert_eq!(of(4000, true), Trust::Doubted);
+        assert_eq!(trust(Evidence { is_waiting: true, ..Evidence::default() }), Trust::Doubted);
+    }
+
+    #[test]
+    fn a_shared_outage_has_no_outlier() {
+        let of = |times: [u64; 2]| outliers(vec![(Span(times[0]), NodeId(2)), (Span(times[1]), NodeId(3))], 2);
+        assert_eq!([[0, 5], [5, 6], [0, 0]].map(of), [vec![NodeId(3)], vec![], vec![]]);
+    }
+}
