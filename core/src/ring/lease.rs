@@ -60,7 +60,9 @@ use crate::wire::status::{flag, Body, Incarnation, Mark, Status, StatusFrame};
 /// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
 const HANDSHAKE: u8 = 3;
 /// The time to agree on a merged ring, beyond four join intervals.
-const MERGE_PATIENCE: Span = Span::from_millis(1000);
+const MERGE_PATIENCE: Span = Span::from_millis(1200);
+/// A candidate's promise to its hosts. It must run out within that time if the candidate chooses between them.
+const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 
 /// The lease protocol of one node.
 #[derive(Debug)]
@@ -119,6 +121,8 @@ impl Supervisor {
         let is_majority =
             self.position.members.len() > 1 && self.rule.is_majority(self.position.members.iter().copied());
         self.position.protected = self.negotiation.trusted && is_majority;
+        let lacks_quorum = self.rule.quorate_ring.as_ref().is_some_and(Vec::is_empty);
+        self.admission.is_strict = self.position.protected && !lacks_quorum;
     }
 
     /// Takes the state of the service synchronization.
@@ -270,9 +274,11 @@ impl Supervisor {
 
     /// The members to propose in a closed gather, sorted.
     pub fn proposal(&self, me: NodeId) -> Vec<NodeId> {
-        if let Some(merge) = &self.admission.merge {
-            return merge.members.clone();
-        }
+        self.admission.merge.as_ref().map_or_else(|| self.remaining(me), |merge| merge.members.clone())
+    }
+
+    /// This node and the members that it has not given up, sorted.
+    fn remaining(&self, me: NodeId) -> Vec<NodeId> {
         let mut members = self.monitor.leases.nodes(|member| member.rejected.is_none());
         members.insert(members.partition_point(|node| *node < me), me);
         members
@@ -327,7 +333,7 @@ impl Supervisor {
     fn role(&self, now: Instant) -> u16 {
         match self.position.protected {
             true => flag::PROTECTED,
-            false if self.negotiation.trusted && self.admission.host(now).is_some() => flag::CANDIDATE,
+            false if self.negotiation.trusted && self.admission.is_candidate(now) => flag::CANDIDATE,
             false => 0,
         }
     }
@@ -363,7 +369,7 @@ impl Supervisor {
         };
         self.monitor.leases.get_mut(from).into_iter().for_each(|member| member.joined_at = now);
         self.admission.on_mark(from, mark, now);
-        if sender == Sender::Foreign && self.accept_invitation(join, mark, call.env) {
+        if sender == Sender::Foreign && self.accept_invitation(join, mark, call) {
             return Route::Closed;
         }
         let route = self.position.route_join(sender, mark, self.role(now));
@@ -395,7 +401,11 @@ impl Supervisor {
             return true;
         }
         let sender = if self.watches(from) { Sender::Former } else { Sender::Foreign };
-        let route = self.position.route_traffic(sender, has_role, self.role(call.env.now));
+        let is_checked = has_role.is_none() || self.position.open || self.admission.may_merge(from, call.env.now);
+        let route = match self.position.route_traffic(sender, has_role, self.role(call.env.now)) {
+            Route::Open if !is_checked => Route::Probe,
+            route => route,
+        };
         if route == Route::Probe {
             self.probe(from, call);
         }
@@ -413,14 +423,17 @@ impl Supervisor {
         }
     }
 
-    /// Whether a foreign node's join proposes a ring that this node has asked for.
-    fn accept_invitation(&mut self, join: &Join, mark: Option<Mark>, env: &Env) -> bool {
-        let is_invited = mark.is_some_and(|mark| mark.has(flag::PROTECTED) && mark.has(flag::CLOSED))
-            && self.position.members.iter().all(|node| join.proc.contains(node));
-        let accepts = is_invited && self.is_available() && self.admission.is_accepted_by(join.from, env.now);
+    /// Whether a foreign node's join invites this node to a protected ring. It leaves the members that are not invited.
+    fn accept_invitation(&mut self, join: &Join, mark: Option<Mark>, call: &mut Call<'_>) -> bool {
+        let Env { me, now, .. } = *call.env;
+        let is_invited =
+            mark.is_some_and(|it| it.has(flag::PROTECTED) && it.has(flag::CLOSED)) && join.proc.contains(&me);
+        let accepts = is_invited && self.is_available() && self.admission.is_in_contact(join.from, now);
         if accepts {
             self.position.open = false;
-            self.admission.begin_merge(join.proc.clone(), None, env.now);
+            self.monitor.reject_all(|node| !join.proc.contains(&node), Cause::Omitted, now, call.outputs);
+            self.report_news(call);
+            self.admission.begin_merge(join.proc.clone(), None, now);
         }
         accepts
     }
@@ -438,15 +451,21 @@ impl Supervisor {
     /// Takes the closed join of a member or guest.
     fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
         let (env, members) = (call.env, self.position.members.clone());
-        let is_guest = |node: &&NodeId| !members.contains(node);
-        if self.admission.merge.as_ref().is_some_and(|merge| merge.members != join.proc) {
-            self.abort_merge(env);
-        } else if !self.position.is_forming()
-            && join.proc.len() > members.len()
-            && members.iter().all(|node| join.proc.contains(node))
-            && join.proc.iter().filter(is_guest).all(|node| self.admission.is_in_contact(*node, env.now))
-        {
-            self.admission.begin_merge(join.proc.clone(), None, env.now);
+        let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
+        let is_guest = |node: &&NodeId| !remaining.contains(node);
+        let is_welcome = |node: &NodeId| !self.watches(*node) && self.admission.is_in_contact(*node, env.now);
+        match &self.admission.merge {
+            // The other members propose a ring without guests until they have the first one's join.
+            Some(_) if is_rescue && remaining.first() == Some(&env.me) => {}
+            Some(merge) if merge.members != join.proc => self.abort_merge(env),
+            None if (!self.position.is_forming() || is_rescue)
+                && join.proc.len() > remaining.len()
+                && remaining.iter().all(|node| join.proc.contains(node))
+                && join.proc.iter().filter(is_guest).all(is_welcome) =>
+            {
+                self.admission.begin_merge(join.proc.clone(), None, env.now);
+            }
+            _ => {}
         }
         // Its sender has abandoned the watched ring without a token, so nobody has installed that.
         if self.position.is_forming() && mark.ring_seq < self.position.ring.seq {
@@ -524,7 +543,7 @@ impl Supervisor {
             }
             Receipt::Fresh(sent) => {
                 let answers = sent > answered && self.monitor.tolerates(now.since(sent), &self.exchange);
-                demand = self.on_foreign_status(from, run, status, answers, call).or(demand)
+                demand = self.on_foreign_status(from, run, status, (sent, answers), call).or(demand)
             }
         }
         if replies > 0 {
@@ -578,7 +597,7 @@ impl Supervisor {
         from: NodeId,
         run: Incarnation,
         status: Status,
-        answers: bool,
+        (sent, answers): (Instant, bool),
         call: &mut Call<'_>,
     ) -> Option<Demand> {
         let (env, now) = (call.env, call.env.now);
@@ -589,6 +608,13 @@ impl Supervisor {
             !status.members.is_empty() && !status.members.iter().any(|node| self.position.members.contains(node));
         let is_host = status.flags & flag::PROTECTED != 0;
         call.outputs.extend(self.admission.compare_config(from, &status, env.config_version));
+        if is_host && answers {
+            self.vouch_for(from, now);
+        }
+        if self.position.protected {
+            self.monitor.leases.borrow(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
+            self.admission.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
+        }
         let raised = self.admission.on_status(from, run, status, answers, now);
         if is_host || self.role(now) != 0 {
             self.admission.poll(from, None, now);
@@ -606,6 +632,15 @@ impl Supervisor {
             }
         }
         (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
+    }
+
+    /// Promises a host to be quorate in no ring without it. If that host loses a member, it can then keep its quorum
+    /// until this node has replaced that member.
+    fn vouch_for(&mut self, host: NodeId, now: Instant) {
+        let is_left_out = self.admission.merge.is_some() && !self.admission.is_merging(host);
+        if !is_left_out && !self.rule.could_be_quorate(&self.position.members) {
+            self.monitor.leases.promises.lend(host, now + CANDIDATE_PROMISE, now);
+        }
     }
 
     /// Whether this node can tell the representative of a protected ring that all its members are ready.
@@ -629,10 +664,29 @@ impl Supervisor {
         if !self.position.protected || self.position.members.first() != Some(&env.me) || !is_stable {
             return None;
         }
-        let guests = Some(self.admission.select(waited, env.now)).filter(|guests| !guests.is_empty())?;
-        let patience = Span(MERGE_PATIENCE.0 + 4 * env.config.join.0 + env.config.send_join.0 + env.join_round().0);
-        self.admission.begin_merge([guests, self.position.members.clone()].concat(), Some(patience), env.now);
-        Some(Demand::Gather)
+        let guests = self.admission.select(&self.position.members, waited, env.now);
+        (!guests.is_empty()).then(|| self.propose_merge([guests, self.position.members.clone()].concat(), env))
+    }
+
+    fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
+        let patience = MERGE_PATIENCE + env.config.join * 4 + env.config.send_join + env.join_round();
+        self.admission.begin_merge(members, Some(patience), env.now);
+        Demand::Gather
+    }
+
+    /// Whether the members that remain of a protected ring are no majority.
+    fn is_losing_majority(&self, me: NodeId) -> bool {
+        self.position.protected && self.is_closed() && !self.rule.is_majority(self.remaining(me))
+    }
+
+    /// The first of those members replaces the missing votes by candidates, so that no ring without quorum comes between.
+    fn rescue(&mut self, env: &Env) {
+        let hosts = self.remaining(env.me);
+        let guests = self.admission.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
+        let members = Vec::from_iter(guests.chain(hosts.iter().copied()));
+        if hosts.first() == Some(&env.me) && self.rule.is_majority(members.iter().copied()) {
+            self.propose_merge(members, env);
+        }
     }
 
     /// Asks a node for its status.
@@ -646,9 +700,7 @@ impl Supervisor {
         let (env, now, contact, leases) = (call.env, call.env.now, self.exchange.contact(to), &self.monitor.leases);
         let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
         let full_size = !is_member && self.admission.full_size.contains(&to);
-        let is_ready = self.position.protected
-            && !self.position.is_forming()
-            && self.admission.remaining(to, now) == Some(Span(0));
+        let is_ready = !self.position.is_forming() && self.admission.remaining(to, now) == Some(Span::ZERO);
         let flags = [
             (flag::SETTLED, self.position.phase == Phase::Settled),
             (flag::READY, is_ready || self.admission.is_merging(to)),
@@ -693,6 +745,9 @@ impl Supervisor {
     fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (is_urgent, env) = (self.monitor.take_news()?, call.env);
         self.abort_merge(env);
+        if self.is_losing_majority(env.me) {
+            self.rescue(env);
+        }
         if is_urgent {
             self.poll_members(true, call);
         }
@@ -737,13 +792,6 @@ impl Supervisor {
             for member in self.admission.unheard(&self.position.members, now).into_iter().filter(|it| *it != env.me) {
                 self.request_status(member, call);
             }
-        }
-        if self.admission.is_kept_waiting(now)
-            && self.position.members.len() > 1
-            && self.is_available()
-            && self.resign(call)
-        {
-            return Some(Demand::Gather);
         }
         self.admit(true, env)
     }

@@ -1,15 +1,18 @@
-//! The check that foreign nodes pass before they join a ring with a majority.
+//! The check that foreign nodes pass before they join a ring.
 //!
-//! Such a ring is protected: it ignores their joins and keeps running. Each member exchanges status frames with the
-//! candidate and tells it when the contact has lasted for its probation. When all have, the candidate tells the
+//! A ring with a majority is protected: it ignores their joins and keeps running. Each member exchanges status frames
+//! with the candidate and tells it when the contact has lasted long enough. When all have, the candidate tells the
 //! representative, which proposes the merged ring. A merge that does not form promptly is abandoned as a whole.
+//!
+//! A ring that is about to lose its majority takes every candidate that reaches its remaining members, in the same
+//! change. Rings without a majority merge in an open gather, once any two of their nodes have passed the check.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::position::{Phase, Position};
-use super::quarantine::Quarantine;
+use super::quarantine::{Quarantine, SHORT_WAIT};
 use crate::config::DataPath;
 use crate::health::Fault;
 use crate::observation::{Departure, Observation};
@@ -31,7 +34,9 @@ const PERIODS_MAX: u64 = 32;
 const INTEREST: Span = Span::from_millis(3000);
 /// How long its flags are remembered.
 const MEMORY: Span = Span::from_millis(10_000);
-/// An accepted candidate waits this long for the other members of its ring, and then leaves them.
+/// An accepted candidate waits this long for a member of its ring that does not reach all hosts.
+const COMPANION_WAIT: Span = Span::from_millis(800);
+/// The time after which a node that runs and stays outside is reported.
 const PATIENCE: Span = Span::from_millis(2000);
 
 /// A node outside the ring.
@@ -40,6 +45,10 @@ struct Foreign {
     incarnation: Incarnation,
     /// The start of unbroken two-way contact, and its last proof.
     contact: Option<(Instant, Instant)>,
+    /// Since when every request has been answered.
+    steady_since: Instant,
+    /// Since when it says that all members have accepted it.
+    accepted_since: Instant,
     /// The same for signs that it runs, and whether the lack of contact has been logged since.
     running: Option<(Instant, Instant)>,
     reported: bool,
@@ -112,8 +121,8 @@ pub struct Admission {
     pub full_size: BTreeSet<NodeId>,
     pub merge: Option<Merge>,
     pub timer: Timer,
-    /// Since when this node has been accepted by a ring.
-    accepted_since: Option<Instant>,
+    /// This node's ring has quorum to defend, so that a node which has used up its budget must wait long.
+    pub is_strict: bool,
     /// It has been on a ring with others.
     has_merged: bool,
     /// A higher `config_version` of the first ring that it tried to join.
@@ -212,7 +221,14 @@ impl Admission {
         if status.members.is_empty() {
             foreign.contact = None;
         } else if answers {
+            let is_steady = |(_, last): (Instant, Instant)| now.since(last) <= PERIOD * 3 / 2 + foreign.slack;
+            if since.is_none() || !foreign.contact.is_some_and(is_steady) {
+                foreign.steady_since = now;
+            }
             foreign.contact = Some((since.unwrap_or(now), now));
+        }
+        if raised & flag::ACCEPTED != 0 {
+            foreign.accepted_since = now;
         }
         (foreign.incarnation, foreign.flags, foreign.flags_at) = (run, status.flags, now);
         (foreign.members, foreign.hears) = (status.members, status.hears);
@@ -249,24 +265,42 @@ impl Admission {
         self.foreign.iter().find(|(_, foreign)| foreign.says(flag::PROTECTED, now)).map(|(node, _)| *node)
     }
 
+    /// Whether this node has contact with all members of a protected ring, so that it will be admitted.
+    pub fn is_candidate(&self, now: Instant) -> bool {
+        self.host(now).is_some_and(|host| self.ring_of(host).iter().all(|node| self.is_in_contact(*node, now)))
+    }
+
+    /// Whether a node and this one have passed each other's check, or need none.
+    pub fn may_merge(&self, node: NodeId, now: Instant) -> bool {
+        let is_ready = self.foreign.get(&node).is_some_and(|foreign| foreign.says(flag::READY, now));
+        self.quarantine.wait(node) == Span::ZERO || is_ready && self.remaining(node, now) == Some(Span::ZERO)
+    }
+
     /// Whether the node would ignore a join, as far as is known.
     pub fn ignores_joins(&self, node: NodeId, now: Instant) -> bool {
         let ignores = |foreign: &Foreign| foreign.flags & (flag::PROTECTED | flag::CANDIDATE) != 0;
         self.foreign.get(&node).is_some_and(|foreign| ignores(foreign) && now.since(foreign.flags_at) < MEMORY)
     }
 
+    /// The contact that a node needs. The members of a ring join together, so the most trusted one decides.
+    fn wait(&self, node: NodeId) -> Span {
+        let own = self.quarantine.wait(node);
+        let least = self.ring_of(node).iter().map(|other| self.quarantine.wait(*other)).fold(own, Span::min);
+        least.min(if self.is_strict { own } else { SHORT_WAIT })
+    }
+
     /// The rest of a candidate's probation; `None` without contact.
     pub fn remaining(&self, node: NodeId, now: Instant) -> Option<Span> {
         let foreign = self.foreign.get(&node)?;
-        Some(foreign.contact_since(now)?.after(self.quarantine.wait(node)).since(now))
+        let wait = self.wait(node);
+        Some((foreign.contact_since(now)? + wait).max(foreign.steady_since + wait.min(SHORT_WAIT)).since(now))
     }
 
     /// The nodes on probation that are known to run, with the contact that they still need.
     pub fn on_probation(&self, now: Instant) -> Vec<(NodeId, Span)> {
         let running = self.foreign.iter().filter(|(_, foreign)| now < foreign.flags_at.after(MEMORY));
-        let needed = |(node, _): (&NodeId, &Foreign)| {
-            (*node, self.remaining(*node, now).unwrap_or_else(|| self.quarantine.wait(*node)))
-        };
+        let needed =
+            |(node, _): (&NodeId, &Foreign)| (*node, self.remaining(*node, now).unwrap_or_else(|| self.wait(*node)));
         running.map(needed).filter(|(_, time)| time.0 > 0).collect()
     }
 
@@ -299,7 +333,7 @@ impl Admission {
     /// The nodes in contact that stay outside although their probation is over.
     fn kept_apart(&self, now: Instant) -> Vec<NodeId> {
         let is_apart = |(node, foreign): &(&NodeId, &Foreign)| {
-            let due = |since: Instant| since.after(self.quarantine.wait(**node)).after(PATIENCE);
+            let due = |since: Instant| since.after(self.wait(**node)).after(PATIENCE);
             foreign.contact_since(now).is_some_and(|since| due(since) < now)
         };
         self.foreign.iter().filter(is_apart).map(|(node, _)| *node).collect()
@@ -337,39 +371,62 @@ impl Admission {
         is_ready(&host) && self.ring_of(host).iter().all(is_ready)
     }
 
-    /// Whether a ring has accepted this node long ago, and still has not admitted it.
-    pub fn is_kept_waiting(&mut self, now: Instant) -> bool {
-        let represents = |node: &&NodeId| self.ring_of(**node).first() == Some(*node);
-        let accepted = self.foreign.keys().filter(represents).any(|node| self.is_accepted_by(*node, now));
-        self.accepted_since = accepted.then(|| self.accepted_since.unwrap_or(now));
-        self.accepted_since.is_some_and(|since| now.since(since) >= PATIENCE)
+    fn hears_all(&self, node: NodeId, others: &[NodeId], now: Instant) -> bool {
+        let hears = |foreign: &Foreign| others.iter().all(|other| foreign.hears.binary_search(other).is_ok());
+        self.is_in_contact(node, now) && self.foreign.get(&node).is_some_and(hears)
     }
 
-    /// The nodes to admit: whole rings of accepted candidates that all hear each other. Unless they have `waited`, none
-    /// while another candidate is about to be accepted.
-    pub fn select(&self, waited: bool, now: Instant) -> Vec<NodeId> {
-        let accepted = |node: &NodeId| {
-            let ready = self.remaining(*node, now) == Some(Span(0));
-            self.foreign.get(node).filter(|foreign| ready && foreign.says(flag::ACCEPTED, now))
+    /// Whether two candidates can be on one ring.
+    fn are_connected(&self, one: NodeId, other: NodeId, now: Instant) -> bool {
+        self.ring_of(one).contains(&other) || self.hears_all(one, &[other], now) && self.hears_all(other, &[one], now)
+    }
+
+    /// The members of a foreign ring to admit to these `hosts`. They wait for each other, because clients must not see
+    /// nodes part that belong together. A member that does not reach all hosts is left behind.
+    fn accepted_of(&self, ring: &[NodeId], hosts: &[NodeId], now: Instant) -> Vec<NodeId> {
+        let is_accepted = |node: &NodeId| {
+            let says_so = |foreign: &Foreign| foreign.says(flag::ACCEPTED, now) && foreign.members == ring;
+            self.remaining(*node, now) == Some(Span::ZERO) && self.foreign.get(node).is_some_and(says_so)
         };
+        let (accepted, others): (Vec<NodeId>, Vec<NodeId>) = ring.iter().partition(|node| is_accepted(node));
+        let has_waited = accepted.iter().all(|node| now.since(self.foreign[node].accepted_since) >= COMPANION_WAIT);
+        let is_complete = others.iter().all(|node| has_waited && !self.hears_all(*node, hosts, now));
+        if is_complete {
+            accepted
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// The nodes to admit: accepted candidates that all hear each other. Unless they have `waited`, none while another
+    /// candidate is about to be accepted.
+    pub fn select(&self, hosts: &[NodeId], waited: bool, now: Instant) -> Vec<NodeId> {
+        let accepted = self.foreign.values().filter(|foreign| foreign.says(flag::ACCEPTED, now));
         let mut guests: Vec<NodeId> = Vec::new();
-        for (first, Foreign { members, .. }) in &self.foreign {
-            let fits = |node: &NodeId| {
-                let hears = |one: &NodeId, other: &NodeId| self.foreign[one].hears.binary_search(other).is_ok();
-                accepted(node).is_some_and(|foreign| foreign.members == *members)
-                    && guests.iter().all(|guest| hears(node, guest) && hears(guest, node))
-            };
-            if members.first() == Some(first) && members.iter().all(fits) {
+        for ring in BTreeSet::from_iter(accepted.map(|foreign| &foreign.members)) {
+            let group = self.accepted_of(ring, hosts, now);
+            if group.iter().all(|node| guests.iter().all(|guest| self.are_connected(*node, *guest, now))) {
                 // A node with a record comes alone, so that a failure is charged to no other.
-                if members.iter().any(|node| self.quarantine.wait(*node) > Span::ZERO) {
-                    return members.clone();
+                if group.iter().any(|node| self.wait(*node) > Span::ZERO) {
+                    return group;
                 }
-                guests.extend(members);
+                guests.extend(group);
             }
         }
         let is_new = |foreign: &Foreign| foreign.contact_since(now).is_some_and(|since| now.since(since) < PERIOD);
         if !waited && self.nodes(is_new).iter().any(|node| !guests.contains(node)) {
             guests.clear();
+        }
+        guests
+    }
+
+    /// The candidates that reach these `hosts` and each other, whatever they would have to wait for.
+    pub fn select_at_once(&self, hosts: &[NodeId], now: Instant) -> Vec<NodeId> {
+        let mut guests: Vec<NodeId> = Vec::new();
+        for node in self.foreign.keys().copied().filter(|node| self.hears_all(*node, hosts, now)) {
+            if guests.iter().all(|guest| self.are_connected(node, *guest, now)) {
+                guests.push(node);
+            }
         }
         guests
     }

@@ -54,6 +54,8 @@ pub struct Promises {
     made: BTreeMap<NodeId, Promise>,
     /// The end of the promise that the last token visit made. It is kept once, so that a visit takes constant time.
     by_token: Instant,
+    /// The promises that this node has made as a candidate of another ring. They are short, and never end early.
+    lent: BTreeMap<NodeId, Instant>,
     /// The end of the predecessor's promises, and their holders if those are known.
     inherited: (Instant, Option<Vec<NodeId>>),
     /// The ring that was adopted last, if it could be quorate. A promise to any other node would be false.
@@ -75,7 +77,7 @@ impl Promises {
 
     /// What a daemon inherits that replaces this one at `now`.
     pub fn bequest(&self, now: Instant) -> Inherited {
-        let valid = || self.made.iter().map(|(node, it)| (*node, self.end_of(it))).filter(|(_, end)| *end > now);
+        let valid = || self.ends().filter(|(_, end)| *end > now);
         let (inherited_until, inherited_holders) = self.inherited.clone();
         let earlier = if inherited_until > now { inherited_holders } else { Some(Vec::new()) };
         let holders = earlier.map(|earlier| earlier.into_iter().chain(valid().map(|(node, _)| node)));
@@ -117,6 +119,24 @@ impl Promises {
         *promise = Promise { until: promise.until.max(until), incarnation, ring_seq, ..*promise };
     }
 
+    /// Makes a promise to a member of the ring that this node wants to join.
+    pub fn lend(&mut self, host: NodeId, until: Instant, now: Instant) {
+        if self.may_promise(host) {
+            self.lent.retain(|_, until| *until > now);
+            self.lent.entry(host).and_modify(|end| *end = until.max(*end)).or_insert(until);
+        }
+    }
+
+    /// The end of that promise.
+    pub fn lent_until(&self, host: NodeId) -> Option<Instant> {
+        self.lent.get(&host).copied()
+    }
+
+    fn ends(&self) -> impl Iterator<Item = (NodeId, Instant)> + '_ {
+        let made = self.made.iter().map(|(node, promise)| (*node, self.end_of(promise)));
+        made.chain(self.lent.iter().map(|(node, until)| (*node, *until)))
+    }
+
     fn may_promise(&self, node: NodeId) -> bool {
         self.adopted.as_ref().is_none_or(|members| members.binary_search(&node).is_ok())
     }
@@ -148,8 +168,8 @@ impl Promises {
     }
 
     /// Until when the promises forbid a ring of these sorted `members`. The sorted `rivals` have given this node up.
-    pub fn bind_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
-        if self.made.is_empty() || !rule.could_be_quorate(members) {
+    fn bind_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
+        if !rule.could_be_quorate(members) {
             return Instant(0);
         }
         // If the rivals could be quorate too, neither side steps down, and each would wait for the other's
@@ -157,8 +177,7 @@ impl Promises {
         let is_rivalry = rule.could_be_quorate(rivals) && !rule.is_majority(members.iter().copied());
         let rivals = if is_rivalry { rivals } else { &[] };
         let binding = |node: &NodeId| members.binary_search(node).is_err() && rivals.binary_search(node).is_err();
-        let promises = self.made.iter().filter(|(node, _)| binding(node));
-        promises.map(|(_, promise)| self.end_of(promise)).max().unwrap_or_default()
+        self.ends().filter(|(node, _)| binding(node)).map(|(_, end)| end).max().unwrap_or_default()
     }
 
     /// Permits a ring of these sorted `members`, or says from when it will.

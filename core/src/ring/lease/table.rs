@@ -60,6 +60,8 @@ pub struct Leases {
     pub terms: Option<Terms>,
     members: BTreeMap<NodeId, Member>,
     pub promises: Promises,
+    /// Until when this node relies on the promises of candidates.
+    borrowed: BTreeMap<NodeId, Instant>,
     /// The last two token visits. [`Leases::update`] applies them to the members, so that a visit takes constant time.
     visit: Option<Instant>,
     renewed: Option<Instant>,
@@ -279,9 +281,10 @@ impl Leases {
         self.promise(node, now.min(member.responses.answered() + (terms.stall_limit - terms.timeout)));
     }
 
-    /// How long the promise to an active member lasts, from the arrival of its stamp.
+    /// How long the promise to an active member or a host lasts, from the arrival of its stamp.
     pub fn promise_since(&self, node: NodeId, echo: Echo) -> Span {
         let until = self.promises.until(node, echo.incarnation).filter(|_| self.is_active(node));
+        let until = until.or(self.promises.lent_until(node).filter(|_| self.get(node).is_none()));
         until.map_or(Span::ZERO, |until| until.since(echo.arrived))
     }
 
@@ -293,6 +296,14 @@ impl Leases {
             let lease = terms.lease_of(timeout.min(terms.longest_promise()));
             member.lease_until = member.lease_until.max(sent.after(lease));
         }
+    }
+
+    /// A candidate has received what this node `sent`, and its promise lasts for `time` from then.
+    pub fn borrow(&mut self, node: NodeId, sent: Instant, time: Span) {
+        let Some(terms) = self.terms else { return };
+        self.borrowed.retain(|_, until| *until > sent);
+        let until = self.borrowed.entry(node).or_default();
+        *until = (*until).max(sent + terms.lease_of(time));
     }
 
     /// Takes a sentinel's report of a stalled daemon. It postpones the removal up to the stall limit, and promises nothing.
@@ -374,13 +385,17 @@ impl Leases {
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
         let first_lapse = self.members.values().map(|member| Leases::lapses_at(member, terms)).min()?;
-        let mut lapses = Vec::from_iter(self.all().map(|(node, member)| (member.lease_until, node)));
+        let mut held = self.borrowed.clone();
+        for (node, member) in self.all() {
+            held.entry(node).and_modify(|until| *until = member.lease_until.max(*until)).or_insert(member.lease_until);
+        }
+        let mut lapses = Vec::from_iter(held.iter().map(|(node, until)| (*until, *node)));
         lapses.push((Instant(0), NodeId(0)));
         lapses.sort_unstable();
-        let mut votes = rule.sum(self.members.keys().copied().chain([me]));
+        let mut votes = rule.sum(held.keys().copied().chain([me]));
         let (outvoted, _) = lapses.into_iter().find(|(at, lost)| {
             votes -= rule.votes_of(*lost);
-            rule.is_outvoted(votes, |node| node == me || self.get(node).is_some_and(|it| it.lease_until > *at))
+            rule.is_outvoted(votes, |node| node == me || held.get(&node).is_some_and(|until| until > at))
         })?;
         Some(outvoted.max(first_lapse))
     }
