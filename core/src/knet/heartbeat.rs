@@ -5,6 +5,8 @@ use crate::time::{Instant, Span};
 
 /// Status frames that are closer than this belong to one delay of the token.
 const LATE_SERIES: Span = Span::from_millis(500);
+/// The longest interval between the pings to an unreachable peer in a small cluster.
+const SEARCH_INTERVAL: Span = Span::from_millis(1000);
 /// Shortest interval between timed pings.
 const SPACING: Span = Span::from_millis(10);
 /// Shortest time after which an answer is overdue.
@@ -166,6 +168,10 @@ impl Heartbeat {
         if self.overdue {
             // Repeated pings keep moderate loss from taking the link down.
             interval = interval.min(self.allowance().max(shortest));
+        }
+        if self.needed {
+            // With a long token timeout, the configured interval would delay the peer's return by many seconds.
+            interval = interval.min(SEARCH_INTERVAL + self.restraint.early);
         }
         if self.watched || (self.failing && self.pongs > 0) {
             interval = interval.min(shortest.max(Span(settings.ping_interval.0 / WATCH_RATE)));

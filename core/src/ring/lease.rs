@@ -25,6 +25,7 @@ mod stall;
 mod suspension;
 mod table;
 mod verdict;
+mod visits;
 
 use std::collections::BTreeMap;
 
@@ -51,11 +52,13 @@ use super::timer::Timer;
 use crate::config::{DataPath, Inherited, NodeConfig};
 use crate::health::{Fault, Standing};
 use crate::output::{LogLevel, Output};
+use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Body, Incarnation, Mark, Status, StatusFrame};
+use crate::wire::token::Token;
 
 /// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
 const HANDSHAKE: u8 = 3;
@@ -137,7 +140,7 @@ impl Supervisor {
         if self.position.gather(env.now) == Phase::Forming || self.position.open {
             self.abort_merge(env);
         }
-        (self.negotiation.agreement, self.monitor.gather_began) = (None, env.now);
+        self.negotiation.agreement = None;
     }
 
     /// A merge has failed. Its hosts blame the guests, unless a member or a classic daemon has interfered.
@@ -181,13 +184,24 @@ impl Supervisor {
         self.update_protection();
     }
 
-    /// A visit of the regular token that has `sent` frames. `progress`: its aru has advanced or is complete.
+    /// A visit of the regular token that has `sent` frames. This node has all frames up to `aru`.
+    /// `progress`: the token's aru has advanced or is complete.
     #[inline]
-    pub fn on_visit(&mut self, progress: bool, sent: u32, env: &Env, outputs: &mut Outputs) {
+    pub fn on_visit(
+        &mut self,
+        token: &mut Token,
+        aru: Seq,
+        progress: bool,
+        sent: u32,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) {
         let Some(terms) = self.negotiation.terms else { return };
         if self.negotiation.agreement.is_some() {
             self.watch(env, outputs);
         }
+        let is_productive = self.monitor.leases.on_visit(token, aru, env);
+        let progress = progress && is_productive;
         self.monitor.on_visit(terms, progress && self.position.phase == Phase::Settled, sent, env.now);
     }
 
@@ -236,6 +250,7 @@ impl Supervisor {
         }
         self.position.phase = Phase::Settled;
         self.monitor.suspension.on_synchronized();
+        self.monitor.leases.forget_borrowed();
         self.position.padding *= usize::from(!self.position.protected);
         if let Some(terms) = self.monitor.leases.terms {
             let former = self.monitor.leases.take_rejected();
@@ -367,7 +382,6 @@ impl Supervisor {
             None if self.admission.is_merging(from) => Sender::Guest,
             None => Sender::Foreign,
         };
-        self.monitor.leases.get_mut(from).into_iter().for_each(|member| member.joined_at = now);
         self.admission.on_mark(from, mark, now);
         if sender == Sender::Foreign && self.accept_invitation(join, mark, call) {
             return Route::Closed;
@@ -587,7 +601,7 @@ impl Supervisor {
             }
         }
         self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.position.members.contains(node)), now);
-        self.monitor.leases.reward(from, sent, self.exchange.contact(from).round_trip, now);
+        self.monitor.leases.reward(from, sent, self.exchange.contact(from).allowance(), now);
         let demand = is_news.then(|| self.check(call)).flatten();
         demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
     }

@@ -448,7 +448,8 @@ impl<M> Ring<M> {
             Some(suspicion) => return self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call)),
             None => {}
         }
-        self.membership.supervisor.on_visit(self.detector.progress_at() == env.now, sent, env, outputs);
+        let progress = self.detector.progress_at() == env.now;
+        self.membership.supervisor.on_visit(&mut token, self.ordering.aru(), progress, sent, env, outputs);
         token.token_seq = token.token_seq.next();
         if self.ordering.end_visit(&mut token, env) {
             self.ordering.install(self.membership.finish_recovery(env, outputs), env);

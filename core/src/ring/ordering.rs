@@ -209,6 +209,12 @@ impl<M> Ordering<M> {
         self.missing.len()
     }
 
+    /// This node has all frames of the current ring up to here.
+    #[inline]
+    pub fn aru(&self) -> Seq {
+        self.live().my_aru()
+    }
+
     /// Origin, frames and bytes of the entries after `seq`, newest first.
     pub fn received_after(&self, seq: Seq) -> impl Iterator<Item = (NodeId, u32, u64)> + '_ {
         let entries = self.live().entries().rev().take_while(move |entry| seq.is_before(entry.first));

@@ -8,7 +8,7 @@ const TICK_MAX: Span = Span::from_millis(200);
 const HOLD_MIN: Span = Span::from_millis(80);
 const MARGIN_MIN: Span = Span::from_millis(100);
 /// The most by which a promise exceeds the failure timeout, so that no gap is noticeably longer than on corosync.
-const GUARD_MAX: Span = Span::from_millis(300);
+const GUARD_MAX: Span = Span::from_millis(250);
 
 /// The timeouts that the members have agreed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

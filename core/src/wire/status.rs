@@ -39,6 +39,10 @@ pub mod flag {
     pub const CLOSED: u16 = 1 << 10;
     /// A member has kept the sender waiting in this stall.
     pub const WAITING: u16 = 1 << 11;
+    /// Two or more have.
+    pub const WAITING_FOR_MANY: u16 = 1 << 12;
+    /// The sender has given up a member for its stalls.
+    pub const ACCUSES: u16 = 1 << 13;
 }
 
 /// A random number that identifies one run of a daemon.

@@ -194,8 +194,8 @@ proptest! {
     }
 
     #[test]
-    fn the_relay_flag_round_trips(token in token()) {
-        let frame = Frame::Token(Token { relay: true, ..token });
+    fn the_relay_flag_and_the_withholder_round_trip(token in token(), relay: bool, withholder in 0_u32..3) {
+        let frame = Frame::Token(Token { relay, withholder: NodeId(withholder), ..token });
         for order in ORDERS {
             prop_assert_eq!(Frame::decode(&frame.encode(order)), Ok(frame.clone()));
         }

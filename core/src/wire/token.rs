@@ -15,8 +15,8 @@
 //! | 57 | 16 each | requests: ring id, seq |
 //!
 //! On a ring whose members all announce congestion control, 16 bytes of feedback may follow: the tag 0x45564c31,
-//! the node (0: none) and bytes of a [`Limit`], and the node with a light sender (0: none). While the ring relays, a further
-//! word with the value 1 follows.
+//! the node (0: none) and bytes of a [`Limit`], and the node with a light sender (0: none). A word of flags may follow:
+//! 1 while the ring relays, and 2 if a last word names a member of a leased ring whose visit has made no promise.
 //!
 //! Other bytes behind the requests are passed over, as the original does; a frame above 1500 bytes is
 //! refused, as its later versions do.
@@ -38,6 +38,8 @@ pub const TOKEN_FRAME_MAX: usize = 1500;
 const _: () = assert!(HEADER + RING_ID + 8 * 4 == TOKEN && TOKEN + RTR_MAX * RTR_ENTRY <= TOKEN_FRAME_MAX);
 
 const FEEDBACK_TAG: u32 = 0x4556_4c31;
+const RELAY: u32 = 1;
+const WITHHELD: u32 = 2;
 
 /// The lowest window that a member asks for because a queue on the way to it overflows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,11 +50,13 @@ pub struct Limit {
     pub bytes: u32,
 }
 
-fn read_feedback(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId, bool)> {
+fn read_feedback(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId, bool, NodeId)> {
     let mut field = || reader.u32("feedback").ok();
     field().filter(|tag| *tag == FEEDBACK_TAG)?;
-    let limit = Limit { node: NodeId(field()?), bytes: field()? };
-    Some(((limit.node != NodeId(0)).then_some(limit), NodeId(field()?), field() == Some(1)))
+    let (limit, light) = (Limit { node: NodeId(field()?), bytes: field()? }, NodeId(field()?));
+    let flags = field().filter(|flags| *flags <= RELAY | WITHHELD).unwrap_or(0);
+    let withholder = NodeId(field().filter(|_| flags & WITHHELD != 0).unwrap_or(0));
+    Some(((limit.node != NodeId(0)).then_some(limit), light, flags & RELAY != 0, withholder))
 }
 
 /// The circulating right to send.
@@ -82,6 +86,8 @@ pub struct Token {
     pub light: NodeId,
     /// Likewise: large visits are relayed.
     pub relay: bool,
+    /// Likewise: the last member that has made no promise at its latest visit; 0 if all have.
+    pub withholder: NodeId,
 }
 
 impl Token {
@@ -100,6 +106,7 @@ impl Token {
             limit: None,
             light: NodeId(0),
             relay: false,
+            withholder: NodeId(0),
         }
     }
 
@@ -122,15 +129,19 @@ impl Token {
             write_ring(&mut writer, *ring);
             writer.u32(seq.0);
         }
-        if self.limit.is_some() || self.light != NodeId(0) || self.relay {
+        let is_withheld = self.withholder != NodeId(0);
+        if self.limit.is_some() || self.light != NodeId(0) || self.relay || is_withheld {
             let limit = self.limit.unwrap_or(Limit { node: NodeId(0), bytes: 0 });
             writer.u32(FEEDBACK_TAG);
             writer.u32(limit.node.0);
             writer.u32(limit.bytes);
             writer.u32(self.light.0);
         }
-        if self.relay {
-            writer.u32(1);
+        if self.relay || is_withheld {
+            writer.u32(if self.relay { RELAY } else { 0 } | if is_withheld { WITHHELD } else { 0 });
+        }
+        if is_withheld {
+            writer.u32(self.withholder.0);
         }
     }
 
@@ -154,7 +165,7 @@ impl Token {
         for _ in 0..count {
             rtr.push((read_ring(&mut reader)?, Seq(reader.u32("rtr_list.seq")?)));
         }
-        let (limit, light, relay) = read_feedback(&mut reader).unwrap_or_default();
-        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit, light, relay })
+        let (limit, light, relay, withholder) = read_feedback(&mut reader).unwrap_or_default();
+        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit, light, relay, withholder })
     }
 }

@@ -50,7 +50,7 @@ struct Args {
     /// Frames per ring before sequence numbers wrap (default: derived from the seed).
     #[arg(long)]
     wrap: Option<u32>,
-    /// Print this many final trace lines of a failed run (400 if no number is given).
+    /// Print this many final trace lines of a failed run, or of each with --verbose (400 if no number is given).
     #[arg(long, num_args = 0..=1, default_missing_value = "400")]
     trace: Option<usize>,
     /// Run each seed twice to check determinism.
@@ -253,7 +253,8 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     match &report.outcome {
         Outcome::Ok => {
             if args.verbose {
-                let Report { events, delivered, hash, .. } = &report;
+                let Report { events, delivered, hash, lines, .. } = &report;
+                lines.iter().for_each(|line| println!("{line}"));
                 println!("seed {seed}: ok, {events} events, {delivered} deliveries, trace hash {hash:016x}");
             }
         }

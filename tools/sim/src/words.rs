@@ -3,6 +3,8 @@
 use evensong_core::input::Input;
 use evensong_core::output::Output;
 use evensong_core::wire::status::{is_status, Body, Status, StatusFrame};
+use evensong_core::wire::token::Token;
+use evensong_proto::cursor::Order;
 use evensong_proto::ids::ClientId;
 use evensong_proto::Payload;
 
@@ -19,14 +21,15 @@ pub fn frame(bytes: &[u8]) -> String {
     let length = bytes.len();
     match bytes.get(3) {
         Some(0) => format!(
-            "token of {}, hop {}, seq {}, aru {} by {}, retransmit {}, {} wanted",
+            "token of {}, hop {}, seq {}, aru {} by {}, retransmit {}, {} wanted{}",
             ring(29),
             number(17),
             number(13),
             number(21) as i32,
             number(25),
             number(49),
-            number(53)
+            number(53),
+            withholder(bytes)
         ),
         Some(1) => {
             let copy = if bytes.get(4) == Some(&1) { " (copy)" } else { "" };
@@ -56,6 +59,15 @@ pub fn frame(bytes: &[u8]) -> String {
         Some(5) if evensong_core::wire::bundle::is_bundle(bytes) => format!("bundle of {length} bytes"),
         Some(5) => format!("hold cancel for {}", ring(13)),
         _ => format!("{length} bytes of noise"),
+    }
+}
+
+fn withholder(token: &[u8]) -> String {
+    let node = Token::decode(token, Order::NATIVE).map_or(0, |token| token.withholder.0);
+    if node == 0 {
+        String::new()
+    } else {
+        format!(", no promise by {node}")
     }
 }
 

@@ -14,6 +14,10 @@ use crate::wire::status::{Incarnation, Status};
 
 /// An echo is accepted for the failure timeout, and at least this long.
 const ECHO_AGE_MIN: Span = Span::from_millis(2000);
+/// An answer may take this much longer than one and a half round trips.
+const JITTER: Span = Span::from_millis(50);
+/// The longest round trip for which that allowance is made.
+const LONG_PATH: Span = Span::from_millis(1000);
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +54,11 @@ pub struct Contact {
 }
 
 impl Contact {
+    /// The time that an answer may take.
+    pub fn allowance(&self) -> Span {
+        self.round_trip.min(LONG_PATH) * 3 / 2 + JITTER
+    }
+
     /// Whether each side still has a stamp of the other that it can echo.
     pub fn is_current(&self, terms: Option<Terms>, now: Instant) -> bool {
         self.heard.is_some() && now.since(self.answered).0 <= echo_age(terms).0 / 2

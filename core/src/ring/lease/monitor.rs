@@ -10,7 +10,7 @@ use super::quarantine::Quarantine;
 use super::stall::{Stall, StallClock, STALL};
 use super::suspension::Suspension;
 use super::table::{Leases, Member};
-use super::verdict::{self, Evidence};
+use super::verdict::{self, Evidence, Record};
 use super::Demand;
 use crate::config::MAX_MESSAGES;
 use crate::observation::Observation;
@@ -24,12 +24,8 @@ use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::flag;
 
-/// An answer may take this much longer than one and a half round trips.
-const JITTER: Span = Span::from_millis(50);
-/// The longest round trip for which that allowance is made.
-const LONG_PATH: Span = Span::from_millis(1000);
-/// A member has missed a request lately if it was one of this many.
-const LATELY_TICKS: u64 = 4;
+/// A member that has missed a request within this time still misses them.
+const LATELY: Span = Span::from_millis(800);
 /// The stall limit is counted from the last progress, which precedes a member's last frame.
 const LIMIT_MARGIN: Span = Span::from_millis(1000);
 /// A busy host reads queued frames at least this much faster than they arrived.
@@ -83,9 +79,10 @@ pub struct Monitor {
     pub pacer: Pacer,
     pub suspension: Suspension,
     pub sync: SyncWait,
-    pub gather_began: Instant,
     /// The ring's highest sequence number at the last check, and when it was seen to grow.
     high: (Seq, Instant),
+    /// When it was last seen to keep growing.
+    streamed: Instant,
     /// The last round of status requests.
     polled: Instant,
     /// When a large visit last called for a round, and whether that is still to be sent.
@@ -93,8 +90,8 @@ pub struct Monitor {
     stamps_due: bool,
     /// Frames of a long visit are still arriving here.
     receiving: bool,
-    /// A member has kept this node waiting in this stall.
-    waiting: bool,
+    /// How many members have kept this node waiting in this stall.
+    suspects: usize,
     /// Since when all members answer although the token is late.
     all_answer: Option<Instant>,
     /// Members were given up since [`Monitor::take_news`], and whether the others may not know why.
@@ -116,11 +113,10 @@ impl Monitor {
     /// A token visit that has `sent` frames. `progress`: the ring delivers.
     #[inline]
     pub fn on_visit(&mut self, terms: Terms, progress: bool, sent: u32, now: Instant) {
-        self.leases.on_visit(now);
         if progress {
             self.stalls.on_progress(now);
         }
-        (self.all_answer, self.receiving, self.waiting) = (None, false, false);
+        (self.all_answer, self.receiving, self.suspects) = (None, false, 0);
         self.pacer.check_at(self.quiet_until(terms));
         if now < self.quiet_until(terms) {
             self.pacer.end_grace();
@@ -143,7 +139,9 @@ impl Monitor {
         let flags = [
             (flag::STALLED, self.leases.terms.is_some() && self.stalls.is_stalled(now)),
             (flag::RECEIVING, self.receiving),
-            (flag::WAITING, self.waiting),
+            (flag::WAITING, self.suspects > 0),
+            (flag::WAITING_FOR_MANY, self.suspects > 1),
+            (flag::ACCUSES, self.leases.all().any(|(_, it)| matches!(it.rejected, Some(Cause::Stalls { .. })))),
             (flag::DEVICE, self.sync.device && phase == Phase::Synchronizing),
         ];
         flags.iter().filter(|(_, set)| *set).fold(0, |all, (flag, _)| all | flag)
@@ -261,51 +259,54 @@ impl Monitor {
     fn observe(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
         let previous = std::mem::replace(&mut self.polled, now);
-        // A member also holds up the ring if its joins are lost. While one is being removed, joins wait for that.
-        let gathering = scene.phase == Phase::Gather && !self.leases.has_rejected() && self.reports().next().is_none();
-        let to_all = self.gather_began.after(scene.env.gather_patience());
-        let joins_due = Some(self.gather_began).filter(|_| gathering && now.since(to_all) > STALL);
         if previous < self.stalls.progress() {
             self.leases.excuse_all(now);
         }
         for (node, member) in self.leases.all_mut() {
             let contact = scene.exchange.contact(node);
-            let allowance = contact.round_trip.min(LONG_PATH) * 3 / 2 + JITTER;
-            member.responses.judge(contact.replied, allowance, joins_due.is_some_and(|at| member.joined_at < at), now);
+            member.responses.judge(contact.replied, contact.allowance(), now);
         }
         let (high, origin) = scene.high;
         if std::mem::replace(&mut self.high.0, high) != high {
-            self.high.1 = now;
-            if previous > self.leases.visit() {
+            // The frames of a short visit arrive together, however late its token was.
+            let grew = std::mem::replace(&mut self.high.1, now);
+            if grew > self.leases.visit() && now.since(grew) <= STALL {
+                self.streamed = now;
                 self.leases.on_frames(origin, now);
             }
         }
         // Frames that came with the last token do not count.
         let is_late = |at: Instant| at.since(self.leases.visit()) > Span(terms.late().0 + terms.ticks(1).0).max(STALL);
-        self.receiving = is_late(self.high.1) && now.since(self.high.1) <= STALL;
+        self.receiving = is_late(self.streamed) && now.since(self.streamed) <= STALL;
         let (receiving, device) = (self.anyone_says(flag::RECEIVING, scene), self.anyone_says(flag::DEVICE, scene));
         if device {
             self.stalls.restart_wait(now);
         }
-        let is_explained = receiving || self.leases.awaits_round() || !self.leases.late(terms.late(), now).is_empty();
+        let is_explained = receiving
+            || self.anyone_says(flag::WAITING, scene)
+            || self.leases.awaits_round()
+            || !self.leases.late(terms.late(), now).is_empty();
         self.all_answer = (!is_explained).then(|| self.all_answer.unwrap_or(now));
         self.stalls.observe(receiving || device, now);
         if receiving {
             self.leases.on_reception(now);
             self.leases.excuse_all(now);
         }
-        self.review_trust(terms, now);
+        self.review_trust(scene.exchange, now);
     }
 
-    fn review_trust(&mut self, terms: Terms, now: Instant) {
+    fn review_trust(&mut self, exchange: &Exchange, now: Instant) {
         let (worst, is_explained) = (self.leases.worst_wait(now), self.leases.has_rejected());
-        self.waiting = verdict::has_suspect(worst);
-        for (_, member) in self.leases.all_mut() {
+        self.suspects = self.leases.all().filter(|(_, it)| verdict::has_suspect(it.responses.waited(now))).count();
+        // A member with several bad paths explains why their other ends wait.
+        let has_many = self.leases.active().any(|(_, member)| member.flags & flag::WAITING_FOR_MANY != 0);
+        let waits = if has_many { flag::WAITING_FOR_MANY } else { flag::WAITING };
+        for (node, member) in self.leases.all_mut() {
             member.trust = verdict::trust(Evidence {
                 waited: member.responses.waited(now),
                 worst,
-                has_missed_lately: member.responses.has_missed_within(terms.ticks(LATELY_TICKS), now),
-                is_waiting: member.flags & flag::WAITING != 0,
+                has_missed_lately: member.responses.has_missed_within(LATELY + exchange.contact(node).allowance(), now),
+                is_waiting: member.flags & waits != 0,
                 is_explained,
             });
         }
@@ -333,17 +334,20 @@ impl Monitor {
         }
         // Under loss on all links, single stalls are charged at random.
         let levels = self.leases.active().map(|(node, _)| (scene.quarantine.charges(node, now).1, node));
-        let worst = verdict::outliers(levels.collect(), 4).into_iter().find(|node| exhausted.contains(node));
-        if let Some(node) = worst.filter(|node| self.can_spare(*node, scene)) {
+        let outliers = verdict::outliers(levels.collect(), 4);
+        exhausted.retain(|node| outliers.contains(node));
+        // Nodes that were cut off together leave together, or they would see each other leave.
+        let can_spare = self.can_spare(&exhausted, scene) && scene.env.rules.on(Mutation::StallBudget);
+        for node in exhausted.into_iter().filter(|_| can_spare) {
             let (count, total) = scene.quarantine.charges(node, stall.end());
             self.reject(node, Cause::Stalls { count, total }, now, scene.outputs);
         }
     }
 
-    /// Whether a member may be removed for its stalls: the rest must be a majority.
-    fn can_spare(&self, node: NodeId, scene: &Scene<'_>) -> bool {
-        let rest = self.leases.active().map(|(other, _)| other).filter(|other| *other != node);
-        scene.rule.is_majority(rest.chain([scene.env.me])) && scene.env.rules.on(Mutation::StallBudget)
+    /// Whether the rest is a majority without these members.
+    fn can_spare(&self, nodes: &[NodeId], scene: &Scene<'_>) -> bool {
+        let rest = self.leases.active().map(|(node, _)| node).filter(|node| !nodes.contains(node));
+        scene.rule.is_majority(rest.chain([scene.env.me]))
     }
 
     /// When this node must have lost quorum, if it could be quorate now.
@@ -359,7 +363,7 @@ impl Monitor {
         let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
         let lapsing = |(_, member): &(NodeId, &Member)| {
-            let has_missed = member.responses.has_missed_within(terms.ticks(LATELY_TICKS), now);
+            let has_missed = member.responses.has_missed_within(terms.late(), now);
             Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
         };
         let silent: Vec<_> =
@@ -423,8 +427,17 @@ impl Monitor {
             _ => 2,
         };
         if pairs().any(|(_, member, _)| now.since(member.rejects_since).0 >= margins * terms.margin().0) {
-            let loss = |node| self.leases.get(node).map_or(0, |member| member.responses.loss());
-            let losers = verdict::losers(pairs().map(|(by, _, node)| (by, node)), loss);
+            let record = |node: NodeId| {
+                let member = self.leases.get(node)?;
+                Some(Record {
+                    is_spare: self.can_spare(&[node], scene),
+                    is_evidently_faulty: member.responses.is_evidently_faulty(),
+                    is_no_accuser: member.flags & flag::ACCUSES == 0,
+                    loss: member.responses.loss(),
+                    stalled: scene.quarantine.charges(node, now).1,
+                })
+            };
+            let losers = verdict::losers(pairs().map(|(by, _, node)| (by, node)), record);
             losers.into_iter().for_each(|(node, with)| self.reject(node, Cause::Conflict(with), now, scene.outputs));
         }
     }
@@ -446,7 +459,7 @@ impl Monitor {
         };
         let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
         let culprit = self.leases.culprits(4, now).first().copied().filter(|_| is_chargeable).or(stuck);
-        if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(*node, scene)) {
+        if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(&[*node], scene)) {
             self.reject(node, Cause::Stalls { count: 1, total: waited }, now, scene.outputs);
             return None;
         }

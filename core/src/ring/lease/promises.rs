@@ -54,7 +54,7 @@ pub struct Promises {
     made: BTreeMap<NodeId, Promise>,
     /// The end of the promise that the last token visit made. It is kept once, so that a visit takes constant time.
     by_token: Instant,
-    /// The promises that this node has made as a candidate of another ring. They are short, and never end early.
+    /// The promises that this node has made as a candidate of another ring. They end early only on a common ring.
     lent: BTreeMap<NodeId, Instant>,
     /// The end of the predecessor's promises, and their holders if those are known.
     inherited: (Instant, Option<Vec<NodeId>>),
@@ -100,6 +100,7 @@ impl Promises {
         for (node, incarnation) in peers {
             assert!(self.may_promise(node), "the token of a ring that was not adopted");
             let until = self.made.get(&node).map_or(now, |promise| promise.until);
+            let until = self.lent.remove(&node).map_or(until, |lent| lent.max(until));
             self.made.insert(node, Promise { until, incarnation, ring_seq, follows_token: true });
         }
     }

@@ -44,13 +44,13 @@ impl Responses {
     }
 
     /// Judges the oldest request, unless its reply is still within the `allowance`. The member has `replied` to a request
-    /// of that time. `is_remiss`: it owes something else, which makes this a miss in any case.
-    pub fn judge(&mut self, replied: Instant, allowance: Span, is_remiss: bool, now: Instant) {
+    /// of that time.
+    pub fn judge(&mut self, replied: Instant, allowance: Span, now: Instant) {
         let Some(asked) = self.awaited.take_if(|asked| replied >= *asked || now.since(*asked) > allowance) else {
             return;
         };
         self.loss -= self.loss.div_ceil(32);
-        if replied < asked || is_remiss {
+        if replied < asked {
             self.waited = if self.is_missing() { self.waited(now) } else { self.waited + now.since(asked) };
             (self.loss, self.missed_at) = (self.loss + ONE_MISS, now);
         }
@@ -121,7 +121,7 @@ mod tests {
                 responses.on_answer(now);
             }
             now = now + Span::from_millis(200);
-            responses.judge(replied, ALLOWANCE, false, now);
+            responses.judge(replied, ALLOWANCE, now);
         }
         (responses, now)
     }
@@ -138,8 +138,8 @@ mod tests {
     fn a_reply_that_is_still_on_a_long_path_is_no_miss() {
         let mut responses = Responses::default();
         responses.on_request(at(1000));
-        responses.judge(at(0), Span::from_millis(500), false, at(1200));
-        responses.judge(at(1000), Span::from_millis(500), false, at(1400));
+        responses.judge(at(0), Span::from_millis(500), at(1200));
+        responses.judge(at(1000), Span::from_millis(500), at(1400));
         assert_eq!((responses.loss(), responses.waited(at(1400))), (0, Span::ZERO));
     }
 

@@ -1,7 +1,6 @@
 //! The members of the watched ring: the promises that this node exchanges with them, and which it has given up.
 //!
-//! Receiving the token is a promise to all members, and its return proves theirs, made after this node's previous visit.
-//! While the token is late, status frames carry promises. The promises that a node holds are its lease. When they no
+//! The token carries promises, and status frames do while it is late. The promises that a node holds are its lease. When they no
 //! longer prevent a quorum without it, it steps down, a guard time before they expire at their makers.
 
 use std::collections::BTreeMap;
@@ -15,10 +14,14 @@ use super::promises::Promises;
 use super::responses::Responses;
 use super::stall::STALL;
 use super::verdict::{self, Answer, Trust};
+use super::visits::Visits;
+use crate::ring::env::Env;
 use crate::ring::terms::Terms;
+use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
+use crate::wire::token::Token;
 
 /// The longest time by which a status request is postponed. It is below the shortest interval of the default tick.
 const REST_MAX: Span = Span::from_millis(125);
@@ -35,8 +38,6 @@ pub struct Member {
     pub since: Instant,
     pub responses: Responses,
     pub trust: Trust,
-    /// The arrival of its last join.
-    pub joined_at: Instant,
     /// Until when this node relies on its promises.
     lease_until: Instant,
     /// The end of the last promise that it got without any doubt, or of the time that its sentinel has won for it.
@@ -62,9 +63,8 @@ pub struct Leases {
     pub promises: Promises,
     /// Until when this node relies on the promises of candidates.
     borrowed: BTreeMap<NodeId, Instant>,
-    /// The last two token visits. [`Leases::update`] applies them to the members, so that a visit takes constant time.
-    visit: Option<Instant>,
-    renewed: Option<Instant>,
+    /// [`Leases::update`] applies them to the members, so that a visit takes constant time.
+    visits: Visits,
     outdated: bool,
     /// When the frames of a long visit were last known to arrive somewhere. That is progress, as a visit is.
     received: Instant,
@@ -89,7 +89,7 @@ impl Leases {
             self.members.insert(node, Member { rejected: member.rejected.or(Some(Cause::Omitted)), ..member });
         }
         (self.ring, self.since, self.terms) = (agreement.ring, now, Some(agreement.terms));
-        (self.visit, self.renewed) = (None, None);
+        self.visits = Visits::new(now);
     }
 
     /// Stops watching, and returns the members. The promises remain.
@@ -118,35 +118,39 @@ impl Leases {
         }
     }
 
+    /// See [`Visits::record`].
     #[inline]
-    pub fn on_visit(&mut self, now: Instant) {
-        (self.renewed, self.outdated) = (self.visit.replace(now), true);
-        if let Some(terms) = self.terms {
-            self.promises.on_token(now + terms.promise());
+    pub fn on_visit(&mut self, token: &mut Token, aru: Seq, env: &Env) -> bool {
+        let Some(terms) = self.terms else { return false };
+        let is_productive = self.visits.record(token, env.me, aru, env.now);
+        // Only the withholder clears the field, so a corrupt value needs an owner.
+        if token.withholder != NodeId(0) && !self.is_active(token.withholder) {
+            token.withholder = env.me;
         }
+        self.promises.on_token(self.visits.promised() + terms.promise());
+        self.outdated = true;
+        is_productive
     }
 
     /// The last visit.
     pub fn visit(&self) -> Instant {
-        self.visit.unwrap_or(self.since)
+        self.visits.last().unwrap_or(self.since)
     }
 
     /// The time from which the token has renewed all leases.
     #[inline]
     pub fn renewed(&self) -> Instant {
-        self.renewed.unwrap_or(self.since)
+        self.visits.renewed().unwrap_or(self.since)
     }
 
     /// Must precede every use of the members' times.
     pub fn update(&mut self) {
-        let (true, Some(terms), Some(visit)) = (std::mem::take(&mut self.outdated), self.terms, self.visit) else {
-            return;
-        };
-        for node in self.active().map(|(node, _)| node).collect::<Vec<_>>() {
-            self.promise(node, visit);
-            if let Some(renewed) = self.renewed {
-                self.on_answer(node, renewed, terms.promise());
-            }
+        let (true, Some(terms)) = (std::mem::take(&mut self.outdated), self.terms) else { return };
+        let (promised, renewed) = (self.visits.promised(), self.visits.renewed());
+        for member in self.members.values_mut().filter(|member| member.rejected.is_none()) {
+            member.term = member.term.max(promised + terms.promise());
+            member.responses.on_answer(renewed.unwrap_or_default());
+            member.lease_until = member.lease_until.max(renewed.map_or(Instant(0), |at| at + terms.lease()));
         }
     }
 
@@ -258,15 +262,15 @@ impl Leases {
     }
 
     /// Makes the promise that a member earns with a status, which proves contact at `proof`.
-    pub fn reward(&mut self, node: NodeId, proof: Instant, round_trip: Span, now: Instant) {
+    pub fn reward(&mut self, node: NodeId, proof: Instant, allowance: Span, now: Instant) {
         let (Some(terms), Some(&Member { trust, term, .. })) = (self.terms, self.get(node)) else { return };
-        let answer = Answer { proof, now, stall_began: self.stall_began(), term, delay: self.slack() + round_trip };
+        let answer = Answer { proof, now, stall_began: self.stall_began(), term, delay: self.slack() * 2 + allowance };
         self.promise_until(node, verdict::promise_end(trust, answer, terms), trust);
     }
 
     /// The start of the clock of the current stall.
     fn stall_began(&self) -> Instant {
-        self.visit().max(self.received)
+        self.visits.promised().max(self.received)
     }
 
     /// This node or a member still receives the frames of a long visit.
@@ -304,6 +308,11 @@ impl Leases {
         self.borrowed.retain(|_, until| *until > sent);
         let until = self.borrowed.entry(node).or_default();
         *until = (*until).max(sent + terms.lease_of(time));
+    }
+
+    /// A new ring has synchronized. A candidate that has been a member meanwhile takes that for a release.
+    pub fn forget_borrowed(&mut self) {
+        self.borrowed.clear();
     }
 
     /// Takes a sentinel's report of a stalled daemon. It postpones the removal up to the stall limit, and promises nothing.

@@ -12,7 +12,7 @@ use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 
 /// The promise to a suspect. It spans several status requests, and fits into the 2 s that a removal may take.
-const SHORT_PROMISE: Span = Span::from_millis(1200);
+const SHORT_PROMISE: Span = Span::from_millis(1150);
 /// A member that has kept this node waiting for less is no suspect.
 const SUSPECT_AFTER: Span = Span::from_millis(300);
 
@@ -73,7 +73,7 @@ pub struct Answer {
 /// The end of the promise that an answer earns.
 pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
     let Answer { proof, now, stall_began, term, delay } = answer;
-    let short = (SHORT_PROMISE + delay * 2).min(terms.promise());
+    let short = (SHORT_PROMISE + delay).min(terms.promise());
     match trust {
         // The margins let a link that recovers at the last moment pass the token.
         Trust::Failing => (proof + short).min(term + terms.margin() * 2),
@@ -82,7 +82,7 @@ pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
             // corosync waits for the token, and then gathers in rounds of 6/11 of the timeout. A node that is heard in
             // one round stays until the end of the next.
             let round = terms.timeout * 6 / 11;
-            let rounds = now.since(stall_began + (terms.timeout - round)).0.div_ceil(round.0);
+            let rounds = proof.since(stall_began + (terms.timeout - round)).0.div_ceil(round.0);
             (stall_began + terms.promise() + round * rounds).clamp(now + short, now + terms.promise())
         }
     }
@@ -95,11 +95,24 @@ pub fn outliers(mut measures: Vec<(Span, NodeId)>, factor: u64) -> Vec<NodeId> {
     measures.into_iter().rev().take_while(|(measure, _)| *measure > median * factor).map(|(_, node)| node).collect()
 }
 
+/// What speaks against one party of a conflict, weightiest first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Record {
+    /// The rest is a majority without it.
+    pub is_spare: bool,
+    pub is_evidently_faulty: bool,
+    /// It has not removed the other party for its stalls.
+    pub is_no_accuser: bool,
+    pub loss: u32,
+    /// The level of its stall budget.
+    pub stalled: Span,
+}
+
 /// The nodes to give up so that no conflict remains, each with one of its opponents. The first is the one with the most
-/// conflicts, then with the highest `loss` towards this node, then with the highest id.
-pub fn losers(
+/// conflicts, then with the worst `record` at this node, then with the highest id.
+pub fn losers<R: Ord>(
     pairs: impl IntoIterator<Item = (NodeId, NodeId)>,
-    loss: impl Fn(NodeId) -> u32,
+    record: impl Fn(NodeId) -> R,
 ) -> Vec<(NodeId, NodeId)> {
     let mut opponents: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
     for (one, other) in pairs {
@@ -107,7 +120,8 @@ pub fn losers(
         opponents.entry(other).or_default().insert(one);
     }
     let mut losers = Vec::new();
-    while let Some((node, others)) = opponents.iter().max_by_key(|(node, others)| (others.len(), loss(**node), **node))
+    while let Some((node, others)) =
+        opponents.iter().max_by_key(|(node, others)| (others.len(), record(**node), **node))
     {
         let (node, Some(opponent)) = (*node, others.first().copied()) else { break };
         losers.push((node, opponent));
@@ -134,7 +148,7 @@ mod tests {
         assert_eq!(loser_ids(&[(1, 2), (3, 4)], 0, 0), [4, 2]);
     }
 
-    /// The end of the promise for an answer `ms` into a stall, with a timeout of 11 s and a promise of 11.3 s.
+    /// The end of the promise for an answer `ms` into a stall, with a timeout of 11 s and a promise of 11.25 s.
     fn end(trust: Trust, ms: u64) -> u64 {
         let terms = Terms { timeout: Span::from_millis(11_000), stall_limit: Span::from_millis(11_000) };
         let (stall_began, delay) = (Instant(0), Span::ZERO);
@@ -144,12 +158,12 @@ mod tests {
 
     #[test]
     fn a_failing_member_cannot_outlast_the_clock_of_the_stall() {
-        assert_eq!([1000, 10_000, 11_000, 30_000].map(|ms| end(Trust::Failing, ms)), [2200, 11_200, 11_700, 11_700]);
+        assert_eq!([1000, 10_000, 11_000, 30_000].map(|ms| end(Trust::Failing, ms)), [2150, 11_150, 11_650, 11_650]);
     }
 
     #[test]
     fn a_clear_member_gets_the_rounds_of_corosync() {
-        assert_eq!([1000, 5000, 6100, 11_000].map(|ms| end(Trust::Clear, ms)), [11_300, 11_300, 17_300, 17_300]);
+        assert_eq!([1000, 5000, 6100, 11_000].map(|ms| end(Trust::Clear, ms)), [11_250, 11_250, 17_250, 17_250]);
     }
 
     #[test]

@@ -216,6 +216,7 @@ mod tests {
             limit: None,
             light: NodeId(0),
             relay: false,
+            withholder: NodeId(0),
         };
         let mut frame = Vec::new();
         token.encode(NodeId(1), NodeId(2), Order::NATIVE, &mut frame);

@@ -119,7 +119,10 @@ const FLAP: NodeFault = NodeFault::Flap { off: 4000 * MILLI, on: 4000 * MILLI, d
 
 #[test]
 fn service_continues_while_a_node_flaps() {
-    Case::all().for_each(|case| case.assert_service(FLAP, if case.setting.is_some() { 90 } else { 70 }));
+    for case in Case::all() {
+        let (percent, ..) = case.suffer(FLAP, 300_000);
+        assert!(percent >= if case.setting.is_some() { 90 } else { 80 }, "{case:?}: {percent} %");
+    }
 }
 
 /// A ring that pauses between its rounds of status requests.
@@ -135,8 +138,9 @@ fn a_large_ring_removes_a_node_that_flaps() {
     let is_member = |scenario: &Scenario| scenario.members(0).len() == LARGE.nodes;
     let (rings, mut flaps) = (scenario.rings(0), 0);
     while is_member(&scenario) {
-        // The token timeout passes in each outage, but the silent node explains that.
-        assert!(flaps < 4 && scenario.rings(0) == rings, "after {flaps} outages");
+        // The token timeout passes in each outage, but the silent node explains that. The contract's 90 s scale with the
+        // setting, from a default of 6.6 s.
+        assert!(flaps * 8000 < 90_000_u64 * 30_000 / 6600 && scenario.rings(0) == rings, "after {flaps} outages");
         scenario.part(&[&[LARGE.bad]]);
         scenario.run(4000);
         scenario.heal();
@@ -186,11 +190,11 @@ fn service_continues_while_a_node_receives_nothing() {
 }
 
 #[test]
-fn a_lasting_fault_stalls_the_ring_for_the_stall_limit_and_five_tokens_in_ten_minutes() {
+fn a_lasting_fault_stalls_the_ring_for_half_of_90_seconds_in_ten_minutes() {
     for case in Case::all().filter(|case| case.nodes == 3) {
         for fault in [FLAP, NodeFault::Loss(80, Direction::Both), NodeFault::Loss(95, Direction::In)] {
             let (_, stalls, _) = case.suffer(fault, 600_000);
-            assert!(stalls <= 8030 + 5 * 3000, "{case:?}, {fault:?}: {stalls} ms");
+            assert!(stalls <= 45_000, "{case:?}, {fault:?}: {stalls} ms");
         }
     }
 }

@@ -1,0 +1,114 @@
+//! What the visits of the token promise and prove.
+//!
+//! A visit is a promise to all members, and the token's return proves theirs, made after the previous visit. But a token
+//! that gets through only now and then must not restart the clock of a stall. So a visit promises nothing if this node
+//! has not been able to deliver for a while, and the token tells the other members of that.
+
+use evensong_proto::ids::NodeId;
+
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+use crate::wire::token::Token;
+
+/// A longer rotation is late, and a visit that comes this long after the last productive one makes no promise.
+const PROMPT: Span = Span::from_millis(1000);
+
+/// The visits of one ring's token. Each takes constant time.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Visits {
+    /// The last one, and this node's aru then.
+    last: Option<(Instant, Seq)>,
+    /// The last one at which this node had all frames, or had got further in a prompt rotation.
+    productive: Instant,
+    promised: Instant,
+    renewed: Option<Instant>,
+}
+
+impl Visits {
+    /// The token is about to arrive for the first time.
+    pub fn new(now: Instant) -> Visits {
+        Visits { productive: now, promised: now, ..Visits::default() }
+    }
+
+    /// Records a visit at which this node has all frames up to `aru`. Returns whether it is productive.
+    #[inline]
+    pub fn record(&mut self, token: &mut Token, me: NodeId, aru: Seq, now: Instant) -> bool {
+        let (previous, previous_aru) = self.last.unwrap_or((now, aru));
+        let (is_complete, has_advanced) = (aru == token.seq, aru != previous_aru);
+        if [NodeId(0), me].contains(&token.withholder) {
+            (self.renewed, token.withholder) = (self.last(), NodeId(0));
+        }
+        self.last = Some((now, aru));
+        if now.since(self.productive) <= PROMPT {
+            self.promised = now;
+        } else {
+            token.withholder = me;
+            // A ring whose rotations are all late still needs a clock that advances.
+            if is_complete || has_advanced {
+                self.promised = previous;
+            }
+        }
+        let is_productive = is_complete || has_advanced && now.since(previous) <= PROMPT;
+        if is_productive {
+            self.productive = now;
+        }
+        is_productive
+    }
+
+    pub fn last(&self) -> Option<Instant> {
+        self.last.map(|(at, _)| at)
+    }
+
+    /// The time from which this node's promises to all members count.
+    #[inline]
+    pub fn promised(&self) -> Instant {
+        self.promised
+    }
+
+    /// All members have made a whole promise since then.
+    #[inline]
+    pub fn renewed(&self) -> Option<Instant> {
+        self.renewed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(ms: u64) -> Instant {
+        Instant(0) + Span::from_millis(ms)
+    }
+
+    /// Visits of node 1, each with its time, the frames that it lacks and the token's withholder. Returns the visits, and
+    /// for each the start of the promise and the withholder that the token leaves with.
+    fn play(steps: &[(u64, u32, u32)]) -> (Visits, Vec<(u64, u32)>) {
+        let mut visits = Visits::new(at(0));
+        let visit = |&(ms, lacks, withholder): &(u64, u32, u32)| {
+            let first = Token::first(Default::default(), Seq(9 + lacks));
+            let mut token = Token { withholder: NodeId(withholder), ..first };
+            visits.record(&mut token, NodeId(1), Seq(9), at(ms));
+            (visits.promised().since(at(0)).as_millis(), token.withholder.0)
+        };
+        let results = steps.iter().map(visit).collect();
+        (visits, results)
+    }
+
+    #[test]
+    fn a_late_token_promises_nothing_until_the_next_rotation_is_prompt() {
+        let (_, results) = play(&[(200, 0, 0), (5000, 0, 0), (9000, 0, 1), (9001, 0, 1)]);
+        assert_eq!(results, [(200, 0), (200, 1), (5000, 1), (9001, 0)]);
+    }
+
+    #[test]
+    fn rotations_without_delivery_do_not_advance_the_clock() {
+        let (_, results) = play(&[(600, 1, 0), (1200, 1, 0), (1800, 1, 1)]);
+        assert_eq!(results, [(600, 0), (600, 1), (600, 1)]);
+    }
+
+    #[test]
+    fn a_rotation_in_which_a_member_has_withheld_its_promise_renews_no_lease() {
+        let (visits, results) = play(&[(10, 0, 0), (20, 0, 0), (30, 0, 2)]);
+        assert_eq!((visits.renewed(), results[2]), (Some(at(10)), (30, 2)));
+    }
+}
