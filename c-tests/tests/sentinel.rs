@@ -149,6 +149,20 @@ fn timed_a_stopped_daemon_stays_and_a_dead_host_goes() {
 }
 
 /// The old sentinel is held up, so that it outlives the start of the next daemon and then announces the old one's end.
+/// The sentinel reports a crash only when the core is written, which took seconds with the memory of a few clients.
+#[test]
+fn case_mem_13_a_core_dump_leaves_out_the_memory_of_clients() {
+    let Some(lab) = ring(patient()) else { return };
+    let mut group = Group::join(&lab, "core", &ALL);
+    group.settle(&[0, 1, 2]);
+    let maps = fs::read_to_string(format!("/proc/{}/smaps", lab.node(3).pid())).expect("the daemon runs");
+    let flags = maps.lines().filter_map(|line| line.strip_prefix("VmFlags:"));
+    let mappings = maps.lines().filter(|line| line.split_whitespace().next().is_some_and(|word| !word.ends_with(':')));
+    let shared = Vec::from_iter(mappings.zip(flags).filter(|(mapping, _)| mapping.contains("/memfd:evensong ")));
+    assert!(!shared.is_empty(), "{maps}");
+    assert!(shared.iter().all(|(_, flags)| flags.contains(" dd")), "{shared:#?}");
+}
+
 #[test]
 fn an_old_sentinel_does_not_disturb_the_next_daemon() {
     let Some(lab) = ring(encrypted(patient())) else { return };

@@ -129,7 +129,10 @@ fn case_b05_rings_of_a_client_are_not_reachable_by_name() {
         .flatten()
         .map(|entry| entry.file_name().to_string_lossy().into_owned())
         .collect();
-    assert!(names.iter().all(|name| ["ipc.sock", "evensongd.pid", "state"].contains(&name.as_str())), "{names:?}");
+    assert!(
+        names.iter().all(|name| ["ipc.sock", "evensongd.pid", "promises", "state"].contains(&name.as_str())),
+        "{names:?}"
+    );
 }
 
 #[test]

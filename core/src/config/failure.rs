@@ -38,7 +38,7 @@ impl FailureConfig {
 
     /// A ring that is formed too early gives up its quorum device before the arbiter has dropped the missing node. So
     /// the timeout is raised as far as that needs, but not above the one that corosync would have.
-    pub(super) fn with_device(self, sync_timeout_ms: u32) -> FailureConfig {
+    pub fn with_device(self, sync_timeout_ms: u32) -> FailureConfig {
         let needed = ARBITER_TIMEOUT - Span::from_millis(sync_timeout_ms.into());
         FailureConfig { timeout: self.timeout.max(needed.min(self.stall_limit)), ..self }
     }
@@ -59,6 +59,22 @@ mod tests {
         assert_eq!([3, 16, 128].map(|nodes| ms(default, nodes)), [8030, 26_620, 30_000].map(|ms| Some([ms; 2])));
         assert_eq!(ms(TotemOptions { token: Some(20_000), ..default }, 128), Some([44_000; 2]));
         assert_eq!(ms(TotemOptions { token: Some(100), ..default }, 2), Some([500; 2]));
+    }
+
+    #[test]
+    fn a_quorum_device_gets_time_for_its_arbiter_but_no_more_than_with_corosync() {
+        let options = TotemOptions { failure_timeout: Some(1000), ..TotemOptions::default() };
+        let failure = TotemConfig::derive(&options, 2).failure.expect("it is the default");
+        assert_eq!([30_000, 10_000, 5000].map(|ms| failure.with_device(ms).timeout.as_millis()), [1000, 2000, 6600]);
+    }
+
+    #[test]
+    fn the_stall_budget_scales_with_the_setting() {
+        let budget = |failure_timeout| {
+            let options = TotemOptions { failure_timeout, ..TotemOptions::default() };
+            TotemConfig::derive(&options, 2).failure.expect("it is the default").stall_budget.as_millis()
+        };
+        assert_eq!([None, Some(3300), Some(66_000)].map(budget), [20_000, 10_000, 200_000]);
     }
 
     #[test]

@@ -146,10 +146,14 @@ fn a_node_with_peers_looks_for_them() {
 #[test]
 fn merges_back_off_and_resume_when_the_path_heals() {
     const HEALS_MS: u64 = 70_000;
-    // Which nodes lose large packets, the most attempts, and the longest recovery.
-    for (victims, attempts, recovery_ms) in [([true, true], 5, 500), ([false, true], 9, 8500)] {
+    // Which nodes lose large packets, the attempts, and the longest recovery. Status frames test the path without a merge.
+    let classic = [([true, true], 3..=5, 500), ([false, true], 3..=9, 8500)].map(|case| (false, case));
+    let leased = [[true, true], [false, true]].map(|victims| (true, (victims, 1..=1, 3000)));
+    for (is_leased, (victims, attempts, recovery_ms)) in classic.into_iter().chain(leased) {
         let nodes = [NodeId(7), NodeId(9)];
-        let mut rings = nodes.map(|node| started(&NodeConfig { node, nodes: nodes.to_vec(), ..config(false) }));
+        let mut both = NodeConfig { nodes: nodes.to_vec(), ..config(false) };
+        both.totem.failure = both.totem.failure.filter(|_| is_leased);
+        let mut rings = nodes.map(|node| started(&NodeConfig { node, ..both.clone() }));
         let mut outputs = [VecDeque::new(), VecDeque::new()];
         let (mut merges, mut delivered) = (0, false);
         for ms in 0..HEALS_MS + recovery_ms {
@@ -177,7 +181,7 @@ fn merges_back_off_and_resume_when_the_path_heals() {
                 }
             }
         }
-        assert!((3..=attempts).contains(&merges), "{victims:?}: {merges} merges");
+        assert!(attempts.contains(&merges), "{victims:?}, leased: {is_leased}: {merges} merges");
         assert!(delivered && rings.iter().all(|ring| ring.members() == nodes), "{victims:?}: no recovery");
     }
 }

@@ -87,6 +87,7 @@ fn token() -> impl Strategy<Value = Token> {
     (numbers, vec((ring(), seq()), 0..=RTR_MAX)).prop_map(|((seq, token_seq, aru, aru_addr, ring, rest), rtr)| {
         let [backlog, fcc, retrans] = rest;
         Token {
+            withholder: NodeId(0),
             seq,
             token_seq,
             aru,

@@ -37,7 +37,8 @@ pub fn read(root: &Section, nodes: &[Node], ids: &[NodeId]) -> QuorumOptions {
     }
 }
 
-fn device(root: &Section) -> Option<DeviceOptions> {
+/// The section `quorum.device`, if it names a model.
+pub(super) fn device(root: &Section) -> Option<DeviceOptions> {
     let last = |key: &str| root.last("quorum.device", key).filter(|entry| !entry.value.is_empty());
     let number = |key: &str| last(key).and_then(|entry| entry.value.parse::<u32>().ok());
     last("model").map(|_| DeviceOptions {

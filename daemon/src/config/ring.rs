@@ -46,6 +46,7 @@ pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
     {
         problems.warning(&entry.at, "evensong.failure_timeout_ms", "ignored: fast_membership is no");
     }
+    device_wait(root, nodes, problems);
     zeros(root, &TotemConfig::derive(&options, nodes), problems);
     let faults = faults(&options, nodes);
     if faults.is_empty() {
@@ -107,6 +108,26 @@ fn relations(root: &Section, options: &TotemOptions, nodes: usize, problems: &mu
     if derived.heartbeat.is_none() {
         let text = format!("heartbeats are disabled: that many intervals of {retransmit} ms would not beat {timeout}");
         report(Warning, &["heartbeat_failures_allowed"], text);
+    }
+}
+
+/// Warns if the ring will use a longer failure timeout than the setting, because of the quorum device.
+fn device_wait(root: &Section, nodes: usize, problems: &mut Problems) {
+    let sync_timeout = super::quorum::device(root).and_then(|device| device.sync_timeout_ms).filter(|ms| *ms > 0);
+    let failure = TotemConfig::derive(&options(root), nodes).failure;
+    let (Some(entry), Some(ms), Some(failure)) = (root.last("evensong", "failure_timeout_ms"), sync_timeout, failure)
+    else {
+        return;
+    };
+    let used = failure.with_device(ms).timeout;
+    if used > failure.timeout {
+        let text = format!(
+            "raised to {} ms, or the wait for the quorum device ends before qnetd has dropped a silent node",
+            used.as_millis()
+        );
+        problems
+            .warning(&entry.at, "evensong.failure_timeout_ms", text)
+            .hint("raise quorum.device.sync_timeout to 12000");
     }
 }
 

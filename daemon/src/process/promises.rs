@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn only_the_next_daemon_gets_the_record_of_an_orderly_stop() {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let record = PromiseRecord::new(dir.path());
         assert_eq!(record.take(&config(0), false), Inherited::default());
         let promises = Inherited { left: Span::from_millis(600_000), holders: Some(vec![NodeId(2)]) };
@@ -113,7 +113,7 @@ mod tests {
 
     #[test]
     fn a_missing_old_or_corrupt_file_makes_a_node_careful() {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let (record, path) = (PromiseRecord::new(dir.path()), dir.path().join(FILE));
         let leave = || record.leave(Inherited { left: Span::ZERO, holders: Some(Vec::new()) }, 260);
         assert!(is_careful(record.take(&config(260), true)), "no record");
@@ -122,9 +122,9 @@ mod tests {
         leave();
         assert!(is_careful(record.take(&config(516), true)), "another release has run since");
         leave();
-        let text = std::fs::read_to_string(&path).unwrap();
-        for damaged in [text.replace(&boot_id().unwrap(), "earlier"), text[..text.len() - 1].to_owned()] {
-            std::fs::write(&path, &damaged).unwrap();
+        let text = std::fs::read_to_string(&path).expect("it was written");
+        for damaged in [text.replace(&boot_id().expect("procfs"), "earlier"), text[..text.len() - 1].to_owned()] {
+            std::fs::write(&path, &damaged).expect("it is writable");
             assert!(is_careful(record.take(&config(260), true)), "{damaged}");
         }
     }

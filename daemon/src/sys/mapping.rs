@@ -107,6 +107,9 @@ impl Mapping {
             // SAFETY: replaces part of the range that was just reserved.
             mapped(unsafe { libc::mmap(at, len as usize, READ_WRITE, flags, file.as_raw_fd(), 0) })?;
         }
+        // The ring waits for a crashed daemon until its core is written, so the clients' memory stays out of that.
+        // SAFETY: the range is this mapping, and the advice changes no contents.
+        unsafe { libc::madvise(mapping.pointer(0, len).as_ptr().cast(), total as usize, libc::MADV_DONTDUMP) };
         Ok(mapping)
     }
 

@@ -90,6 +90,9 @@ impl Memory {
         let seals = SealFlag::F_SEAL_SHRINK | SealFlag::F_SEAL_GROW | SealFlag::F_SEAL_SEAL;
         fcntl(fd.as_raw_fd(), FcntlArg::F_ADD_SEALS(seals))?;
         let memory = Memory::map(fd.as_fd(), layout)?;
+        // The ring waits for a crashed daemon until its core is written, so the clients' memory stays out of that.
+        // SAFETY: the range was just mapped, and the advice changes no contents.
+        unsafe { libc::madvise(memory.base.as_ptr().cast(), memory.size, libc::MADV_DONTDUMP) };
         let words = [
             (offset::MAGIC, MAGIC),
             (offset::VERSION, layout.version),

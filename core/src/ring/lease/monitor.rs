@@ -364,7 +364,8 @@ impl Monitor {
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
         let lapsing = |(_, member): &(NodeId, &Member)| {
             let has_missed = member.responses.has_missed_within(terms.late(), now);
-            Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
+            // A reinstated member makes its next promise with the token of the new ring.
+            !member.reinstated && Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
         };
         let silent: Vec<_> =
             self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.responses.answered()))).collect();

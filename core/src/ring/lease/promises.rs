@@ -223,3 +223,105 @@ impl Promises {
         self.adopted = None;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RUN: Incarnation = Incarnation(7);
+
+    fn at(seconds: u64) -> Instant {
+        Instant(0) + Span::from_millis(1000 * seconds)
+    }
+
+    fn ids(ids: &[u32]) -> Vec<NodeId> {
+        ids.iter().copied().map(NodeId).collect()
+    }
+
+    fn three() -> QuorumRule {
+        QuorumRule::majority_of(&ids(&[1, 2, 3]))
+    }
+
+    /// The promises of node 1 after a token visit at second 0 of ring 8, which has all three nodes.
+    fn after_visit() -> Promises {
+        let mut promises = Promises::default();
+        promises.follow_token([(NodeId(2), RUN), (NodeId(3), RUN)], 8, at(0));
+        promises.on_token(at(8));
+        promises
+    }
+
+    /// The time that the ring would owe, or from when it is permitted.
+    fn ask(promises: &Promises, members: &[u32], seconds: u64) -> Result<Instant, Instant> {
+        promises.permit(&ids(members), &[], &three(), at(seconds)).map(|permit| at(0) + permit.owed())
+    }
+
+    #[test]
+    fn only_a_ring_that_could_be_quorate_without_a_holder_waits() {
+        let promises = after_visit();
+        assert_eq!(
+            [&[1, 2, 3][..], &[1], &[1, 2]].map(|ring| ask(&promises, ring, 1)),
+            [Ok(at(0)), Ok(at(0)), Err(at(8))]
+        );
+        assert_eq!(ask(&promises, &[1, 2], 8), Ok(at(0)));
+    }
+
+    #[test]
+    fn a_promise_is_never_shortened_and_outlives_its_ring() {
+        let mut promises = after_visit();
+        promises.make(NodeId(3), RUN, 8, at(2));
+        promises.follow_token([(NodeId(2), RUN)], 12, at(1));
+        promises.on_token(at(20));
+        assert_eq!(ask(&promises, &[1, 2], 1), Err(at(8)));
+    }
+
+    #[test]
+    fn only_its_holder_releases_a_promise_and_only_with_a_later_ring() {
+        let mut promises = after_visit();
+        let releases = [(Incarnation(8), u64::MAX), (RUN, 8), (RUN, 12)];
+        assert_eq!(releases.map(|(run, ring_seq)| promises.release(NodeId(3), run, ring_seq)), [false, false, true]);
+        assert_eq!(ask(&promises, &[1, 2], 1), Ok(at(0)));
+    }
+
+    #[test]
+    fn no_promise_is_made_that_the_adopted_ring_breaks() {
+        let mut promises = after_visit();
+        let permit = promises.permit(&ids(&[1, 2]), &[], &three(), at(9)).expect("the promise has expired");
+        promises.adopt(&permit);
+        promises.make(NodeId(3), RUN, 8, at(20));
+        promises.lend(NodeId(3), at(20), at(9));
+        promises.on_token(at(20));
+        assert_eq!((promises.until(NodeId(3), RUN), promises.lent_until(NodeId(3))), (Some(at(8)), None));
+    }
+
+    #[test]
+    fn a_candidate_keeps_its_promise_to_a_host_that_has_moved_on() {
+        let mut promises = Promises::default();
+        promises.lend(NodeId(3), at(2), at(1));
+        promises.release(NodeId(3), RUN, 12);
+        assert_eq!([[1, 2], [1, 3]].map(|ring| ask(&promises, &ring, 1)), [Err(at(2)), Ok(at(0))]);
+    }
+
+    #[test]
+    fn a_ring_of_one_that_has_the_majority_owes_what_is_left() {
+        let rule = QuorumRule {
+            total: 5,
+            with_help: 3,
+            unaided: 3,
+            votes: [(1, 3), (2, 1), (3, 1)].map(|(node, votes)| (NodeId(node), votes)).into(),
+            ..three()
+        };
+        assert_eq!(at(0) + after_visit().permit_alone(NodeId(1), &[], &rule, at(3)).owed(), at(5));
+    }
+
+    #[test]
+    fn a_successor_owes_the_promises_to_absent_nodes_and_hands_them_on() {
+        let mut promises = Promises::default();
+        let mut predecessor = after_visit();
+        predecessor.release(NodeId(2), RUN, u64::MAX);
+        promises.inherit(predecessor.bequest(at(2)), at(100));
+        assert_eq!([[1, 2], [1, 3]].map(|ring| ask(&promises, &ring, 101)), [Ok(at(5)), Ok(at(0))]);
+        assert_eq!(promises.bequest(at(101)), Inherited { left: Span::from_millis(5000), holders: Some(ids(&[3])) });
+        promises.inherit(Inherited { left: Span::from_millis(8000), holders: None }, at(100));
+        assert_eq!([&[1, 3][..], &[1, 2, 3]].map(|ring| ask(&promises, ring, 101)), [Ok(at(7)), Ok(at(0))]);
+    }
+}

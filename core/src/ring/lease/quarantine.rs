@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn a_node_that_stalls_the_ring_half_of_the_time_is_out_in_a_minute() {
         for ms in [900, 4000, 7000] {
-            assert!((40_000..60_000).contains(&exhausted_at(&[(ms, ms); 100]).unwrap()), "{ms}");
+            assert!((40_000..60_000).contains(&exhausted_at(&[(ms, ms); 100]).expect("it is used up")), "{ms}");
         }
         assert!(exhausted_at(&[(100, 4000); 6]).is_some());
     }

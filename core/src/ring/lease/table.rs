@@ -46,6 +46,8 @@ pub struct Member {
     stalled_at: Option<Instant>,
     pub rejected: Option<Cause>,
     pub released: bool,
+    /// It was given up, and is part of the ring that is being formed all the same.
+    pub reinstated: bool,
     /// The flags of its last status, and the members that it has given up since `rejects_since`.
     pub flags: u16,
     pub rejects: Vec<NodeId>,
@@ -112,7 +114,8 @@ impl Leases {
     pub fn reinstate(&mut self, members: &[NodeId], now: Instant) {
         self.members.retain(|node, member| !member.released || !members.contains(node));
         for node in members {
-            if self.members.get_mut(node).is_some_and(|member| member.rejected.take().is_some()) {
+            if let Some(member) = self.members.get_mut(node).filter(|member| member.rejected.is_some()) {
+                (member.rejected, member.reinstated) = (None, true);
                 self.promise(*node, now);
             }
         }

@@ -128,7 +128,7 @@ impl LocalState {
 
     /// Derives the settings from changed options, and sends the result to the ring.
     pub fn reload(&mut self, context: &mut Context<'_>) {
-        let (me, tracked) = (*self.nodes.me(), self.threshold.tracked);
+        let (me, tracked, had_two_node) = (*self.nodes.me(), self.threshold.tracked, self.two_node());
         // The stored value does not overrule a quorate ring.
         let tracked = if self.quorate { tracked.min(me.expected) } else { tracked };
         let remarks = self.settings.renew(me.node, &self.options, tracked, self.device.is_registered());
@@ -142,9 +142,10 @@ impl LocalState {
         if !self.settings.wait_for_all && self.settings.wait_follows && self.waiting {
             self.set_waiting(false, context);
         }
-        // Each message is counted by itself. What lowers the threshold comes first, so that quorum is not lost between.
+        // Each message is counted by itself. A node that is left alone must not lose two_node while it still expects two.
+        let expects_first = had_two_node && !self.two_node() && self.settings.expected < me.expected;
         let expect = Message::Expect { node: me.node, votes: self.settings.expected };
-        if self.settings.expected < me.expected {
+        if expects_first {
             send(context, expect.clone());
         }
         self.send_nodeinfo(0, context);
@@ -152,7 +153,7 @@ impl LocalState {
         if self.settings.votes != me.votes {
             send(context, Message::Votes { node: me.node, votes: self.settings.votes });
         }
-        if self.settings.expected > me.expected {
+        if self.settings.expected != me.expected && !expects_first {
             send(context, expect);
         }
     }

@@ -50,6 +50,7 @@ impl Harness {
     fn token(&mut self, aru: Seq, requests: &[Seq]) -> Run {
         self.hops = self.hops.next();
         let token = Token {
+            withholder: NodeId(0),
             seq: self.seq,
             token_seq: self.hops,
             aru,

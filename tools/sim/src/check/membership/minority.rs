@@ -1,6 +1,9 @@
 //! Minority first: when a ring with a majority of the votes is installed, no node outside it is still quorate in an
 //! earlier ring. Without a quorum provider, a node is quorate in a ring with a majority of the nodelist.
 //!
+//! A ring with a restarted daemon may suspend its quorum instead of waiting. With a quorum provider, such a ring therefore
+//! counts from its first verdict of quorum.
+//!
 //! The exceptions, for a node that is quorate in the ring *R*:
 //!
 //! 1. `two_node` or `master_wins` is set, or *R* has no node of the majority (docs/QUORUM.md).
@@ -28,6 +31,8 @@ pub struct MinorityFirst {
     seen: usize,
     /// By host: the latest majority, if it omits that host.
     omitted_by: Vec<Option<Majority>>,
+    /// The majorities that count as soon as they are quorate.
+    suspended: Vec<usize>,
 }
 
 /// A ring with a majority of the votes.
@@ -35,7 +40,7 @@ pub struct MinorityFirst {
 struct Majority {
     config: usize,
     installed_at: u64,
-    /// One of its daemons was restarted so recently that its predecessor's promises can still be valid.
+    /// There is no quorum provider, and one of its daemons was restarted while its predecessor's promises were valid.
     follows_restart: bool,
 }
 
@@ -53,6 +58,7 @@ impl MinorityFirst {
             has_device: quorum.device.is_some(),
             seen: 0,
             omitted_by: vec![None; ids.len()],
+            suspended: Vec::new(),
         };
         if !quorum.votequorum {
             return Some(checker);
@@ -79,13 +85,27 @@ impl MinorityFirst {
             let is_member = |host: &Host| config.members.contains(&host.id);
             let memory = self.timeouts.failure + self.timeouts.guard;
             let forgot = |host: &Host| is_member(host) && host.ended_at.is_some_and(|ended| now < ended + memory);
-            let majority = Majority { config: index, installed_at: now, follows_restart: hosts.iter().any(forgot) };
-            for (at, host) in hosts.iter().enumerate() {
-                self.omitted_by[at] = (!is_member(host)).then_some(majority);
-                self.check_host(checker, hosts, known, at, now)?;
+            match hosts.iter().any(forgot) {
+                true if self.has_provider => self.suspended.push(index),
+                follows_restart => {
+                    let majority = Majority { config: index, installed_at: now, follows_restart };
+                    self.add_majority(checker, hosts, known, majority)?;
+                }
             }
         }
+        if let Some(config) = checker.quorate_in(at).filter(|config| self.suspended.contains(config)) {
+            self.suspended.retain(|other| *other != config);
+            self.add_majority(checker, hosts, known, Majority { config, installed_at: now, follows_restart: false })?;
+        }
         self.check_host(checker, hosts, known, at, now)
+    }
+
+    fn add_majority(&mut self, checker: &Checker, hosts: &[Host], known: &Tolerated, majority: Majority) -> Checked {
+        for (at, host) in hosts.iter().enumerate() {
+            self.omitted_by[at] = (!checker.configs[majority.config].members.contains(&host.id)).then_some(majority);
+            self.check_host(checker, hosts, known, at, majority.installed_at)?;
+        }
+        Ok(())
     }
 
     /// The regular configuration in which a running host is quorate.

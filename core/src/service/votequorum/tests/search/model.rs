@@ -107,6 +107,8 @@ impl Host {
             options: _,
             subscribers: _,
             extra: _,
+            shown: _,
+            suspension: _,
             withheld: _,
             settings,
             view,
