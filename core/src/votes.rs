@@ -62,11 +62,23 @@ impl QuorumRule {
         !has_claim && self.could_suffice(u64::from(self.total).saturating_sub(votes), |node| !has(node))
     }
 
-    /// Whether there are nodes outside these sorted `members`, and they must give way to them.
-    pub(crate) fn outvotes_the_rest(&self, members: &[NodeId]) -> bool {
+    /// Whether a node outside these sorted `members` could rely on their promises. None does if the rest and they have
+    /// the same claim to quorum. Too few votes prove nothing, since a member may know of a lower threshold.
+    pub(crate) fn may_be_relied_on(&self, members: &[NodeId]) -> bool {
         let is_outside = |node: NodeId| members.binary_search(&node).is_err();
         let rest = u64::from(self.total).saturating_sub(self.sum(members.iter().copied()));
-        (rest > 0 || self.votes.keys().any(|node| is_outside(*node))) && self.is_outvoted(rest, is_outside)
+        let has_rest = rest > 0 || self.votes.keys().any(|node| is_outside(*node));
+        has_rest && (self.is_outvoted(rest, is_outside) || !self.could_be_quorate(members))
+    }
+
+    /// Whether the votes of nodes outside the ring are part of the total. They are not once the threshold is lowered.
+    pub(crate) fn counts_absent_nodes(&self) -> bool {
+        self.sum(self.votes.keys().copied()) <= self.total.into()
+    }
+
+    /// The same rule for a node that does not know who decides a tie.
+    pub(crate) fn with_any_tie_holder(&self) -> QuorumRule {
+        QuorumRule { tie_holders: self.tie_holders.as_ref().map(|_| Vec::new()), ..self.clone() }
     }
 
     /// Whether these sorted `members` include the ring in which this node is quorate.

@@ -220,9 +220,9 @@ impl Supervisor {
     pub fn on_install(&mut self, ring: RingId, members: &[NodeId], env: &Env, outputs: &mut Outputs) {
         let owed = self.negotiation.owed;
         self.monitor.suspension.on_install(owed, env.now);
-        if owed > Span::ZERO && self.rule.quorate_ring.is_some() {
+        if owed > Span::ZERO && self.rule.quorate_ring.is_some() && self.rule.could_be_quorate(members) {
             log(outputs, LogLevel::Notice, notices::owed(owed));
-        } else if members.len() > 1 && self.negotiation.terms.is_some() {
+        } else if owed == Span::ZERO && members.len() > 1 && self.negotiation.terms.is_some() {
             self.monitor.leases.promises.settle_inheritance();
         }
         if members.len() == 1 {

@@ -213,6 +213,9 @@ impl Monitor {
             return (Poll::None, None);
         };
         self.leases.update();
+        if self.suspension.is_active() && scene.phase == Phase::Settled && self.has_lease(scene) {
+            self.suspension.on_renewal();
+        }
         if let Some(stall) = self.stalls.take_ended() {
             self.settle(stall, terms, scene);
             self.leases.excuse_all(now);
@@ -350,6 +353,10 @@ impl Monitor {
         scene.rule.is_majority(rest.chain([scene.env.me]))
     }
 
+    fn has_lease(&self, scene: &Scene<'_>) -> bool {
+        self.leases.expiry(scene.env.me, scene.rule).is_none_or(|expiry| expiry > scene.env.now)
+    }
+
     /// When this node must have lost quorum, if it could be quorate now.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
         let nodes = Vec::from_iter(self.leases.all().map(|(node, _)| node).chain([scene.env.me]));
@@ -364,8 +371,10 @@ impl Monitor {
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
         let lapsing = |(_, member): &(NodeId, &Member)| {
             let has_missed = member.responses.has_missed_within(terms.late(), now);
-            // A reinstated member makes its next promise with the token of the new ring.
-            !member.reinstated && Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
+            // These two will promise again: one with the token of the new ring, the other when it resumes.
+            !member.reinstated
+                && !member.is_hung(terms, now)
+                && Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
         };
         let silent: Vec<_> =
             self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.responses.answered()))).collect();

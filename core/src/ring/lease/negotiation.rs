@@ -81,7 +81,8 @@ impl Negotiation {
         });
         self.terms = self.agreement.as_ref().map(|agreement| agreement.terms);
         let owing = token.lease.as_ref().filter(|offer| !offer.extends_quorum);
-        self.owed = owing.map_or(Span::ZERO, |offer| ms(offer.owed_ms));
+        // A corrupt value must not suspend quorum for days.
+        self.owed = owing.zip(self.terms).map_or(Span::ZERO, |(it, terms)| ms(it.owed_ms).min(terms.longest_promise()));
         self.trusted &= self.terms.is_some();
         // Another member has offered what this node loaded after it had signed.
         if self.reloaded.is_some_and(|own| self.terms == Some(own.into())) {

@@ -170,15 +170,19 @@ impl Promises {
 
     /// Until when the promises forbid a ring of these sorted `members`. The sorted `rivals` have given this node up.
     fn bind_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
+        let is_outside = |node: &NodeId| members.binary_search(node).is_err();
+        // A candidate has missed the rings of its hosts, which may have moved the tie-breaker.
+        let lent = self.lent.iter().filter(|(node, _)| is_outside(node)).map(|(_, until)| *until).max();
+        let lent = lent.filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default();
         if !rule.could_be_quorate(members) {
-            return Instant(0);
+            return lent;
         }
         // If the rivals could be quorate too, neither side steps down, and each would wait for the other's
         // confirmation. A majority always waits.
         let is_rivalry = rule.could_be_quorate(rivals) && !rule.is_majority(members.iter().copied());
         let rivals = if is_rivalry { rivals } else { &[] };
-        let binding = |node: &NodeId| members.binary_search(node).is_err() && rivals.binary_search(node).is_err();
-        self.ends().filter(|(node, _)| binding(node)).map(|(_, end)| end).max().unwrap_or_default()
+        let binding = |node: &NodeId| is_outside(node) && rivals.binary_search(node).is_err();
+        self.ends().filter(|(node, _)| binding(node)).map(|(_, end)| end).fold(lent, Instant::max)
     }
 
     /// Permits a ring of these sorted `members`, or says from when it will.
@@ -197,7 +201,7 @@ impl Promises {
 
     /// Permits a ring of one at once.
     pub fn permit_alone(&self, me: NodeId, rivals: &[NodeId], rule: &QuorumRule, now: Instant) -> Permit {
-        let until = if rule.outvotes_the_rest(&[me]) { self.bind_until(&[me], rivals, rule) } else { Instant(0) };
+        let until = if rule.may_be_relied_on(&[me]) { self.bind_until(&[me], rivals, rule) } else { Instant(0) };
         self.permit_owing(&[me], until, rule, now)
     }
 
@@ -206,7 +210,7 @@ impl Promises {
         let (inherited_until, holders) = &self.inherited;
         let lacks_holder = |holders: &Vec<NodeId>| holders.iter().any(|node| members.binary_search(node).is_err());
         let is_bound =
-            *inherited_until > now && holders.as_ref().is_none_or(lacks_holder) && rule.outvotes_the_rest(members);
+            *inherited_until > now && holders.as_ref().is_none_or(lacks_holder) && rule.may_be_relied_on(members);
         let until = if is_bound { until.max(*inherited_until) } else { until };
         Permit { members: members.to_vec(), could_be_quorate: rule.could_be_quorate(members), owed: until.since(now) }
     }

@@ -24,6 +24,11 @@ impl Suspension {
         self.stepped_down = true;
     }
 
+    /// The lease is valid again, and the ring has not ended.
+    pub fn on_renewal(&mut self) {
+        self.stepped_down = false;
+    }
+
     /// A ring is installed that `owes` this time.
     pub fn on_install(&mut self, owes: Span, now: Instant) {
         *self = Suspension { owed_until: (owes > Span::ZERO).then(|| now + owes), ..Suspension::default() };

@@ -54,6 +54,13 @@ pub struct Member {
     pub rejects_since: Instant,
 }
 
+impl Member {
+    /// Whether its sentinel still reports that its daemon hangs.
+    pub fn is_hung(&self, terms: Terms, now: Instant) -> bool {
+        self.stalled_at.is_some_and(|at| now.since(at) < terms.lease())
+    }
+}
+
 /// The leases of one node.
 #[derive(Debug, Default)]
 pub struct Leases {
@@ -397,7 +404,7 @@ impl Leases {
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
         let first_lapse = self.members.values().map(|member| Leases::lapses_at(member, terms)).min()?;
-        let mut held = self.borrowed.clone();
+        let mut held = if rule.counts_absent_nodes() { self.borrowed.clone() } else { BTreeMap::new() };
         for (node, member) in self.all() {
             held.entry(node).and_modify(|until| *until = member.lease_until.max(*until)).or_insert(member.lease_until);
         }
