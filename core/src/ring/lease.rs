@@ -7,13 +7,16 @@
 //! | `Negotiation` | whether a ring is leased, and its timeouts |
 //! | `Position` | which joins and merge-detects go to the classic protocol |
 //! | `Exchange` | which status frames are signs of life |
-//! | `Monitor` | which members to give up, from `Leases`, the `StallBudget` and conflicts |
-//! | `Admission` | which foreign nodes may join, after their `Probation` |
+//! | `Monitor` | which members to give up, from `Leases`, their `Responses` and the functions of `verdict` |
+//! | `Promises` | whether a ring is safe; it alone issues a `Permit` |
+//! | `Suspension` | when clients are told that this node is not quorate |
+//! | `Admission` | which foreign nodes may join, after their `Quarantine` |
 
 mod admission;
 mod cause;
 mod demand;
 mod exchange;
+mod merging;
 mod monitor;
 mod negotiation;
 mod pacer;
@@ -21,7 +24,9 @@ mod position;
 mod promises;
 mod quarantine;
 mod responses;
+mod routing;
 mod stall;
+mod statuses;
 mod suspension;
 mod table;
 mod verdict;
@@ -29,22 +34,20 @@ mod visits;
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use self::admission::Admission;
 use self::cause::Cause;
 pub use self::demand::Demand;
-use self::exchange::{Exchange, Receipt};
+use self::exchange::Exchange;
 pub use self::monitor::SyncWait;
 use self::monitor::{Monitor, Poll, Scene};
 use self::negotiation::Negotiation;
 pub use self::position::Route;
-use self::position::{Phase, Position, Sender};
+use self::position::{Phase, Position};
 pub use self::promises::Permit;
 use self::table::Member;
-use super::env::{log, send, Call, Env, Outputs};
+use super::env::{log, Call, Env, Outputs};
 use super::mutation::Mutation;
 use super::notices;
 use super::terms::Terms;
@@ -56,16 +59,7 @@ use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::commit::CommitToken;
-use crate::wire::join::Join;
-use crate::wire::status::{flag, Body, Incarnation, Mark, Status, StatusFrame};
 use crate::wire::token::Token;
-
-/// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
-const HANDSHAKE: u8 = 3;
-/// The time to agree on a merged ring, beyond four join intervals.
-const MERGE_PATIENCE: Span = Span::from_millis(1200);
-/// A candidate's promise to its hosts. It must run out within that time if the candidate chooses between them.
-const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 
 /// The lease protocol of one node.
 #[derive(Debug)]
@@ -141,12 +135,6 @@ impl Supervisor {
             self.abort_merge(env);
         }
         self.negotiation.agreement = None;
-    }
-
-    /// A merge has failed. Its hosts blame the guests, unless a member or a classic daemon has interfered.
-    fn abort_merge(&mut self, env: &Env) {
-        let blames = self.position.protected && !self.position.open && !self.monitor.leases.has_rejected();
-        self.admission.abort_merge(blames.then(|| env.stall_budget()), env.now);
     }
 
     /// All proposed members agree. The commit token may take long to come.
@@ -327,434 +315,8 @@ impl Supervisor {
     }
 }
 
-/// Frames of the membership protocol.
+/// Timers.
 impl Supervisor {
-    /// The end of this node's joins and merge-detects.
-    pub fn mark(&self, now: Instant) -> Option<Mark> {
-        let closed = if self.is_closed() && self.position.phase == Phase::Gather { flag::CLOSED } else { 0 };
-        let mark = Mark {
-            flags: self.role(now) | closed,
-            incarnation: self.exchange.incarnation,
-            ring_seq: self.position.ring.seq,
-        };
-        self.negotiation.trusted.then_some(mark)
-    }
-
-    /// The least size of a join or merge-detect that concerns `nodes`.
-    pub fn padding(&mut self, nodes: usize, call: &Call<'_>) -> usize {
-        self.position.pad(nodes, call) * usize::from(self.negotiation.trusted)
-    }
-
-    fn role(&self, now: Instant) -> u16 {
-        match self.position.protected {
-            true => flag::PROTECTED,
-            false if self.negotiation.trusted && self.admission.is_candidate(now) => flag::CANDIDATE,
-            false => 0,
-        }
-    }
-
-    /// Whether the next ring is formed in a closed gather.
-    pub fn is_closed(&self) -> bool {
-        self.negotiation.trusted && !self.position.open
-    }
-
-    /// Takes a leave message. The leave of an earlier run has a lower ring number.
-    pub fn on_leave(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Demand> {
-        if join.ring_seq >= self.monitor.leases.ring.seq {
-            self.monitor.reject(join.from, Cause::Left, call.env.now, call.outputs);
-        }
-        self.report_news(call).or(Some(Demand::Review))
-    }
-
-    /// Decides what becomes of any other join.
-    pub fn route_join(&mut self, join: &Join, mark: Option<Mark>, call: &mut Call<'_>) -> Route {
-        let (from, now) = (join.from, call.env.now);
-        if !self.negotiation.trusted {
-            return Route::Open;
-        }
-        let is_run = |member: &Member| {
-            mark.is_none_or(|it| it.incarnation == member.incarnation && it.ring_seq <= self.position.committed)
-        };
-        let sender = match self.monitor.leases.get(from) {
-            Some(member) if !is_run(member) => Sender::Former,
-            Some(member) if member.rejected.is_none() && join.ring_seq >= self.position.ring.seq => Sender::Member,
-            Some(_) => Sender::Outdated,
-            None if self.admission.is_merging(from) => Sender::Guest,
-            None => Sender::Foreign,
-        };
-        self.admission.on_mark(from, mark, now);
-        if sender == Sender::Foreign && self.accept_invitation(join, mark, call) {
-            return Route::Closed;
-        }
-        let route = self.position.route_join(sender, mark, self.role(now));
-        match (route, mark) {
-            (Route::Probe, _) => self.probe(from, call),
-            (Route::Closed, Some(mark)) => self.on_proposal(join, mark, call),
-            _ => {}
-        }
-        route
-    }
-
-    fn watches(&self, node: NodeId) -> bool {
-        self.monitor.leases.get(node).is_some()
-    }
-
-    /// Whether a merge-detect with this mark is for the classic protocol.
-    pub fn passes_merge_detect(&mut self, from: NodeId, mark: Option<Mark>, call: &mut Call<'_>) -> bool {
-        self.admission.on_mark(from, mark, call.env.now);
-        self.passes(from, mark.map(|mark| mark.flags != 0), call)
-    }
-
-    /// The same for a multicast of another ring. A classic daemon answers this node's own traffic with a join.
-    pub fn passes_multicast(&mut self, from: NodeId, call: &mut Call<'_>) -> bool {
-        self.passes(from, Some(self.admission.ignores_joins(from, call.env.now)), call)
-    }
-
-    fn passes(&mut self, from: NodeId, has_role: Option<bool>, call: &mut Call<'_>) -> bool {
-        if !self.negotiation.trusted {
-            return true;
-        }
-        let sender = if self.watches(from) { Sender::Former } else { Sender::Foreign };
-        let is_checked = has_role.is_none() || self.position.open || self.admission.may_merge(from, call.env.now);
-        let route = match self.position.route_traffic(sender, has_role, self.role(call.env.now)) {
-            Route::Open if !is_checked => Route::Probe,
-            route => route,
-        };
-        if route == Route::Probe {
-            self.probe(from, call);
-        }
-        route == Route::Open
-    }
-
-    /// Asks a node that is not known to be a member for its status.
-    fn probe(&mut self, node: NodeId, call: &mut Call<'_>) {
-        let now = call.env.now;
-        if !self.watches(node) {
-            self.admission.poll(node, None, now);
-        }
-        if self.exchange.contact(node).sent.is_none_or(|sent| now.since(sent) > admission::PERIOD) {
-            self.send_status(node, HANDSHAKE, None, call);
-        }
-    }
-
-    /// Whether a foreign node's join invites this node to a protected ring. It leaves the members that are not invited.
-    fn accept_invitation(&mut self, join: &Join, mark: Option<Mark>, call: &mut Call<'_>) -> bool {
-        let Env { me, now, .. } = *call.env;
-        let is_invited =
-            mark.is_some_and(|it| it.has(flag::PROTECTED) && it.has(flag::CLOSED)) && join.proc.contains(&me);
-        let accepts = is_invited && self.is_available() && self.admission.is_in_contact(join.from, now);
-        if accepts {
-            self.position.open = false;
-            self.monitor.reject_all(|node| !join.proc.contains(&node), Cause::Omitted, now, call.outputs);
-            self.report_news(call);
-            self.admission.begin_merge(join.proc.clone(), None, now);
-        }
-        accepts
-    }
-
-    /// Whether this node and its ring can join a protected one.
-    fn is_available(&self) -> bool {
-        let is_busy =
-            self.position.phase == Phase::Forming || self.position.phase == Phase::Gather && !self.position.open;
-        !is_busy
-            && !self.position.protected
-            && self.admission.newer_config.is_none()
-            && !self.monitor.leases.has_rejected()
-    }
-
-    /// Takes the closed join of a member or guest.
-    fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
-        let (env, members) = (call.env, self.position.members.clone());
-        let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
-        let is_guest = |node: &&NodeId| !remaining.contains(node);
-        let is_welcome = |node: &NodeId| !self.watches(*node) && self.admission.is_in_contact(*node, env.now);
-        match &self.admission.merge {
-            // The other members propose a ring without guests until they have the first one's join.
-            Some(_) if is_rescue && remaining.first() == Some(&env.me) => {}
-            Some(merge) if merge.members != join.proc => self.abort_merge(env),
-            None if (!self.position.is_forming() || is_rescue)
-                && join.proc.len() > remaining.len()
-                && remaining.iter().all(|node| join.proc.contains(node))
-                && join.proc.iter().filter(is_guest).all(is_welcome) =>
-            {
-                self.admission.begin_merge(join.proc.clone(), None, env.now);
-            }
-            _ => {}
-        }
-        // Its sender has abandoned the watched ring without a token, so nobody has installed that.
-        if self.position.is_forming() && mark.ring_seq < self.position.ring.seq {
-            self.monitor.reject_all(|node| !members.contains(&node), Cause::Omitted, env.now, call.outputs);
-            self.report_news(call);
-        }
-    }
-}
-
-/// Status frames and timers.
-impl Supervisor {
-    /// Takes a status or sentinel frame.
-    pub fn on_status(&mut self, frame: StatusFrame, call: &mut Call<'_>) -> Option<Demand> {
-        let (&Env { me, now, .. }, StatusFrame { from, to, incarnation, ring, body }) = (call.env, frame);
-        if from == me || from == NodeId(0) || call.env.config.failure.is_none() && self.monitor.leases.terms.is_none() {
-            return None;
-        }
-        self.monitor.notice_pause(&self.exchange, now);
-        self.monitor.leases.update();
-        let demand = match body {
-            Body::Ended => self.release(from, incarnation, u64::MAX, Cause::Ended, call),
-            Body::Stalled if ring == self.monitor.leases.ring => {
-                self.monitor.leases.on_stalled(from, incarnation, now);
-                None
-            }
-            Body::Status(status) if to == me => self.on_report(from, incarnation, ring, status, call),
-            _ => None,
-        };
-        self.report_news(call).or(demand)
-    }
-
-    /// An incarnation has ended, or has left the rings before `ring_seq`.
-    fn release(
-        &mut self,
-        node: NodeId,
-        run: Incarnation,
-        ring_seq: u64,
-        cause: Cause,
-        call: &mut Call<'_>,
-    ) -> Option<Demand> {
-        if self.monitor.leases.release(node, run, ring_seq) {
-            self.monitor.reject(node, cause, call.env.now, call.outputs);
-        }
-        self.permit.is_running().then_some(Demand::Review)
-    }
-
-    fn on_report(
-        &mut self,
-        from: NodeId,
-        run: Incarnation,
-        ring: RingId,
-        status: Status,
-        call: &mut Call<'_>,
-    ) -> Option<Demand> {
-        let (&Env { me, now, .. }, has) = (call.env, |flag: u16| status.flags & flag != 0);
-        let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
-        // A confirmation is a fact, however old the frame is.
-        let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
-        let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
-        self.admission.on_sign(from, now);
-        if has(flag::FULL_SIZE) {
-            self.admission.require_full_size(from);
-        }
-        let needs_padding = !self.watches(from) && self.admission.full_size.contains(&from);
-        let answered = self.exchange.contact(from).answered;
-        let receipt = match needs_padding && !has(flag::PADDED) {
-            true => Receipt::Unproven,
-            false => self.exchange.receive(from, run, &status, self.monitor.leases.terms, now),
-        };
-        match receipt {
-            Receipt::Duplicate => return demand,
-            Receipt::Unproven => {}
-            Receipt::Fresh(sent) if self.watches(from) => {
-                demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
-            }
-            Receipt::Fresh(sent) => {
-                let answers = sent > answered && self.monitor.tolerates(now.since(sent), &self.exchange);
-                demand = self.on_foreign_status(from, run, status, (sent, answers), call).or(demand)
-            }
-        }
-        if replies > 0 {
-            // A node that still waits for this one must get a small frame, which must not pass for a large one.
-            let echo = if needs_padding && !is_foreign { 0 } else { stamp };
-            self.send_status(from, replies - 1, Some(echo), call);
-        }
-        demand
-    }
-
-    fn on_member_status(
-        &mut self,
-        from: NodeId,
-        run: Incarnation,
-        ring: RingId,
-        status: Status,
-        sent: Instant,
-        call: &mut Call<'_>,
-    ) -> Option<Demand> {
-        let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
-        // Every member had committed to the watched ring before its token came here.
-        let applies = ring == leases.ring || sent >= leases.since;
-        let was_late = leases.is_late(leases.get(from)?, stall::STALL, sent);
-        let member = leases.get_mut(from)?;
-        if member.incarnation != run {
-            let (old, is_successor) = (member.incarnation, sent >= member.since);
-            return is_successor.then(|| self.release(from, old, u64::MAX, Cause::Ended, call)).flatten();
-        }
-        let (is_active, is_news) = (member.rejected.is_none(), applies && status.rejected != member.rejects);
-        if is_news {
-            member.rejects_since = if member.rejects.is_empty() { now } else { member.rejects_since };
-            member.rejects.clone_from(&status.rejected);
-        }
-        member.flags = status.flags;
-        leases.on_answer(from, sent, Span::from_millis(status.promise_ms.into()));
-        if is_news && status.rejected.contains(&me) {
-            self.monitor.reject(from, Cause::RejectsThisNode, now, call.outputs);
-        } else if applies && is_active {
-            for node in status.released.into_iter().filter(|node| *node != from) {
-                self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
-            }
-        }
-        self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.position.members.contains(node)), now);
-        self.monitor.leases.reward(from, sent, self.exchange.contact(from).allowance(), now);
-        let demand = is_news.then(|| self.check(call)).flatten();
-        demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
-    }
-
-    fn on_foreign_status(
-        &mut self,
-        from: NodeId,
-        run: Incarnation,
-        status: Status,
-        (sent, answers): (Instant, bool),
-        call: &mut Call<'_>,
-    ) -> Option<Demand> {
-        let (env, now) = (call.env, call.env.now);
-        if !self.negotiation.trusted {
-            return None;
-        }
-        let is_apart =
-            !status.members.is_empty() && !status.members.iter().any(|node| self.position.members.contains(node));
-        let is_host = status.flags & flag::PROTECTED != 0;
-        call.outputs.extend(self.admission.compare_config(from, &status, env.config_version));
-        if is_host && answers {
-            self.vouch_for(from, now);
-        }
-        if self.position.protected {
-            self.monitor.leases.borrow(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
-            self.admission.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
-        }
-        let raised = self.admission.on_status(from, run, status, answers, now);
-        if is_host || self.role(now) != 0 {
-            self.admission.poll(from, None, now);
-        }
-        if is_host && self.position.protected {
-            // Both sides of a split can have a majority only if they count differently.
-            let is_current = self.position.phase == Phase::Settled && !self.monitor.stalls.is_stalled(now);
-            return (is_apart && is_current).then_some(Demand::Merge(from));
-        }
-        if is_host && raised != 0 {
-            let hosts = self.admission.ring_of(from).to_vec();
-            hosts.iter().filter(|host| **host != from && **host != env.me).for_each(|host| self.probe(*host, call));
-            if let Some(first) = hosts.first().filter(|first| self.is_accepted_by(**first, env)) {
-                self.send_status(*first, 0, None, call);
-            }
-        }
-        (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
-    }
-
-    /// Promises a host to be quorate in no ring without it. If that host loses a member, it can then keep its quorum
-    /// until this node has replaced that member.
-    fn vouch_for(&mut self, host: NodeId, now: Instant) {
-        let is_left_out = self.admission.merge.is_some() && !self.admission.is_merging(host);
-        if !is_left_out && !self.rule.could_be_quorate(&self.position.members) {
-            self.monitor.leases.promises.lend(host, now + CANDIDATE_PROMISE, now);
-        }
-    }
-
-    /// Whether this node can tell the representative of a protected ring that all its members are ready.
-    fn is_accepted_by(&self, host: NodeId, env: &Env) -> bool {
-        let hosts = self.admission.ring_of(host);
-        if hosts.first() != Some(&host) || !self.is_available() || !self.admission.is_accepted_by(host, env.now) {
-            return false;
-        }
-        let mut members = [hosts, &self.position.members].concat();
-        members.sort_unstable();
-        self.ask_permit(&members, env).is_ok()
-    }
-
-    /// The representative of a protected ring proposes a merge with the accepted candidates.
-    fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
-        // During synchronization other members may still be in recovery, unless it only waits for a quorum device.
-        let is_stable = match self.position.phase {
-            Phase::Settled => !self.monitor.stalls.is_stalled(env.now),
-            phase => phase == Phase::Synchronizing && self.monitor.sync.device,
-        };
-        if !self.position.protected || self.position.members.first() != Some(&env.me) || !is_stable {
-            return None;
-        }
-        let guests = self.admission.select(&self.position.members, waited, env.now);
-        (!guests.is_empty()).then(|| self.propose_merge([guests, self.position.members.clone()].concat(), env))
-    }
-
-    fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
-        let patience = MERGE_PATIENCE + env.config.join * 4 + env.config.send_join + env.join_round();
-        self.admission.begin_merge(members, Some(patience), env.now);
-        Demand::Gather
-    }
-
-    /// Whether the members that remain of a protected ring are no majority.
-    fn is_losing_majority(&self, me: NodeId) -> bool {
-        self.position.protected && self.is_closed() && !self.rule.is_majority(self.remaining(me))
-    }
-
-    /// The first of those members replaces the missing votes by candidates, so that no ring without quorum comes between.
-    fn rescue(&mut self, env: &Env) {
-        let hosts = self.remaining(env.me);
-        let guests = self.admission.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
-        let members = Vec::from_iter(guests.chain(hosts.iter().copied()));
-        if hosts.first() == Some(&env.me) && self.rule.is_majority(members.iter().copied()) {
-            self.propose_merge(members, env);
-        }
-    }
-
-    /// Asks a node for its status.
-    fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
-        let is_current = self.exchange.contact(to).is_current(self.monitor.leases.terms, call.env.now);
-        self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
-    }
-
-    /// Sends a status. A reply has the stamp to `echo`.
-    fn send_status(&mut self, to: NodeId, replies: u8, echo: Option<u64>, call: &mut Call<'_>) {
-        let (env, now, contact, leases) = (call.env, call.env.now, self.exchange.contact(to), &self.monitor.leases);
-        let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
-        let full_size = !is_member && self.admission.full_size.contains(&to);
-        let is_ready = !self.position.is_forming() && self.admission.remaining(to, now) == Some(Span::ZERO);
-        let flags = [
-            (flag::SETTLED, self.position.phase == Phase::Settled),
-            (flag::READY, is_ready || self.admission.is_merging(to)),
-            (flag::ACCEPTED, !is_member && self.is_accepted_by(to, env)),
-            (flag::FULL_SIZE, full_size),
-            (flag::PADDED, full_size && (echo != 0 || replies == HANDSHAKE)),
-        ];
-        let flags = flags.iter().filter(|(_, set)| *set).fold(self.role(now), |all, (flag, _)| all | flag);
-        let promise = if echo == contact.echo.stamp { leases.promise_since(to, contact.echo) } else { Span(0) };
-        let listed = |selected: fn(&Member) -> bool| if is_member { leases.nodes(selected) } else { Vec::new() };
-        let status = Status {
-            flags: flags | self.monitor.flags(self.position.phase, now),
-            replies,
-            echo,
-            promise_ms: u32::try_from(promise.0 / 1_000_000).unwrap_or(u32::MAX),
-            config_version: env.config_version,
-            rejected: listed(|member| member.rejected.is_some()),
-            released: listed(|member| member.released),
-            members: if self.position.members.contains(&to) { Vec::new() } else { self.position.members.clone() },
-            hears: if is_member == self.position.protected { self.admission.in_contact(now) } else { Vec::new() },
-            stamp: self.exchange.stamp(to, now),
-        };
-        let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
-        let mut frame =
-            StatusFrame { from: env.me, to, incarnation, ring: self.position.ring, body }.encode(Order::NATIVE);
-        let nodes = (is_member && self.position.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
-        let padding = nodes.map_or(0, |nodes| self.padding(nodes, call));
-        frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
-        send(call.outputs, to, Bytes::from(frame));
-    }
-
-    /// Asks the members whose status is due, or `all` that run.
-    fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
-        // A busy large ring takes some time to rotate, and longer to change. A round of requests would prolong both.
-        let usual = self.monitor.leases.slack().0 * if self.position.phase == Phase::Settled { 1 } else { 2 };
-        let stalled = self.monitor.stalls.is_stalled(Instant(call.env.now.0.saturating_sub(usual)));
-        let asked = self.monitor.leases.ask(all, stalled, call.env.now);
-        asked.into_iter().for_each(|node| self.request_status(node, call));
-    }
-
     /// Follows up on members that were given up.
     fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (is_urgent, env) = (self.monitor.take_news()?, call.env);
@@ -782,32 +344,6 @@ impl Supervisor {
             self.poll_members(poll == Poll::All, call);
         }
         demand.or(news)
-    }
-
-    /// Asks the foreign nodes for their status, and advances admission.
-    fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
-        let (env, now) = (call.env, call.env.now);
-        self.admission
-            .due(self.position.members.len(), now)
-            .into_iter()
-            .for_each(|node| self.request_status(node, call));
-        if let Some(merge) = &self.admission.merge {
-            if !merge.has_failed(&self.position, |node| self.admission.is_in_contact(node, now), env) {
-                return None;
-            }
-            self.abort_merge(env);
-            return Some(Demand::Gather);
-        }
-        for node in self.admission.take_unreachable(&self.position.members, now) {
-            log(call.outputs, LogLevel::Warning, notices::unreachable(node));
-        }
-        // A member that a candidate cannot reach learns only from the others that it runs.
-        if self.position.protected {
-            for member in self.admission.unheard(&self.position.members, now).into_iter().filter(|it| *it != env.me) {
-                self.request_status(member, call);
-            }
-        }
-        self.admit(true, env)
     }
 
     /// When [`Supervisor::on_timer`] is due.
@@ -844,6 +380,15 @@ impl Supervisor {
 
 /// Queries.
 impl Supervisor {
+    /// Whether the next ring is formed in a closed gather.
+    pub fn is_closed(&self) -> bool {
+        self.negotiation.trusted && !self.position.open
+    }
+
+    fn watches(&self, node: NodeId) -> bool {
+        self.monitor.leases.get(node).is_some()
+    }
+
     /// The terms of the ring in recovery or operation, if it is leased.
     pub fn terms(&self) -> Option<Terms> {
         self.negotiation.terms

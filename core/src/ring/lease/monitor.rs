@@ -1,5 +1,7 @@
 //! Watches the members of a leased ring, and decides which to give up.
 
+mod limits;
+
 use evensong_proto::ids::NodeId;
 
 use super::cause::Cause;
@@ -7,17 +9,15 @@ use super::exchange::Exchange;
 use super::pacer::Pacer;
 use super::position::Phase;
 use super::quarantine::Quarantine;
-use super::stall::{Stall, StallClock, STALL};
+use super::stall::{StallClock, STALL};
 use super::suspension::Suspension;
 use super::table::{Leases, Member};
 use super::verdict::{self, Evidence, Record};
 use super::Demand;
 use crate::config::MAX_MESSAGES;
-use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Env, Outputs};
 use crate::ring::mutation::Mutation;
-use crate::ring::notices;
 use crate::ring::terms::Terms;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
@@ -26,8 +26,6 @@ use crate::wire::status::flag;
 
 /// A member that has missed a request within this time still misses them.
 const LATELY: Span = Span::from_millis(800);
-/// The stall limit is counted from the last progress, which precedes a member's last frame.
-const LIMIT_MARGIN: Span = Span::from_millis(1000);
 /// A busy host reads queued frames at least this much faster than they arrived.
 const READING_SPEEDUP: u64 = 16;
 const READING_MAX: Span = Span::from_millis(1000);
@@ -315,44 +313,6 @@ impl Monitor {
         }
     }
 
-    /// Charges a stall that has ended, and removes a member that has used up its budget with it.
-    fn settle(&mut self, stall: Stall, terms: Terms, scene: &mut Scene<'_>) {
-        let (now, duration) = (scene.env.now, stall.duration());
-        let charged = if stall.is_chargeable() { self.leases.culprits(2, now) } else { Vec::new() };
-        scene.outputs.push_back(Observation::Stall { duration, charged: charged.clone() }.into());
-        let mut exhausted = Vec::new();
-        for (node, member) in self.leases.active().filter(|(node, _)| charged.contains(node)) {
-            // The token may have been held before the fault began.
-            let (run, time) = (member.incarnation, duration - terms.hold());
-            // The other members must have seen enough to take this node's side.
-            if scene.quarantine.charge(node, run, time, scene.env.stall_budget(), stall.end())
-                && member.responses.is_evidently_faulty()
-            {
-                exhausted.push(node);
-            }
-        }
-        let culprit = charged.first().map(|node| (*node, scene.quarantine.charges(*node, stall.end())));
-        if self.leases.worst_wait(now) > Span::ZERO {
-            log(scene.outputs, LogLevel::Warning, notices::stalled(duration, culprit));
-        }
-        // Under loss on all links, single stalls are charged at random.
-        let levels = self.leases.active().map(|(node, _)| (scene.quarantine.charges(node, now).1, node));
-        let outliers = verdict::outliers(levels.collect(), 4);
-        exhausted.retain(|node| outliers.contains(node));
-        // Nodes that were cut off together leave together, or they would see each other leave.
-        let can_spare = self.can_spare(&exhausted, scene) && scene.env.rules.on(Mutation::StallBudget);
-        for node in exhausted.into_iter().filter(|_| can_spare) {
-            let (count, total) = scene.quarantine.charges(node, stall.end());
-            self.reject(node, Cause::Stalls { count, total }, now, scene.outputs);
-        }
-    }
-
-    /// Whether the rest is a majority without these members.
-    fn can_spare(&self, nodes: &[NodeId], scene: &Scene<'_>) -> bool {
-        let rest = self.leases.active().map(|(node, _)| node).filter(|node| !nodes.contains(node));
-        scene.rule.is_majority(rest.chain([scene.env.me]))
-    }
-
     fn has_lease(&self, scene: &Scene<'_>) -> bool {
         self.leases.expiry(scene.env.me, scene.rule).is_none_or(|expiry| expiry > scene.env.now)
     }
@@ -450,54 +410,6 @@ impl Monitor {
             let losers = verdict::losers(pairs().map(|(by, _, node)| (by, node)), record);
             losers.into_iter().for_each(|(node, with)| self.reject(node, Cause::Conflict(with), now, scene.outputs));
         }
-    }
-
-    /// Ends a stall that has reached the limit although the token passes or all members answer.
-    fn enforce_limit(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
-        let (now, waited) = (scene.env.now, self.stalls.waited(scene.env.now));
-        if waited < terms.stall_limit + LIMIT_MARGIN {
-            return None;
-        }
-        let is_stuck = scene.phase == Phase::Synchronizing && now.since(self.high.1) >= terms.stall_limit;
-        let stuck = match self.sync.missing[..] {
-            [node] if is_stuck && self.leases.is_active(node) => Some(node),
-            _ => None,
-        };
-        let is_shared = |node: &NodeId| {
-            let witnesses = || self.leases.active().filter(|(other, _)| other != node);
-            2 * witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count() >= witnesses().count().max(1)
-        };
-        let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
-        let culprit = self.leases.culprits(4, now).first().copied().filter(|_| is_chargeable).or(stuck);
-        if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(&[*node], scene)) {
-            self.reject(node, Cause::Stalls { count: 1, total: waited }, now, scene.outputs);
-            return None;
-        }
-        let has_token = now.since(self.leases.visit()) < terms.stall_limit;
-        let demand = match scene.phase {
-            // A member that receives the token but no data leaves by itself.
-            Phase::Settled if has_token => return None,
-            Phase::Forming | Phase::Synchronizing if has_token && now.since(self.high.1) < terms.stall_limit => {
-                return None
-            }
-            Phase::Gather if self.all_answer.is_none() || self.reports().next().is_some() => return None,
-            // The other members' verdicts come first, since an open gather would readmit the node that they name.
-            Phase::Gather if waited.0 < terms.stall_limit.0 + 2 * LIMIT_MARGIN.0 => return None,
-            Phase::Gather => Demand::Open,
-            _ => Demand::Gather,
-        };
-        self.stalls.restart_wait(now);
-        let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.0 / 1_000_000);
-        log(scene.outputs, LogLevel::Warning, text);
-        // Another attempt with the same guests could stall just as long.
-        (!self.abandon_merge(scene)).then_some(demand)
-    }
-
-    /// Gives up the members that the installed ring does not have. Returns whether there were any.
-    fn abandon_merge(&mut self, scene: &mut Scene<'_>) -> bool {
-        let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
-        guests.iter().for_each(|guest| self.reject(*guest, Cause::Omitted, scene.env.now, scene.outputs));
-        !guests.is_empty()
     }
 
     /// The next instant at which time alone changes a verdict.

@@ -1,0 +1,144 @@
+//! The [`Supervisor`]'s part in joins, merge-detects and foreign multicasts: which gather they belong to, if any.
+
+use evensong_proto::ids::NodeId;
+
+use super::cause::Cause;
+use super::demand::Demand;
+use super::position::{Phase, Route, Sender};
+use super::table::Member;
+use super::Supervisor;
+use crate::ring::env::{Call, Env};
+use crate::time::Instant;
+use crate::wire::join::Join;
+use crate::wire::status::{flag, Mark};
+
+impl Supervisor {
+    /// The end of this node's joins and merge-detects.
+    pub fn mark(&self, now: Instant) -> Option<Mark> {
+        let closed = if self.is_closed() && self.position.phase == Phase::Gather { flag::CLOSED } else { 0 };
+        let mark = Mark {
+            flags: self.role(now) | closed,
+            incarnation: self.exchange.incarnation,
+            ring_seq: self.position.ring.seq,
+        };
+        self.negotiation.trusted.then_some(mark)
+    }
+
+    /// The least size of a join or merge-detect that concerns `nodes`.
+    pub fn padding(&mut self, nodes: usize, call: &Call<'_>) -> usize {
+        self.position.pad(nodes, call) * usize::from(self.negotiation.trusted)
+    }
+
+    pub(super) fn role(&self, now: Instant) -> u16 {
+        match self.position.protected {
+            true => flag::PROTECTED,
+            false if self.negotiation.trusted && self.admission.is_candidate(now) => flag::CANDIDATE,
+            false => 0,
+        }
+    }
+
+    /// Takes a leave message. The leave of an earlier run has a lower ring number.
+    pub fn on_leave(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Demand> {
+        if join.ring_seq >= self.monitor.leases.ring.seq {
+            self.monitor.reject(join.from, Cause::Left, call.env.now, call.outputs);
+        }
+        self.report_news(call).or(Some(Demand::Review))
+    }
+
+    /// Decides what becomes of any other join.
+    pub fn route_join(&mut self, join: &Join, mark: Option<Mark>, call: &mut Call<'_>) -> Route {
+        let (from, now) = (join.from, call.env.now);
+        if !self.negotiation.trusted {
+            return Route::Open;
+        }
+        let is_run = |member: &Member| {
+            mark.is_none_or(|it| it.incarnation == member.incarnation && it.ring_seq <= self.position.committed)
+        };
+        let sender = match self.monitor.leases.get(from) {
+            Some(member) if !is_run(member) => Sender::Former,
+            Some(member) if member.rejected.is_none() && join.ring_seq >= self.position.ring.seq => Sender::Member,
+            Some(_) => Sender::Outdated,
+            None if self.admission.is_merging(from) => Sender::Guest,
+            None => Sender::Foreign,
+        };
+        self.admission.on_mark(from, mark, now);
+        if sender == Sender::Foreign && self.accept_invitation(join, mark, call) {
+            return Route::Closed;
+        }
+        let route = self.position.route_join(sender, mark, self.role(now));
+        match (route, mark) {
+            (Route::Probe, _) => self.probe(from, call),
+            (Route::Closed, Some(mark)) => self.on_proposal(join, mark, call),
+            _ => {}
+        }
+        route
+    }
+
+    /// Whether a merge-detect with this mark is for the classic protocol.
+    pub fn passes_merge_detect(&mut self, from: NodeId, mark: Option<Mark>, call: &mut Call<'_>) -> bool {
+        self.admission.on_mark(from, mark, call.env.now);
+        self.passes(from, mark.map(|mark| mark.flags != 0), call)
+    }
+
+    /// The same for a multicast of another ring. A classic daemon answers this node's own traffic with a join.
+    pub fn passes_multicast(&mut self, from: NodeId, call: &mut Call<'_>) -> bool {
+        self.passes(from, Some(self.admission.ignores_joins(from, call.env.now)), call)
+    }
+
+    fn passes(&mut self, from: NodeId, has_role: Option<bool>, call: &mut Call<'_>) -> bool {
+        if !self.negotiation.trusted {
+            return true;
+        }
+        let sender = if self.watches(from) { Sender::Former } else { Sender::Foreign };
+        let is_checked = has_role.is_none() || self.position.open || self.admission.may_merge(from, call.env.now);
+        let route = match self.position.route_traffic(sender, has_role, self.role(call.env.now)) {
+            Route::Open if !is_checked => Route::Probe,
+            route => route,
+        };
+        if route == Route::Probe {
+            self.probe(from, call);
+        }
+        route == Route::Open
+    }
+
+    /// Whether a foreign node's join invites this node to a protected ring. It leaves the members that are not invited.
+    fn accept_invitation(&mut self, join: &Join, mark: Option<Mark>, call: &mut Call<'_>) -> bool {
+        let Env { me, now, .. } = *call.env;
+        let is_invited =
+            mark.is_some_and(|it| it.has(flag::PROTECTED) && it.has(flag::CLOSED)) && join.proc.contains(&me);
+        let accepts = is_invited && self.is_available() && self.admission.is_in_contact(join.from, now);
+        if accepts {
+            self.position.open = false;
+            self.monitor.reject_all(|node| !join.proc.contains(&node), Cause::Omitted, now, call.outputs);
+            self.report_news(call);
+            self.admission.begin_merge(join.proc.clone(), None, now);
+        }
+        accepts
+    }
+
+    /// Takes the closed join of a member or guest.
+    fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
+        let (env, members) = (call.env, self.position.members.clone());
+        let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
+        let is_guest = |node: &&NodeId| !remaining.contains(node);
+        let is_welcome = |node: &NodeId| !self.watches(*node) && self.admission.is_in_contact(*node, env.now);
+        match &self.admission.merge {
+            // The other members propose a ring without guests until they have the first one's join.
+            Some(_) if is_rescue && remaining.first() == Some(&env.me) => {}
+            Some(merge) if merge.members != join.proc => self.abort_merge(env),
+            None if (!self.position.is_forming() || is_rescue)
+                && join.proc.len() > remaining.len()
+                && remaining.iter().all(|node| join.proc.contains(node))
+                && join.proc.iter().filter(is_guest).all(is_welcome) =>
+            {
+                self.admission.begin_merge(join.proc.clone(), None, env.now);
+            }
+            _ => {}
+        }
+        // Its sender has abandoned the watched ring without a token, so nobody has installed that.
+        if self.position.is_forming() && mark.ring_seq < self.position.ring.seq {
+            self.monitor.reject_all(|node| !members.contains(&node), Cause::Omitted, env.now, call.outputs);
+            self.report_news(call);
+        }
+    }
+}

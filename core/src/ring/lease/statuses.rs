@@ -1,0 +1,198 @@
+//! The [`Supervisor`]'s status frames: what it sends, and what follows from those of members and sentinels.
+
+use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
+
+use super::cause::Cause;
+use super::demand::Demand;
+use super::exchange::Receipt;
+use super::position::Phase;
+use super::table::Member;
+use super::{admission, stall, Supervisor};
+use crate::ring::env::{send, Call, Env};
+use crate::time::{Instant, Span};
+use crate::wire::status::{flag, Body, Incarnation, Status, StatusFrame};
+
+/// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
+const HANDSHAKE: u8 = 3;
+
+impl Supervisor {
+    /// Takes a status or sentinel frame.
+    pub fn on_status(&mut self, frame: StatusFrame, call: &mut Call<'_>) -> Option<Demand> {
+        let (&Env { me, now, .. }, StatusFrame { from, to, incarnation, ring, body }) = (call.env, frame);
+        if from == me || from == NodeId(0) || call.env.config.failure.is_none() && self.monitor.leases.terms.is_none() {
+            return None;
+        }
+        self.monitor.notice_pause(&self.exchange, now);
+        self.monitor.leases.update();
+        let demand = match body {
+            Body::Ended => self.release(from, incarnation, u64::MAX, Cause::Ended, call),
+            Body::Stalled if ring == self.monitor.leases.ring => {
+                self.monitor.leases.on_stalled(from, incarnation, now);
+                None
+            }
+            Body::Status(status) if to == me => self.on_report(from, incarnation, ring, status, call),
+            _ => None,
+        };
+        self.report_news(call).or(demand)
+    }
+
+    /// An incarnation has ended, or has left the rings before `ring_seq`.
+    fn release(
+        &mut self,
+        node: NodeId,
+        run: Incarnation,
+        ring_seq: u64,
+        cause: Cause,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        if self.monitor.leases.release(node, run, ring_seq) {
+            self.monitor.reject(node, cause, call.env.now, call.outputs);
+        }
+        self.permit.is_running().then_some(Demand::Review)
+    }
+
+    fn on_report(
+        &mut self,
+        from: NodeId,
+        run: Incarnation,
+        ring: RingId,
+        status: Status,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        let (&Env { me, now, .. }, has) = (call.env, |flag: u16| status.flags & flag != 0);
+        let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
+        // A confirmation is a fact, however old the frame is.
+        let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
+        let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
+        self.admission.on_sign(from, now);
+        if has(flag::FULL_SIZE) {
+            self.admission.require_full_size(from);
+        }
+        let needs_padding = !self.watches(from) && self.admission.full_size.contains(&from);
+        let answered = self.exchange.contact(from).answered;
+        let receipt = match needs_padding && !has(flag::PADDED) {
+            true => Receipt::Unproven,
+            false => self.exchange.receive(from, run, &status, self.monitor.leases.terms, now),
+        };
+        match receipt {
+            Receipt::Duplicate => return demand,
+            Receipt::Unproven => {}
+            Receipt::Fresh(sent) if self.watches(from) => {
+                demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
+            }
+            Receipt::Fresh(sent) => {
+                let answers = sent > answered && self.monitor.tolerates(now.since(sent), &self.exchange);
+                demand = self.on_foreign_status(from, run, status, (sent, answers), call).or(demand)
+            }
+        }
+        if replies > 0 {
+            // A node that still waits for this one must get a small frame, which must not pass for a large one.
+            let echo = if needs_padding && !is_foreign { 0 } else { stamp };
+            self.send_status(from, replies - 1, Some(echo), call);
+        }
+        demand
+    }
+
+    fn on_member_status(
+        &mut self,
+        from: NodeId,
+        run: Incarnation,
+        ring: RingId,
+        status: Status,
+        sent: Instant,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
+        // Every member had committed to the watched ring before its token came here.
+        let applies = ring == leases.ring || sent >= leases.since;
+        let was_late = leases.is_late(leases.get(from)?, stall::STALL, sent);
+        let member = leases.get_mut(from)?;
+        if member.incarnation != run {
+            let (old, is_successor) = (member.incarnation, sent >= member.since);
+            return is_successor.then(|| self.release(from, old, u64::MAX, Cause::Ended, call)).flatten();
+        }
+        let (is_active, is_news) = (member.rejected.is_none(), applies && status.rejected != member.rejects);
+        if is_news {
+            member.rejects_since = if member.rejects.is_empty() { now } else { member.rejects_since };
+            member.rejects.clone_from(&status.rejected);
+        }
+        member.flags = status.flags;
+        leases.on_answer(from, sent, Span::from_millis(status.promise_ms.into()));
+        if is_news && status.rejected.contains(&me) {
+            self.monitor.reject(from, Cause::RejectsThisNode, now, call.outputs);
+        } else if applies && is_active {
+            for node in status.released.into_iter().filter(|node| *node != from) {
+                self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
+            }
+        }
+        self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.position.members.contains(node)), now);
+        self.monitor.leases.reward(from, sent, self.exchange.contact(from).allowance(), now);
+        let demand = is_news.then(|| self.check(call)).flatten();
+        demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
+    }
+
+    /// Asks a node that is not known to be a member for its status.
+    pub(super) fn probe(&mut self, node: NodeId, call: &mut Call<'_>) {
+        let now = call.env.now;
+        if !self.watches(node) {
+            self.admission.poll(node, None, now);
+        }
+        if self.exchange.contact(node).sent.is_none_or(|sent| now.since(sent) > admission::PERIOD) {
+            self.send_status(node, HANDSHAKE, None, call);
+        }
+    }
+
+    /// Asks a node for its status.
+    pub(super) fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
+        let is_current = self.exchange.contact(to).is_current(self.monitor.leases.terms, call.env.now);
+        self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
+    }
+
+    /// Sends a status. A reply has the stamp to `echo`.
+    pub(super) fn send_status(&mut self, to: NodeId, replies: u8, echo: Option<u64>, call: &mut Call<'_>) {
+        let (env, now, contact, leases) = (call.env, call.env.now, self.exchange.contact(to), &self.monitor.leases);
+        let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
+        let full_size = !is_member && self.admission.full_size.contains(&to);
+        let is_ready = !self.position.is_forming() && self.admission.remaining(to, now) == Some(Span::ZERO);
+        let flags = [
+            (flag::SETTLED, self.position.phase == Phase::Settled),
+            (flag::READY, is_ready || self.admission.is_merging(to)),
+            (flag::ACCEPTED, !is_member && self.is_accepted_by(to, env)),
+            (flag::FULL_SIZE, full_size),
+            (flag::PADDED, full_size && (echo != 0 || replies == HANDSHAKE)),
+        ];
+        let flags = flags.iter().filter(|(_, set)| *set).fold(self.role(now), |all, (flag, _)| all | flag);
+        let promise = if echo == contact.echo.stamp { leases.promise_since(to, contact.echo) } else { Span(0) };
+        let listed = |selected: fn(&Member) -> bool| if is_member { leases.nodes(selected) } else { Vec::new() };
+        let status = Status {
+            flags: flags | self.monitor.flags(self.position.phase, now),
+            replies,
+            echo,
+            promise_ms: u32::try_from(promise.0 / 1_000_000).unwrap_or(u32::MAX),
+            config_version: env.config_version,
+            rejected: listed(|member| member.rejected.is_some()),
+            released: listed(|member| member.released),
+            members: if self.position.members.contains(&to) { Vec::new() } else { self.position.members.clone() },
+            hears: if is_member == self.position.protected { self.admission.in_contact(now) } else { Vec::new() },
+            stamp: self.exchange.stamp(to, now),
+        };
+        let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
+        let mut frame =
+            StatusFrame { from: env.me, to, incarnation, ring: self.position.ring, body }.encode(Order::NATIVE);
+        let nodes = (is_member && self.position.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
+        let padding = nodes.map_or(0, |nodes| self.padding(nodes, call));
+        frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
+        send(call.outputs, to, Bytes::from(frame));
+    }
+
+    /// Asks the members whose status is due, or `all` that run.
+    pub(super) fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
+        // A busy large ring takes some time to rotate, and longer to change. A round of requests would prolong both.
+        let usual = self.monitor.leases.slack().0 * if self.position.phase == Phase::Settled { 1 } else { 2 };
+        let stalled = self.monitor.stalls.is_stalled(Instant(call.env.now.0.saturating_sub(usual)));
+        let asked = self.monitor.leases.ask(all, stalled, call.env.now);
+        asked.into_iter().for_each(|node| self.request_status(node, call));
+    }
+}
