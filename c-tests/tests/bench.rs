@@ -104,7 +104,9 @@ fn figures_are_complete_and_nothing_is_lost() {
         let lines: Vec<&str> = done.expect_success().stdout.lines().collect();
         assert_eq!(lines.len(), 3, "{name}");
         for line in lines {
-            assert!(number(line, "per_second") > 0.0, "{name}: {line}");
+            // On a busy host, no message may arrive within the 50 ms.
+            assert_eq!(number(line, "per_second") > 0.0, number(line, "in_time") > 0.0, "{name}: {line}");
+            assert!(number(line, "delivered") > 0.0, "{name}: {line}");
             assert!(number(line, "delivered") >= number(line, "in_time"), "{name}: {line}");
             assert_eq!(number(line, "delivered"), number(line, "writes"), "{name}: {line}");
         }

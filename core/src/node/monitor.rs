@@ -78,7 +78,7 @@ impl Monitor<'_> {
             since_progress: self.since_progress(),
             ring: self.interruption(),
             membership: self.instability(),
-            exclusion: self.ring.membership().exclusion(self.config.data_path, self.now).map(|it| self.diagnose(it)),
+            exclusion: self.ring.membership().exclusion(self.now).map(|it| self.diagnose(it)),
             group: self.blocked_group(),
         }
     }

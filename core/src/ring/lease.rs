@@ -52,7 +52,7 @@ use super::mutation::Mutation;
 use super::notices;
 use super::terms::Terms;
 use super::timer::Timer;
-use crate::config::{DataPath, Inherited, NodeConfig};
+use crate::config::{Inherited, NodeConfig};
 use crate::health::{Fault, Standing};
 use crate::output::{LogLevel, Output};
 use crate::seq::Seq;
@@ -438,8 +438,8 @@ impl Supervisor {
     }
 
     /// Why running nodes are not admitted.
-    pub fn exclusion(&self, path: DataPath, now: Instant) -> Option<Fault> {
-        self.admission.exclusion(self.position.protected, path, now)
+    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
+        self.admission.exclusion(self.position.protected, now)
     }
 
     /// The nodes with recent stalls or on probation.

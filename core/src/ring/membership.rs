@@ -32,7 +32,7 @@ use super::mutation::Mutation;
 use super::notices::{self, Leaves};
 use super::number;
 use super::timer::Timer;
-use crate::config::{DataPath, NodeConfig};
+use crate::config::NodeConfig;
 use crate::health::{Disruptions, Fault};
 use crate::output::{LogLevel, Output};
 use crate::stats::RingCounters;
@@ -779,11 +779,11 @@ impl Membership {
     }
 
     /// Why running nodes are kept out of the ring.
-    pub fn exclusion(&self, path: DataPath, now: Instant) -> Option<Fault> {
+    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let any = |nodes: Vec<_>| Some(nodes).filter(|nodes| !nodes.is_empty());
         let backoff = any(self.backoff.excluded(now)).map(Fault::MergeBackoff);
         let classic = backoff.or_else(|| any(self.exclusions.nodes(now)).map(Fault::NotAdmitted));
-        self.loss.fault().or(classic).or_else(|| self.supervisor.exclusion(path, now))
+        self.loss.fault().or(classic).or_else(|| self.supervisor.exclusion(now))
     }
 
     #[inline]

@@ -13,7 +13,6 @@ use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::position::{Phase, Position};
 use super::quarantine::{Quarantine, SHORT_WAIT};
-use crate::config::DataPath;
 use crate::health::Fault;
 use crate::observation::{Departure, Observation};
 use crate::output::Output;
@@ -340,16 +339,13 @@ impl Admission {
     }
 
     /// Why running nodes stay outside. Only a `protected` ring enforces probation.
-    pub fn exclusion(&self, protected: bool, path: DataPath, now: Instant) -> Option<Fault> {
+    pub fn exclusion(&self, protected: bool, now: Instant) -> Option<Fault> {
         let any = |nodes: Vec<NodeId>| Some(nodes).filter(|nodes| !nodes.is_empty());
-        // A path that has dropped data stays suspect until full-size status frames pass. They do not test multicast.
-        let is_unproven = |foreign: &Foreign| {
-            foreign.is_unreachable(now) || path == DataPath::Multicast && foreign.contact_since(now).is_some()
-        };
-        let suspect = self.nodes(is_unproven).into_iter().filter(|node| self.full_size.contains(node)).collect();
-        let unreachable = any(suspect)
-            .map(Fault::MergeBackoff)
-            .or_else(|| any(self.nodes(|foreign| foreign.is_unreachable(now))).map(Fault::PartialConnectivity));
+        // A path that has dropped data stays suspect until full-size status frames pass.
+        let unreachable = self.nodes(|foreign| foreign.is_unreachable(now));
+        let suspect = unreachable.iter().copied().filter(|node| self.full_size.contains(node)).collect();
+        let unreachable =
+            any(suspect).map(Fault::MergeBackoff).or_else(|| any(unreachable).map(Fault::PartialConnectivity));
         let waiting = self.on_probation(now);
         let remaining = waiting.iter().map(|(_, time)| *time).max().filter(|_| protected);
         let probation =

@@ -10,7 +10,8 @@ use super::exchange::Receipt;
 use super::position::Phase;
 use super::table::Member;
 use super::{admission, stall, Supervisor};
-use crate::ring::env::{send, Call, Env};
+use crate::config::DataPath;
+use crate::ring::env::{send, Call, Env, ALL};
 use crate::time::{Instant, Span};
 use crate::wire::status::{flag, Body, Incarnation, Status, StatusFrame};
 
@@ -184,7 +185,9 @@ impl Supervisor {
         let nodes = (is_member && self.position.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
         let padding = nodes.map_or(0, |nodes| self.padding(nodes, call));
         frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
-        send(call.outputs, to, Bytes::from(frame));
+        // A padded status tests the way that data takes. The other nodes see that it is not addressed to them.
+        let is_multicast = flags & flag::PADDED != 0 && env.data_path == DataPath::Multicast;
+        send(call.outputs, if is_multicast { ALL } else { to }, Bytes::from(frame));
     }
 
     /// Asks the members whose status is due, or `all` that run.
