@@ -126,7 +126,8 @@ impl Supervisor {
             // The other members propose a ring without guests until they have the first one's join.
             Some(_) if is_rescue && remaining.first() == Some(&env.me) => {}
             Some(merge) if merge.members != join.proc => self.abort_merge(env),
-            None if (!self.position.is_forming() || is_rescue)
+            // Only the first member's join counts then, or two members would keep taking up each other's failed merge.
+            None if (!self.position.is_forming() || is_rescue && remaining.first() == Some(&join.from))
                 && join.proc.len() > remaining.len()
                 && remaining.iter().all(|node| join.proc.contains(node))
                 && join.proc.iter().filter(is_guest).all(is_welcome) =>
