@@ -9,6 +9,8 @@ use evensong_proto::ids::NodeId;
 pub struct QuorumRule {
     /// The votes of the known nodes.
     pub votes: BTreeMap<NodeId, u32>,
+    /// Whether a nodelist makes all nodes known.
+    pub is_listed: bool,
     /// The votes of all nodes, known or not, without a quorum device; 0 if that is unknown.
     pub total: u32,
     /// The fewest votes of nodes that are quorate with the help of a device, a tie-breaker or `two_node`.
@@ -26,7 +28,14 @@ impl QuorumRule {
     pub fn majority_of(nodes: &[NodeId]) -> QuorumRule {
         let total = nodes.len() as u32;
         let votes = nodes.iter().map(|node| (*node, 1)).collect();
-        QuorumRule { votes, total, with_help: total / 2 + 1, unaided: total / 2 + 1, ..QuorumRule::default() }
+        QuorumRule {
+            votes,
+            is_listed: true,
+            total,
+            with_help: total / 2 + 1,
+            unaided: total / 2 + 1,
+            ..QuorumRule::default()
+        }
     }
 
     /// The votes that a node is known to have.
@@ -67,7 +76,7 @@ impl QuorumRule {
     pub(crate) fn may_be_relied_on(&self, members: &[NodeId]) -> bool {
         let is_outside = |node: NodeId| members.binary_search(&node).is_err();
         let rest = u64::from(self.total).saturating_sub(self.sum(members.iter().copied()));
-        let has_rest = rest > 0 || self.votes.keys().any(|node| is_outside(*node));
+        let has_rest = rest > 0 && !self.is_listed || self.votes.keys().any(|node| is_outside(*node));
         has_rest && (self.is_outvoted(rest, is_outside) || !self.could_be_quorate(members))
     }
 

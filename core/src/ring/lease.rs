@@ -346,6 +346,11 @@ impl Supervisor {
         demand.or(news)
     }
 
+    fn notice_pause(&mut self, now: Instant) {
+        self.monitor.notice_pause(&self.exchange, now);
+        self.admission.notice_pause(now);
+    }
+
     /// When [`Supervisor::on_timer`] is due.
     #[inline]
     pub fn next_timer(&self) -> Timer {
@@ -360,7 +365,7 @@ impl Supervisor {
 
     /// Handles one timer that expires at `due`.
     pub fn on_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Demand> {
-        self.monitor.notice_pause(&self.exchange, call.env.now);
+        self.notice_pause(call.env.now);
         if self.monitor.pacer.expire(due) {
             self.check(call)
         } else if self.permit.expire(due) {

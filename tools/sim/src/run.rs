@@ -147,6 +147,13 @@ pub fn play(world: &mut World) -> Outcome {
     finish(world)
 }
 
+/// For how long the contract lets a restarted daemon withhold quorum, because a node stays away.
+fn promise_wait(world: &World) -> u64 {
+    let is_incomplete = world.hosts.iter().any(|host| host.daemon.is_none());
+    let timeouts = Timeouts::of(&world.totem).filter(|_| is_incomplete);
+    timeouts.map_or(0, |timeouts| timeouts.failure + evensong_contract::GAP_MARGIN.as_nanos() as u64)
+}
+
 /// When the last frame arrives that was sent until now.
 fn last_arrival(world: &World) -> u64 {
     let link = world.options.link;
@@ -206,7 +213,7 @@ pub fn finish(world: &mut World) -> Outcome {
     let before = world.checker.configs.len();
     world.events_end = u64::MAX;
     world.probe();
-    world.run_until(world.now + 2 * world.totem.token.0);
+    world.run_until(world.now + (2 * world.totem.token.0).max(promise_wait(world)));
     if world.wrong.is_none() && world.checker.configs.len() != before {
         return Outcome::Stuck("the ring broke although nothing happened".to_owned());
     }

@@ -167,6 +167,17 @@ impl Admission {
         self.foreign.iter_mut().filter_map(is_due).collect()
     }
 
+    /// A pause of this node breaks no contact, or a member that pauses often would keep every candidate out.
+    pub fn notice_pause(&mut self, now: Instant) {
+        let Some(pause) = self.timer.deadline().map(|due| now.since(due)).filter(|late| *late > PERIOD / 4) else {
+            return;
+        };
+        self.timer.set(now);
+        for (_, last) in self.foreign.values_mut().filter_map(|foreign| foreign.contact.as_mut()) {
+            *last = now.min(*last + pause);
+        }
+    }
+
     fn nodes(&self, selected: impl Fn(&Foreign) -> bool) -> Vec<NodeId> {
         self.foreign.iter().filter(|(_, foreign)| selected(foreign)).map(|(node, _)| *node).collect()
     }

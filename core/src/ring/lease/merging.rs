@@ -119,7 +119,8 @@ impl Supervisor {
         let hosts = self.remaining(env.me);
         let guests = self.admission.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
         let members = Vec::from_iter(guests.chain(hosts.iter().copied()));
-        let suffices = self.rule.counts_absent_nodes() && self.rule.is_majority(members.iter().copied());
+        let has_guests = members.len() > hosts.len();
+        let suffices = has_guests && self.rule.counts_absent_nodes() && self.rule.could_be_quorate(&members);
         if hosts.first() == Some(&env.me) && suffices {
             self.propose_merge(members, env);
         }

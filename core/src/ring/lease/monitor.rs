@@ -370,8 +370,8 @@ impl Monitor {
         })
     }
 
-    /// Follows a host's verdict on a guest, and any on a node that is silent here too. Otherwise waits for the other
-    /// members' reports, and gives up one of each pair. Members may judge a single pair differently, so one that
+    /// Follows a host's verdict on a guest, and any on a node that is silent or stalls here too. Otherwise waits for the
+    /// other members' reports, and gives up one of each pair. Members may judge a single pair differently, so one that
     /// misses a party too decides first, or else the lowest, and its report breaks the tie for the rest.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
@@ -384,6 +384,13 @@ impl Monitor {
         for node in confirmed.map(|(.., node)| node).collect::<Vec<_>>() {
             let cause = self.leases.get(node).map_or(Cause::Omitted, |member| silence(member, now));
             self.reject(node, cause, now, scene.outputs);
+        }
+        let is_faulty = |node: NodeId| self.leases.get(node).is_some_and(|it| it.responses.is_evidently_faulty());
+        let accused = self
+            .reports()
+            .filter(|(by, it, node)| it.flags & flag::ACCUSES != 0 && is_faulty(*node) && !is_faulty(*by));
+        for (node, with) in Vec::from_iter(accused.map(|(by, _, node)| (node, by))) {
+            self.reject(node, Cause::Conflict(with), now, scene.outputs);
         }
         let pairs = || self.reports().filter(|(by, ..)| !silent.contains(by));
         let Some((one, _, other)) = pairs().next() else { return };

@@ -25,7 +25,7 @@ impl Supervisor {
         if from == me || from == NodeId(0) || call.env.config.failure.is_none() && self.monitor.leases.terms.is_none() {
             return None;
         }
-        self.monitor.notice_pause(&self.exchange, now);
+        self.notice_pause(now);
         self.monitor.leases.update();
         let demand = match body {
             Body::Ended => self.release(from, incarnation, u64::MAX, Cause::Ended, call),

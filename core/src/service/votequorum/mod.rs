@@ -113,6 +113,7 @@ impl Votequorum {
         };
         QuorumRule {
             votes,
+            is_listed: !options.nodes.is_empty(),
             total: basis.saturating_sub(nodes.device_votes),
             with_help,
             unaided,

@@ -54,11 +54,11 @@ impl Timeouts {
         self.stall_limit / 201 * 200
     }
 
-    /// The longest probation of a node that was removed so many times.
+    /// The longest time for which the contract lets a node wait that was removed so many times.
     pub fn probation(&self, removals: usize) -> u64 {
         match removals {
             0 => 0,
-            _ => (4 * self.token) << (removals - 1).min(3),
+            _ => 15_000 * MILLI,
         }
     }
 }

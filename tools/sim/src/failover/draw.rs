@@ -23,8 +23,8 @@ pub fn options(nodes: usize, failure_timeout: Option<u32>) -> Options {
     Options { quorum: Rule::Majority, fault_time: 0, ..options }
 }
 
-/// The options of a run of [`Profile::Failover`]. Most rings are small and have a short token timeout, which scales the
-/// stall budget and probation, so that a seed takes few events.
+/// The options of a run of [`Profile::Failover`]. Most rings are small and have a short token timeout, so that a seed
+/// takes few events.
 pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 31);
     let drawn = if rng.one_in(50) { rng.between(7, 16) as usize } else { rng.pick(&[3, 3, 3, 3, 3, 4, 4, 5, 5, 6]) };
