@@ -37,7 +37,8 @@ COROSYNC   ?= $(ORIGINAL)
 # the releases that test-upgrade runs against; RELEASE_TREE may name checkouts of releases in which make has run
 COMMIT_0.1.0   := 51d588703750921627201afacb449fb5173e18da
 COMMIT_0.2.0   := 8b19d55c01cacc49d76a58e8f25de5854774cee5
-RELEASE_BUILDS := target/release-0.1.0 target/release-0.2.0
+COMMIT_0.3.0   := ae9cb158879b238ca06656cb728bb2172cf17fbc
+RELEASE_BUILDS := target/release-0.1.0 target/release-0.2.0 target/release-0.3.0
 RELEASE_TREE   ?= $(RELEASE_BUILDS)
 
 # Property tests draw the same cases in every run; make soak draws others.
@@ -94,7 +95,7 @@ help:
 	@echo '                   (TEST_ARGS="--test NAME": only what cargo test selects with these arguments)'
 	@echo 'make test-without-corosync  make test as root and as an ordinary user, with the files of corosync hidden'
 	@echo 'make bench-check   a short benchmark that fails if it cannot compare with corosync'
-	@echo 'make test-upgrade  build releases 0.1.0 and 0.2.0 from git history and run their clients and daemons with this build'
+	@echo 'make test-upgrade  build releases 0.1.0 to 0.3.0 from git history and run their clients and daemons with this build'
 	@echo '                   (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo 'make verify        the checks that are too long for CI: $(VERIFY)'
 	@echo 'make test-slow     the tests of make verify that need no release; needs root and make deps COROSYNC=1'

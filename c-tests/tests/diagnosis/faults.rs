@@ -279,6 +279,11 @@ pub static FAULTS: &[Fault] = &[
     Fault { name: "U11 pair cut, knet", ..PAIR },
     Fault { name: "U11 pair cut, udpu", config: udpu, ..PAIR },
     Fault {
+        name: "MEM-14 pair cut beside the representative", config: one_link, inject: |scene| scene.lab.cut(2, 3),
+        shown: ("partial_connectivity", &[2, 3]), words: "no two-way connectivity between node2 and node3",
+        third: same(("partial_connectivity", &[2, 3])), ..NETWORK
+    },
+    Fault {
         name: "packet loss, udpu", config: udpu, prepare: Scene::talk, inject: |scene| scene.lab.loss(3, 10),
         shown: ("retransmits", &[3]), words: "the network is dropping packets", ..NETWORK
     },
