@@ -119,9 +119,10 @@ pub fn losers<R: Ord>(
         opponents.entry(one).or_default().insert(other);
         opponents.entry(other).or_default().insert(one);
     }
+    let records = BTreeMap::from_iter(opponents.keys().map(|node| (*node, record(*node))));
     let mut losers = Vec::new();
     while let Some((node, others)) =
-        opponents.iter().max_by_key(|(node, others)| (others.len(), record(**node), **node))
+        opponents.iter().max_by_key(|(node, others)| (others.len(), &records[*node], **node))
     {
         let (node, Some(opponent)) = (*node, others.first().copied()) else { break };
         losers.push((node, opponent));
