@@ -16,9 +16,9 @@ pub struct Inherited {
 }
 
 impl Inherited {
-    /// The most that a daemon with this configuration can have promised, if it ended at least `ago`.
-    pub fn unknown(config: &NodeConfig, ago: Span) -> Inherited {
-        let longest = config.ring_timers().failure.map_or(Span::ZERO, |failure| Terms::from(failure).promise());
-        Inherited { left: longest - ago, holders: None }
+    /// The most that a daemon with this configuration can have promised, if it has only just ended.
+    pub fn unknown(config: &NodeConfig) -> Inherited {
+        let left = config.ring_timers().failure.map_or(Span::ZERO, |failure| Terms::from(failure).promise());
+        Inherited { left, holders: None }
     }
 }

@@ -1,8 +1,8 @@
 //! The record with which a daemon hands its promises to the next one (`docs/PROTOCOL.md`, "The safety rule").
 //!
 //! A daemon that stops in order writes which nodes may still rely on it, and until when. In any other case its successor
-//! assumes the worst that the host's uptime allows. The record is in the run directory, so a stalled disk cannot delay
-//! it, and so that either it or the ring sequence number shows that a daemon has run here.
+//! assumes that it has crashed a moment ago. The record is in the run directory, so a stalled disk cannot delay it, and
+//! so that either it or the ring sequence number shows that a daemon has run here.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -51,7 +51,7 @@ impl PromiseRecord {
                 holders: holders.map(|holders| holders.into_iter().map(NodeId).collect()),
             },
             (true, None) if !has_record && !has_state => Inherited::default(),
-            _ => Inherited::unknown(config, span(now)),
+            _ => Inherited::unknown(config),
         }
     }
 
@@ -87,15 +87,14 @@ mod tests {
 
     use super::*;
 
-    /// Its failure timeout is longer than any uptime.
     fn config(last_ring_seq: u64) -> NodeConfig {
-        let mut totem = TotemConfig::derive(&TotemOptions::default(), 3);
-        totem.failure.as_mut().expect("it is the default").timeout = Span(u64::MAX / 2);
+        let totem = TotemConfig::derive(&TotemOptions::default(), 3);
         NodeConfig { last_ring_seq, totem, ..NodeConfig::default() }
     }
 
     fn is_careful(inherited: Inherited) -> bool {
-        inherited.holders.is_none() && inherited.left > Span::from_millis(3_600_000)
+        // The default failure timeout is 3 s, and a promise ends a little earlier.
+        inherited.holders.is_none() && inherited.left > Span::from_millis(2500)
     }
 
     #[test]

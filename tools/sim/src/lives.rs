@@ -4,7 +4,6 @@ use evensong_contract::Transport;
 use evensong_core::config::{Inherited, NodeConfig};
 use evensong_core::input::Input;
 use evensong_core::ring::number;
-use evensong_core::time::Span;
 
 use crate::contract::Libknet;
 use crate::faults::Trap;
@@ -81,7 +80,7 @@ impl World {
         match self.hosts[at].bequest.take() {
             Some((ended, record)) => Inherited { left: record.left - now.since(ended), ..record },
             None if config.last_ring_seq == 0 => Inherited::default(),
-            None => Inherited::unknown(config, Span::ZERO),
+            None => Inherited::unknown(config),
         }
     }
 
