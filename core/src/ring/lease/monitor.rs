@@ -409,8 +409,8 @@ impl Monitor {
                 Some(Record {
                     is_spare: self.can_spare(&[node], scene),
                     is_evidently_faulty: member.responses.is_evidently_faulty(),
-                    is_no_accuser: member.flags & flag::ACCUSES == 0,
                     loss: member.responses.loss(),
+                    is_no_accuser: member.flags & flag::ACCUSES == 0,
                     stalled: scene.quarantine.charges(node, now).1,
                 })
             };

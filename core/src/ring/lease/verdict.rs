@@ -101,9 +101,9 @@ pub struct Record {
     /// The rest is a majority without it.
     pub is_spare: bool,
     pub is_evidently_faulty: bool,
-    /// It has not removed the other party for its stalls.
-    pub is_no_accuser: bool,
     pub loss: u32,
+    /// It has not removed the other party for its stalls. A faulty node accuses too, so own observations come first.
+    pub is_no_accuser: bool,
     /// The level of its stall budget.
     pub stalled: Span,
 }
