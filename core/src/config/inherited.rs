@@ -2,8 +2,6 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::NodeConfig;
-use crate::ring::Terms;
 use crate::time::Span;
 
 /// The promises of an ended daemon. By default there are none.
@@ -13,12 +11,4 @@ pub struct Inherited {
     pub left: Span,
     /// The nodes that got them; `None` if that could be any.
     pub holders: Option<Vec<NodeId>>,
-}
-
-impl Inherited {
-    /// The most that a daemon with this configuration can have promised, if it has only just ended.
-    pub fn unknown(config: &NodeConfig) -> Inherited {
-        let left = config.ring_timers().failure.map_or(Span::ZERO, |failure| Terms::from(failure).promise());
-        Inherited { left, holders: None }
-    }
 }

@@ -42,7 +42,6 @@ pub use self::ordering::{Delivery, Event};
 use self::ordering::{Ordering, Sent};
 use self::outbox::Outbox;
 use self::send_policy::SendPolicy;
-pub(crate) use self::terms::Terms;
 use self::token_sender::{Activity, TokenSender};
 use crate::config::{payload_limit, NodeConfig};
 use crate::features::RingFeatures;

@@ -1,6 +1,6 @@
 //! The timeouts of a leased ring, and those that follow from them.
 
-use crate::config::FailureConfig;
+use crate::config::{FailureConfig, Inherited, NodeConfig};
 use crate::time::Span;
 
 const TICK_MAX: Span = Span::from_millis(200);
@@ -68,6 +68,14 @@ impl Terms {
     /// The same for a promise of any length. Clock rates may differ by 1 %.
     pub fn lease_of(self, promise: Span) -> Span {
         Span(promise.0.saturating_sub(self.margin().0 + promise.0 / 100))
+    }
+}
+
+impl Inherited {
+    /// The most that a daemon with this configuration can have promised, if it has only just ended.
+    pub fn unknown(config: &NodeConfig) -> Inherited {
+        let left = config.ring_timers().failure.map_or(Span::ZERO, |failure| Terms::from(failure).promise());
+        Inherited { left, holders: None }
     }
 }
 
