@@ -74,7 +74,7 @@ udpu;#totem;interface { | udp;interface {;mcastaddr: 224.0.0.1 | warning: | rese
 #top | logging {;logger_subsys {;subsys: CPG;to_logfile: yes;};} | warning: | logfile is not set
 #top | evensong {;nodeid: 5;} | warning: evensong.nodeid | ignored
 #top | evensong {;fast_membership: no;failure_timeout_ms: 500;} | warning: evensong.failure_timeout_ms | ignored
-#top | quorum {;provider: corosync_votequorum;device {;model: net;votes: 1;sync_timeout: 5000;};};evensong {;failure_timeout_ms: 1000;} | warning: evensong.failure_timeout_ms | raised to
+#quorum | device {;model: net;votes: 2;sync_timeout: 5000;net {;host: q;algorithm: lms;};};};evensong {;failure_timeout_ms: 1000 | warning: evensong.failure_timeout_ms | raised to
 "#;
 
 fn look_up(name: &str) -> std::io::Result<Vec<IpAddr>> {
