@@ -210,7 +210,7 @@ impl Supervisor {
         self.monitor.suspension.on_install(owed, env.now);
         if owed > Span::ZERO && self.rule.quorate_ring.is_some() && self.rule.could_be_quorate(members) {
             log(outputs, LogLevel::Notice, notices::owed(owed));
-        } else if owed == Span::ZERO && members.len() > 1 && self.negotiation.terms.is_some() {
+        } else if owed == Span::ZERO && members.len() > 1 {
             self.monitor.leases.promises.settle_inheritance();
         }
         if members.len() == 1 {

@@ -68,7 +68,8 @@ impl Promises {
         self.inherited = (now + inherited.left, inherited.holders);
     }
 
-    /// This node is in a ring that owes nothing and could be quorate, so no node relies on its predecessor any more.
+    /// This node is in a ring that owes nothing, which includes any classic one. If that could be quorate, a later ring
+    /// would protect nobody by withholding quorum.
     pub fn settle_inheritance(&mut self) {
         if self.adopted.is_some() {
             self.inherited = Default::default();
