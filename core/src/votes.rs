@@ -90,6 +90,11 @@ impl QuorumRule {
         QuorumRule { tie_holders: self.tie_holders.as_ref().map(|_| Vec::new()), ..self.clone() }
     }
 
+    /// Whether a quorum provider tells this node's clients that it is not quorate.
+    pub(crate) fn lacks_quorum(&self) -> bool {
+        self.quorate_ring.as_ref().is_some_and(Vec::is_empty)
+    }
+
     /// Whether these sorted `members` include the ring in which this node is quorate.
     pub(crate) fn extends_quorum(&self, members: &[NodeId]) -> bool {
         let is_included = |ring: &Vec<NodeId>| ring.iter().all(|node| members.binary_search(node).is_ok());

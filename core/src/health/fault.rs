@@ -47,8 +47,6 @@ pub enum Fault {
     NotAdmitted(Vec<NodeId>),
     /// A ring with these nodes stalled, so merging is postponed.
     MergeBackoff(Vec<NodeId>),
-    /// These nodes have left the ring because their links lose packets.
-    PacketLoss(Vec<NodeId>),
     /// A reader blocks the senders of a group.
     Blocked {
         /// The printable name, if it is a process group.
@@ -84,8 +82,7 @@ impl Fault {
             | Fault::Unstable { last_lost: nodes, .. }
             | Fault::PartialConnectivity(nodes)
             | Fault::NotAdmitted(nodes)
-            | Fault::MergeBackoff(nodes)
-            | Fault::PacketLoss(nodes) => nodes,
+            | Fault::MergeBackoff(nodes) => nodes,
         }
     }
 
@@ -137,10 +134,6 @@ impl Fault {
             Fault::MergeBackoff(peers) => {
                 (format!("The last ring with {} carried the token but not the data", nodes(peers)), path.remedy())
             }
-            Fault::PacketLoss(lossy) => (
-                format!("Packet loss keeps {} out of the ring", nodes(lossy)),
-                "Check the cables, bonds and switch ports there; the node rejoins when the loss ends",
-            ),
             Fault::Blocked { group, node, pid } => {
                 let group = group.as_ref().map_or_else(|| "A group".to_owned(), |name| format!("Group {name}"));
                 (

@@ -164,8 +164,6 @@ pub struct Call<'a> {
     pub syncing: bool,
     /// The last configuration still waits for delivery, so this node cannot commit to another ring.
     pub installing: bool,
-    /// When the ring last delivered; `None` during a membership change.
-    pub progress: Option<Instant>,
     /// Bytes of a full data frame.
     pub full_frame: usize,
 }

@@ -118,8 +118,7 @@ impl Supervisor {
         let is_majority =
             self.position.members.len() > 1 && self.rule.is_majority(self.position.members.iter().copied());
         self.position.protected = self.negotiation.trusted && is_majority;
-        let lacks_quorum = self.rule.quorate_ring.as_ref().is_some_and(Vec::is_empty);
-        self.admission.is_strict = self.position.protected && !lacks_quorum;
+        self.admission.is_strict = self.position.protected && !self.rule.lacks_quorum();
     }
 
     /// Takes the state of the service synchronization.
@@ -211,7 +210,7 @@ impl Supervisor {
         if owed > Span::ZERO && self.rule.quorate_ring.is_some() && self.rule.could_be_quorate(members) {
             log(outputs, LogLevel::Notice, notices::owed(owed));
         } else if owed == Span::ZERO && members.len() > 1 {
-            self.monitor.leases.promises.settle_inheritance();
+            self.monitor.leases.promises.settle();
         }
         if members.len() == 1 {
             self.negotiation.reset(env.config.failure);
@@ -239,7 +238,6 @@ impl Supervisor {
         self.position.phase = Phase::Settled;
         self.monitor.suspension.on_synchronized();
         self.monitor.leases.forget_borrowed();
-        self.position.padding *= usize::from(!self.position.protected);
         if let Some(terms) = self.monitor.leases.terms {
             let former = self.monitor.leases.take_rejected();
             self.dismiss(former, terms, env);
@@ -250,7 +248,7 @@ impl Supervisor {
 
     /// Former members become foreign nodes.
     fn dismiss(&mut self, former: BTreeMap<NodeId, Member>, terms: Terms, env: &Env) {
-        let stall = env.now.since(self.monitor.stalls.progress()) - terms.hold();
+        let stall = env.now.since(self.monitor.stalls.progress()) - stall::UNCHARGED;
         for (node, member) in former {
             if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
                 continue;
@@ -287,14 +285,27 @@ impl Supervisor {
         members
     }
 
-    /// The lowest of these nodes that is on this node's ring, if that is protected.
-    pub fn first_host(&self, nodes: &[NodeId]) -> Option<NodeId> {
-        nodes.iter().copied().find(|node| self.position.protected && self.position.members.binary_search(node).is_ok())
+    /// Whether this node has proposed the merged ring that is being formed.
+    pub fn proposes_merge(&self) -> bool {
+        self.admission.merge.as_ref().is_some_and(|merge| merge.is_proposer)
+    }
+
+    /// Gives up the members that do not agree to the proposal of a closed gather.
+    pub fn refuse(&mut self, nodes: &[NodeId], call: &mut Call<'_>) -> Option<Demand> {
+        let is_closed = self.is_closed();
+        self.monitor.reject_all(|node| is_closed && nodes.contains(&node), Cause::Omitted, call.env.now, call.outputs);
+        self.report_news(call)
     }
 
     fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
         let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
-        self.monitor.leases.promises.permit(members, &self.monitor.leases.rivals(env.me), &self.rule, now)
+        let promises = &self.monitor.leases.promises;
+        let is_merge =
+            self.is_closed() && members.iter().any(|node| self.position.members.binary_search(node).is_err());
+        match is_merge && self.rule.lacks_quorum() {
+            true => promises.permit_merge(members, &self.rule, now),
+            false => promises.permit(members, &self.monitor.leases.rivals(env.me), &self.rule, now),
+        }
     }
 
     /// Permits a ring of these sorted members. If promises forbid it, this node stops renewing them, and a review
@@ -335,8 +346,8 @@ impl Supervisor {
 
     fn check(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (env, quarantine) = (call.env, &mut self.admission.quarantine);
-        let Supervisor { rule, exchange, position: Position { phase, members, protected, .. }, .. } = self;
-        let (phase, hosts) = (*phase, protected.then_some(&members[..]));
+        let Supervisor { rule, exchange, position: Position { phase, members, .. }, .. } = self;
+        let (phase, hosts) = (*phase, (!self.admission.is_guest).then_some(&members[..]));
         let mut scene = Scene { env, outputs: call.outputs, rule, exchange, phase, high: call.high, quarantine, hosts };
         let (poll, demand) = self.monitor.check(&mut scene);
         let news = self.report_news(call);
@@ -416,14 +427,9 @@ impl Supervisor {
         self.is_closed() && self.position.members.len() > 2 && self.rule.is_majority(others)
     }
 
-    /// Whether a token timeout is left to the leases.
-    pub fn excuses_token(&self, env: &Env) -> bool {
-        self.is_closed() && self.monitor.excuses_token(env)
-    }
-
-    /// The members whose daemons are known to have exited.
-    pub fn ended(&self) -> Vec<NodeId> {
-        self.monitor.leases.nodes(|member| member.rejected == Some(Cause::Ended))
+    /// Whether the members of this `ring` are watched, so that their leases replace the token timeout.
+    pub fn excuses_token(&self, ring: RingId) -> bool {
+        self.is_closed() && self.monitor.leases.ring == ring
     }
 
     /// Whether a member was given up that has not left in order.

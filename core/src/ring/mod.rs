@@ -57,7 +57,6 @@ use crate::time::Instant;
 use crate::wire::bundle;
 use crate::wire::commit::CommitToken;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY, RELAYED};
-use crate::wire::probe::Probe;
 use crate::wire::status::is_status;
 use crate::wire::token::Token;
 
@@ -225,7 +224,7 @@ impl<M> Ring<M> {
         match header.kind {
             FrameType::Mcast => self.on_mcast(bytes, header, outputs)?,
             FrameType::Token => self.on_token(Token::decode(&bytes, order).ok()?, outputs),
-            FrameType::Join => self.with_membership(outputs, |it, call| it.on_join(&bytes, header, call)),
+            FrameType::Join => self.with_membership(outputs, |it, call| it.on_join(&bytes, order, call)),
             FrameType::MergeDetect => self.with_membership(outputs, |it, call| it.on_merge_detect(&bytes, order, call)),
             FrameType::CommitToken => {
                 let token = CommitToken::decode(&bytes, order).ok()?;
@@ -234,13 +233,13 @@ impl<M> Ring<M> {
             FrameType::HoldCancel if bundle::is_bundle(&bytes) => {
                 bundle::decode(&bytes, order)?.into_iter().try_for_each(|frame| self.on_frame(frame, outputs))?
             }
+            FrameType::HoldCancel if is_status(&bytes) => {
+                self.with_membership(outputs, |it, call| it.on_status(&bytes, call))
+            }
             FrameType::HoldCancel => {
                 let (ring, view) = (frame::decode_hold_cancel(&bytes, order).ok()?, self.membership.view());
-                match Probe::decode(&bytes, order) {
-                    Some(probe) => self.with_membership(outputs, |it, call| it.on_probe(header.node, probe, call)),
-                    _ if is_status(&bytes) => self.with_membership(outputs, |it, call| it.on_status(&bytes, call)),
-                    _ if ring != view.ring || !view.operational => {}
-                    None => self.on_hold_cancel(ring, outputs),
+                if ring == view.ring && view.operational {
+                    self.on_hold_cancel(ring, outputs);
                 }
             }
         }
@@ -303,7 +302,6 @@ impl<M> Ring<M> {
         outputs: &mut Outputs,
         input: impl FnOnce(&mut Membership, &mut Call<'_>) -> Option<Transition>,
     ) {
-        let progress = self.progress(self.env.now);
         let mut call = Call {
             env: &self.env,
             outputs,
@@ -313,7 +311,6 @@ impl<M> Ring<M> {
             resumed: self.detector.has_resumed(self.env.now),
             syncing: self.outbox.syncing,
             installing: self.ordering.is_installing(),
-            progress,
             full_frame: self.outbox.full_frame(),
         };
         if let Some(transition) = input(&mut self.membership, &mut call) {

@@ -61,8 +61,6 @@ pub enum Mutation {
     SafEventsOnce,
     /// A merge restores no consumed message.
     SafMessagesOnce,
-    /// Nodes without two-way connectivity stay excluded until it returns.
-    Exclusions,
     /// Duplicate tokens do not count towards an idle ring.
     IdleCount,
     /// A node whose lease has expired steps down.
@@ -71,12 +69,10 @@ pub enum Mutation {
     PromiseWait,
     /// A member that stalls the ring again and again is removed.
     StallBudget,
-    /// A node measures its packet loss, and leaves a classic ring that it stalls.
-    LossProbes,
     /// Each ring gets a new salt for its session keys. The simulator applies this.
     FreshSalts,
-    /// Failure marks of a gather expire. Without this rule the gather is corosync's.
-    ExpiringMarks,
+    /// A classic gather does not start for a stale frame, during synchronization, or again for a join that adds nothing.
+    CalmGather,
     /// A lost token is retransmitted after a few rotation times.
     QuickRetransmit,
     /// A silent member is removed as soon as the promise to it has expired.
@@ -89,8 +85,7 @@ pub enum Mutation {
 
 impl Mutation {
     /// The rules that the stand-in for corosync lacks.
-    pub const NOT_IN_COROSYNC: [Mutation; 4] =
-        [Mutation::Exclusions, Mutation::IdleCount, Mutation::LossProbes, Mutation::ExpiringMarks];
+    pub const NOT_IN_COROSYNC: [Mutation; 2] = [Mutation::IdleCount, Mutation::CalmGather];
     /// The rules of the self-test.
     pub const ALL: [Mutation; 33] = [
         Mutation::RetransmitList,

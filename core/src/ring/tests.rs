@@ -90,31 +90,6 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
 }
 
 #[test]
-fn many_conflicts_are_reviewed_in_batches_and_still_resolve() {
-    let nodes: Vec<NodeId> = (1..=32).map(NodeId).collect();
-    let mut ring = started(&NodeConfig { node: NodeId(1), nodes: nodes.clone(), ..config(false) });
-    let mut outputs = VecDeque::new();
-    // Half of the nodes mark the other half failed, then withdraw that.
-    for (now, failed) in [(Instant(1), &nodes[16..]), (Instant(100_000_000), &[][..])] {
-        for &from in nodes[1..].iter().rev() {
-            let failed = if failed.contains(&from) { Vec::new() } else { failed.to_vec() };
-            let join = Join { from, leaves: false, proc: nodes.clone(), failed, ring_seq: 5 };
-            let mut frame = Vec::new();
-            join.encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
-            ring.packets(&Bytes::from(frame).into(), now, &mut outputs);
-        }
-        assert!(
-            matches!(ring.membership.fault(ring.env.me, ring.env.now), Some(Fault::NoConsensus(_))),
-            "the review waits for the join timer"
-        );
-        ring.tick(now, &mut outputs);
-    }
-    assert!(
-        matches!(ring.membership.fault(ring.env.me, ring.env.now), Some(Fault::NotInstalled(members)) if members == nodes)
-    );
-}
-
-#[test]
 fn a_foreign_node_that_withdraws_ends_no_ring() {
     let peer = NodeId(9);
     for (failed, ends) in [(vec![peer], false), (Vec::new(), true)] {
@@ -122,7 +97,7 @@ fn a_foreign_node_that_withdraws_ends_no_ring() {
         let mut frame = Vec::new();
         Join { from: peer, leaves: false, proc: vec![peer], failed, ring_seq: 5 }
             .encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
-        ring.packets(&Bytes::from(frame).into(), Instant(1), &mut VecDeque::new());
+        ring.packets(&Bytes::from(frame).into(), Instant(2_000_000), &mut VecDeque::new());
         assert_eq!(ring.membership.is_operational(), !ends);
     }
 }
@@ -146,17 +121,14 @@ fn a_node_with_peers_looks_for_them() {
 #[test]
 fn merges_back_off_and_resume_when_the_path_heals() {
     const HEALS_MS: u64 = 70_000;
-    // Which nodes lose large packets, the attempts, and the longest recovery. Status frames test the path without a merge.
-    let classic = [([true, true], 3..=5, 500), ([false, true], 3..=9, 8500)].map(|case| (false, case));
-    let leased = [[true, true], [false, true]].map(|victims| (true, (victims, 1..=1, 3000)));
-    for (is_leased, (victims, attempts, recovery_ms)) in classic.into_iter().chain(leased) {
+    // Which nodes lose large packets. Status frames test the path without another merge.
+    for victims in [[true, true], [false, true]] {
         let nodes = [NodeId(7), NodeId(9)];
-        let mut both = NodeConfig { nodes: nodes.to_vec(), ..config(false) };
-        both.totem.failure = both.totem.failure.filter(|_| is_leased);
+        let both = NodeConfig { nodes: nodes.to_vec(), ..config(false) };
         let mut rings = nodes.map(|node| started(&NodeConfig { node, ..both.clone() }));
         let mut outputs = [VecDeque::new(), VecDeque::new()];
         let (mut merges, mut delivered) = (0, false);
-        for ms in 0..HEALS_MS + recovery_ms {
+        for ms in 0..HEALS_MS + 3000 {
             let now = Instant(ms * 1_000_000);
             for (at, ring) in rings.iter_mut().enumerate() {
                 for output in std::mem::take(&mut outputs[1 - at]) {
@@ -181,7 +153,7 @@ fn merges_back_off_and_resume_when_the_path_heals() {
                 }
             }
         }
-        assert!(attempts.contains(&merges), "{victims:?}, leased: {is_leased}: {merges} merges");
+        assert_eq!(merges, 1, "{victims:?}");
         assert!(delivered && rings.iter().all(|ring| ring.members() == nodes), "{victims:?}: no recovery");
     }
 }

@@ -3,9 +3,7 @@
 pub mod bundle;
 pub mod commit;
 pub mod frame;
-pub mod hearing;
 pub mod join;
-pub mod probe;
 pub mod service;
 pub mod status;
 pub mod sync;

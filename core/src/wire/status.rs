@@ -15,7 +15,7 @@ const TYPE_AT: usize = 3;
 
 /// Bits of [`Status::flags`] and [`Mark::flags`].
 pub mod flag {
-    /// The sender's ring has a majority, and admits nodes only after a check.
+    /// The sender's ring has a majority.
     pub const PROTECTED: u16 = 1;
     /// The sender's ring is installed, and its services are synchronized.
     pub const SETTLED: u16 = 1 << 1;
@@ -27,14 +27,14 @@ pub mod flag {
     pub const DEVICE: u16 = 1 << 4;
     /// The addressee has passed the sender's admission check.
     pub const READY: u16 = 1 << 5;
-    /// The sender has passed the check of every member of the addressee's ring.
+    /// The sender wants to join the addressee's ring, and has passed the check of every member.
     pub const ACCEPTED: u16 = 1 << 6;
     /// Only frames of full size prove contact with the sender.
     pub const FULL_SIZE: u16 = 1 << 7;
     /// This frame is padded to full size.
     pub const PADDED: u16 = 1 << 8;
-    /// The sender is a candidate of a protected ring, and merges with no other.
-    pub const CANDIDATE: u16 = 1 << 9;
+    /// The sender's ring has quorum.
+    pub const QUORATE: u16 = 1 << 9;
     /// This join belongs to a closed gather.
     pub const CLOSED: u16 = 1 << 10;
     /// A member has kept the sender waiting in this stall.

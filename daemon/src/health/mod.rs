@@ -426,7 +426,6 @@ fn finding_of(Diagnosis { fault, what, .. }: &Diagnosis) -> Option<Finding> {
         Fault::Probation { remaining, .. } => {
             Finding { figure: remaining.0.div_ceil(1_000_000_000), ..Finding::new(Kind::Probation, "") }
         }
-        Fault::PacketLoss(_) => Finding::new(Kind::Lossy, ""),
         Fault::MergeBackoff(_) => Finding::new(Kind::DataPath, ""),
         Fault::PartialConnectivity(_) => Finding::new(Kind::Unreachable, ""),
         Fault::NotAdmitted(_) => Finding::new(Kind::Apart, ""),

@@ -28,6 +28,7 @@ impl Sentinel {
         (host.busy_until, host.paused_until) = (until, Some(until));
         if ran {
             host.paused_at = now;
+            world.checker.on_pause(at);
             Sentinel::plan(world, at, STALL_TICKS);
         }
     }

@@ -1,12 +1,13 @@
 //! The check that foreign nodes pass before they join a ring.
 //!
-//! A ring with a majority is protected: it ignores their joins and keeps running. Each member exchanges status frames
-//! with the candidate and tells it when the contact has lasted long enough. When all have, the candidate tells the
-//! representative, which proposes the merged ring. A merge that does not form promptly is abandoned as a whole.
+//! Rings have a [`Rank`], and each node is a candidate of the highest ring whose members it all reaches. That ring, the
+//! host, ignores its joins and keeps running. Each member exchanges status frames with the candidate and tells it when
+//! the contact has lasted long enough. When all have, the candidate tells the representative, which proposes the merged
+//! ring. A merge that does not form promptly is abandoned as a whole.
 //!
-//! A ring that is about to lose its majority takes every candidate that reaches its remaining members, in the same
-//! change. Rings without a majority merge in an open gather, once any two of their nodes have passed the check.
+//! A ring that is about to lose its majority takes every candidate that reaches its remaining members, in the same change.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::{NodeId, NODES_MAX};
@@ -37,6 +38,26 @@ const MEMORY: Span = Span::from_millis(10_000);
 const COMPANION_WAIT: Span = Span::from_millis(800);
 /// The time after which a node that runs and stays outside is reported.
 const PATIENCE: Span = Span::from_millis(2000);
+
+/// Of two rings, the lower one joins the higher one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Rank {
+    /// 2 for a majority, and 1 for any other ring with quorum.
+    claim: u8,
+    size: usize,
+    representative: Reverse<Option<NodeId>>,
+}
+
+impl Rank {
+    /// The rank of a ring whose statuses have these `flags`.
+    pub fn of(flags: u16, members: &[NodeId]) -> Rank {
+        Rank {
+            claim: if flags & flag::PROTECTED != 0 { 2 } else { u8::from(flags & flag::QUORATE != 0) },
+            size: members.len(),
+            representative: Reverse(members.first().copied()),
+        }
+    }
+}
 
 /// A node outside the ring.
 #[derive(Debug, Default)]
@@ -88,6 +109,10 @@ impl Foreign {
         is_due
     }
 
+    fn rank(&self) -> Rank {
+        Rank::of(self.flags, &self.members)
+    }
+
     fn says(&self, flag: u16, now: Instant) -> bool {
         self.flags & flag != 0 && self.contact_since(now).is_some()
     }
@@ -98,6 +123,7 @@ impl Foreign {
 pub struct Merge {
     pub members: Vec<NodeId>,
     began: Instant,
+    pub is_proposer: bool,
     /// At the node that proposed it, all must have agreed by then.
     pub deadline: Option<Instant>,
 }
@@ -122,6 +148,8 @@ pub struct Admission {
     pub timer: Timer,
     /// This node's ring has quorum to defend, so that a node which has used up its budget must wait long.
     pub is_strict: bool,
+    /// This node was a guest of the last merge that began since its ring was installed.
+    pub is_guest: bool,
     /// It has been on a ring with others.
     has_merged: bool,
     /// A higher `config_version` of the first ring that it tried to join.
@@ -147,8 +175,9 @@ impl Admission {
         }
     }
 
-    /// The nodes to ask now, by one of so many `members`. The timer runs while there are any to ask.
-    pub fn due(&mut self, members: usize, now: Instant) -> Vec<NodeId> {
+    /// The nodes to ask now, by a member of a ring with this `rank`. The timer runs while there are any to ask.
+    pub fn due(&mut self, rank: Rank, now: Instant) -> Vec<NodeId> {
+        let (members, host) = (rank.size, self.host(rank, now));
         let is_polled = |foreign: &Foreign| now < foreign.poll_until.after(foreign.slack);
         self.foreign.retain(|_, foreign| is_polled(foreign) || now < foreign.flags_at.after(MEMORY));
         let polled = self.nodes(is_polled).len();
@@ -160,9 +189,8 @@ impl Admission {
         let pairs = (members + polled).saturating_sub(largest) * (members + polled);
         let periods = (pairs as u64 / FULL_RATE_PAIRS).clamp(1, PERIODS_MAX);
         let is_due = |(node, foreign): (&NodeId, &mut Foreign)| {
-            // The representative of a protected ring decides from the latest statuses.
-            let decides = foreign.flags & flag::PROTECTED != 0 && foreign.members.first() == Some(node);
-            (is_polled(foreign) && (foreign.take_turn(periods) || decides)).then_some(*node)
+            // The host's representative decides from the latest statuses.
+            (is_polled(foreign) && (foreign.take_turn(periods) || host == Some(*node))).then_some(*node)
         };
         self.foreign.iter_mut().filter_map(is_due).collect()
     }
@@ -184,7 +212,7 @@ impl Admission {
 
     /// A ring of these members is installed.
     pub fn on_install(&mut self, members: &[NodeId]) {
-        (self.merge, self.has_merged) = (None, self.has_merged || members.len() > 1);
+        (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
         for node in members {
             self.forget(*node);
             self.quarantine.on_admission(*node);
@@ -202,12 +230,11 @@ impl Admission {
             // It may have a lower `netmtu` now.
             self.full_size.remove(&node);
         }
-        let Some(Mark { flags, .. }) = mark else { return self.forget(node) };
-        self.on_sign(node, now);
-        if let Some(foreign) = self.foreign.get_mut(&node) {
-            let of_mark = flag::PROTECTED | flag::CANDIDATE;
-            (foreign.flags, foreign.flags_at) = (foreign.flags & !of_mark | flags & of_mark, now);
+        if mark.is_none() {
+            self.forget(node);
         }
+        self.on_sign(node, now);
+        self.foreign.entry(node).and_modify(|foreign| foreign.flags_at = now);
     }
 
     /// As in corosync, a node with an older configuration must not join its first ring. Reports such a sender.
@@ -250,6 +277,11 @@ impl Admission {
         self.merge.as_ref().is_some_and(|merge| merge.members.contains(&node))
     }
 
+    /// Whether a foreign node wants to join this node's ring, or has followed its invitation.
+    pub fn is_willing(&self, node: NodeId, now: Instant) -> bool {
+        self.foreign.get(&node).is_some_and(|foreign| foreign.says(flag::ACCEPTED | flag::READY, now))
+    }
+
     /// A foreign node asks for frames of full size.
     pub fn require_full_size(&mut self, node: NodeId) {
         if self.foreign.contains_key(&node) && self.full_size.len() < NODES_MAX {
@@ -270,26 +302,28 @@ impl Admission {
         self.foreign.get(&node).map_or(&[], |foreign| &foreign.members)
     }
 
-    /// A member of a protected ring with which this node is in contact.
-    pub fn host(&self, now: Instant) -> Option<NodeId> {
-        self.foreign.iter().find(|(_, foreign)| foreign.says(flag::PROTECTED, now)).map(|(node, _)| *node)
+    /// The rank of a foreign node's ring, if this node has contact with it.
+    pub fn rank_of(&self, node: NodeId, now: Instant) -> Option<Rank> {
+        self.foreign.get(&node).filter(|foreign| foreign.contact_since(now).is_some()).map(Foreign::rank)
     }
 
-    /// Whether this node has contact with all members of a protected ring, so that it will be admitted.
-    pub fn is_candidate(&self, now: Instant) -> bool {
-        self.host(now).is_some_and(|host| self.ring_of(host).iter().all(|node| self.is_in_contact(*node, now)))
+    /// The representative of the highest ring above this node's `own` whose members it all reaches.
+    pub fn host(&self, own: Rank, now: Instant) -> Option<NodeId> {
+        let mut best = (own, None);
+        for (node, foreign) in self.foreign.iter().filter(|(node, foreign)| foreign.members.first() == Some(node)) {
+            if foreign.rank() > best.0 && foreign.members.iter().all(|member| self.is_in_contact(*member, now)) {
+                best = (foreign.rank(), Some(*node));
+            }
+        }
+        best.1
     }
 
-    /// Whether a node and this one have passed each other's check, or need none.
-    pub fn may_merge(&self, node: NodeId, now: Instant) -> bool {
-        let is_ready = self.foreign.get(&node).is_some_and(|foreign| foreign.says(flag::READY, now));
-        self.quarantine.wait(node) == Span::ZERO || is_ready && self.remaining(node, now) == Some(Span::ZERO)
-    }
-
-    /// Whether the node would ignore a join, as far as is known.
-    pub fn ignores_joins(&self, node: NodeId, now: Instant) -> bool {
-        let ignores = |foreign: &Foreign| foreign.flags & (flag::PROTECTED | flag::CANDIDATE) != 0;
-        self.foreign.get(&node).is_some_and(|foreign| ignores(foreign) && now.since(foreign.flags_at) < MEMORY)
+    /// Whether this node would follow a node's invitation to join these `hosts`, which may be the rest of its ring.
+    /// They must rank above its `own` ring, and not come from a lower one than its host's.
+    pub fn would_join(&self, node: NodeId, hosts: &[NodeId], own: Rank, now: Instant) -> bool {
+        let (offered, host) = (self.rank_of(node, now), self.host(own, now));
+        offered.is_some_and(|rank| Rank { size: hosts.len(), ..rank } > own)
+            && offered >= host.and_then(|host| self.rank_of(host, now))
     }
 
     /// The contact that a node needs. The members of a ring join together, so the most trusted one decides.
@@ -331,10 +365,8 @@ impl Admission {
         foreign.running = Some((since.unwrap_or(now), now));
     }
 
-    /// The nodes outside `members` that have become unreachable since the last call. All of a host's ring are running.
-    pub fn take_unreachable(&mut self, members: &[NodeId], now: Instant) -> Vec<NodeId> {
-        let hosts = self.host(now).map_or_else(Vec::new, |host| self.ring_of(host).to_vec());
-        self.on_hearsay(hosts.into_iter().filter(|node| !members.contains(node)), now);
+    /// The nodes that have become unreachable since the last call.
+    pub fn take_unreachable(&mut self, now: Instant) -> Vec<NodeId> {
         let is_new =
             |foreign: &mut Foreign| foreign.is_unreachable(now) && !std::mem::replace(&mut foreign.reported, true);
         self.foreign.iter_mut().filter_map(|(node, foreign)| is_new(foreign).then_some(*node)).collect()
@@ -365,8 +397,9 @@ impl Admission {
     }
 
     /// Those of the `members` that a candidate in lasting contact with this node does not hear.
-    pub fn unheard(&self, members: &[NodeId], now: Instant) -> Vec<NodeId> {
-        let lasts = |foreign: &&Foreign| foreign.contact_since(now).is_some_and(|since| now.since(since) > GAP);
+    pub fn unheard(&self, members: &[NodeId], own: Rank, now: Instant) -> Vec<NodeId> {
+        let lasts =
+            |it: &&Foreign| it.rank() < own && it.contact_since(now).is_some_and(|since| now.since(since) > GAP);
         let misses =
             |member: &NodeId| self.foreign.values().filter(lasts).any(|it| it.hears.binary_search(member).is_err());
         members.iter().copied().filter(misses).collect()
@@ -414,7 +447,7 @@ impl Admission {
             let group = self.accepted_of(ring, hosts, now);
             if group.iter().all(|node| guests.iter().all(|guest| self.are_connected(*node, *guest, now))) {
                 // A node with a record comes alone, so that a failure is charged to no other.
-                if group.iter().any(|node| self.wait(*node) > Span::ZERO) {
+                if self.is_strict && group.iter().any(|node| self.wait(*node) > Span::ZERO) {
                     return group;
                 }
                 guests.extend(group);
@@ -439,10 +472,16 @@ impl Admission {
     }
 
     /// Starts to form a merged ring.
-    pub fn begin_merge(&mut self, mut members: Vec<NodeId>, patience: Option<Span>, now: Instant) {
+    pub fn begin_merge(&mut self, mut members: Vec<NodeId>, patience: Option<Span>, own: Rank, now: Instant) {
+        self.is_guest = patience.is_none() && members.iter().any(|node| self.rank_of(*node, now) > Some(own));
         members.sort_unstable();
         members.dedup();
-        self.merge = Some(Merge { members, began: now, deadline: patience.map(|patience| now.after(patience)) });
+        self.merge = Some(Merge {
+            members,
+            began: now,
+            is_proposer: patience.is_some(),
+            deadline: patience.map(|patience| now.after(patience)),
+        });
         self.timer.set(now.after(PERIOD));
     }
 

@@ -1,5 +1,7 @@
 //! The [`Supervisor`]'s part in a merge, as a host and as a candidate. `Admission` keeps the evidence.
 
+use std::collections::BTreeSet;
+
 use evensong_proto::ids::NodeId;
 
 use super::demand::Demand;
@@ -31,29 +33,29 @@ impl Supervisor {
         }
         let is_apart =
             !status.members.is_empty() && !status.members.iter().any(|node| self.position.members.contains(node));
-        let is_host = status.flags & flag::PROTECTED != 0;
         call.outputs.extend(self.admission.compare_config(from, &status, env.config_version));
-        if is_host && answers {
+        if status.flags & flag::PROTECTED != 0 && answers {
             self.vouch_for(from, now);
         }
         if self.position.protected {
             self.monitor.leases.borrow(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
-            self.admission.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
         }
+        self.admission.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
+        let was_willing = self.admission.is_willing(from, now);
         let raised = self.admission.on_status(from, run, status, answers, now);
-        if is_host || self.role(now) != 0 {
-            self.admission.poll(from, None, now);
+        self.admission.poll(from, None, now);
+        let is_invited =
+            self.position.phase == Phase::Gather && self.proposes_merge() && self.admission.is_merging(from);
+        if is_invited && was_willing && !self.admission.is_willing(from, now) {
+            self.abort_merge(env);
+            return Some(Demand::Gather);
         }
-        if is_host && self.position.protected {
-            // Both sides of a split can have a majority only if they count differently.
-            let is_current = self.position.phase == Phase::Settled && !self.monitor.stalls.is_stalled(now);
-            return (is_apart && is_current).then_some(Demand::Merge(from));
-        }
-        if is_host && raised != 0 {
+        if raised != 0 && self.admission.rank_of(from, now) > Some(self.rank()) {
             let hosts = self.admission.ring_of(from).to_vec();
             hosts.iter().filter(|host| **host != from && **host != env.me).for_each(|host| self.probe(*host, call));
-            if let Some(first) = hosts.first().filter(|first| self.is_accepted_by(**first, env)) {
-                self.send_status(*first, 0, None, call);
+            let host = self.admission.host(self.rank(), now).filter(|host| hosts.first() == Some(host));
+            if let Some(host) = host.filter(|host| self.is_accepted_by(*host, env)) {
+                self.send_status(host, 0, None, call);
             }
         }
         (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
@@ -68,20 +70,15 @@ impl Supervisor {
         }
     }
 
-    /// Whether this node and its ring can join a protected one.
+    /// Whether this node and its ring can join another one.
     pub(super) fn is_available(&self) -> bool {
-        let is_busy =
-            self.position.phase == Phase::Forming || self.position.phase == Phase::Gather && !self.position.open;
-        !is_busy
-            && !self.position.protected
-            && self.admission.newer_config.is_none()
-            && !self.monitor.leases.has_rejected()
+        !self.position.is_forming() && self.admission.newer_config.is_none() && !self.monitor.leases.has_rejected()
     }
 
-    /// Whether this node can tell the representative of a protected ring that all its members are ready.
+    /// Whether this node can tell the representative of the ring that it wants to join that all its members are ready.
     pub(super) fn is_accepted_by(&self, host: NodeId, env: &Env) -> bool {
         let hosts = self.admission.ring_of(host);
-        if hosts.first() != Some(&host) || !self.is_available() || !self.admission.is_accepted_by(host, env.now) {
+        if !self.is_available() || !self.admission.is_accepted_by(host, env.now) {
             return false;
         }
         let mut members = [hosts, &self.position.members].concat();
@@ -89,23 +86,25 @@ impl Supervisor {
         self.ask_permit(&members, env).is_ok()
     }
 
-    /// The representative of a protected ring proposes a merge with the accepted candidates.
+    /// The representative proposes a merge with the accepted candidates.
     fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
         // During synchronization other members may still be in recovery, unless it only waits for a quorum device.
         let is_stable = match self.position.phase {
-            Phase::Settled => !self.monitor.stalls.is_stalled(env.now),
+            Phase::Settled => self.position.members.len() == 1 || !self.monitor.stalls.is_stalled(env.now),
             phase => phase == Phase::Synchronizing && self.monitor.sync.device,
         };
-        if !self.position.protected || self.position.members.first() != Some(&env.me) || !is_stable {
+        let is_candidate = self.admission.host(self.rank(), env.now).is_some();
+        if self.position.members.first() != Some(&env.me) || !is_stable || is_candidate {
             return None;
         }
         let guests = self.admission.select(&self.position.members, waited, env.now);
-        (!guests.is_empty()).then(|| self.propose_merge([guests, self.position.members.clone()].concat(), env))
+        let members = Vec::from_iter(BTreeSet::from_iter(guests.iter().chain(&self.position.members).copied()));
+        (!guests.is_empty() && self.ask_permit(&members, env).is_ok()).then(|| self.propose_merge(members, env))
     }
 
     fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
         let patience = MERGE_PATIENCE + env.config.join * 4 + env.config.send_join + env.join_round();
-        self.admission.begin_merge(members, Some(patience), env.now);
+        self.admission.begin_merge(members, Some(patience), self.rank(), env.now);
         Demand::Gather
     }
 
@@ -128,17 +127,16 @@ impl Supervisor {
 
     /// A merge has failed. Its hosts blame the guests, unless a member or a classic daemon has interfered.
     pub(super) fn abort_merge(&mut self, env: &Env) {
-        let blames = self.position.protected && !self.position.open && !self.monitor.leases.has_rejected();
+        let blames = !self.admission.is_guest && !self.position.open && !self.monitor.leases.has_rejected();
         self.admission.abort_merge(blames.then(|| env.stall_budget()), env.now);
     }
 
     /// Asks the foreign nodes for their status, and advances admission.
     pub(super) fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (env, now) = (call.env, call.env.now);
-        self.admission
-            .due(self.position.members.len(), now)
-            .into_iter()
-            .for_each(|node| self.request_status(node, call));
+        for node in self.admission.due(self.rank(), now) {
+            self.request_status(node, call);
+        }
         if let Some(merge) = &self.admission.merge {
             if !merge.has_failed(&self.position, |node| self.admission.is_in_contact(node, now), env) {
                 return None;
@@ -146,12 +144,12 @@ impl Supervisor {
             self.abort_merge(env);
             return Some(Demand::Gather);
         }
-        for node in self.admission.take_unreachable(&self.position.members, now) {
+        for node in self.admission.take_unreachable(now) {
             log(call.outputs, LogLevel::Warning, notices::unreachable(node));
         }
         // A member that a candidate cannot reach learns only from the others that it runs.
-        if self.position.protected {
-            for member in self.admission.unheard(&self.position.members, now).into_iter().filter(|it| *it != env.me) {
+        for member in self.admission.unheard(&self.position.members, self.rank(), now) {
+            if member != env.me {
                 self.request_status(member, call);
             }
         }

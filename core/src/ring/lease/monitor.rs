@@ -2,6 +2,8 @@
 
 mod limits;
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use evensong_proto::ids::NodeId;
 
 use super::cause::Cause;
@@ -26,6 +28,10 @@ use crate::wire::status::flag;
 
 /// A member that has missed a request within this time still misses them.
 const LATELY: Span = Span::from_millis(800);
+/// A fault that has shown within this time can be the reason for another member's verdict.
+const RECENTLY: Span = Span::from_millis(2000);
+/// Nodes that start together join within this time.
+const SAME_AGE: Span = Span::from_millis(3000);
 /// A busy host reads queued frames at least this much faster than they arrived.
 const READING_SPEEDUP: u64 = 16;
 const READING_MAX: Span = Span::from_millis(1000);
@@ -58,7 +64,7 @@ pub struct Scene<'a> {
     /// The highest sequence number of the ring, and its sender.
     pub high: (Seq, NodeId),
     pub quarantine: &'a mut Quarantine,
-    /// The members of the installed ring, if it is protected.
+    /// The members of the installed ring, unless they are the guests of a merge.
     pub hosts: Option<&'a [NodeId]>,
 }
 
@@ -90,8 +96,6 @@ pub struct Monitor {
     receiving: bool,
     /// How many members have kept this node waiting in this stall.
     suspects: usize,
-    /// Since when all members answer although the token is late.
-    all_answer: Option<Instant>,
     /// Members were given up since [`Monitor::take_news`], and whether the others may not know why.
     news: Option<bool>,
 }
@@ -114,7 +118,7 @@ impl Monitor {
         if progress {
             self.stalls.on_progress(now);
         }
-        (self.all_answer, self.receiving, self.suspects) = (None, false, 0);
+        (self.receiving, self.suspects) = (false, 0);
         self.pacer.check_at(self.quiet_until(terms));
         if now < self.quiet_until(terms) {
             self.pacer.end_grace();
@@ -178,12 +182,6 @@ impl Monitor {
         self.news.take()
     }
 
-    /// Whether a token timeout is to be ignored, because a late member or a long visit explains it.
-    pub fn excuses_token(&self, env: &Env) -> bool {
-        self.leases.terms.is_some()
-            && self.all_answer.is_none_or(|since| env.now.since(since).0 < env.config.token.0 / 2)
-    }
-
     /// Whether a node with this `round_trip` could keep its lease. If a member is as far away, the fault may be that one's.
     pub fn tolerates(&self, round_trip: Span, exchange: &Exchange) -> bool {
         let limit = self.leases.terms.map_or(Span(u64::MAX), |terms| Span(terms.timeout.0 / 2));
@@ -215,7 +213,7 @@ impl Monitor {
             self.suspension.on_renewal();
         }
         if let Some(stall) = self.stalls.take_ended() {
-            self.settle(stall, terms, scene);
+            self.settle(stall, scene);
             self.leases.excuse_all(now);
         }
         if now < self.quiet_until(terms) && !self.leases.has_rejected() && self.reports().next().is_none() {
@@ -283,11 +281,6 @@ impl Monitor {
         if device {
             self.stalls.restart_wait(now);
         }
-        let is_explained = receiving
-            || self.anyone_says(flag::WAITING, scene)
-            || self.leases.awaits_round()
-            || !self.leases.late(terms.late(), now).is_empty();
-        self.all_answer = (!is_explained).then(|| self.all_answer.unwrap_or(now));
         self.stalls.observe(receiving || device, now);
         if receiving {
             self.leases.on_reception(now);
@@ -370,52 +363,35 @@ impl Monitor {
         })
     }
 
-    /// Follows a host's verdict on a guest, and any on a node that is silent or stalls here too. Otherwise waits for the
-    /// other members' reports, and gives up one of each pair. Members may judge a single pair differently, so one that
-    /// misses a party too decides first, or else the lowest, and its report breaks the tie for the rest.
+    /// Gives up one party of each report, when the other members' reports have had time to arrive.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
-        let on_guests = self.reports().filter(|(by, _, node)| scene.is_guest(*node) && !scene.is_guest(*by));
-        for guest in Vec::from_iter(on_guests.map(|(.., node)| node)) {
-            self.reject(guest, Cause::Omitted, now, scene.outputs);
+        let Some(age) = self.reports().map(|(_, member, _)| now.since(member.rejects_since)).max() else { return };
+        let pairs = BTreeSet::from_iter(self.reports().map(|(by, _, node)| (by, node)));
+        let parties = pairs.iter().flat_map(|(by, node)| [*by, *node]);
+        let records = BTreeMap::from_iter(
+            BTreeSet::from_iter(parties).into_iter().map(|node| (node, self.record(node, terms, scene))),
+        );
+        let is_lowest = self.leases.active().all(|(node, _)| node > scene.env.me || records.contains_key(&node));
+        let mut losers = verdict::evident_losers(&pairs, &records);
+        if losers.is_empty() && age >= terms.margin() * verdict::patience(&records, is_lowest) {
+            losers = verdict::losers(&pairs, &records);
         }
-        let silent = self.leases.late(Span(terms.lease().0 / 2), now);
-        let confirmed = self.reports().filter(|(by, _, node)| silent.contains(node) && !silent.contains(by));
-        for node in confirmed.map(|(.., node)| node).collect::<Vec<_>>() {
-            let cause = self.leases.get(node).map_or(Cause::Omitted, |member| silence(member, now));
-            self.reject(node, cause, now, scene.outputs);
-        }
-        let is_faulty = |node: NodeId| self.leases.get(node).is_some_and(|it| it.responses.is_evidently_faulty());
-        let accused = self
-            .reports()
-            .filter(|(by, it, node)| it.flags & flag::ACCUSES != 0 && is_faulty(*node) && !is_faulty(*by));
-        for (node, with) in Vec::from_iter(accused.map(|(by, _, node)| (node, by))) {
-            self.reject(node, Cause::Conflict(with), now, scene.outputs);
-        }
-        let pairs = || self.reports().filter(|(by, ..)| !silent.contains(by));
-        let Some((one, _, other)) = pairs().next() else { return };
-        let parties = [one, other];
-        let is_single = pairs().all(|(by, _, node)| parties.contains(&by) && parties.contains(&node));
-        let precedes = |node: NodeId| node < scene.env.me && !parties.contains(&node) && !silent.contains(&node);
-        let is_failing = |it: &Member| it.responses.is_evidently_faulty() && it.responses.is_overdue(STALL, now);
-        let margins = match is_single {
-            true if parties.iter().filter_map(|node| self.leases.get(*node)).any(is_failing) => 1,
-            true if self.leases.active().any(|(node, _)| precedes(node)) => 5,
-            _ => 2,
-        };
-        if pairs().any(|(_, member, _)| now.since(member.rejects_since).0 >= margins * terms.margin().0) {
-            let record = |node: NodeId| {
-                let member = self.leases.get(node)?;
-                Some(Record {
-                    is_spare: self.can_spare(&[node], scene),
-                    is_evidently_faulty: member.responses.is_evidently_faulty(),
-                    loss: member.responses.loss(),
-                    is_no_accuser: member.flags & flag::ACCUSES == 0,
-                    stalled: scene.quarantine.charges(node, now).1,
-                })
-            };
-            let losers = verdict::losers(pairs().map(|(by, _, node)| (by, node)), record);
-            losers.into_iter().for_each(|(node, with)| self.reject(node, Cause::Conflict(with), now, scene.outputs));
+        losers.into_iter().for_each(|(node, with)| self.reject(node, Cause::Conflict(with), now, scene.outputs));
+    }
+
+    fn record(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Record {
+        let (now, Some(member)) = (scene.env.now, self.leases.get(node)) else { return Record::default() };
+        let eldest = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
+        Record {
+            is_guest: scene.is_guest(node),
+            is_silent: self.leases.is_late(member, terms.lease() / 2, now),
+            is_spare: self.can_spare(&[node], scene),
+            is_faulty: member.responses.is_evidently_faulty() && member.responses.has_missed_within(RECENTLY, now),
+            loss: member.responses.loss(),
+            is_no_accuser: member.flags & flag::ACCUSES == 0,
+            stalled: scene.quarantine.charges(node, now).1,
+            juniority: member.since.since(eldest).0 / SAME_AGE.0,
         }
     }
 

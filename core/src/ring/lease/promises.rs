@@ -5,8 +5,9 @@
 //! and issues the [`Permit`] without which no ring is adopted. A wrong decision elsewhere costs only availability.
 //!
 //! A promise ends early only if its holder is known not to rely on it: its daemon has ended, or it has confirmed a later
-//! ring. A ring waits for the promises of its members, with two exceptions that form at once and [owe](Permit::owed)
-//! the rest of the time: a ring of one that the protocol falls back to, and a ring that breaks only inherited promises.
+//! ring. A ring waits for the promises of its members, unless it has no quorum to keep: the ring of one that the protocol
+//! falls back to, a merge of a node without quorum, and the rings of a restarted daemon. Those form at once, and
+//! [owe](Permit::owed) the rest of the time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,11 +69,12 @@ impl Promises {
         self.inherited = (now + inherited.left, inherited.holders);
     }
 
-    /// This node is in a ring that owes nothing, which includes any classic one. If that could be quorate, a later ring
-    /// would protect nobody by withholding quorum.
-    pub fn settle_inheritance(&mut self) {
-        if self.adopted.is_some() {
+    /// This node is in a ring that owes nothing, which includes any classic one. If that could be quorate, no node
+    /// outside it is, and a later ring would protect nobody by waiting or by withholding quorum.
+    pub fn settle(&mut self) {
+        if let Some(members) = &self.adopted {
             self.inherited = Default::default();
+            self.made.retain(|node, _| members.binary_search(node).is_ok());
         }
     }
 
@@ -172,9 +174,7 @@ impl Promises {
     /// Until when the promises forbid a ring of these sorted `members`. The sorted `rivals` have given this node up.
     fn bind_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
         let is_outside = |node: &NodeId| members.binary_search(node).is_err();
-        // A candidate has missed the rings of its hosts, which may have moved the tie-breaker.
-        let lent = self.lent.iter().filter(|(node, _)| is_outside(node)).map(|(_, until)| *until).max();
-        let lent = lent.filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default();
+        let lent = self.lent_binds_until(members, rule);
         if !rule.could_be_quorate(members) {
             return lent;
         }
@@ -184,6 +184,12 @@ impl Promises {
         let rivals = if is_rivalry { rivals } else { &[] };
         let binding = |node: &NodeId| is_outside(node) && rivals.binary_search(node).is_err();
         self.ends().filter(|(node, _)| binding(node)).map(|(_, end)| end).fold(lent, Instant::max)
+    }
+
+    /// The same for the promises of a candidate. It has missed the rings of its hosts, which may have moved the tie-breaker.
+    fn lent_binds_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
+        let lent = self.lent.iter().filter(|(node, _)| members.binary_search(node).is_err()).map(|(_, until)| *until);
+        lent.max().filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default()
     }
 
     /// Permits a ring of these sorted `members`, or says from when it will.
@@ -197,6 +203,16 @@ impl Promises {
         match self.bind_until(members, rivals, rule) {
             until if until > now => Err(until),
             _ => Ok(self.permit_owing(members, Instant(0), rule, now)),
+        }
+    }
+
+    /// The same for a merge of a node without quorum. It waits only for its short promises as a candidate, because its
+    /// hosts may still have quorum.
+    pub fn permit_merge(&self, members: &[NodeId], rule: &QuorumRule, now: Instant) -> Result<Permit, Instant> {
+        assert!(rule.lacks_quorum(), "a quorate node must wait for its promises");
+        match self.lent_binds_until(members, rule) {
+            until if until > now => Err(until),
+            _ => Ok(self.permit_owing(members, self.bind_until(members, &[], rule), rule, now)),
         }
     }
 
@@ -304,6 +320,13 @@ mod tests {
         promises.lend(NodeId(3), at(2), at(1));
         promises.release(NodeId(3), RUN, 12);
         assert_eq!([[1, 2], [1, 3]].map(|ring| ask(&promises, &ring, 1)), [Err(at(2)), Ok(at(0))]);
+    }
+
+    #[test]
+    fn a_node_without_quorum_merges_at_once_and_owes_what_is_left() {
+        let rule = QuorumRule { quorate_ring: Some(Vec::new()), ..three() };
+        let permit = after_visit().permit_merge(&ids(&[1, 2]), &rule, at(3));
+        assert_eq!(permit.map(|permit| at(0) + permit.owed()), Ok(at(5)));
     }
 
     #[test]

@@ -16,10 +16,8 @@ pub const SHORT_WAIT: Span = Span::from_millis(1000);
 pub const LONG_WAIT: Span = Span::from_millis(10_000);
 /// The bucket leaks this part of the time that passes, so a node may stall the ring for a tenth of the time.
 const LEAK_DIVISOR: u64 = 10;
-/// So many stalls never use up the budget, such as the two pauses of a snapshot.
-const FREE_STALLS: u32 = 2;
-/// A stall that begins this soon after another is its tail.
-const TAIL_WITHIN: Span = Span::from_millis(300);
+/// Two stalls never use up the budget, such as the pauses of a snapshot. The others must take this part of it.
+const REST_DIVISOR: u64 = 10;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Record {
@@ -28,7 +26,9 @@ struct Record {
     level: Span,
     charged_at: Instant,
     stalls: u32,
-    was_tail: bool,
+    /// The two longest of those stalls, and the sum of the others.
+    longest: [Span; 2],
+    rest: Span,
     is_exhausted: bool,
     /// The contact that it needs, while it is outside.
     wait: Span,
@@ -57,11 +57,15 @@ impl Quarantine {
     pub fn charge(&mut self, node: NodeId, run: Incarnation, stall: Span, budget: Span, now: Instant) -> bool {
         let (record, start) = (self.entry(node, run), now - stall);
         let level = record.level_at(start);
-        // A tail has no tail, or a node that runs only for moments would never reach its third stall.
-        record.was_tail = level > Span::ZERO && !record.was_tail && start < record.charged_at + TAIL_WITHIN;
-        record.stalls = if level > Span::ZERO { record.stalls + u32::from(!record.was_tail) } else { 1 };
+        if level == Span::ZERO {
+            (record.stalls, record.longest, record.rest) = Default::default();
+        }
+        let mut three = [record.longest[0], record.longest[1], stall];
+        three.sort_unstable();
+        (record.stalls, record.longest, record.rest) =
+            (record.stalls + 1, [three[1], three[2]], record.rest + three[0]);
         (record.level, record.charged_at) = ((level + stall).min(budget * 2), now);
-        record.is_exhausted = record.stalls > FREE_STALLS && record.level >= budget;
+        record.is_exhausted = record.level >= budget && record.rest >= budget / REST_DIVISOR;
         record.is_exhausted
     }
 
@@ -128,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn case_vm_5_a_stall_that_directly_follows_another_belongs_to_it() {
+    fn case_vm_5_the_short_stalls_that_follow_two_pauses_remove_nobody() {
         assert_eq!(exhausted_at(&[(5000, 17_000), (50, 700), (5000, 17_000), (50, 700)]), None);
     }
 

@@ -82,11 +82,6 @@ impl Responses {
         self.answered < self.first_asked && self.first_asked < self.missed_at
     }
 
-    /// Whether that request is older than `time`.
-    pub fn is_overdue(&self, time: Span, now: Instant) -> bool {
-        self.is_missing() && now.since(self.first_asked) > time
-    }
-
     pub fn has_missed_within(&self, time: Span, now: Instant) -> bool {
         self.is_missing() || now.since(self.missed_at) < time
     }

@@ -2,39 +2,37 @@
 
 use evensong_proto::ids::NodeId;
 
+use super::admission::Rank;
 use super::cause::Cause;
 use super::demand::Demand;
 use super::position::{Phase, Route, Sender};
 use super::table::Member;
 use super::Supervisor;
 use crate::ring::env::{Call, Env};
-use crate::time::Instant;
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Mark};
 
 impl Supervisor {
     /// The end of this node's joins and merge-detects.
-    pub fn mark(&self, now: Instant) -> Option<Mark> {
-        let closed = if self.is_closed() && self.position.phase == Phase::Gather { flag::CLOSED } else { 0 };
-        let mark = Mark {
-            flags: self.role(now) | closed,
-            incarnation: self.exchange.incarnation,
-            ring_seq: self.position.ring.seq,
-        };
+    pub fn mark(&self) -> Option<Mark> {
+        let flags = if self.is_closed() && self.position.phase == Phase::Gather { flag::CLOSED } else { 0 };
+        let mark = Mark { flags, incarnation: self.exchange.incarnation, ring_seq: self.position.ring.seq };
         self.negotiation.trusted.then_some(mark)
     }
 
-    /// The least size of a join or merge-detect that concerns `nodes`.
-    pub fn padding(&mut self, nodes: usize, call: &Call<'_>) -> usize {
-        self.position.pad(nodes, call) * usize::from(self.negotiation.trusted)
+    /// See [`super::position::Position::is_slow`].
+    pub fn is_slow(&self, env: &Env) -> bool {
+        self.position.is_slow(env)
     }
 
-    pub(super) fn role(&self, now: Instant) -> u16 {
-        match self.position.protected {
-            true => flag::PROTECTED,
-            false if self.negotiation.trusted && self.admission.is_candidate(now) => flag::CANDIDATE,
-            false => 0,
-        }
+    /// The flags that rank this node's ring.
+    pub(super) fn rank_flags(&self) -> u16 {
+        let is_quorate = self.rule.quorate_ring.as_ref().is_some_and(|ring| !ring.is_empty());
+        (flag::PROTECTED * u16::from(self.position.protected)) | (flag::QUORATE * u16::from(is_quorate))
+    }
+
+    pub(super) fn rank(&self) -> Rank {
+        Rank::of(self.rank_flags(), &self.position.members)
     }
 
     /// Takes a leave message. The leave of an earlier run has a lower ring number.
@@ -65,9 +63,9 @@ impl Supervisor {
         if sender == Sender::Foreign && self.accept_invitation(join, mark, call) {
             return Route::Closed;
         }
-        let route = self.position.route_join(sender, mark, self.role(now));
+        let route = self.position.route_join(sender, mark);
         match (route, mark) {
-            (Route::Probe, _) => self.probe(from, call),
+            (Route::Probe, Some(_)) => self.probe(from, call),
             (Route::Closed, Some(mark)) => self.on_proposal(join, mark, call),
             _ => {}
         }
@@ -77,41 +75,34 @@ impl Supervisor {
     /// Whether a merge-detect with this mark is for the classic protocol.
     pub fn passes_merge_detect(&mut self, from: NodeId, mark: Option<Mark>, call: &mut Call<'_>) -> bool {
         self.admission.on_mark(from, mark, call.env.now);
-        self.passes(from, mark.map(|mark| mark.flags != 0), call)
+        let is_open = self.position.open || !self.watches(from) && !self.position.is_forming();
+        self.passes(from, mark.is_none() && is_open, call)
     }
 
-    /// The same for a multicast of another ring. A classic daemon answers this node's own traffic with a join.
+    /// The same for a multicast of another ring.
     pub fn passes_multicast(&mut self, from: NodeId, call: &mut Call<'_>) -> bool {
-        self.passes(from, Some(self.admission.ignores_joins(from, call.env.now)), call)
+        self.passes(from, false, call)
     }
 
-    fn passes(&mut self, from: NodeId, has_role: Option<bool>, call: &mut Call<'_>) -> bool {
-        if !self.negotiation.trusted {
-            return true;
-        }
-        let sender = if self.watches(from) { Sender::Former } else { Sender::Foreign };
-        let is_checked = has_role.is_none() || self.position.open || self.admission.may_merge(from, call.env.now);
-        let route = match self.position.route_traffic(sender, has_role, self.role(call.env.now)) {
-            Route::Open if !is_checked => Route::Probe,
-            route => route,
-        };
-        if route == Route::Probe {
+    fn passes(&mut self, from: NodeId, is_classic: bool, call: &mut Call<'_>) -> bool {
+        let passes = is_classic || !self.negotiation.trusted;
+        if !passes {
             self.probe(from, call);
         }
-        route == Route::Open
+        passes
     }
 
-    /// Whether a foreign node's join invites this node to a protected ring. It leaves the members that are not invited.
+    /// Whether a foreign node's join invites this node to a higher ring. It leaves the members that are not invited.
     fn accept_invitation(&mut self, join: &Join, mark: Option<Mark>, call: &mut Call<'_>) -> bool {
         let Env { me, now, .. } = *call.env;
-        let is_invited =
-            mark.is_some_and(|it| it.has(flag::PROTECTED) && it.has(flag::CLOSED)) && join.proc.contains(&me);
-        let accepts = is_invited && self.is_available() && self.admission.is_in_contact(join.from, now);
+        let is_invited = mark.is_some_and(|it| it.has(flag::CLOSED)) && join.proc.contains(&me);
+        let hosts = Vec::from_iter(join.proc.iter().copied().filter(|node| !self.position.members.contains(node)));
+        let accepts =
+            is_invited && self.is_available() && self.admission.would_join(join.from, &hosts, self.rank(), now);
         if accepts {
-            self.position.open = false;
             self.monitor.reject_all(|node| !join.proc.contains(&node), Cause::Omitted, now, call.outputs);
             self.report_news(call);
-            self.admission.begin_merge(join.proc.clone(), None, now);
+            self.admission.begin_merge(join.proc.clone(), None, self.rank(), now);
         }
         accepts
     }
@@ -132,7 +123,7 @@ impl Supervisor {
                 && remaining.iter().all(|node| join.proc.contains(node))
                 && join.proc.iter().filter(is_guest).all(is_welcome) =>
             {
-                self.admission.begin_merge(join.proc.clone(), None, env.now);
+                self.admission.begin_merge(join.proc.clone(), None, self.rank(), env.now);
             }
             _ => {}
         }

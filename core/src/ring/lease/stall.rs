@@ -6,6 +6,10 @@ use crate::time::{Instant, Span};
 /// delays the token by more than its ticks.
 pub const STALL: Span = Span::from_millis(600);
 
+/// The part of a stall that is charged to nobody. The token may have been held before the fault began, and is
+/// retransmitted only some time after it has ended.
+pub const UNCHARGED: Span = Span::from_millis(300);
+
 /// One period without progress.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stall {

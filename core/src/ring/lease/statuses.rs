@@ -13,6 +13,7 @@ use super::{admission, stall, Supervisor};
 use crate::config::DataPath;
 use crate::ring::env::{send, Call, Env, ALL};
 use crate::time::{Instant, Span};
+use crate::wire::commit::CommitToken;
 use crate::wire::status::{flag, Body, Incarnation, Status, StatusFrame};
 
 /// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
@@ -156,15 +157,18 @@ impl Supervisor {
         let (env, now, contact, leases) = (call.env, call.env.now, self.exchange.contact(to), &self.monitor.leases);
         let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
         let full_size = !is_member && self.admission.full_size.contains(&to);
-        let is_ready = !self.position.is_forming() && self.admission.remaining(to, now) == Some(Span::ZERO);
+        let host = if is_member { None } else { self.admission.host(self.rank(), now) };
+        let is_ready =
+            !self.position.is_forming() && host.is_none() && self.admission.remaining(to, now) == Some(Span::ZERO);
+        let tells_contacts = is_member || self.admission.rank_of(to, now) > Some(self.rank());
         let flags = [
             (flag::SETTLED, self.position.phase == Phase::Settled),
             (flag::READY, is_ready || self.admission.is_merging(to)),
-            (flag::ACCEPTED, !is_member && self.is_accepted_by(to, env)),
+            (flag::ACCEPTED, host == Some(to) && self.is_accepted_by(to, env)),
             (flag::FULL_SIZE, full_size),
             (flag::PADDED, full_size && (echo != 0 || replies == HANDSHAKE)),
         ];
-        let flags = flags.iter().filter(|(_, set)| *set).fold(self.role(now), |all, (flag, _)| all | flag);
+        let flags = flags.iter().filter(|(_, set)| *set).fold(self.rank_flags(), |all, (flag, _)| all | flag);
         let promise = if echo == contact.echo.stamp { leases.promise_since(to, contact.echo) } else { Span(0) };
         let listed = |selected: fn(&Member) -> bool| if is_member { leases.nodes(selected) } else { Vec::new() };
         let status = Status {
@@ -176,14 +180,16 @@ impl Supervisor {
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),
             members: if self.position.members.contains(&to) { Vec::new() } else { self.position.members.clone() },
-            hears: if is_member == self.position.protected { self.admission.in_contact(now) } else { Vec::new() },
+            hears: if tells_contacts { self.admission.in_contact(now) } else { Vec::new() },
             stamp: self.exchange.stamp(to, now),
         };
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
         let mut frame =
             StatusFrame { from: env.me, to, incarnation, ring: self.position.ring, body }.encode(Order::NATIVE);
+        // A path that passes statuses but not the larger commit token would fail every attempt. So they become as large,
+        // and the member behind that path falls silent.
         let nodes = (is_member && self.position.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
-        let padding = nodes.map_or(0, |nodes| self.padding(nodes, call));
+        let padding = nodes.map_or(0, CommitToken::leased_size).min(call.full_frame);
         frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
         // A padded status tests the way that data takes. The other nodes see that it is not addressed to them.
         let is_multicast = flags & flag::PADDED != 0 && env.data_path == DataPath::Multicast;

@@ -224,11 +224,6 @@ impl Leases {
         self.nodes(|member| member.rejected.is_none() && is_late(member))
     }
 
-    /// Whether a large ring has yet to ask its members why the token is late.
-    pub fn awaits_round(&self) -> bool {
-        self.slack().0 > 0 && self.round.is_none_or(|round| round < self.visit())
-    }
-
     /// The running members to ask for their status now. Unless `all` are wanted, a short tick does not hurry a member
     /// that has just answered, nor a stalled daemon, which must read every request when it resumes.
     ///

@@ -88,38 +88,60 @@ pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
     }
 }
 
-/// The nodes whose measure is more than `factor` times the median, worst first. What all share singles out nobody.
+/// The nodes whose measure is more than `factor` times the median, worst first. What all share singles out nobody,
+/// but an only peer has nobody to share it with.
 pub fn outliers(mut measures: Vec<(Span, NodeId)>, factor: u64) -> Vec<NodeId> {
     measures.sort_unstable();
-    let Some(&(median, _)) = measures.get(measures.len().saturating_sub(1) / 2) else { return Vec::new() };
+    let median = if measures.len() > 1 { measures[(measures.len() - 1) / 2].0 } else { Span::ZERO };
     measures.into_iter().rev().take_while(|(measure, _)| *measure > median * factor).map(|(_, node)| node).collect()
 }
 
 /// What speaks against one party of a conflict, weightiest first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Record {
+    pub is_guest: bool,
+    pub is_silent: bool,
     /// The rest is a majority without it.
     pub is_spare: bool,
-    pub is_evidently_faulty: bool,
+    /// It has missed many requests of this node, and one lately.
+    pub is_faulty: bool,
     pub loss: u32,
-    /// It has not removed the other party for its stalls. A faulty node accuses too, so own observations come first.
+    /// It has not removed the other party for its stalls. A faulty node divides its blame, so it is rarely the first.
     pub is_no_accuser: bool,
     /// The level of its stall budget.
     pub stalled: Span,
+    /// How much later than others it has joined. It runs fewer resources then.
+    pub juniority: u64,
+}
+
+/// Pairs of members, of which the first has given up the second.
+pub type Conflicts = BTreeSet<(NodeId, NodeId)>;
+
+/// The parties that lose whatever else is reported, each with its opponent: guests, and members that are silent here too.
+pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
+    let evidence = |node: &NodeId| (records[node].is_guest, records[node].is_silent);
+    let both_ways = pairs.iter().flat_map(|&(by, node)| [(node, by), (by, node)]);
+    both_ways.filter(|(node, other)| evidence(node) > evidence(other)).collect()
+}
+
+/// For how many margins the other conflicts wait. Members may judge a single pair differently, so they take turns, and the
+/// report of the first breaks the tie for the rest: one that finds a party faulty, then the one that `is_lowest`.
+pub fn patience(records: &BTreeMap<NodeId, Record>, is_lowest: bool) -> u64 {
+    match records.len() {
+        2 if records.values().any(|record| record.is_faulty) => 1,
+        2 if !is_lowest => 5,
+        _ => 2,
+    }
 }
 
 /// The nodes to give up so that no conflict remains, each with one of its opponents. The first is the one with the most
-/// conflicts, then with the worst `record` at this node, then with the highest id.
-pub fn losers<R: Ord>(
-    pairs: impl IntoIterator<Item = (NodeId, NodeId)>,
-    record: impl Fn(NodeId) -> R,
-) -> Vec<(NodeId, NodeId)> {
+/// conflicts, then with the worst record, then with the highest id.
+pub fn losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
     let mut opponents: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
-    for (one, other) in pairs {
+    for &(one, other) in pairs {
         opponents.entry(one).or_default().insert(other);
         opponents.entry(other).or_default().insert(one);
     }
-    let records = BTreeMap::from_iter(opponents.keys().map(|node| (*node, record(*node))));
     let mut losers = Vec::new();
     while let Some((node, others)) =
         opponents.iter().max_by_key(|(node, others)| (others.len(), &records[*node], **node))
@@ -137,8 +159,17 @@ mod tests {
     use super::*;
 
     fn loser_ids(pairs: &[(u32, u32)], lossy: u32, misses: u32) -> Vec<u32> {
-        let pairs = pairs.iter().map(|(one, other)| (NodeId(*one), NodeId(*other)));
-        losers(pairs, |node| if node.0 == lossy { misses } else { 0 }).iter().map(|(node, _)| node.0).collect()
+        let pairs = pairs.iter().map(|(one, other)| (NodeId(*one), NodeId(*other))).collect();
+        let record = |id| (NodeId(id), Record { loss: if id == lossy { misses } else { 0 }, ..Record::default() });
+        losers(&pairs, &(1..=4).map(record).collect()).iter().map(|(node, _)| node.0).collect()
+    }
+
+    #[test]
+    fn a_guest_loses_at_once_even_against_a_silent_host_that_it_has_reported() {
+        let (host, guest) = (NodeId(1), NodeId(2));
+        let silent = Record { is_silent: true, ..Record::default() };
+        let records = [(host, silent), (guest, Record { is_guest: true, ..Record::default() })].into();
+        assert_eq!(evident_losers(&[(guest, host)].into(), &records), [(guest, host)]);
     }
 
     #[test]

@@ -1,308 +1,203 @@
 //! One gather: the exchange of join messages until all proposed members agree.
 //!
-//! An open gather is the classic one, and finds the members from the joins. In a closed gather, leases and admission
-//! decide the proposal, and joins only confirm it. A node sends its closed join when the safety rule permits that ring.
-//!
-//! Joins from all to all are a quadratic cost, and only the representative needs every one. So the others get a closed
-//! join only if the ring is late, and in a large open gather not every change.
+//! In a closed gather, leases and admission decide the proposal, and joins only confirm it. A node sends its closed join
+//! when the safety rule permits that ring. The classic gather finds the members from the joins, as corosync does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
-use evensong_proto::cursor::Order;
-use evensong_proto::ids::{NodeId, NODES_MAX};
+use evensong_proto::ids::NodeId;
 
-use super::gather::GatherState;
-use crate::config::DataPath;
-use crate::ring::env::{send, successor, Call, Env, Outputs, ALL, LARGE_RING};
-use crate::ring::lease::Supervisor;
-use crate::ring::mutation::Mutation;
+use super::classic::Lists;
+use crate::ring::env::Env;
 use crate::ring::timer::{Jitter, Timer};
 use crate::time::{Instant, Span};
-use crate::wire::hearing::Hearing;
 use crate::wire::join::Join;
-use crate::wire::status::Mark;
 
-/// Join intervals for which a node must be silent here before its failure is accepted from others.
-const JOINS_MISSED: u64 = 3;
 /// The time to send one copy of a join.
 const JOIN_COST: Span = Span(50_000);
-/// A join is repeated after one configured interval for each this many known nodes. Every join goes to every node,
-/// so this keeps the packet rate of each node constant.
+/// A join is repeated after one configured interval for each this many nodes, which keeps each node's packet rate constant.
 const NODES_PER_INTERVAL: u64 = 8;
 /// Fewest joins per consensus timeout.
 const JOINS_MIN: u64 = 4;
 
-/// The state of a closed gather.
+/// The proposals of a closed gather.
 #[derive(Debug, Default)]
-struct Closed {
-    proposal: Vec<NodeId>,
-    permitted: bool,
-    /// The last proposal of each node, and the nodes whose proposal equals this one's.
-    joins: BTreeMap<NodeId, Vec<NodeId>>,
+struct Proposals {
+    own: Vec<NodeId>,
+    is_permitted: bool,
+    /// The last proposal of each other node, and the nodes whose proposal equals this one's.
+    others: BTreeMap<NodeId, Vec<NodeId>>,
     agreeing: BTreeSet<NodeId>,
 }
 
-/// The current gather.
-#[derive(Debug, Default)]
+#[derive(Debug)]
+enum Method {
+    Closed(Proposals),
+    /// The lists outlast a failed attempt to form their ring.
+    Classic(Lists),
+}
+
+/// The gather that is running, or that would follow the installed ring.
+#[derive(Debug)]
 pub struct Round {
-    pub open: GatherState,
-    closed: Option<Closed>,
-    /// The members whose exit the open gather has been told of.
-    ended: BTreeSet<NodeId>,
-    /// The number of this node's ring, for its joins.
-    ring_seq: u64,
+    method: Method,
     began: Instant,
-    /// The last join of this gather, and the last one to all nodes.
-    join_sent: Instant,
-    broadcast_at: Option<Instant>,
-    /// The nodes whose last join had no mark.
-    unmarked: BTreeSet<NodeId>,
+    /// When the last join was sent.
+    sent: Option<Instant>,
     join: Timer,
     consensus: Timer,
+    /// All had agreed when the consensus timeout expired, so the commit token has one token timeout to arrive.
+    awaits_commit: bool,
     jitter: Jitter,
 }
 
 impl Round {
     pub fn new(seed: u64) -> Round {
-        Round { jitter: Jitter::new(seed), ..Round::default() }
+        let (method, jitter) = (Method::Closed(Proposals::default()), Jitter::new(seed));
+        let (join, consensus) = Default::default();
+        Round { method, began: Instant(0), sent: None, join, consensus, awaits_commit: false, jitter }
     }
 
     pub fn is_closed(&self) -> bool {
-        self.closed.is_some()
+        matches!(self.method, Method::Closed(_))
     }
 
-    /// Starts after the ring of `members`, or after a `failed` attempt to replace it.
-    pub fn begin(&mut self, members: &[NodeId], ring_seq: u64, failed: bool, closed: bool, env: &Env) {
-        match failed && !self.is_closed() {
-            true => self.open.restart(env.now),
-            false => self.open.begin(env.me, members, env.now),
+    /// The next gather is closed, unless it is opened.
+    pub fn close(&mut self) {
+        self.method = Method::Closed(Proposals::default());
+    }
+
+    /// Uses the classic gather until it is closed again. Returns its lists, which begin with the `members` and this node.
+    pub fn open(&mut self, members: &[NodeId], me: NodeId) -> &mut Lists {
+        if self.is_closed() {
+            self.method = Method::Classic(Lists::new(members.iter().copied().chain([me])));
         }
-        (self.closed, self.ring_seq, self.began) = (closed.then(Closed::default), ring_seq, env.now);
-        self.ended.clear();
-        self.broadcast_at = None;
-        self.stop();
-        self.join.set(env.now.after(env.config.join));
-        self.consensus.set(env.now.after(env.config.consensus));
+        let Method::Classic(lists) = &mut self.method else { unreachable!("the gather has just been opened") };
+        lists
     }
 
-    /// Sends the first join, at once or after `send_join`.
-    pub fn announce(&mut self, supervisor: &mut Supervisor, call: &mut Call<'_>) {
-        let env = call.env;
-        self.update(supervisor, call);
-        match self.jitter.below(env.config.send_join) {
-            Span(0) => self.send_join(supervisor, call),
-            delay => self.join.set(env.now.after(delay)),
+    /// Starts the gather, or starts it again. All must agree anew.
+    pub fn begin(&mut self, env: &Env) {
+        (self.began, self.awaits_commit) = (env.now, false);
+        if !self.join.is_running() {
+            self.join.set(env.now + env.config.join.max(env.config.send_join));
+        }
+        match &mut self.method {
+            Method::Closed(proposals) => (*proposals, self.sent) = Default::default(),
+            Method::Classic(lists) => {
+                lists.forget_agreement();
+                self.consensus.set(env.now + env.config.consensus);
+            }
         }
     }
 
     pub fn stop(&mut self) {
-        (self.join, self.consensus) = (Timer::default(), Timer::default());
+        (self.join, self.consensus) = Default::default();
     }
 
-    /// Ends the gather for good. Returns the live nodes outside `members`, each with the members that it conflicts with.
-    pub fn finish(&mut self, members: &[NodeId]) -> Vec<(NodeId, Vec<NodeId>)> {
-        self.closed = None;
-        std::mem::take(&mut self.open).outside(members)
+    /// Whether the gather has lasted so long that a closed join goes to all nodes.
+    pub fn is_late(&self, env: &Env) -> bool {
+        env.now.since(self.began) >= env.gather_patience()
     }
 
-    fn nodes(&self) -> u64 {
-        self.closed.as_ref().map_or(self.open.known_nodes(), |closed| closed.proposal.len()) as u64
+    /// Sets this node's closed proposal, and asks whether it `is_permitted` unless it was. Returns whether it is from now on.
+    pub fn propose(&mut self, members: Vec<NodeId>, is_permitted: impl FnOnce(&[NodeId]) -> bool) -> bool {
+        let Method::Closed(proposals) = &mut self.method else { return false };
+        if members != proposals.own {
+            proposals.others.retain(|node, _| members.binary_search(node).is_ok());
+            let agreeing = proposals.others.iter().filter(|(_, theirs)| **theirs == members).map(|(node, _)| *node);
+            (proposals.agreeing, proposals.own, proposals.is_permitted) = (agreeing.collect(), members, false);
+        }
+        let is_new = !proposals.is_permitted && is_permitted(&proposals.own);
+        proposals.is_permitted |= is_new;
+        is_new
     }
 
-    fn all_to_all(&self, env: &Env) -> Span {
-        Span(if self.is_closed() { 0 } else { env.join_round().0 })
-    }
-
-    pub fn join_interval(&self, env: &Env) -> Span {
-        let interval = self.all_to_all(env).0.max(env.config.join.0 * (self.nodes() / NODES_PER_INTERVAL));
-        Span(interval.min(env.config.consensus.0 / JOINS_MIN).max(env.config.join.0))
-    }
-
-    /// Recomputes the proposal; true if a join must be sent.
-    fn update(&mut self, supervisor: &mut Supervisor, call: &mut Call<'_>) -> bool {
-        let (env, grace) = (call.env, Span(JOINS_MISSED * self.join_interval(call.env).0));
-        let Some(closed) = &mut self.closed else {
-            for from in supervisor.ended().into_iter().filter(|node| self.ended.insert(*node)) {
-                let leave = Join { from, leaves: true, proc: Vec::new(), failed: vec![from], ring_seq: 0 };
-                self.open.on_join(&leave, None, env.now);
+    /// Counts the agreement of a join.
+    pub fn count(&mut self, join: Join) {
+        match &mut self.method {
+            Method::Classic(lists) => lists.count(&join),
+            Method::Closed(proposals) => {
+                match join.proc == proposals.own {
+                    true => proposals.agreeing.insert(join.from),
+                    false => proposals.agreeing.remove(&join.from),
+                };
+                proposals.others.insert(join.from, join.proc);
             }
-            return self.open.review(env.now, grace);
-        };
-        let proposal = supervisor.proposal(env.me);
-        let is_new = proposal != closed.proposal;
-        if is_new {
-            closed.joins.retain(|node, _| proposal.binary_search(node).is_ok());
-            closed.agreeing =
-                closed.joins.iter().filter(|(_, theirs)| **theirs == proposal).map(|(node, _)| *node).collect();
-            (closed.proposal, closed.permitted) = (proposal, false);
         }
-        let was_permitted = closed.permitted;
-        closed.permitted = was_permitted || supervisor.permit(&closed.proposal, call).is_some();
-        closed.permitted && !was_permitted
-    }
-
-    /// Recomputes the proposal, and announces a change. Returns whether to check for consensus.
-    pub fn review(&mut self, supervisor: &mut Supervisor, call: &mut Call<'_>) -> bool {
-        let (env, nodes) = (call.env, self.nodes());
-        // Without a gap, each peer's first join would trigger one to all. A round of joins takes quadratic time.
-        let round = (JOIN_COST.0 * nodes * (nodes / 2).max(1)).max(self.all_to_all(env).0);
-        let gap = Span(round.min(self.join_interval(env).0 / 4));
-        let earliest = self.join_sent.after(gap);
-        if self.open.has_many_conflicts() {
-            // The join timer reviews everything that has arrived by then at once.
-            self.join.set(earliest.max(env.now));
-            return false;
-        }
-        match self.update(supervisor, call) {
-            true if earliest <= env.now => self.send_join(supervisor, call),
-            true => self.join.set(earliest),
-            false => {}
-        }
-        true
-    }
-
-    fn send_join(&mut self, supervisor: &mut Supervisor, call: &mut Call<'_>) {
-        let Env { me, now, has_peers, .. } = *call.env;
-        let interval = self.join_interval(call.env);
-        self.join.set(now.after(interval));
-        let (join, hearing) = match &self.closed {
-            None => self.open.join_message(self.ring_seq),
-            Some(Closed { permitted: false, .. }) => return,
-            Some(Closed { proposal, .. }) => (
-                Join { from: me, leaves: false, proc: proposal.clone(), failed: Vec::new(), ring_seq: self.ring_seq },
-                Hearing { hears: proposal.clone(), misses: Vec::new() },
-            ),
-        };
-        self.join_sent = now;
-        if has_peers {
-            let size = supervisor.padding(join.proc.len(), call);
-            let frame = encode(&join, &hearing, supervisor.mark(now), size);
-            match self.audience(supervisor, call.env) {
-                Some(nodes) => nodes.into_iter().for_each(|node| send(call.outputs, node, frame.clone())),
-                None => {
-                    self.broadcast_at = Some(now);
-                    send(call.outputs, ALL, frame);
-                }
-            }
-            self.join.hasten(self.broadcast_at.filter(|_| !self.is_closed()).unwrap_or(now).after(interval));
-        }
-    }
-
-    /// The nodes that get this node's join; `None` for all.
-    fn audience(&mut self, supervisor: &Supervisor, env: &Env) -> Option<BTreeSet<NodeId>> {
-        let Some(Closed { proposal, .. }) = &self.closed else {
-            let is_repeat = self.broadcast_at.is_none_or(|at| env.now.since(at) >= self.join_interval(env));
-            let is_large = env.nodes > LARGE_RING && supervisor.mark(env.now).is_some() && self.is_marked();
-            return self
-                .open
-                .take_audience()
-                .filter(|_| is_large && !is_repeat && env.data_path != DataPath::Multicast);
-        };
-        // The representative's join starts the gather, and the first host's invites the guests of a merge.
-        // A member that hears neither learns of it from its predecessor.
-        let first = *proposal.first().filter(|first| **first != env.me)?;
-        let is_late = env.now.since(self.began) >= env.gather_patience();
-        (!is_late && supervisor.first_host(proposal) != Some(env.me))
-            .then(|| [first, successor(proposal, env.me)].into())
-    }
-
-    /// Records whether a node's join had a mark.
-    pub fn on_mark(&mut self, node: NodeId, is_marked: bool) {
-        if is_marked {
-            self.unmarked.remove(&node);
-        } else if self.unmarked.len() < NODES_MAX {
-            self.unmarked.insert(node);
-        }
-    }
-
-    /// Whether no proposed member has sent a join without a mark. Once all agree, all read a compact commit token.
-    pub fn is_marked(&self) -> bool {
-        let is_proposed = |node: &NodeId| self.proposed().binary_search(node).is_ok();
-        self.is_closed() || self.unmarked.len() < NODES_MAX && !self.unmarked.iter().any(is_proposed)
-    }
-
-    /// Records a member's or guest's closed join.
-    pub fn on_closed_join(&mut self, join: Join) {
-        let Some(closed) = &mut self.closed else { return };
-        match join.proc == closed.proposal {
-            true => closed.agreeing.insert(join.from),
-            false => closed.agreeing.remove(&join.from),
-        };
-        closed.joins.insert(join.from, join.proc);
     }
 
     /// The proposed members, sorted.
-    pub fn proposed(&self) -> &[NodeId] {
-        self.closed.as_ref().map_or_else(|| self.open.proposed(), |closed| &closed.proposal)
-    }
-
-    /// Whether all proposed members agree.
-    pub fn has_consensus(&mut self, env: &Env) -> bool {
-        let agreed = match &self.closed {
-            Some(closed) => closed.proposal.iter().all(|node| *node == env.me || closed.agreeing.contains(node)),
-            None => self.open.has_consensus(),
-        };
-        agreed || !env.rules.on(Mutation::Consensus)
+    pub fn proposed(&self) -> Vec<NodeId> {
+        match &self.method {
+            Method::Closed(proposals) => proposals.own.clone(),
+            Method::Classic(lists) => lists.proposed(),
+        }
     }
 
     /// The proposed members that have not agreed yet.
-    pub fn awaited(&self, me: NodeId) -> Vec<NodeId> {
-        let Some(closed) = &self.closed else { return self.open.awaited() };
-        closed.proposal.iter().copied().filter(|node| *node != me && !closed.agreeing.contains(node)).collect()
+    pub fn awaited(&self, me: NodeId) -> Box<dyn Iterator<Item = NodeId> + '_> {
+        match &self.method {
+            Method::Classic(lists) => Box::new(lists.awaited(me)),
+            Method::Closed(Proposals { own, agreeing, .. }) => {
+                Box::new(own.iter().copied().filter(move |node| *node != me && !agreeing.contains(node)))
+            }
+        }
+    }
+
+    /// The time between repetitions of a join, and the least time between two different ones. Without the second, each
+    /// peer's first join would trigger one to all, and a large ring would not form.
+    fn intervals(&self, env: &Env) -> (Span, Span) {
+        let (nodes, config) = (self.proposed().len() as u64, &env.config);
+        let all_to_all = if self.is_closed() { Span::ZERO } else { env.join_round() };
+        let repeat = all_to_all.max(config.join * (nodes / NODES_PER_INTERVAL));
+        let repeat = repeat.min(config.consensus / JOINS_MIN).max(config.join);
+        (repeat, (JOIN_COST * nodes * (nodes / 2).max(1)).max(all_to_all).min(repeat / 4))
+    }
+
+    /// This node's join has changed. Returns whether to send it now; otherwise the join timer will expire. A ring of one
+    /// forms at once, and its last join tells the others to stop waiting for this node.
+    pub fn is_change_due(&mut self, env: &Env) -> bool {
+        let earliest = self.sent.map_or(env.now, |sent| sent + self.intervals(env).1);
+        let due = earliest.max(env.now + self.jitter.below(env.config.send_join));
+        self.join.hasten(due);
+        due <= env.now || self.proposed() == [env.me]
+    }
+
+    /// Plans the next repetition, and returns the `proc` and `failed` lists to send now, if there are any.
+    pub fn take_join(&mut self, env: &Env) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
+        self.join.set(env.now + self.intervals(env).0);
+        let lists = match &self.method {
+            Method::Closed(proposals) => proposals.is_permitted.then(|| (proposals.own.clone(), Vec::new()))?,
+            Method::Classic(lists) => lists.to_vecs(),
+        };
+        self.sent = Some(env.now);
+        Some(lists)
     }
 
     pub fn next_timer(&self) -> Timer {
         self.join.min(self.consensus)
     }
 
-    /// Repeats the join if its timer expires at `due`.
-    pub fn poll_join(&mut self, due: Instant, supervisor: &mut Supervisor, call: &mut Call<'_>) -> bool {
-        let expired = self.join.expire(due);
-        if expired {
-            self.update(supervisor, call);
-            self.send_join(supervisor, call);
-        }
-        expired
+    /// Whether the join timer expires at `due`.
+    pub fn expire_join(&mut self, due: Instant) -> bool {
+        self.join.expire(due)
     }
 
-    /// Marks nodes failed if the consensus timer of an open gather expires at `due`.
-    pub fn poll_consensus(&mut self, due: Instant, env: &Env) -> bool {
-        let (now, config) = (env.now, &env.config);
-        if !self.consensus.expire(due) {
-            return false;
+    /// If the consensus timer of a classic gather expires at `due`, returns whether the gather must start again.
+    pub fn expire_consensus(&mut self, due: Instant, env: &Env) -> Option<bool> {
+        let (true, Method::Classic(lists)) = (self.consensus.expire(due), &mut self.method) else { return None };
+        if lists.fail_awaited(env.me) || std::mem::replace(&mut self.awaits_commit, true) {
+            return Some(true);
         }
-        if self.is_closed() {
-            self.consensus.set(now.after(config.consensus));
-        } else {
-            self.open.expire(now, config.consensus);
-            self.consensus.set(self.open.deadline(config.consensus).max(now.after(config.join)));
-        }
-        true
+        lists.forget_agreement();
+        self.consensus.set(env.now + env.config.token);
+        Some(false)
     }
 
     /// Asserts the invariants.
-    pub fn check(&self, gathering: bool) {
-        assert!([self.join, self.consensus].iter().all(|timer| timer.is_running() == gathering));
-        if gathering {
-            self.open.check();
-        }
+    pub fn check(&self, is_gathering: bool) {
+        assert_eq!(self.join.is_running(), is_gathering);
+        assert_eq!(self.consensus.is_running(), is_gathering && !self.is_closed());
     }
-}
-
-/// A join with the trailers that only evensong reads. Zeros before the mark pad it to `size`.
-fn encode(join: &Join, hearing: &Hearing, mark: Option<Mark>, size: usize) -> Bytes {
-    let mut frame = Vec::new();
-    join.encode(Order::NATIVE, &mut frame);
-    hearing.encode(&join.proc, &mut frame);
-    frame.resize(frame.len().max(size.saturating_sub(Mark::SIZE)), 0);
-    mark.inspect(|mark| mark.encode(&mut frame));
-    frame.into()
-}
-
-/// Sends a join without trailers to all nodes.
-pub fn broadcast_join(join: &Join, outputs: &mut Outputs) {
-    let mut frame = Vec::new();
-    join.encode(Order::NATIVE, &mut frame);
-    send(outputs, ALL, Bytes::from(frame));
 }

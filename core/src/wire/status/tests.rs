@@ -7,7 +7,6 @@ use super::*;
 use crate::seq::Seq;
 use crate::wire::commit::{CommitEntry, CommitToken, LeaseOffer};
 use crate::wire::frame::decode_hold_cancel;
-use crate::wire::probe::Probe;
 
 fn nodes() -> impl Strategy<Value = Vec<NodeId>> {
     btree_set(any::<u32>().prop_map(NodeId), 0..20).prop_map(Vec::from_iter)
@@ -48,7 +47,6 @@ proptest! {
             prop_assert_eq!(StatusFrame::decode(&bytes), Ok(frame.clone()));
             // What older daemons see.
             prop_assert_eq!(decode_hold_cancel(&bytes, order), Ok(RingId::default()));
-            prop_assert_eq!(Probe::decode(&bytes, order), None);
         }
     }
 

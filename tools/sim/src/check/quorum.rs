@@ -34,6 +34,8 @@ struct Last {
 /// What was said so far.
 #[derive(Debug, Default)]
 pub struct Verdicts {
+    /// The configurations in which a member has paused before it had synchronized.
+    interrupted: BTreeSet<usize>,
     /// The first verdict in each ring and configuration. Hosts that lost their state can form a ring with an earlier id.
     rings: BTreeMap<(RingId, Option<usize>), bool>,
     last: BTreeMap<usize, Last>,
@@ -64,6 +66,12 @@ impl Checker {
         config.filter(|_| life == self.views[host].life)
     }
 
+    /// The daemon of a host stands still. If that interrupts its ring's synchronization, the leases of the other members can
+    /// expire between their first verdicts and its own, and the contract then requires different ones.
+    pub fn on_pause(&mut self, host: usize) {
+        self.verdicts.interrupted.extend(self.views[host].config.filter(|_| !self.views[host].synced));
+    }
+
     /// The program on a host that hears verdicts is told something.
     pub fn on_quorum(&mut self, host: usize, event: &ControlEvent) -> Checked {
         let ControlEvent::Quorum(Event::Quorum { quorate, ring, members }) = event else { return Ok(()) };
@@ -85,7 +93,8 @@ impl Checker {
         let before = verdicts.last.insert(host, last);
         // Later verdicts in a ring alternate, so it is enough to compare the first and, in `check_quorum`, the last.
         let is_first = members.len() > 1 && before.is_none_or(|before| before.ring != *ring);
-        if is_first && verdicts.rings.entry((*ring, given_in.1)).or_insert(*quorate) != quorate {
+        let is_comparable = given_in.1.is_none_or(|config| !verdicts.interrupted.contains(&config));
+        if is_first && is_comparable && verdicts.rings.entry((*ring, given_in.1)).or_insert(*quorate) != quorate {
             let text = format!("node {node} says {quorate} in ring {}:{}, others did not", ring.rep.0, ring.seq);
             return wrong(Property::Quorum, text);
         }

@@ -5,7 +5,6 @@ use evensong_proto::ids::NodeId;
 use evensong_sim::quorum_options::Rule;
 use evensong_sim::rng::Rng;
 use evensong_sim::scenario::{rounds, Scenario};
-use evensong_sim::world::World;
 
 /// B16: after a merge, clients were told of many changes where one would do, and of lists that were
 /// true on no node.
@@ -80,35 +79,6 @@ fn case_b30_one_pair_that_cannot_talk_costs_three_changes_at_most() {
             scenario.wait_for_one_ring(scenario.settle_ms());
             scenario.end();
         }
-    }
-}
-
-/// B30 with nodes of the original: one that was left out hears others of the ring, and the one that it does not hear
-/// gets what it says. It comes back when the way is open in both directions.
-#[test]
-fn case_b30_an_original_that_does_not_hear_one_node_costs_three_changes_at_most() {
-    for (hosts, deaf_to, both) in [(3, 1, false), (3, 1, true), (4, 2, false), (4, 2, true)] {
-        let mut options = Scenario::options(hosts);
-        options.plain_hosts = 1;
-        let mut scenario = Scenario { world: World::new(options, 0) };
-        scenario.world.calm = true;
-        let last = hosts - 1;
-        scenario.world.hosts.iter_mut().enumerate().for_each(|(at, host)| host.plain = at == last);
-        // Before the daemons have started, there is no node that lacks a ring.
-        scenario.run(1);
-        scenario.wait_for_one_ring(1500);
-        let before = scenario.rings(0);
-        scenario.cut_one_way(deaf_to, last);
-        if both {
-            scenario.cut_one_way(last, deaf_to);
-        }
-        scenario.run(u64::from(rounds(120)) * 1000);
-        let changes = scenario.rings(0) - before;
-        assert!(changes <= 3, "{deaf_to} to {last} of {hosts}, both ways: {both}: {changes} changes");
-        assert_eq!(scenario.members(0).len(), last);
-        scenario.heal();
-        scenario.wait_for_one_ring(scenario.settle_ms());
-        scenario.end();
     }
 }
 

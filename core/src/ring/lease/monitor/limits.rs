@@ -8,7 +8,7 @@ use crate::output::LogLevel;
 use crate::ring::env::log;
 use crate::ring::lease::cause::Cause;
 use crate::ring::lease::position::Phase;
-use crate::ring::lease::stall::Stall;
+use crate::ring::lease::stall::{Stall, UNCHARGED};
 use crate::ring::lease::verdict;
 use crate::ring::lease::Demand;
 use crate::ring::mutation::Mutation;
@@ -22,14 +22,13 @@ const LIMIT_MARGIN: Span = Span::from_millis(1000);
 
 impl Monitor {
     /// Charges a stall that has ended, and removes a member that has used up its budget with it.
-    pub(super) fn settle(&mut self, stall: Stall, terms: Terms, scene: &mut Scene<'_>) {
+    pub(super) fn settle(&mut self, stall: Stall, scene: &mut Scene<'_>) {
         let (now, duration) = (scene.env.now, stall.duration());
         let charged = if stall.is_chargeable() { self.leases.culprits(2, now) } else { Vec::new() };
         scene.outputs.push_back(Observation::Stall { duration, charged: charged.clone() }.into());
         let mut exhausted = Vec::new();
         for (node, member) in self.leases.active().filter(|(node, _)| charged.contains(node)) {
-            // The token may have been held before the fault began.
-            let (run, time) = (member.incarnation, duration - terms.hold());
+            let (run, time) = (member.incarnation, duration - UNCHARGED);
             // The other members must have seen enough to take this node's side.
             if scene.quarantine.charge(node, run, time, scene.env.stall_budget(), stall.end())
                 && member.responses.is_evidently_faulty()
@@ -87,10 +86,10 @@ impl Monitor {
             Phase::Forming | Phase::Synchronizing if has_token && now.since(self.high.1) < terms.stall_limit => {
                 return None
             }
-            Phase::Gather if self.all_answer.is_none() || self.reports().next().is_some() => return None,
-            // The other members' verdicts come first, since an open gather would readmit the node that they name.
+            Phase::Gather if self.anyone_says(flag::WAITING, scene) || self.reports().next().is_some() => return None,
+            // The other members' verdicts come first.
             Phase::Gather if waited.0 < terms.stall_limit.0 + 2 * LIMIT_MARGIN.0 => return None,
-            Phase::Gather => Demand::Open,
+            Phase::Gather => Demand::Refuse,
             _ => Demand::Gather,
         };
         self.stalls.restart_wait(now);
