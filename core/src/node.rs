@@ -315,7 +315,7 @@ impl Node {
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
         if self.shared.ring.is_changing() {
             let wait = SyncWait { device: self.monitor().awaits_device, missing: self.sync.missing() };
-            self.shared.ring.supervisor().set_sync_wait(wait);
+            self.shared.ring.membership_mut().set_sync_wait(wait);
         }
         self.shared.ring.tick(self.shared.now, &mut self.shared.outputs);
         self.sync.tick(&mut self.shared);
@@ -366,7 +366,7 @@ impl Node {
         run.frames().for_each(|frame| self.statistics.meter.received(frame, waiting, *now));
         ring.set_backpressure(self.flow.is_blocked());
         ring.packets(run, *now, outputs);
-        if let Some(version) = ring.supervisor().newer_config() {
+        if let Some(version) = ring.membership().newer_config() {
             self.control
                 .call(&mut self.shared, |registry, context| registry.cmap_mut().refuse_version(version, context));
         }
@@ -375,7 +375,7 @@ impl Node {
     /// Tells the leases which sets of nodes can be quorate.
     fn update_quorum_rule(&mut self) {
         let rule = self.control.registry.instance::<Votequorum>().quorum_rule(&self.shared.config);
-        self.shared.ring.supervisor().set_rule(rule);
+        self.shared.ring.membership_mut().set_rule(rule);
     }
 
     /// Tells votequorum when the leases suspend this node's quorum, or stop doing so.
@@ -383,7 +383,7 @@ impl Node {
     fn follow_suspension(&mut self) {
         let ring = &self.shared.ring;
         // The verdict of the previous ring must not return before the services know the next one.
-        let suspends = ring.membership().supervisor.suspends_quorum() || self.is_suspended && ring.is_installing();
+        let suspends = ring.membership().suspends_quorum() || self.is_suspended && ring.is_installing();
         if std::mem::replace(&mut self.is_suspended, suspends) != suspends {
             self.control.call(&mut self.shared, |registry, context| {
                 registry.instance_mut::<Votequorum>().suspend(suspends, context);
@@ -627,17 +627,17 @@ impl Node {
 
     /// The failure timeout of the ring; `None` unless it is leased.
     pub fn failure_timeout(&self) -> Option<Span> {
-        self.shared.ring.membership().supervisor.terms().map(|terms| terms.timeout)
+        self.shared.ring.membership().terms().map(|terms| terms.timeout)
     }
 
     /// What a daemon that replaces this one at `now` would inherit.
     pub fn promises(&self, now: Instant) -> Inherited {
-        self.shared.ring.membership().supervisor.bequest(now)
+        self.shared.ring.membership().bequest(now)
     }
 
     /// The members that recent stalls are charged to, and the nodes on probation, as of the latest call.
     pub fn standings(&self) -> Vec<Standing> {
-        self.shared.ring.membership().supervisor.standings(self.shared.now)
+        self.shared.ring.membership().standings(self.shared.now)
     }
 
     /// Whether the ring delivers, and why not. The caller drains the outputs afterwards.

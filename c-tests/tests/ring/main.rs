@@ -4,8 +4,8 @@
 //! order, gaps, and that those who go from one ring to the next together have the same messages.
 
 mod addresses;
+mod bad_node;
 mod cases;
-mod classic;
 mod faults;
 mod forming;
 mod loss;

@@ -86,7 +86,7 @@ impl Monitor<'_> {
     /// A leased ring reports its stalls itself, with the members to charge.
     #[cold]
     fn report_stall(&mut self, duration: Span) {
-        if self.ring.members().len() > 1 && self.ring.membership().supervisor.terms().is_none() {
+        if self.ring.members().len() > 1 && self.ring.membership().terms().is_none() {
             self.outputs.push_back(Observation::Stall { duration, charged: Vec::new() }.into());
         }
     }

@@ -199,7 +199,7 @@ fn process(service: u32, cpg: &mut Cpg, control: &mut Control, shared: &mut Shar
         cpg::wire::SERVICE | capability::SERVICE if shared.ring.members().len() == 1 => {}
         cpg::wire::SERVICE => {
             // Only corosync reads downlists, and a leased ring has none.
-            let downlist = shared.ring.supervisor().terms().is_none().then(|| cpg.downlist());
+            let downlist = shared.ring.membership().terms().is_none().then(|| cpg.downlist());
             downlist.into_iter().chain(cpg.joinlists()).for_each(|message| shared.send_sync(&message));
             if let Some(own) = shared.negotiation.own_salt() {
                 let ring = shared.negotiation.ring();

@@ -1,75 +1,71 @@
-//! The Totem membership protocol.
+//! The Totem membership protocol, with failure detection by leases (`docs/PROTOCOL.md`).
 //!
-//! In gather, nodes exchange join messages until they reach consensus (`round`). The representative then sends the
-//! commit token, whose first rotation collects each member's state on its old ring and whose second distributes it.
-//! After recovery the ring is installed. On a leased ring, the [`Supervisor`] decides which nodes leave and join.
+//! In gather, nodes exchange join messages until they agree on a ring. The representative then sends the commit token, whose
+//! first rotation collects each member's state on its old ring and whose second distributes it. After recovery the ring is
+//! installed. [`Membership`] has the only [`State`], and asks its parts what to do:
+//!
+//! | part | decides |
+//! |---|---|
+//! | `Round` | when the members agree; beside a node without leases, its `Lists` also decide who they are |
+//! | `Negotiation` | whether a ring is leased, and its timeouts |
+//! | `Exchange` | which status frames are signs of life |
+//! | `Monitor` | which members to give up, from `Leases`, their `Responses` and the functions of `verdict` |
+//! | `Promises` | whether a ring is safe; it alone issues a `Permit` |
+//! | `Suspension` | when clients are told that this node is not quorate |
+//! | `Admission` | which foreign nodes may join, after their `Quarantine` |
+//!
+//! Its own methods are in `gather`, `commit`, `routing`, `statuses`, `merging` and `report`.
 
+mod admission;
+mod cause;
 mod classic;
+mod commit;
+mod exchange;
+mod gather;
+mod merging;
+mod monitor;
+mod negotiation;
 mod origin;
+mod pacer;
+mod promises;
+mod quarantine;
+mod report;
+mod responses;
 mod round;
+mod routing;
+mod stall;
+mod state;
+mod statuses;
+mod suspension;
+mod table;
+mod verdict;
+mod visits;
 
-use bytes::Bytes;
-use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
-use evensong_proto::TotemConfchg;
 
-use self::classic::News;
-use self::origin::Origin;
+use self::admission::Admission;
+use self::cause::Cause;
+use self::exchange::Exchange;
+use self::monitor::Monitor;
+pub use self::monitor::SyncWait;
+use self::negotiation::Negotiation;
 use self::round::Round;
+pub use self::state::Transition;
+use self::state::{Demand, State};
 use super::detector::Suspicion;
-use super::env::{log, send, successor, Call, Env, Outputs, View, ALL};
-use super::lease::{Demand, Permit, Route, Supervisor};
+use super::env::{log, Call, Env, Outputs, View};
 use super::mutation::Mutation;
 use super::notices::{self, Leaves};
 use super::number;
 use super::timer::Timer;
-use crate::config::NodeConfig;
-use crate::health::{Disruptions, Fault};
-use crate::output::{LogLevel, Output};
+use crate::config::{Inherited, NodeConfig};
+use crate::health::Disruptions;
+use crate::output::LogLevel;
+use crate::seq::Seq;
 use crate::stats::RingCounters;
-use crate::time::{Instant, Span};
-use crate::wire::commit::{CommitEntry, CommitToken};
-use crate::wire::frame;
-use crate::wire::join::Join;
-use crate::wire::status::{Mark, StatusFrame};
-
-/// corosync passes tokens to itself to form a ring of one, and ignores other nodes meanwhile. Without that time, two
-/// nodes that have marked each other would answer each other's joins with new rings forever.
-const SINGLETON_TIME: Span = Span::from_millis(1);
-
-#[derive(Debug, PartialEq, Eq)]
-enum State {
-    Idle,
-    Gather,
-    Commit(Vec<NodeId>),
-    /// `transitional`: the members that come from this node's old ring. `started`: the regular token was created.
-    Recovery {
-        members: Vec<NodeId>,
-        transitional: Vec<NodeId>,
-        started: bool,
-    },
-    Operational,
-    Left,
-}
-
-/// A state change that the other parts of the ring must follow.
-#[derive(Debug)]
-pub enum Transition {
-    /// The current ring, or the attempt to form one, has ended.
-    Gather,
-    /// This node has agreed to a new ring. The token must be forwarded.
-    Commit(CommitToken),
-    /// The token must be forwarded again. The entries are those of the transitional members.
-    Recovery(CommitToken, Vec<CommitEntry>),
-    /// The representative must create the regular token.
-    CreateToken,
-    /// A ring of one was installed, with these transitional and regular configurations.
-    Singleton(Box<[TotemConfchg; 2]>),
-    /// The ring continues, and its token gets another timeout.
-    AwaitToken,
-    /// The ring continues, and the last token is to be retransmitted soon.
-    RetransmitToken,
-}
+use crate::time::Instant;
+use crate::votes::QuorumRule;
+use crate::wire::token::Token;
 
 /// Decides which ring to form.
 #[derive(Debug)]
@@ -82,10 +78,19 @@ pub struct Membership {
     /// The last regular configuration; its members are sorted.
     installed: RingId,
     members: Vec<NodeId>,
-    round: Round,
-    pub supervisor: Supervisor,
-    /// Until then, a new ring ignores classic nodes.
+    /// Until when that ring ignores classic nodes, and when it ended.
     settles_by: Instant,
+    ended: Instant,
+    rule: QuorumRule,
+    round: Round,
+    negotiation: Negotiation,
+    exchange: Exchange,
+    monitor: Monitor,
+    admission: Admission,
+    /// The predecessor's promises, until the start gives them a time.
+    inherited: Inherited,
+    /// When the proposal will be permitted.
+    permit: Timer,
     merge_detect: Timer,
     leaves: Leaves,
     disruptions: Disruptions,
@@ -96,16 +101,23 @@ impl Membership {
     pub fn new(config: &NodeConfig) -> Membership {
         // As in corosync, a start consumes one sequence number.
         let seq = Some(config.last_ring_seq).filter(|seq| number::may_be_stored(*seq)).unwrap_or(0) + 1;
-        let ring = RingId { rep: config.node, seq };
+        let (ring, seed) = (RingId { rep: config.node, seq }, config.seed ^ u64::from(config.node.0));
         Membership {
             state: State::Idle,
             ring,
             ring_seq_max: seq,
-            installed: ring,
+            installed: RingId::default(),
             members: Vec::new(),
-            round: Round::new(config.seed ^ u64::from(config.node.0)),
-            supervisor: Supervisor::new(config),
             settles_by: Instant(0),
+            ended: Instant(0),
+            rule: QuorumRule::default(),
+            round: Round::new(seed),
+            negotiation: Negotiation::alone(config.ring_timers().failure),
+            exchange: Exchange::new(config.seed),
+            monitor: Monitor::new(seed),
+            admission: Admission::default(),
+            inherited: config.inherited.clone(),
+            permit: Timer::default(),
             merge_detect: Timer::default(),
             leaves: Leaves::default(),
             disruptions: Disruptions::default(),
@@ -120,7 +132,7 @@ impl Membership {
 
     #[inline]
     pub fn is_operational(&self) -> bool {
-        matches!(self.state, State::Operational)
+        self.state.is_operational()
     }
 
     pub fn is_committing(&self) -> bool {
@@ -147,7 +159,9 @@ impl Membership {
     /// Whether the regular token of `ring` circulates through this node.
     pub fn expects_token(&self, ring: RingId) -> bool {
         let view = self.view();
-        ring == self.ring && view.members.len() > 1 && matches!(self.state, State::Recovery { .. } | State::Operational)
+        ring == self.ring
+            && view.members.len() > 1
+            && (view.operational || matches!(self.state, State::Recovery { .. }))
     }
 
     /// Whether multicasts of `ring` are stored. In gather, more frames of the old ring can only improve its recovery.
@@ -155,16 +169,30 @@ impl Membership {
     pub fn accepts_frames(&self, ring: RingId, env: &Env) -> bool {
         match self.state {
             State::Recovery { .. } => ring == self.ring,
-            State::Operational | State::Gather => {
+            State::Synchronizing | State::Settled | State::Gather => {
                 !self.members.is_empty() && (ring == self.installed || !env.rules.on(Mutation::RingCheck))
             }
             _ => false,
         }
     }
 
+    /// Whether the next ring is formed in a closed gather.
+    fn is_closed(&self) -> bool {
+        self.negotiation.is_leased && self.round.is_closed()
+    }
+
+    /// The later of the installed ring and the last leased one whose regular token has arrived.
+    fn confirmed(&self) -> RingId {
+        std::cmp::max_by_key(self.monitor.leases.ring, self.installed, |ring| ring.seq)
+    }
+
+    fn watches(&self, node: NodeId) -> bool {
+        self.monitor.leases.get(node).is_some()
+    }
+
     pub fn start(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         (self.state == State::Idle).then(|| {
-            self.supervisor.start(call.env.now);
+            self.monitor.leases.promises.inherit(std::mem::take(&mut self.inherited), call.env.now);
             self.enter_gather(call)
         })
     }
@@ -177,18 +205,66 @@ impl Membership {
     /// Stops for good. The leave message is a join that lists its sender as failed.
     pub fn leave(&mut self, env: &Env, outputs: &mut Outputs) {
         if env.has_peers && self.is_started() {
-            let proc = self.members.iter().copied().filter(|node| *node != env.me).collect();
-            let join = Join { from: env.me, leaves: true, proc, failed: vec![env.me], ring_seq: self.ring.seq };
-            send(outputs, ALL, encode(&join, None));
+            self.send_withdrawal(true, env.me, outputs);
         }
         self.state = State::Left;
         self.merge_detect.stop();
         self.round.stop();
     }
 
+    /// Applies changed settings through a new ring. Timeouts that only follow the size of the nodelist wait for the next.
+    pub fn reconfigure(&mut self, resized: bool, env: &Env) {
+        if self.members.len() == 1 && self.state == State::Settled {
+            self.negotiation = Negotiation::alone(env.config.failure);
+        } else if !resized || env.config.failure.is_some() != self.negotiation.terms.is_some() {
+            self.negotiation.reconfigure(env.config.failure, env.now);
+        }
+    }
+
+    /// Takes the quorum rule of the last synchronized ring.
+    pub fn set_rule(&mut self, rule: QuorumRule) {
+        self.rule = rule;
+        self.update_protection();
+    }
+
+    fn update_protection(&mut self) {
+        let is_majority = self.members.len() > 1 && self.rule.is_majority(self.members.iter().copied());
+        self.admission.is_protected = self.negotiation.is_leased && is_majority;
+        self.admission.is_strict = self.admission.is_protected && !self.rule.lacks_quorum();
+    }
+
+    /// Takes the state of the service synchronization.
+    pub fn set_sync_wait(&mut self, wait: SyncWait) {
+        self.monitor.sync = wait;
+    }
+
+    /// A visit of the regular token that has `sent` frames. This node has all frames up to `aru`.
+    /// `progress`: the token's aru has advanced or is complete.
+    #[inline]
+    pub fn on_visit(
+        &mut self,
+        token: &mut Token,
+        aru: Seq,
+        progress: bool,
+        sent: u32,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) {
+        let Some(terms) = self.negotiation.terms else { return };
+        if self.negotiation.agreement.is_some() {
+            self.watch(env, outputs);
+        }
+        let is_productive = self.monitor.leases.on_visit(token, aru, env);
+        let progress = progress && is_productive;
+        self.monitor.on_visit(terms, progress && self.state == State::Settled, sent, env.now);
+    }
+
     pub fn on_suspicion(&mut self, suspicion: Suspicion, call: &mut Call<'_>) -> Option<Transition> {
         let reason = match suspicion {
-            Suspicion::TokenTimeout if self.supervisor.excuses_token(self.ring) => return Some(Transition::AwaitToken),
+            // The leases of a ring replace its token timeout.
+            Suspicion::TokenTimeout if self.is_closed() && self.monitor.leases.ring == self.ring => {
+                return Some(Transition::AwaitToken)
+            }
             Suspicion::TokenTimeout => "token timeout",
             Suspicion::HeartbeatTimeout => "heartbeat timeout",
             Suspicion::FailedToReceive { rotations } => {
@@ -201,7 +277,7 @@ impl Membership {
             Suspicion::Stalled(_) => return None,
         };
         match self.state {
-            State::Operational if self.members.len() > 1 => {
+            State::Synchronizing | State::Settled if self.members.len() > 1 => {
                 self.counters.token_lost += 1;
                 let text = format!("A processor failed, forming new configuration ({reason})");
                 log(call.outputs, LogLevel::Warning, text);
@@ -213,407 +289,33 @@ impl Membership {
         Some(self.enter_gather(call))
     }
 
-    /// Takes a status or sentinel frame.
-    pub fn on_status(&mut self, frame: &[u8], call: &mut Call<'_>) -> Option<Transition> {
-        let Ok(frame) = StatusFrame::decode(frame) else {
-            self.counters.bad_frames += 1;
-            return None;
-        };
-        let demand = self.supervisor.on_status(frame, call)?;
-        self.on_demand(demand, call)
-    }
-
     fn on_demand(&mut self, demand: Demand, call: &mut Call<'_>) -> Option<Transition> {
         let gathering = self.state == State::Gather;
         let ends_ring = self.is_operational() && matches!(demand, Demand::Gather | Demand::Singleton);
-        self.counters.token_lost += u64::from(ends_ring && self.supervisor.has_failures());
+        self.counters.token_lost += u64::from(ends_ring && self.monitor.leases.has_failed(&self.members));
         match demand {
             Demand::Gather | Demand::Review if gathering => self.review(call),
             Demand::Review => None,
             Demand::Gather => Some(self.enter_gather(call)),
             Demand::Refuse => {
-                let demand = self.supervisor.refuse(&Vec::from_iter(self.round.awaited(call.env.me)), call)?;
+                let refused = Vec::from_iter(self.round.awaited(call.env.me).filter(|_| self.is_closed()));
+                let demand = self.give_up(|node| refused.contains(&node), Cause::Omitted, call)?;
                 self.on_demand(demand, call)
             }
             Demand::Singleton => {
-                self.shift_to_gather(false, call);
+                self.shift_to_gather(call);
                 Some(self.install_singleton(call))
             }
             Demand::RetransmitToken => (!gathering).then_some(Transition::RetransmitToken),
         }
     }
 
-    /// Declares this node failed and continues alone.
-    fn resign(&mut self, text: String, call: &mut Call<'_>) -> Transition {
-        log(call.outputs, LogLevel::Error, text);
-        if self.supervisor.resign(call) {
-            return self.enter_gather(call);
-        }
-        let (me, proc) = (call.env.me, self.members.clone());
-        let join = Join { from: me, leaves: false, proc, failed: vec![me], ring_seq: self.ring.seq };
-        send(call.outputs, ALL, encode(&join, None));
-        self.shift_to_gather(true, call);
-        self.install_singleton(call)
-    }
-
-    /// Enters gather, a closed one if possible, and sends the first join.
-    fn enter_gather(&mut self, call: &mut Call<'_>) -> Transition {
-        self.shift_to_gather(false, call);
-        self.announce(call)
-    }
-
-    fn announce(&mut self, call: &mut Call<'_>) -> Transition {
-        if (self.propose(call) || !self.round.is_closed()) && self.round.is_change_due(call.env) {
-            self.send_join(call);
-        }
-        self.check_consensus(call).unwrap_or(Transition::Gather)
-    }
-
-    fn shift_to_gather(&mut self, open: bool, call: &Call<'_>) {
-        let me = call.env.me;
-        self.counters.gathered += 1;
-        self.counters.gathered_in_vain += 1;
-        if let Some(member) = call.stalled {
-            let mut peers = if member == me { self.view().members.to_vec() } else { vec![member] };
-            peers.retain(|node| *node != me);
-            self.supervisor.suspect_paths(&peers);
-        }
-        let before = std::mem::replace(&mut self.state, State::Gather);
-        if let (State::Commit(members), true) = (&before, self.supervisor.is_slow(call.env)) {
-            // Whichever of them stays outside may have lost the commit token for its size.
-            self.supervisor.suspect_paths(members);
-        }
-        self.supervisor.on_gather(open, call.env);
-        if !self.supervisor.is_closed() {
-            self.round.open(&self.members, me);
-        }
-        self.round.begin(call.env);
-        self.merge_detect.stop();
-    }
-
-    /// Recomputes the proposal of a closed gather. Returns whether it has become permitted.
-    fn propose(&mut self, call: &mut Call<'_>) -> bool {
-        let supervisor = &mut self.supervisor;
-        self.round.propose(supervisor.proposal(call.env.me), |members| supervisor.permit(members, call).is_some())
-    }
-
-    /// Recomputes the proposal, announces a change, and checks for consensus.
-    fn review(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        if self.propose(call) && self.round.is_change_due(call.env) {
-            self.send_join(call);
-        }
-        self.check_consensus(call)
-    }
-
-    /// Joins from all to all are a quadratic cost. The representative's closed join starts the gather, and that of a
-    /// merge's proposer invites the guests. The others go only to the representative, and to their sender's successor in
-    /// case that hears neither.
-    fn send_join(&mut self, call: &mut Call<'_>) {
-        let env @ &Env { me, .. } = call.env;
-        let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers) else { return };
-        let is_for_all = !self.round.is_closed() || self.round.is_late(env) || self.supervisor.proposes_merge();
-        let mut audience = if is_for_all || proc[0] == me { vec![ALL] } else { vec![proc[0], successor(&proc, me)] };
-        audience.dedup();
-        let join = Join { from: me, leaves: false, proc, failed, ring_seq: self.ring.seq };
-        let frame = encode(&join, self.supervisor.mark());
-        audience.into_iter().for_each(|node| send(call.outputs, node, frame.clone()));
-    }
-
-    /// On consensus, the representative creates the commit token.
-    fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        let me = call.env.me;
-        if self.round.awaited(me).next().is_some() && call.env.rules.on(Mutation::Consensus) {
-            return None;
-        }
-        let members = self.round.proposed();
-        let permit = self.supervisor.permit(&members, call)?;
-        self.supervisor.on_consensus();
-        if members.first() != Some(&me) {
-            return None;
-        }
-        if members.len() == 1 {
-            return Some(self.install_singleton(call));
-        }
-        self.shift_to_commit(CommitToken::new(self.next_ring(me), members, self.round.is_closed()), permit, call)
-    }
-
-    fn next_ring(&self, me: NodeId) -> RingId {
-        RingId { rep: me, seq: self.ring_seq_max + number::STEP }
-    }
-
-    /// Adopts a ring id. It is stored before it is sent, so that no two rings share one.
-    fn adopt(&mut self, ring: RingId, members: &[NodeId], permit: Permit, call: &mut Call<'_>) {
-        assert_eq!(members, permit.members(), "the permit is for another ring");
-        self.supervisor.on_adoption(&permit);
-        (self.ring, self.ring_seq_max) = (ring, self.ring_seq_max.max(ring.seq));
-        self.round.stop();
-        self.counters.gathered_in_vain = 0;
-        if call.env.rules.on(Mutation::RingSeqStore) {
-            call.outputs.push_back(Output::StoreRingSeq { seq: ring.seq });
-        }
-    }
-
-    /// Takes a join or leave message.
-    pub fn on_join(&mut self, frame: &[u8], order: Order, call: &mut Call<'_>) -> Option<Transition> {
-        let me = call.env.me;
-        let Ok(join) = Join::decode(frame, order) else {
-            self.counters.bad_frames += 1;
-            return None;
-        };
-        if join.from == me || join.from == NodeId(0) || join.ring_seq > number::MAX {
-            return None;
-        }
-        if join.leaves && join.ring_seq >= self.installed.seq && self.members.contains(&join.from) {
-            call.outputs.push_back(self.leaves.record(join.from).into());
-        }
-        let mark = frame.get(join.size()..).and_then(Mark::decode);
-        let demand = join.leaves.then(|| self.supervisor.on_leave(&join, call)).flatten();
-        if join.leaves && self.supervisor.is_closed() {
-            return self.on_demand(demand?, call);
-        }
-        if call.resumed && demand != Some(Demand::Gather) {
-            return None;
-        }
-        self.ring_seq_max = number::follow(self.ring_seq_max, join.ring_seq);
-        match self.supervisor.route_join(&join, mark, call) {
-            Route::Ignore | Route::Probe => None,
-            Route::Closed => self.on_closed_join(join, call),
-            Route::Open => self.on_classic_join(join, call),
-        }
-    }
-
-    fn on_closed_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
-        let ends = match &self.state {
-            State::Gather if self.round.is_closed() => {
-                self.round.count(join);
-                return self.review(call);
-            }
-            // Its sender will not accept the commit token.
-            State::Commit(members) if *members != join.proc => members.contains(&join.from),
-            State::Commit(members) | State::Recovery { members, .. } => {
-                join.ring_seq >= self.ring.seq && members.contains(&join.from)
-            }
-            _ => true,
-        };
-        ends.then(|| {
-            self.shift_to_gather(false, call);
-            self.round.count(join);
-            self.announce(call)
-        })
-    }
-
-    fn on_classic_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
-        let (me, is_current) = (call.env.me, join.ring_seq >= self.ring.seq);
-        let is_heeded = match &self.state {
-            State::Gather => true,
-            State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
-            _ if join.failed.contains(&me) => false,
-            _ if self.members.contains(&join.from) => is_current,
-            _ => !join.withdraws() && !self.is_settling(call),
-        };
-        if !is_heeded {
-            return None;
-        }
-        let was_running = self.state == State::Gather && !self.round.is_closed();
-        let news = self.round.open(&self.members, me).merge(&join, me, &self.members);
-        let restarts = !was_running || news == News::Growth;
-        if restarts || news == News::Disagreement && !call.env.rules.on(Mutation::CalmGather) {
-            self.shift_to_gather(true, call);
-        }
-        self.round.count(join);
-        if restarts {
-            return Some(self.announce(call));
-        }
-        self.check_consensus(call)
-    }
-
-    /// Whether other members may still be in recovery. Foreign nodes repeat their messages, so they can wait.
-    fn is_settling(&self, call: &Call<'_>) -> bool {
-        let is_young = self.members.len() == 1 || call.syncing && call.env.rules.on(Mutation::CalmGather);
-        is_young && call.env.now < self.settles_by
-    }
-
-    /// Takes a multicast of a ring for which [`Membership::accepts_frames`] is false. A classic daemon answers this node's
-    /// own traffic with a join, so a leased ring need not react to it.
-    pub fn on_foreign_frame(&mut self, from: NodeId, ring: RingId, call: &mut Call<'_>) -> Option<Transition> {
-        self.counters.foreign += u64::from(matches!(self.state, State::Operational | State::Gather));
-        if self.is_stale(from, ring, call.env) || !self.supervisor.passes_multicast(from, call) {
-            return None;
-        }
-        self.on_classic_node(from, call)
-    }
-
-    pub fn on_merge_detect(&mut self, frame: &[u8], order: Order, call: &mut Call<'_>) -> Option<Transition> {
-        let Ok((from, ring)) = frame::decode_merge_detect(frame, order) else {
-            self.counters.bad_frames += 1;
-            return None;
-        };
-        if ring == self.ring || from == call.env.me || self.is_stale(from, ring, call.env) {
-            return None;
-        }
-        let mark = frame.get(frame::MERGE_DETECT..).and_then(Mark::decode);
-        self.supervisor.passes_merge_detect(from, mark, call).then(|| self.on_classic_node(from, call))?
-    }
-
-    /// Whether a member's frame was in flight when this ring formed.
-    fn is_stale(&self, from: NodeId, ring: RingId, env: &Env) -> bool {
-        self.members.contains(&from) && ring.seq < self.ring.seq && env.rules.on(Mutation::CalmGather)
-    }
-
-    /// A node of another ring takes part in the next classic gather.
-    fn on_classic_node(&mut self, node: NodeId, call: &mut Call<'_>) -> Option<Transition> {
-        let is_gathering = self.state == State::Gather;
-        if !is_gathering && (!self.is_operational() || self.is_settling(call)) {
-            return None;
-        }
-        (self.round.open(&self.members, call.env.me).add(node) || !is_gathering).then(|| {
-            self.shift_to_gather(true, call);
-            self.announce(call)
-        })
-    }
-
-    fn send_merge_detect(&mut self, call: &mut Call<'_>) {
-        let (mut frame, mark) = (frame::merge_detect(call.env.me, self.ring), self.supervisor.mark());
-        mark.inspect(|mark| mark.encode(&mut frame));
-        let frame = Bytes::from(frame);
-        match call.env.absent(&self.members).filter(|absent| mark.is_some() && absent.len() < self.members.len()) {
-            Some(absent) => absent.into_iter().for_each(|node| send(call.outputs, node, frame.clone())),
-            None => send(call.outputs, ALL, frame),
-        }
-    }
-
-    /// The representative sends merge-detects while the ring multicasts nothing else, unless every node is a member.
-    pub fn set_idle(&mut self, idle: bool, env: &Env) {
-        if !idle {
-            self.merge_detect.stop();
-        } else if self.ring.rep == env.me
-            && self.is_operational()
-            && !self.merge_detect.is_running()
-            && env.listed.as_ref() != Some(&self.members)
-        {
-            self.merge_detect.set(env.now.after(env.merge_interval(self.members.len())));
-        }
-    }
-
-    /// A ring of one has no token visits, and is idle for as long as peers are configured.
-    pub fn look_for_peers(&mut self, env: &Env) {
-        if env.has_peers && self.is_singleton() {
-            self.set_idle(true, env);
-        }
-    }
-
-    pub fn on_commit_token(&mut self, token: CommitToken, call: &mut Call<'_>) -> Option<Transition> {
-        let (me, nodes) = (call.env.me, token.addrs.len());
-        let own = token.addrs.iter().position(|node| *node == me)?;
-        let sorted = token.addrs.is_sorted_by(|one, next| one < next);
-        if !sorted || nodes < 2 || token.addrs[0] != token.ring.rep || token.ring.seq > number::MAX {
-            return None;
-        }
-        // As with joins, a forged token must not exhaust the sequence numbers.
-        let followed = number::follow(self.ring_seq_max, token.ring.seq);
-        if followed < token.ring.seq {
-            self.ring_seq_max = followed;
-            return None;
-        }
-        let complete = self.origin(call).is_complete(&token, own);
-        match &mut self.state {
-            State::Gather if self.round.proposed() == token.addrs && token.ring.seq > self.ring.seq => {
-                let permit = self.supervisor.permit(&token.addrs, call)?;
-                self.shift_to_commit(token, permit, call)
-            }
-            State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
-                Some(self.shift_to_recovery(token, call))
-            }
-            // A retransmission of the first rotation means that the second was lost, and must be sent again.
-            State::Recovery { started: started @ false, .. }
-                if self.ring.rep == me && token.ring == self.ring && token.token_seq.0 as usize > nodes =>
-            {
-                *started = true;
-                Some(Transition::CreateToken)
-            }
-            // The representative has started over, and its join has overtaken the token that it abandoned.
-            State::Commit(members) | State::Recovery { members, .. }
-                if *members == token.addrs && token.ring.seq > self.ring.seq =>
-            {
-                Some(self.enter_gather(call))
-            }
-            _ => None,
-        }
-    }
-
-    fn shift_to_commit(&mut self, mut token: CommitToken, permit: Permit, call: &mut Call<'_>) -> Option<Transition> {
-        let at = token.memb_index as usize;
-        token.addrs.get(at).filter(|node| **node == call.env.me && !call.installing)?;
-        self.origin(call).sign(&mut token, at);
-        self.adopt(token.ring, &token.addrs, permit, call);
-        self.supervisor.on_commit(&mut token, at, call.env);
-        self.counters.committed += 1;
-        self.state = State::Commit(token.addrs.clone());
-        Some(Transition::Commit(token))
-    }
-
-    fn origin(&self, call: &Call<'_>) -> Origin<'_> {
-        Origin { me: call.env.me, members: &self.members, entry: CommitEntry { ring: self.installed, ..call.entry } }
-    }
-
-    fn shift_to_recovery(&mut self, token: CommitToken, call: &Call<'_>) -> Transition {
-        let (transitional, entries) = self.origin(call).transitional(&token);
-        self.counters.recovered += 1;
-        self.supervisor.on_recovery(&token);
-        self.state = State::Recovery { members: token.addrs.clone(), transitional, started: false };
-        Transition::Recovery(token, entries)
-    }
-
-    fn install_singleton(&mut self, call: &mut Call<'_>) -> Transition {
-        let me = call.env.me;
-        self.adopt(self.next_ring(me), &[me], self.supervisor.permit_alone(call.env), call);
-        let transitional = self.members.iter().copied().filter(|node| *node == me).collect();
-        let changes = self.install(vec![me], transitional, call.env, call.outputs);
-        self.look_for_peers(call.env);
-        Transition::Singleton(Box::new(changes))
-    }
-
-    /// Installs the ring whose recovery is complete. Returns the transitional and the regular configuration.
-    pub fn finish_recovery(&mut self, env: &Env, outputs: &mut Outputs) -> [TotemConfchg; 2] {
-        let State::Recovery { members, transitional, .. } = std::mem::replace(&mut self.state, State::Operational)
-        else {
-            unreachable!("recovery ends only in the recovery state");
-        };
-        self.install(members, transitional, env, outputs)
-    }
-
-    /// A node that was away between the two rings is reported as having both left and joined.
-    fn install(
-        &mut self,
-        members: Vec<NodeId>,
-        stayed: Vec<NodeId>,
-        env: &Env,
-        outputs: &mut Outputs,
-    ) -> [TotemConfchg; 2] {
-        self.supervisor.on_install(self.ring, &members, env, outputs);
-        self.round.close();
-        self.settles_by = env.now + if members.len() == 1 { SINGLETON_TIME } else { env.config.token };
-        let others = |nodes: &[NodeId]| nodes.iter().copied().filter(|node| !stayed.contains(node)).collect::<Vec<_>>();
-        let (ring, left, joined) = (self.ring, others(&self.members), others(&members));
-        log(outputs, LogLevel::Notice, notices::formed(ring, &joined, &left));
-        let failed = self.leaves.finish(&left);
-        if failed.is_some() || (left.is_empty() && members == self.members) {
-            self.disruptions.record(&left, &env.config, env.now);
-        }
-        if let Some(line) = failed {
-            log(outputs, LogLevel::Notice, line);
-        }
-        (self.state, self.installed, self.members) = (State::Operational, ring, members.clone());
-        self.counters.rings += 1;
-        [
-            TotemConfchg { transitional: true, ring, members: stayed, left, joined: Vec::new() },
-            TotemConfchg { transitional: false, ring, members, left: Vec::new(), joined },
-        ]
-    }
-
+    #[inline]
     pub fn next_timer(&self) -> Timer {
-        let supervisor = if self.is_started() { self.supervisor.next_timer() } else { Timer::default() };
-        self.merge_detect.min(self.round.next_timer()).min(supervisor)
+        let leases = self.monitor.pacer.next_timer().min(self.monitor.suspension.next_timer()).min(self.permit);
+        let others =
+            self.merge_detect.min(self.round.next_timer()).min(self.admission.timer).min(self.negotiation.renew);
+        Some(leases.min(others)).filter(|_| self.is_started()).unwrap_or_default()
     }
 
     /// Handles one timer that expires at `due`.
@@ -631,34 +333,32 @@ impl Membership {
             self.counters.disagreed += 1;
             restarts.then(|| self.enter_gather(call))
         } else {
-            let demand = self.supervisor.on_timer(due, call)?;
+            let demand = self.on_lease_timer(due, call)?;
             self.on_demand(demand, call)
         }
     }
 
-    /// The members that keep the ring from running, or why no ring is installed.
-    pub fn fault(&self, me: NodeId, now: Instant) -> Option<Fault> {
-        let unresponsive = self.supervisor.unresponsive(now);
-        match &self.state {
-            _ if self.supervisor.is_closed() && !unresponsive.is_empty() => Some(Fault::Unresponsive(unresponsive)),
-            State::Gather => Some(Fault::NoConsensus(self.round.awaited(me).collect())),
-            State::Commit(members) | State::Recovery { members, .. } => Some(Fault::NotInstalled(members.clone())),
-            State::Operational | State::Idle | State::Left => None,
+    fn on_lease_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Demand> {
+        self.notice_pause(call.env.now);
+        if self.monitor.pacer.expire(due) {
+            self.check_members(call)
+        } else if self.permit.expire(due) {
+            Some(Demand::Review)
+        } else if self.admission.timer.expire(due) {
+            self.check_foreign(call)
+        } else if self.monitor.suspension.expire(due) || !self.negotiation.renew.expire(due) {
+            None
+        } else if !self.is_operational() {
+            self.negotiation.renew.set(call.env.now.after(admission::PERIOD));
+            None
+        } else {
+            Some(Demand::Gather)
         }
     }
 
-    /// Why running nodes are kept out of the ring.
-    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
-        self.supervisor.exclusion(now)
-    }
-
-    #[inline]
-    pub fn disruptions(&self) -> &Disruptions {
-        &self.disruptions
-    }
-
-    pub fn counters(&self) -> RingCounters {
-        self.counters
+    fn notice_pause(&mut self, now: Instant) {
+        self.monitor.notice_pause(&self.exchange, now);
+        self.admission.notice_pause(now);
     }
 
     /// Asserts the invariants.
@@ -668,7 +368,7 @@ impl Membership {
         self.round.check(self.state == State::Gather);
         assert!(self.is_operational() || !self.merge_detect.is_running());
         match &self.state {
-            State::Operational => assert!(self.members.contains(&me) && self.ring == self.installed),
+            State::Synchronizing | State::Settled => assert!(self.members.contains(&me) && self.ring == self.installed),
             State::Commit(members) => assert!(members.contains(&me) && members.is_sorted()),
             State::Recovery { members, transitional, .. } => {
                 assert!(members.contains(&me) && members.is_sorted());
@@ -677,12 +377,4 @@ impl Membership {
             State::Idle | State::Gather | State::Left => {}
         }
     }
-}
-
-/// A join, which ends with its sender's mark if that has one.
-fn encode(join: &Join, mark: Option<Mark>) -> Bytes {
-    let mut frame = Vec::new();
-    join.encode(Order::NATIVE, &mut frame);
-    mark.inspect(|mark| mark.encode(&mut frame));
-    frame.into()
 }

@@ -10,7 +10,6 @@ mod detector;
 mod env;
 mod frame_size;
 mod hold;
-mod lease;
 mod membership;
 pub mod mutation;
 mod notices;
@@ -34,7 +33,7 @@ pub use self::detector::is_overdue;
 use self::detector::{FailureDetector, Suspicion};
 use self::env::{log_any, Call, Env, Outputs};
 use self::hold::{TokenHold, Visit};
-pub use self::lease::{Supervisor, SyncWait};
+pub use self::membership::SyncWait;
 use self::membership::{Membership, Transition};
 use self::mutation::Mutation;
 use self::notices::RetransmitLog;
@@ -116,7 +115,7 @@ impl<M> Ring<M> {
     /// Applies a new configuration with the same node id.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) {
         let resized = self.env.reconfigure(config, now);
-        self.membership.supervisor.reconfigure(resized, &self.env);
+        self.membership.reconfigure(resized, &self.env);
         self.membership.look_for_peers(&self.env);
         self.detector.reconfigure(&self.env);
         self.hold.reconfigure(&self.env);
@@ -165,7 +164,7 @@ impl<M> Ring<M> {
         self.outbox.syncing = self.ordering.is_installing();
         self.ordering.reassembler.end_sync();
         if !self.outbox.syncing {
-            self.membership.supervisor.on_synchronized(&self.env);
+            self.membership.on_synchronized(&self.env);
         }
     }
 
@@ -319,7 +318,7 @@ impl<M> Ring<M> {
     }
 
     fn follow(&mut self, transition: Transition, outputs: &mut Outputs) {
-        if self.env.set_terms(self.membership.supervisor.terms()) {
+        if self.env.set_terms(self.membership.terms()) {
             self.configure(false);
         }
         match transition {
@@ -435,7 +434,7 @@ impl<M> Ring<M> {
         self.ordering.update_aru(&mut token, env);
         let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
         let suspicion = self.detector.on_visit(lagging, env);
-        let is_unheard = self.detector.is_near_failure() && self.membership.supervisor.is_spare(env.me);
+        let is_unheard = self.detector.is_near_failure() && self.membership.is_spare(env.me);
         match suspicion.or((is_unheard && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
             Some(Suspicion::Stalled(member)) => {
                 let evidence = self.ordering.evidence(token.aru.next(), member, env.me);
@@ -445,7 +444,7 @@ impl<M> Ring<M> {
             None => {}
         }
         let progress = self.detector.progress_at() == env.now;
-        self.membership.supervisor.on_visit(&mut token, self.ordering.aru(), progress, sent, env, outputs);
+        self.membership.on_visit(&mut token, self.ordering.aru(), progress, sent, env, outputs);
         token.token_seq = token.token_seq.next();
         if self.ordering.end_visit(&mut token, env) {
             self.ordering.install(self.membership.finish_recovery(env, outputs), env);
@@ -770,9 +769,9 @@ impl<M> Ring<M> {
         &self.membership
     }
 
-    /// The lease protocol, for what it must know of quorum and synchronization.
-    pub fn supervisor(&mut self) -> &mut Supervisor {
-        &mut self.membership.supervisor
+    /// The same, for what it must know of quorum and synchronization.
+    pub fn membership_mut(&mut self) -> &mut Membership {
+        &mut self.membership
     }
 
     /// The protocol's counters.

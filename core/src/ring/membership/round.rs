@@ -100,17 +100,22 @@ impl Round {
         env.now.since(self.began) >= env.gather_patience()
     }
 
-    /// Sets this node's closed proposal, and asks whether it `is_permitted` unless it was. Returns whether it is from now on.
-    pub fn propose(&mut self, members: Vec<NodeId>, is_permitted: impl FnOnce(&[NodeId]) -> bool) -> bool {
+    /// Sets this node's proposal, if the gather is closed. Returns whether that still needs a permit.
+    pub fn propose(&mut self, members: &[NodeId]) -> bool {
         let Method::Closed(proposals) = &mut self.method else { return false };
         if members != proposals.own {
             proposals.others.retain(|node, _| members.binary_search(node).is_ok());
-            let agreeing = proposals.others.iter().filter(|(_, theirs)| **theirs == members).map(|(node, _)| *node);
-            (proposals.agreeing, proposals.own, proposals.is_permitted) = (agreeing.collect(), members, false);
+            let agreeing = proposals.others.iter().filter(|(_, theirs)| *theirs == members).map(|(node, _)| *node);
+            (proposals.agreeing, proposals.own, proposals.is_permitted) = (agreeing.collect(), members.to_vec(), false);
         }
-        let is_new = !proposals.is_permitted && is_permitted(&proposals.own);
-        proposals.is_permitted |= is_new;
-        is_new
+        !proposals.is_permitted
+    }
+
+    /// The safety rule permits that proposal.
+    pub fn on_permit(&mut self) {
+        if let Method::Closed(proposals) = &mut self.method {
+            proposals.is_permitted = true;
+        }
     }
 
     /// Counts the agreement of a join.

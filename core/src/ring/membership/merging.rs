@@ -1,24 +1,36 @@
-//! The [`Supervisor`]'s part in a merge, as a host and as a candidate. `Admission` keeps the evidence.
+//! Merges, as a host and as a candidate. `Admission` keeps the evidence.
 
 use std::collections::BTreeSet;
 
 use evensong_proto::ids::NodeId;
 
-use super::demand::Demand;
-use super::position::Phase;
-use super::Supervisor;
+use super::admission::Rank;
+use super::cause::Cause;
+use super::state::{Demand, State};
+use super::Membership;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
 use crate::ring::notices;
 use crate::time::{Instant, Span};
-use crate::wire::status::{flag, Incarnation, Status};
+use crate::wire::join::Join;
+use crate::wire::status::{flag, Incarnation, Mark, Status};
 
 /// The time to agree on a merged ring, beyond four join intervals.
 const MERGE_PATIENCE: Span = Span::from_millis(1200);
 /// A candidate's promise to its hosts. It must run out within that time if the candidate chooses between them.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 
-impl Supervisor {
+impl Membership {
+    /// The flags that rank this node's ring.
+    pub(super) fn rank_flags(&self) -> u16 {
+        let is_quorate = self.rule.quorate_ring.as_ref().is_some_and(|ring| !ring.is_empty());
+        (flag::PROTECTED * u16::from(self.admission.is_protected)) | (flag::QUORATE * u16::from(is_quorate))
+    }
+
+    pub(super) fn rank(&self) -> Rank {
+        Rank::of(self.rank_flags(), &self.members)
+    }
+
     pub(super) fn on_foreign_status(
         &mut self,
         from: NodeId,
@@ -28,24 +40,22 @@ impl Supervisor {
         call: &mut Call<'_>,
     ) -> Option<Demand> {
         let (env, now) = (call.env, call.env.now);
-        if !self.negotiation.trusted {
+        if !self.negotiation.is_leased {
             return None;
         }
-        let is_apart =
-            !status.members.is_empty() && !status.members.iter().any(|node| self.position.members.contains(node));
+        let is_apart = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
         call.outputs.extend(self.admission.compare_config(from, &status, env.config_version));
         if status.flags & flag::PROTECTED != 0 && answers {
             self.vouch_for(from, now);
         }
-        if self.position.protected {
+        if self.admission.is_protected {
             self.monitor.leases.borrow(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
         }
         self.admission.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
         let was_willing = self.admission.is_willing(from, now);
         let raised = self.admission.on_status(from, run, status, answers, now);
         self.admission.poll(from, None, now);
-        let is_invited =
-            self.position.phase == Phase::Gather && self.proposes_merge() && self.admission.is_merging(from);
+        let is_invited = self.state == State::Gather && self.admission.is_proposer() && self.admission.is_merging(from);
         if is_invited && was_willing && !self.admission.is_willing(from, now) {
             self.abort_merge(env);
             return Some(Demand::Gather);
@@ -65,14 +75,14 @@ impl Supervisor {
     /// until this node has replaced that member.
     fn vouch_for(&mut self, host: NodeId, now: Instant) {
         let is_left_out = self.admission.merge.is_some() && !self.admission.is_merging(host);
-        if !is_left_out && !self.rule.could_be_quorate(&self.position.members) {
+        if !is_left_out && !self.rule.could_be_quorate(&self.members) {
             self.monitor.leases.promises.lend(host, now + CANDIDATE_PROMISE, now);
         }
     }
 
     /// Whether this node and its ring can join another one.
     pub(super) fn is_available(&self) -> bool {
-        !self.position.is_forming() && self.admission.newer_config.is_none() && !self.monitor.leases.has_rejected()
+        self.is_operational() && self.admission.newer_config.is_none() && !self.monitor.leases.has_rejected()
     }
 
     /// Whether this node can tell the representative of the ring that it wants to join that all its members are ready.
@@ -81,7 +91,7 @@ impl Supervisor {
         if !self.is_available() || !self.admission.is_accepted_by(host, env.now) {
             return false;
         }
-        let mut members = [hosts, &self.position.members].concat();
+        let mut members = [hosts, &self.members].concat();
         members.sort_unstable();
         self.ask_permit(&members, env).is_ok()
     }
@@ -89,16 +99,16 @@ impl Supervisor {
     /// The representative proposes a merge with the accepted candidates.
     fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
         // During synchronization other members may still be in recovery, unless it only waits for a quorum device.
-        let is_stable = match self.position.phase {
-            Phase::Settled => self.position.members.len() == 1 || !self.monitor.stalls.is_stalled(env.now),
-            phase => phase == Phase::Synchronizing && self.monitor.sync.device,
+        let is_stable = match self.state {
+            State::Settled => self.members.len() == 1 || !self.monitor.stalls.is_stalled(env.now),
+            _ => self.state == State::Synchronizing && self.monitor.sync.device,
         };
         let is_candidate = self.admission.host(self.rank(), env.now).is_some();
-        if self.position.members.first() != Some(&env.me) || !is_stable || is_candidate {
+        if self.members.first() != Some(&env.me) || !is_stable || is_candidate {
             return None;
         }
-        let guests = self.admission.select(&self.position.members, waited, env.now);
-        let members = Vec::from_iter(BTreeSet::from_iter(guests.iter().chain(&self.position.members).copied()));
+        let guests = self.admission.select(&self.members, waited, env.now);
+        let members = Vec::from_iter(BTreeSet::from_iter(guests.iter().chain(&self.members).copied()));
         (!guests.is_empty() && self.ask_permit(&members, env).is_ok()).then(|| self.propose_merge(members, env))
     }
 
@@ -108,9 +118,49 @@ impl Supervisor {
         Demand::Gather
     }
 
+    /// Whether a foreign node's closed join invites this node to a higher ring. It leaves the members that are not invited.
+    pub(super) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
+        let Env { me, now, .. } = *call.env;
+        let hosts = Vec::from_iter(join.proc.iter().copied().filter(|node| !self.members.contains(node)));
+        let accepts = join.proc.contains(&me)
+            && self.is_available()
+            && self.admission.would_join(join.from, &hosts, self.rank(), now);
+        if accepts {
+            self.give_up(|node| !join.proc.contains(&node), Cause::Omitted, call);
+            self.admission.begin_merge(join.proc.clone(), None, self.rank(), now);
+        }
+        accepts
+    }
+
+    /// Takes the closed join of a member or guest.
+    pub(super) fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
+        let (env, members) = (call.env, self.members.clone());
+        let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
+        let is_guest = |node: &&NodeId| !remaining.contains(node);
+        let is_welcome = |node: &NodeId| !self.watches(*node) && self.admission.is_in_contact(*node, env.now);
+        match &self.admission.merge {
+            // The other members propose a ring without guests until they have the first one's join.
+            Some(_) if is_rescue && remaining.first() == Some(&env.me) => {}
+            Some(merge) if merge.members != join.proc => self.abort_merge(env),
+            // Only the first member's join counts then, or two members would keep taking up each other's failed merge.
+            None if (self.is_operational() || is_rescue && remaining.first() == Some(&join.from))
+                && join.proc.len() > remaining.len()
+                && remaining.iter().all(|node| join.proc.contains(node))
+                && join.proc.iter().filter(is_guest).all(is_welcome) =>
+            {
+                self.admission.begin_merge(join.proc.clone(), None, self.rank(), env.now);
+            }
+            _ => {}
+        }
+        // Its sender has abandoned the watched ring without a token, so nobody has installed that.
+        if !self.is_operational() && mark.ring_seq < self.confirmed().seq {
+            self.give_up(|node| !members.contains(&node), Cause::Omitted, call);
+        }
+    }
+
     /// Whether the members that remain of a protected ring are no majority.
     pub(super) fn is_losing_majority(&self, me: NodeId) -> bool {
-        self.position.protected && self.is_closed() && !self.rule.is_majority(self.remaining(me))
+        self.admission.is_protected && self.is_closed() && !self.rule.is_majority(self.remaining(me))
     }
 
     /// The first of those members replaces the missing votes by candidates, so that no ring without quorum comes between.
@@ -127,7 +177,7 @@ impl Supervisor {
 
     /// A merge has failed. Its hosts blame the guests, unless a member or a classic daemon has interfered.
     pub(super) fn abort_merge(&mut self, env: &Env) {
-        let blames = !self.admission.is_guest && !self.position.open && !self.monitor.leases.has_rejected();
+        let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
         self.admission.abort_merge(blames.then(|| env.stall_budget()), env.now);
     }
 
@@ -138,7 +188,8 @@ impl Supervisor {
             self.request_status(node, call);
         }
         if let Some(merge) = &self.admission.merge {
-            if !merge.has_failed(&self.position, |node| self.admission.is_in_contact(node, now), env) {
+            let is_present = |node| self.members.contains(&node) || self.admission.is_in_contact(node, now);
+            if !merge.has_failed(self.state == State::Gather, is_present, env) {
                 return None;
             }
             self.abort_merge(env);
@@ -148,7 +199,7 @@ impl Supervisor {
             log(call.outputs, LogLevel::Warning, notices::unreachable(node));
         }
         // A member that a candidate cannot reach learns only from the others that it runs.
-        for member in self.admission.unheard(&self.position.members, self.rank(), now) {
+        for member in self.admission.unheard(&self.members, self.rank(), now) {
             if member != env.me {
                 self.request_status(member, call);
             }

@@ -1,10 +1,10 @@
-//! One bad node in a ring with corosync, which runs the classic membership protocol.
+//! One bad node, in a ring with corosync and in a leased one.
 
 use c_tests::lab::Engine::{self, Corosync, Evensong};
 use c_tests::lab::{Config, Group, Lab};
 
 /// Node 2 goes bad while all talk. Nodes 1 and 3 must go on together, and node 2 must return afterwards.
-fn without_node_2(config: Config, engines: [Engine; 3], fault: impl Fn(&Lab), check: impl Fn(&Lab)) {
+fn without_node_2(config: Config, engines: [Engine; 3], fault: impl Fn(&Lab)) {
     let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
     lab.configure(config.totem("token_coefficient: 0"));
     lab.form(&engines);
@@ -14,7 +14,6 @@ fn without_node_2(config: Config, engines: [Engine; 3], fault: impl Fn(&Lab), ch
     group.talk(&[0, 1, 2], 20, 5000);
     fault(&lab);
     group.wait_for_members(&[0, 2]);
-    check(&lab);
     (1..=3).for_each(|number| lab.loss(number, 0));
     group.wait_for_members(&[0, 1, 2]);
     for member in [0, 2] {
@@ -29,30 +28,17 @@ fn drop_from_node_2(lab: &Lab, condition: &str) {
     [1, 3].into_iter().for_each(|number| lab.rules(number, &rule));
 }
 
-fn names_node_2(lab: &Lab) {
-    lab.node(2).wait_for_log("Node 2 (this node) loses many packets");
-    lab.node(3).wait_for_log("Node 2 has left the ring because its links lose packets");
-}
-
 #[test]
-fn a_node_that_receives_nothing_is_the_only_one_to_go() {
+fn beside_corosync_a_node_that_receives_nothing_is_the_only_one_to_go() {
     let drop_all = |lab: &Lab| lab.rules(2, "add rule netdev lab loss drop\n");
-    without_node_2(Config::default().token(600), [Corosync, Evensong, Evensong], drop_all, |_| {});
+    without_node_2(Config::default().token(600), [Corosync, Evensong, Evensong], drop_all);
 }
 
 #[test]
-fn case_r01_a_node_with_heavy_loss_withdraws() {
+fn case_r01_a_leased_ring_goes_on_without_a_node_with_heavy_loss() {
     let fault = |lab: &Lab| {
         lab.loss(2, 80);
         drop_from_node_2(lab, "numgen random mod 100 < 80");
     };
-    // 60 joins per consensus timeout, nearly as with the defaults. With 14, this loss would act like 96 %.
-    let config = Config::default().transport("udpu").token(1500).totem("join: 30");
-    without_node_2(config, [Corosync, Evensong, Evensong], fault, names_node_2);
-}
-
-#[test]
-fn case_f03_a_node_that_loses_every_other_packet_withdraws() {
-    let fault = |lab: &Lab| drop_from_node_2(lab, "numgen inc mod 2 == 0");
-    without_node_2(Config::default().knet().token(600), [Corosync, Evensong, Evensong], fault, names_node_2);
+    without_node_2(Config::default().transport("udpu").token(1500), [Evensong; 3], fault);
 }

@@ -9,13 +9,12 @@ use evensong_proto::ids::NodeId;
 use super::cause::Cause;
 use super::exchange::Exchange;
 use super::pacer::Pacer;
-use super::position::Phase;
 use super::quarantine::Quarantine;
 use super::stall::{StallClock, STALL};
+use super::state::{Demand, State};
 use super::suspension::Suspension;
 use super::table::{Leases, Member};
 use super::verdict::{self, Evidence, Record};
-use super::Demand;
 use crate::config::MAX_MESSAGES;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Env, Outputs};
@@ -60,7 +59,7 @@ pub struct Scene<'a> {
     pub outputs: &'a mut Outputs,
     pub rule: &'a QuorumRule,
     pub exchange: &'a Exchange,
-    pub phase: Phase,
+    pub state: &'a State,
     /// The highest sequence number of the ring, and its sender.
     pub high: (Seq, NodeId),
     pub quarantine: &'a mut Quarantine,
@@ -137,14 +136,14 @@ impl Monitor {
     }
 
     /// The flags that describe this node's side of a stall.
-    pub fn flags(&self, phase: Phase, now: Instant) -> u16 {
+    pub fn flags(&self, state: &State, now: Instant) -> u16 {
         let flags = [
             (flag::STALLED, self.leases.terms.is_some() && self.stalls.is_stalled(now)),
             (flag::RECEIVING, self.receiving),
             (flag::WAITING, self.suspects > 0),
             (flag::WAITING_FOR_MANY, self.suspects > 1),
             (flag::ACCUSES, self.leases.all().any(|(_, it)| matches!(it.rejected, Some(Cause::Stalls { .. })))),
-            (flag::DEVICE, self.sync.device && phase == Phase::Synchronizing),
+            (flag::DEVICE, self.sync.device && *state == State::Synchronizing),
         ];
         flags.iter().filter(|(_, set)| *set).fold(0, |all, (flag, _)| all | flag)
     }
@@ -209,7 +208,7 @@ impl Monitor {
             return (Poll::None, None);
         };
         self.leases.update();
-        if self.suspension.is_active() && scene.phase == Phase::Settled && self.has_lease(scene) {
+        if self.suspension.is_active() && *scene.state == State::Settled && self.has_lease(scene) {
             self.suspension.on_renewal();
         }
         if let Some(stall) = self.stalls.take_ended() {
@@ -250,7 +249,7 @@ impl Monitor {
         // On a slow link, a recent status echoes an old request.
         let limit = Span(STALL.0 + self.leases.slack().0);
         let is_recent = |node| scene.exchange.contact(node).heard.is_some_and(|at| scene.env.now.since(at) <= limit);
-        self.flags(scene.phase, scene.env.now) & flag != 0
+        self.flags(scene.state, scene.env.now) & flag != 0
             || self.leases.active().any(|(node, member)| member.flags & flag != 0 && is_recent(node))
     }
 

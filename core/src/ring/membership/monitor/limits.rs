@@ -6,11 +6,10 @@ use super::{Monitor, Scene};
 use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::ring::env::log;
-use crate::ring::lease::cause::Cause;
-use crate::ring::lease::position::Phase;
-use crate::ring::lease::stall::{Stall, UNCHARGED};
-use crate::ring::lease::verdict;
-use crate::ring::lease::Demand;
+use crate::ring::membership::cause::Cause;
+use crate::ring::membership::stall::{Stall, UNCHARGED};
+use crate::ring::membership::state::{Demand, State};
+use crate::ring::membership::verdict;
 use crate::ring::mutation::Mutation;
 use crate::ring::notices;
 use crate::ring::terms::Terms;
@@ -64,7 +63,7 @@ impl Monitor {
         if waited < terms.stall_limit + LIMIT_MARGIN {
             return None;
         }
-        let is_stuck = scene.phase == Phase::Synchronizing && now.since(self.high.1) >= terms.stall_limit;
+        let is_stuck = *scene.state == State::Synchronizing && now.since(self.high.1) >= terms.stall_limit;
         let stuck = match self.sync.missing[..] {
             [node] if is_stuck && self.leases.is_active(node) => Some(node),
             _ => None,
@@ -80,16 +79,18 @@ impl Monitor {
             return None;
         }
         let has_token = now.since(self.leases.visit()) < terms.stall_limit;
-        let demand = match scene.phase {
+        let demand = match scene.state {
             // A member that receives the token but no data leaves by itself.
-            Phase::Settled if has_token => return None,
-            Phase::Forming | Phase::Synchronizing if has_token && now.since(self.high.1) < terms.stall_limit => {
+            State::Settled if has_token => return None,
+            State::Commit(_) | State::Recovery { .. } | State::Synchronizing
+                if has_token && now.since(self.high.1) < terms.stall_limit =>
+            {
                 return None
             }
-            Phase::Gather if self.anyone_says(flag::WAITING, scene) || self.reports().next().is_some() => return None,
+            State::Gather if self.anyone_says(flag::WAITING, scene) || self.reports().next().is_some() => return None,
             // The other members' verdicts come first.
-            Phase::Gather if waited.0 < terms.stall_limit.0 + 2 * LIMIT_MARGIN.0 => return None,
-            Phase::Gather => Demand::Refuse,
+            State::Gather if waited.0 < terms.stall_limit.0 + 2 * LIMIT_MARGIN.0 => return None,
+            State::Gather => Demand::Refuse,
             _ => Demand::Gather,
         };
         self.stalls.restart_wait(now);

@@ -1,15 +1,15 @@
-//! The [`Supervisor`]'s status frames: what it sends, and what follows from those of members and sentinels.
+//! Status frames: what this node sends, and what follows from those of members and sentinels.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::cause::Cause;
-use super::demand::Demand;
 use super::exchange::Receipt;
-use super::position::Phase;
+use super::monitor::{Poll, Scene};
+use super::state::{Demand, State, Transition};
 use super::table::Member;
-use super::{admission, stall, Supervisor};
+use super::{admission, stall, Membership};
 use crate::config::DataPath;
 use crate::ring::env::{send, Call, Env, ALL};
 use crate::time::{Instant, Span};
@@ -19,10 +19,14 @@ use crate::wire::status::{flag, Body, Incarnation, Status, StatusFrame};
 /// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
 const HANDSHAKE: u8 = 3;
 
-impl Supervisor {
+impl Membership {
     /// Takes a status or sentinel frame.
-    pub fn on_status(&mut self, frame: StatusFrame, call: &mut Call<'_>) -> Option<Demand> {
-        let (&Env { me, now, .. }, StatusFrame { from, to, incarnation, ring, body }) = (call.env, frame);
+    pub fn on_status(&mut self, frame: &[u8], call: &mut Call<'_>) -> Option<Transition> {
+        let Ok(StatusFrame { from, to, incarnation, ring, body }) = StatusFrame::decode(frame) else {
+            self.counters.bad_frames += 1;
+            return None;
+        };
+        let Env { me, now, .. } = *call.env;
         if from == me || from == NodeId(0) || call.env.config.failure.is_none() && self.monitor.leases.terms.is_none() {
             return None;
         }
@@ -37,7 +41,8 @@ impl Supervisor {
             Body::Status(status) if to == me => self.on_report(from, incarnation, ring, status, call),
             _ => None,
         };
-        self.report_news(call).or(demand)
+        let demand = self.report_news(call).or(demand)?;
+        self.on_demand(demand, call)
     }
 
     /// An incarnation has ended, or has left the rings before `ring_seq`.
@@ -129,10 +134,51 @@ impl Supervisor {
                 self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
             }
         }
-        self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.position.members.contains(node)), now);
+        self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.members.contains(node)), now);
         self.monitor.leases.reward(from, sent, self.exchange.contact(from).allowance(), now);
-        let demand = is_news.then(|| self.check(call)).flatten();
+        let demand = is_news.then(|| self.check_members(call)).flatten();
         demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
+    }
+
+    /// Gives up the `selected` members.
+    pub(super) fn give_up(
+        &mut self,
+        selected: impl Fn(NodeId) -> bool,
+        cause: Cause,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        self.monitor.reject_all(selected, cause, call.env.now, call.outputs);
+        self.report_news(call)
+    }
+
+    /// Follows up on members that were given up.
+    pub(super) fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
+        let (is_urgent, env) = (self.monitor.take_news()?, call.env);
+        self.abort_merge(env);
+        if self.is_losing_majority(env.me) {
+            self.rescue(env);
+        }
+        if is_urgent {
+            self.poll_members(true, call);
+        }
+        // The next ring usually forms before then.
+        self.monitor.pacer.postpone_poll(env.now.after(self.monitor.leases.terms?.ticks(1)));
+        self.monitor.pacer.set_deadline(Some(env.now));
+        Some(Demand::Gather)
+    }
+
+    /// Applies the rules of the [`super::Monitor`].
+    pub(super) fn check_members(&mut self, call: &mut Call<'_>) -> Option<Demand> {
+        let (env, quarantine) = (call.env, &mut self.admission.quarantine);
+        let Membership { rule, exchange, state, members, .. } = self;
+        let hosts = (!self.admission.is_guest).then_some(&members[..]);
+        let mut scene = Scene { env, outputs: call.outputs, rule, exchange, state, high: call.high, quarantine, hosts };
+        let (poll, demand) = self.monitor.check(&mut scene);
+        let news = self.report_news(call);
+        if poll != Poll::None && news.is_none() {
+            self.poll_members(poll == Poll::All, call);
+        }
+        demand.or(news)
     }
 
     /// Asks a node that is not known to be a member for its status.
@@ -158,11 +204,10 @@ impl Supervisor {
         let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
         let full_size = !is_member && self.admission.full_size.contains(&to);
         let host = if is_member { None } else { self.admission.host(self.rank(), now) };
-        let is_ready =
-            !self.position.is_forming() && host.is_none() && self.admission.remaining(to, now) == Some(Span::ZERO);
+        let is_ready = self.is_operational() && host.is_none() && self.admission.remaining(to, now) == Some(Span::ZERO);
         let tells_contacts = is_member || self.admission.rank_of(to, now) > Some(self.rank());
         let flags = [
-            (flag::SETTLED, self.position.phase == Phase::Settled),
+            (flag::SETTLED, self.state == State::Settled),
             (flag::READY, is_ready || self.admission.is_merging(to)),
             (flag::ACCEPTED, host == Some(to) && self.is_accepted_by(to, env)),
             (flag::FULL_SIZE, full_size),
@@ -172,23 +217,23 @@ impl Supervisor {
         let promise = if echo == contact.echo.stamp { leases.promise_since(to, contact.echo) } else { Span(0) };
         let listed = |selected: fn(&Member) -> bool| if is_member { leases.nodes(selected) } else { Vec::new() };
         let status = Status {
-            flags: flags | self.monitor.flags(self.position.phase, now),
+            flags: flags | self.monitor.flags(&self.state, now),
             replies,
             echo,
             promise_ms: u32::try_from(promise.0 / 1_000_000).unwrap_or(u32::MAX),
             config_version: env.config_version,
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),
-            members: if self.position.members.contains(&to) { Vec::new() } else { self.position.members.clone() },
+            members: if self.members.contains(&to) { Vec::new() } else { self.members.clone() },
             hears: if tells_contacts { self.admission.in_contact(now) } else { Vec::new() },
             stamp: self.exchange.stamp(to, now),
         };
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
         let mut frame =
-            StatusFrame { from: env.me, to, incarnation, ring: self.position.ring, body }.encode(Order::NATIVE);
+            StatusFrame { from: env.me, to, incarnation, ring: self.confirmed(), body }.encode(Order::NATIVE);
         // A path that passes statuses but not the larger commit token would fail every attempt. So they become as large,
         // and the member behind that path falls silent.
-        let nodes = (is_member && self.position.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
+        let nodes = (is_member && self.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
         let padding = nodes.map_or(0, CommitToken::leased_size).min(call.full_frame);
         frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
         // A padded status tests the way that data takes. The other nodes see that it is not addressed to them.
@@ -199,7 +244,7 @@ impl Supervisor {
     /// Asks the members whose status is due, or `all` that run.
     pub(super) fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
         // A busy large ring takes some time to rotate, and longer to change. A round of requests would prolong both.
-        let usual = self.monitor.leases.slack().0 * if self.position.phase == Phase::Settled { 1 } else { 2 };
+        let usual = self.monitor.leases.slack().0 * if self.state == State::Settled { 1 } else { 2 };
         let stalled = self.monitor.stalls.is_stalled(Instant(call.env.now.0.saturating_sub(usual)));
         let asked = self.monitor.leases.ask(all, stalled, call.env.now);
         asked.into_iter().for_each(|node| self.request_status(node, call));

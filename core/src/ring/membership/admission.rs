@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
-use super::position::{Phase, Position};
 use super::quarantine::{Quarantine, SHORT_WAIT};
 use crate::health::Fault;
 use crate::observation::{Departure, Observation};
@@ -123,17 +122,16 @@ impl Foreign {
 pub struct Merge {
     pub members: Vec<NodeId>,
     began: Instant,
-    pub is_proposer: bool,
+    is_proposer: bool,
     /// At the node that proposed it, all must have agreed by then.
-    pub deadline: Option<Instant>,
+    deadline: Option<Instant>,
 }
 
 impl Merge {
     /// Whether it is overdue, or has lost a node of the other side. Once all agree, the commit token gets its timeout.
-    pub fn has_failed(&self, position: &Position, is_in_contact: impl Fn(NodeId) -> bool, env: &Env) -> bool {
+    pub fn has_failed(&self, is_gathering: bool, is_present: impl Fn(NodeId) -> bool, env: &Env) -> bool {
         let deadline = self.deadline.unwrap_or(self.began.after(env.config.token).after(PATIENCE));
-        let is_lost = |node: &NodeId| !position.members.contains(node) && !is_in_contact(*node);
-        position.phase == Phase::Gather && env.now >= deadline || self.members.iter().any(is_lost)
+        is_gathering && env.now >= deadline || !self.members.iter().copied().all(is_present)
     }
 }
 
@@ -146,7 +144,9 @@ pub struct Admission {
     pub full_size: BTreeSet<NodeId>,
     pub merge: Option<Merge>,
     pub timer: Timer,
-    /// This node's ring has quorum to defend, so that a node which has used up its budget must wait long.
+    /// This node's ring is a leased majority.
+    pub is_protected: bool,
+    /// It also has quorum to defend, so that a node which has used up its budget must wait long.
     pub is_strict: bool,
     /// This node was a guest of the last merge that began since its ring was installed.
     pub is_guest: bool,
@@ -381,8 +381,8 @@ impl Admission {
         self.foreign.iter().filter(is_apart).map(|(node, _)| *node).collect()
     }
 
-    /// Why running nodes stay outside. Only a `protected` ring enforces probation.
-    pub fn exclusion(&self, protected: bool, now: Instant) -> Option<Fault> {
+    /// Why running nodes stay outside. Only a protected ring enforces probation.
+    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let any = |nodes: Vec<NodeId>| Some(nodes).filter(|nodes| !nodes.is_empty());
         // A path that has dropped data stays suspect until full-size status frames pass.
         let unreachable = self.nodes(|foreign| foreign.is_unreachable(now));
@@ -390,7 +390,7 @@ impl Admission {
         let unreachable =
             any(suspect).map(Fault::MergeBackoff).or_else(|| any(unreachable).map(Fault::PartialConnectivity));
         let waiting = self.on_probation(now);
-        let remaining = waiting.iter().map(|(_, time)| *time).max().filter(|_| protected);
+        let remaining = waiting.iter().map(|(_, time)| *time).max().filter(|_| self.is_protected);
         let probation =
             remaining.map(|remaining| Fault::Probation { nodes: waiting.iter().map(|it| it.0).collect(), remaining });
         unreachable.or_else(|| any(self.kept_apart(now)).map(Fault::NotAdmitted)).or(probation)
@@ -483,6 +483,18 @@ impl Admission {
             deadline: patience.map(|patience| now.after(patience)),
         });
         self.timer.set(now.after(PERIOD));
+    }
+
+    /// Whether this node has proposed the merged ring that is being formed.
+    pub fn is_proposer(&self) -> bool {
+        self.merge.as_ref().is_some_and(|merge| merge.is_proposer)
+    }
+
+    /// All proposed members agree. The commit token may take long to come.
+    pub fn on_consensus(&mut self) {
+        if let Some(merge) = &mut self.merge {
+            merge.deadline = None;
+        }
     }
 
     /// Abandons the merge. Its guests must pass the check again. If they are to blame, the time counts against the `budget`.

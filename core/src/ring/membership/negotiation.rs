@@ -44,19 +44,26 @@ pub struct Negotiation {
     reloaded: Option<FailureConfig>,
     /// The terms of the last ring that reached recovery.
     pub terms: Option<Terms>,
-    /// For how long that ring must do without quorum, because of the promises that its members have inherited.
+    /// For how long that ring must do without quorum, because of the promises of its members.
     pub owed: Span,
     /// That ring, until its regular token arrives.
     pub agreement: Option<Agreement>,
     /// Every node that may be quorate with this one obeys its lease, so leases may replace the classic timeouts.
-    pub trusted: bool,
+    pub is_leased: bool,
     /// When a new ring is to apply changed settings.
     pub renew: Timer,
 }
 
 impl Negotiation {
     /// Adds this node, the member at index `at`, to the offer of a commit token's first rotation.
-    pub fn sign(&mut self, token: &mut CommitToken, at: usize, own: Option<FailureConfig>, incarnation: Incarnation) {
+    pub fn sign(
+        &mut self,
+        token: &mut CommitToken,
+        at: usize,
+        own: Option<FailureConfig>,
+        run: Incarnation,
+        extends_quorum: bool,
+    ) {
         (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
         if at == 0 {
             let incarnations = vec![Incarnation::default(); token.addrs.len()];
@@ -66,7 +73,9 @@ impl Negotiation {
         token.lease = token.lease.take().zip(own).map(|(mut offer, own)| {
             offer.timeout_ms = offer.timeout_ms.max(ms(own.timeout));
             offer.stall_limit_ms = offer.stall_limit_ms.max(ms(own.stall_limit));
-            offer.incarnations[at] = incarnation;
+            offer.owed_ms = offer.owed_ms.max(ms(self.owed));
+            offer.extends_quorum |= extends_quorum;
+            offer.incarnations[at] = run;
             offer
         });
     }
@@ -83,16 +92,16 @@ impl Negotiation {
         let owing = token.lease.as_ref().filter(|offer| !offer.extends_quorum);
         // A corrupt value must not suspend quorum for days.
         self.owed = owing.zip(self.terms).map_or(Span::ZERO, |(it, terms)| ms(it.owed_ms).min(terms.longest_promise()));
-        self.trusted &= self.terms.is_some();
+        self.is_leased &= self.terms.is_some();
         // Another member has offered what this node loaded after it had signed.
         if self.reloaded.is_some_and(|own| self.terms == Some(own.into())) {
             self.renew.stop();
         }
     }
 
-    /// This node is alone.
-    pub fn reset(&mut self, own: Option<FailureConfig>) {
-        *self = Negotiation { offered: own, trusted: own.is_some(), ..Negotiation::default() };
+    /// The negotiation of a node that is alone.
+    pub fn alone(own: Option<FailureConfig>) -> Negotiation {
+        Negotiation { offered: own, is_leased: own.is_some(), ..Negotiation::default() }
     }
 
     /// Plans a new ring if the settings would change its terms.

@@ -1,0 +1,234 @@
+//! The way of an agreed ring: its commit token, its first regular token, its installation and its synchronization.
+
+use std::collections::BTreeMap;
+
+use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::TotemConfchg;
+
+use super::cause::Cause;
+use super::negotiation::Negotiation;
+use super::origin::Origin;
+use super::promises::Permit;
+use super::stall::UNCHARGED;
+use super::state::{State, Transition};
+use super::table::Member;
+use super::Membership;
+use crate::output::{LogLevel, Output};
+use crate::ring::env::{log, Call, Env, Outputs};
+use crate::ring::mutation::Mutation;
+use crate::ring::terms::Terms;
+use crate::ring::{notices, number};
+use crate::time::Span;
+use crate::wire::commit::{CommitEntry, CommitToken};
+
+/// corosync passes tokens to itself to form a ring of one, and ignores other nodes meanwhile. Without that time, two
+/// nodes that have marked each other would answer each other's joins with new rings forever.
+const SINGLETON_TIME: Span = Span::from_millis(1);
+
+impl Membership {
+    pub(super) fn next_ring(&self, me: NodeId) -> RingId {
+        RingId { rep: me, seq: self.ring_seq_max + number::STEP }
+    }
+
+    /// Adopts a ring id. It is stored before it is sent, so that no two rings share one.
+    fn adopt(&mut self, ring: RingId, members: &[NodeId], permit: Permit, call: &mut Call<'_>) {
+        assert_eq!(members, permit.members(), "the permit is for another ring");
+        self.monitor.leases.promises.adopt(&permit);
+        self.negotiation.owed = permit.owed();
+        (self.ring, self.ring_seq_max) = (ring, self.ring_seq_max.max(ring.seq));
+        self.round.stop();
+        self.counters.gathered_in_vain = 0;
+        if call.env.rules.on(Mutation::RingSeqStore) {
+            call.outputs.push_back(Output::StoreRingSeq { seq: ring.seq });
+        }
+    }
+
+    pub fn on_commit_token(&mut self, token: CommitToken, call: &mut Call<'_>) -> Option<Transition> {
+        let (me, nodes) = (call.env.me, token.addrs.len());
+        let own = token.addrs.iter().position(|node| *node == me)?;
+        let sorted = token.addrs.is_sorted_by(|one, next| one < next);
+        if !sorted || nodes < 2 || token.addrs[0] != token.ring.rep || token.ring.seq > number::MAX {
+            return None;
+        }
+        // As with joins, a forged token must not exhaust the sequence numbers.
+        let followed = number::follow(self.ring_seq_max, token.ring.seq);
+        if followed < token.ring.seq {
+            self.ring_seq_max = followed;
+            return None;
+        }
+        let complete = self.origin(call).is_complete(&token, own);
+        match &mut self.state {
+            State::Gather if self.round.proposed() == token.addrs && token.ring.seq > self.ring.seq => {
+                let permit = self.permit(&token.addrs, call)?;
+                self.shift_to_commit(token, permit, call)
+            }
+            State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
+                Some(self.shift_to_recovery(token, call))
+            }
+            // A retransmission of the first rotation means that the second was lost, and must be sent again.
+            State::Recovery { started: started @ false, .. }
+                if self.ring.rep == me && token.ring == self.ring && token.token_seq.0 as usize > nodes =>
+            {
+                *started = true;
+                Some(Transition::CreateToken)
+            }
+            // The representative has started over, and its join has overtaken the token that it abandoned.
+            State::Commit(members) | State::Recovery { members, .. }
+                if *members == token.addrs && token.ring.seq > self.ring.seq =>
+            {
+                Some(self.enter_gather(call))
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn shift_to_commit(
+        &mut self,
+        mut token: CommitToken,
+        permit: Permit,
+        call: &mut Call<'_>,
+    ) -> Option<Transition> {
+        let at = token.memb_index as usize;
+        token.addrs.get(at).filter(|node| **node == call.env.me && !call.installing)?;
+        self.origin(call).sign(&mut token, at);
+        self.adopt(token.ring, &token.addrs, permit, call);
+        let extends_quorum = self.rule.extends_quorum(&token.addrs);
+        self.negotiation.sign(&mut token, at, call.env.config.failure, self.exchange.incarnation, extends_quorum);
+        self.monitor.leases.reinstate(&token.addrs, call.env.now);
+        self.counters.committed += 1;
+        self.state = State::Commit(token.addrs.clone());
+        Some(Transition::Commit(token))
+    }
+
+    fn origin(&self, call: &Call<'_>) -> Origin<'_> {
+        Origin { me: call.env.me, members: &self.members, entry: CommitEntry { ring: self.installed, ..call.entry } }
+    }
+
+    fn shift_to_recovery(&mut self, token: CommitToken, call: &Call<'_>) -> Transition {
+        let (transitional, entries) = self.origin(call).transitional(&token);
+        self.counters.recovered += 1;
+        self.negotiation.conclude(&token);
+        self.update_protection();
+        self.state = State::Recovery { members: token.addrs.clone(), transitional, started: false };
+        Transition::Recovery(token, entries)
+    }
+
+    /// The first regular token of a leased ring has arrived.
+    #[cold]
+    pub(super) fn watch(&mut self, env: &Env, outputs: &mut Outputs) {
+        let Some(agreement) = self.negotiation.agreement.take() else { return };
+        if self.monitor.leases.terms.is_none() {
+            self.monitor.stalls.on_progress(env.now);
+        }
+        outputs.push_back(Output::Sentinel(Box::new(agreement.sentinel_orders(env.me, self.exchange.incarnation))));
+        self.admission.merge = None;
+        self.monitor.leases.watch(agreement, env.me, env.now);
+    }
+
+    pub(super) fn install_singleton(&mut self, call: &mut Call<'_>) -> Transition {
+        let me = call.env.me;
+        let leases = &self.monitor.leases;
+        let permit = leases.promises.permit_alone(me, &leases.rivals(me), &self.rule, call.env.now);
+        self.adopt(self.next_ring(me), &[me], permit, call);
+        let transitional = self.members.iter().copied().filter(|node| *node == me).collect();
+        let changes = self.install(vec![me], transitional, call.env, call.outputs);
+        self.look_for_peers(call.env);
+        Transition::Singleton(Box::new(changes))
+    }
+
+    /// Installs the ring whose recovery is complete. Returns the transitional and the regular configuration.
+    pub fn finish_recovery(&mut self, env: &Env, outputs: &mut Outputs) -> [TotemConfchg; 2] {
+        let State::Recovery { members, transitional, .. } = std::mem::replace(&mut self.state, State::Synchronizing)
+        else {
+            unreachable!("recovery ends only in the recovery state");
+        };
+        self.install(members, transitional, env, outputs)
+    }
+
+    /// A node that was away between the two rings is reported as having both left and joined.
+    fn install(
+        &mut self,
+        members: Vec<NodeId>,
+        stayed: Vec<NodeId>,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) -> [TotemConfchg; 2] {
+        let others = |nodes: &[NodeId]| nodes.iter().copied().filter(|node| !stayed.contains(node)).collect::<Vec<_>>();
+        let (ring, left, joined) = (self.ring, others(&self.members), others(&members));
+        let has_same_members = std::mem::replace(&mut self.members, members.clone()) == members;
+        (self.state, self.installed) = (State::Synchronizing, ring);
+        self.settles_by = env.now + if members.len() == 1 { SINGLETON_TIME } else { env.config.token };
+        self.round.close();
+        self.permit.stop();
+        self.install_leases(env, outputs);
+        self.admission.on_install(&members);
+        log(outputs, LogLevel::Notice, notices::formed(ring, &joined, &left));
+        let failed = self.leaves.finish(&left);
+        if failed.is_some() || (left.is_empty() && has_same_members) {
+            self.disruptions.record(&left, &env.config, env.now);
+        }
+        if let Some(line) = failed {
+            log(outputs, LogLevel::Notice, line);
+        }
+        self.counters.rings += 1;
+        [
+            TotemConfchg { transitional: true, ring, members: stayed, left, joined: Vec::new() },
+            TotemConfchg { transitional: false, ring, members, left: Vec::new(), joined },
+        ]
+    }
+
+    /// Applies what the installed ring owes, and ends the leases if it has none.
+    fn install_leases(&mut self, env: &Env, outputs: &mut Outputs) {
+        let (owed, is_alone) = (self.negotiation.owed, self.members.len() == 1);
+        self.monitor.suspension.on_install(owed, env.now);
+        if owed > Span::ZERO && self.rule.quorate_ring.is_some() && self.rule.could_be_quorate(&self.members) {
+            log(outputs, LogLevel::Notice, notices::owed(owed));
+        } else if owed == Span::ZERO && !is_alone {
+            self.monitor.leases.promises.settle();
+        }
+        match is_alone {
+            true => self.negotiation = Negotiation::alone(env.config.failure),
+            false => self.negotiation.is_leased = self.negotiation.terms.is_some(),
+        }
+        self.update_protection();
+        if let (None, Some(watched)) = (self.negotiation.terms, self.monitor.leases.terms) {
+            let former = self.monitor.leases.clear();
+            self.monitor.start_over();
+            self.dismiss(former, watched, env);
+            outputs.push_back(Output::Sentinel(Box::default()));
+        }
+    }
+
+    /// Services are synchronized, so the quorum verdict no longer depends on former members.
+    pub fn on_synchronized(&mut self, env: &Env) {
+        if self.state != State::Synchronizing {
+            return;
+        }
+        self.state = State::Settled;
+        self.monitor.suspension.on_synchronized();
+        self.monitor.leases.forget_borrowed();
+        if let Some(terms) = self.monitor.leases.terms {
+            let former = self.monitor.leases.take_rejected();
+            self.dismiss(former, terms, env);
+        }
+        // Former members may be waiting for the confirmation.
+        self.admission.timer.hasten(env.now);
+    }
+
+    /// Former members become foreign nodes.
+    fn dismiss(&mut self, former: BTreeMap<NodeId, Member>, terms: Terms, env: &Env) {
+        let stall = env.now.since(self.monitor.stalls.progress()) - UNCHARGED;
+        for (node, member) in former {
+            if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
+                continue;
+            }
+            self.admission.poll(node, Some(terms.timeout), env.now);
+            let quarantine = &mut self.admission.quarantine;
+            // A ring without a majority cannot tell whose fault it was.
+            if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {
+                quarantine.charge(node, member.incarnation, stall, env.stall_budget(), env.now);
+            }
+            quarantine.on_removal(node, member.incarnation, env.rules.on(Mutation::ShortProbation));
+        }
+    }
+}

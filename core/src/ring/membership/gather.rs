@@ -1,0 +1,169 @@
+//! The gather state: which ring this node proposes, and when that may be formed.
+
+use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::NodeId;
+
+use super::cause::Cause;
+use super::promises::Permit;
+use super::state::{State, Transition};
+use super::Membership;
+use crate::output::LogLevel;
+use crate::ring::env::{log, send, successor, Call, Env, Outputs, ALL};
+use crate::ring::mutation::Mutation;
+use crate::time::Instant;
+use crate::wire::commit::CommitToken;
+use crate::wire::join::Join;
+use crate::wire::status::Mark;
+
+impl Membership {
+    /// Enters gather, a closed one if possible, and sends the first join.
+    pub(super) fn enter_gather(&mut self, call: &mut Call<'_>) -> Transition {
+        self.shift_to_gather(call);
+        self.announce(call)
+    }
+
+    pub(super) fn announce(&mut self, call: &mut Call<'_>) -> Transition {
+        if (self.propose(call) || !self.round.is_closed()) && self.round.is_change_due(call.env) {
+            self.send_join(call);
+        }
+        self.check_consensus(call).unwrap_or(Transition::Gather)
+    }
+
+    /// Ends the ring or the attempt to form one. A classic gather starts again.
+    pub(super) fn shift_to_gather(&mut self, call: &Call<'_>) {
+        let env @ &Env { me, now, .. } = call.env;
+        self.counters.gathered += 1;
+        self.counters.gathered_in_vain += 1;
+        if let Some(member) = call.stalled {
+            let peers = if member == me { self.view().members.to_vec() } else { vec![member] };
+            self.admission.full_size.extend(peers.into_iter().filter(|node| *node != me));
+        }
+        if let (State::Commit(members), true) = (&self.state, self.is_slow(env)) {
+            // Whichever of them stays outside may have lost the commit token for its size.
+            self.admission.full_size.extend(members);
+        }
+        let before = std::mem::replace(&mut self.state, State::Gather);
+        self.ended = if before.is_operational() { now } else { self.ended };
+        if !self.negotiation.is_leased {
+            self.round.open(&self.members, me);
+        }
+        if before.committed().is_some() || !self.is_closed() {
+            self.abort_merge(env);
+        }
+        self.monitor.leases.promises.abandon();
+        self.negotiation.agreement = None;
+        self.round.begin(env);
+        self.merge_detect.stop();
+    }
+
+    /// Whether the change of the ring has lasted a token timeout, beyond the joins of a large ring.
+    pub(super) fn is_slow(&self, env: &Env) -> bool {
+        !self.is_operational() && env.now.since(self.ended) >= env.gather_patience()
+    }
+
+    /// Declares this node failed and continues alone.
+    pub(super) fn resign(&mut self, text: String, call: &mut Call<'_>) -> Transition {
+        log(call.outputs, LogLevel::Error, text);
+        if self.is_closed() {
+            self.give_up(|_| true, Cause::Resigned, call);
+            return self.enter_gather(call);
+        }
+        self.send_withdrawal(false, call.env.me, call.outputs);
+        self.shift_to_gather(call);
+        self.install_singleton(call)
+    }
+
+    /// Sends a join that lists this node as failed. One that `leaves` lacks it in the other list.
+    pub(super) fn send_withdrawal(&self, leaves: bool, me: NodeId, outputs: &mut Outputs) {
+        let proc = self.members.iter().copied().filter(|node| !leaves || *node != me).collect();
+        send(outputs, ALL, encode(&Join { from: me, leaves, proc, failed: vec![me], ring_seq: self.ring.seq }, None));
+    }
+
+    /// This node and the members that it has not given up, sorted.
+    pub(super) fn remaining(&self, me: NodeId) -> Vec<NodeId> {
+        let mut members = self.monitor.leases.nodes(|member| member.rejected.is_none());
+        members.insert(members.partition_point(|node| *node < me), me);
+        members
+    }
+
+    /// Recomputes the proposal of a closed gather. Returns whether it has become permitted.
+    pub(super) fn propose(&mut self, call: &mut Call<'_>) -> bool {
+        let merged = self.admission.merge.as_ref().map(|merge| merge.members.clone());
+        let members = merged.unwrap_or_else(|| self.remaining(call.env.me));
+        let is_new = self.round.propose(&members) && self.permit(&members, call).is_some();
+        if is_new {
+            self.round.on_permit();
+        }
+        is_new
+    }
+
+    /// Recomputes the proposal, announces a change, and checks for consensus.
+    pub(super) fn review(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+        if self.propose(call) && self.round.is_change_due(call.env) {
+            self.send_join(call);
+        }
+        self.check_consensus(call)
+    }
+
+    /// Joins from all to all are a quadratic cost. The representative's closed join starts the gather, and that of a
+    /// merge's proposer invites the guests. The others go only to the representative, and to their sender's successor in
+    /// case that hears neither.
+    pub(super) fn send_join(&mut self, call: &mut Call<'_>) {
+        let env @ &Env { me, .. } = call.env;
+        let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers) else { return };
+        let is_for_all = !self.round.is_closed() || self.round.is_late(env) || self.admission.is_proposer();
+        let mut audience = if is_for_all || proc[0] == me { vec![ALL] } else { vec![proc[0], successor(&proc, me)] };
+        audience.dedup();
+        let join = Join { from: me, leaves: false, proc, failed, ring_seq: self.ring.seq };
+        let frame = encode(&join, self.mark());
+        audience.into_iter().for_each(|node| send(call.outputs, node, frame.clone()));
+    }
+
+    /// On consensus, the representative creates the commit token.
+    pub(super) fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+        let me = call.env.me;
+        if self.round.awaited(me).next().is_some() && call.env.rules.on(Mutation::Consensus) {
+            return None;
+        }
+        let members = self.round.proposed();
+        let permit = self.permit(&members, call)?;
+        self.admission.on_consensus();
+        if members.first() != Some(&me) {
+            return None;
+        }
+        if members.len() == 1 {
+            return Some(self.install_singleton(call));
+        }
+        self.shift_to_commit(CommitToken::new(self.next_ring(me), members, self.round.is_closed()), permit, call)
+    }
+
+    pub(super) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
+        let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
+        let promises = &self.monitor.leases.promises;
+        let is_merge = self.is_closed() && members.iter().any(|node| self.members.binary_search(node).is_err());
+        match is_merge && self.rule.lacks_quorum() {
+            true => promises.permit_merge(members, &self.rule, now),
+            false => promises.permit(members, &self.monitor.leases.rivals(env.me), &self.rule, now),
+        }
+    }
+
+    /// Permits a ring of these sorted members. If promises forbid it, this node stops renewing them, and a review
+    /// follows when they have expired.
+    pub(super) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
+        let permit = self.ask_permit(members, call.env);
+        if let Err(from) = permit {
+            self.permit.set(from);
+            self.give_up(|node| !members.contains(&node), Cause::Omitted, call);
+        }
+        permit.ok()
+    }
+}
+
+/// A join, which ends with its sender's mark if that has one.
+fn encode(join: &Join, mark: Option<Mark>) -> Bytes {
+    let mut frame = Vec::new();
+    join.encode(Order::NATIVE, &mut frame);
+    mark.inspect(|mark| mark.encode(&mut frame));
+    frame.into()
+}

@@ -1,0 +1,76 @@
+//! What the membership protocol tells the rest of the node and its operator.
+
+use evensong_proto::ids::NodeId;
+
+use super::state::State;
+use super::Membership;
+use crate::config::Inherited;
+use crate::health::{Disruptions, Fault, Standing};
+use crate::ring::terms::Terms;
+use crate::stats::RingCounters;
+use crate::time::{Instant, Span};
+
+impl Membership {
+    /// The terms of the ring in recovery or operation, if it is leased.
+    pub fn terms(&self) -> Option<Terms> {
+        self.negotiation.terms
+    }
+
+    /// Whether this node must tell its clients that it is not quorate.
+    #[inline]
+    pub fn suspends_quorum(&self) -> bool {
+        self.monitor.suspension.is_active()
+    }
+
+    /// What a daemon inherits that replaces this one at `now`.
+    pub fn bequest(&self, now: Instant) -> Inherited {
+        self.monitor.leases.promises.bequest(now)
+    }
+
+    /// Whether at least two other members of a leased ring have a majority without this node.
+    pub fn is_spare(&self, me: NodeId) -> bool {
+        let others = self.members.iter().copied().filter(|node| *node != me);
+        self.is_closed() && self.members.len() > 2 && self.rule.is_majority(others)
+    }
+
+    /// The higher `config_version` of the first ring that this node has tried to join.
+    #[inline]
+    pub fn newer_config(&self) -> Option<u64> {
+        self.admission.newer_config
+    }
+
+    /// The members that keep the ring from running, or why no ring is installed.
+    pub fn fault(&self, me: NodeId, now: Instant) -> Option<Fault> {
+        let unresponsive = self.monitor.leases.unresponsive(now);
+        match &self.state {
+            _ if self.is_closed() && !unresponsive.is_empty() => Some(Fault::Unresponsive(unresponsive)),
+            State::Gather => Some(Fault::NoConsensus(self.round.awaited(me).collect())),
+            State::Commit(members) | State::Recovery { members, .. } => Some(Fault::NotInstalled(members.clone())),
+            State::Synchronizing | State::Settled | State::Idle | State::Left => None,
+        }
+    }
+
+    /// Why running nodes are not admitted.
+    pub fn exclusion(&self, now: Instant) -> Option<Fault> {
+        self.admission.exclusion(now)
+    }
+
+    /// The nodes with recent stalls or on probation.
+    pub fn standings(&self, now: Instant) -> Vec<Standing> {
+        let charged = self.monitor.leases.active().filter_map(|(node, _)| {
+            let (stalls, stalled) = self.admission.quarantine.charges(node, now);
+            (stalls > 0).then_some(Standing { node, stalls, stalled, probation: Span(0) })
+        });
+        let waiting = self.admission.on_probation(now).into_iter().filter(|_| self.admission.is_protected);
+        charged.chain(waiting.map(|(node, probation)| Standing { node, probation, ..Standing::default() })).collect()
+    }
+
+    #[inline]
+    pub fn disruptions(&self) -> &Disruptions {
+        &self.disruptions
+    }
+
+    pub fn counters(&self) -> RingCounters {
+        self.counters
+    }
+}

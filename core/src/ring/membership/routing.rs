@@ -1,0 +1,238 @@
+//! Joins, merge-detects and the multicasts of other rings: which gather they belong to, if any.
+//!
+//! Only a classic daemon, or a member that has met one, opens the classic gather on a leased ring. The frames of any other
+//! foreign node just start the exchange of statuses that leads to its admission.
+
+use bytes::Bytes;
+use evensong_proto::cursor::Order;
+use evensong_proto::ids::{NodeId, RingId};
+
+use super::cause::Cause;
+use super::classic::News;
+use super::state::{Demand, State, Transition};
+use super::table::Member;
+use super::Membership;
+use crate::ring::env::{send, Call, Env, ALL};
+use crate::ring::mutation::Mutation;
+use crate::ring::number;
+use crate::wire::frame;
+use crate::wire::join::Join;
+use crate::wire::status::{flag, Mark};
+
+/// What the sender of a join is to this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sender {
+    /// A member, whose join was sent on the watched ring or later.
+    Member,
+    /// A member that is rejected, or whose join is older.
+    Outdated,
+    /// Part of the merged ring that is being formed.
+    Guest,
+    /// It has a member's id, but has restarted or moved on. Status frames will prove that.
+    Former,
+    Foreign,
+}
+
+impl Membership {
+    /// The end of this node's joins and merge-detects.
+    pub(super) fn mark(&self) -> Option<Mark> {
+        let flags = if self.is_closed() && self.state == State::Gather { flag::CLOSED } else { 0 };
+        let mark = Mark { flags, incarnation: self.exchange.incarnation, ring_seq: self.confirmed().seq };
+        self.negotiation.is_leased.then_some(mark)
+    }
+
+    /// Takes a join or leave message.
+    pub fn on_join(&mut self, frame: &[u8], order: Order, call: &mut Call<'_>) -> Option<Transition> {
+        let me = call.env.me;
+        let Ok(join) = Join::decode(frame, order) else {
+            self.counters.bad_frames += 1;
+            return None;
+        };
+        if join.from == me || join.from == NodeId(0) || join.ring_seq > number::MAX {
+            return None;
+        }
+        if join.leaves && join.ring_seq >= self.installed.seq && self.members.contains(&join.from) {
+            call.outputs.push_back(self.leaves.record(join.from).into());
+        }
+        let mark = frame.get(join.size()..).and_then(Mark::decode);
+        let demand = join.leaves.then(|| self.on_leave(&join, call)).flatten();
+        if join.leaves && self.is_closed() {
+            return self.on_demand(demand?, call);
+        }
+        if call.resumed && demand != Some(Demand::Gather) {
+            return None;
+        }
+        self.ring_seq_max = number::follow(self.ring_seq_max, join.ring_seq);
+        match self.negotiation.is_leased {
+            true => self.route_join(join, mark, call),
+            false => self.on_classic_join(join, call),
+        }
+    }
+
+    /// Takes a leave message. The leave of an earlier run has a lower ring number.
+    fn on_leave(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Demand> {
+        if join.ring_seq >= self.monitor.leases.ring.seq {
+            self.monitor.reject(join.from, Cause::Left, call.env.now, call.outputs);
+        }
+        self.report_news(call).or(Some(Demand::Review))
+    }
+
+    fn sender(&self, join: &Join, mark: Option<Mark>) -> Sender {
+        let is_run = |member: &Member| {
+            mark.is_none_or(|it| it.incarnation == member.incarnation && it.ring_seq <= self.ring.seq)
+        };
+        match self.monitor.leases.get(join.from) {
+            Some(member) if !is_run(member) => Sender::Former,
+            Some(member) if member.rejected.is_none() && join.ring_seq >= self.confirmed().seq => Sender::Member,
+            Some(_) => Sender::Outdated,
+            None if self.admission.is_merging(join.from) => Sender::Guest,
+            None => Sender::Foreign,
+        }
+    }
+
+    /// Takes a join on a leased ring.
+    fn route_join(&mut self, join: Join, mark: Option<Mark>, call: &mut Call<'_>) -> Option<Transition> {
+        let (sender, closed) = (self.sender(&join, mark), mark.filter(|mark| mark.has(flag::CLOSED)));
+        self.admission.on_mark(join.from, mark, call.env.now);
+        if sender == Sender::Foreign && closed.is_some() && self.accept_invitation(&join, call) {
+            return self.on_closed_join(join, call);
+        }
+        match (sender, closed) {
+            (Sender::Member | Sender::Outdated, _) | (_, None) if !self.is_closed() => self.on_classic_join(join, call),
+            (Sender::Member, None) => self.on_classic_join(join, call),
+            (Sender::Member | Sender::Guest, Some(mark)) => {
+                self.on_proposal(&join, mark, call);
+                self.on_closed_join(join, call)
+            }
+            (Sender::Outdated | Sender::Guest, _) => None,
+            (Sender::Foreign, _) if mark.is_none() && self.is_operational() => self.on_classic_join(join, call),
+            _ => {
+                mark.inspect(|_| self.probe(join.from, call));
+                None
+            }
+        }
+    }
+
+    fn on_closed_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
+        let ends = match &self.state {
+            State::Gather if self.round.is_closed() => {
+                self.round.count(join);
+                return self.review(call);
+            }
+            // Its sender will not accept the commit token.
+            State::Commit(members) if *members != join.proc => members.contains(&join.from),
+            State::Commit(members) | State::Recovery { members, .. } => {
+                join.ring_seq >= self.ring.seq && members.contains(&join.from)
+            }
+            _ => true,
+        };
+        ends.then(|| {
+            self.shift_to_gather(call);
+            self.round.count(join);
+            self.announce(call)
+        })
+    }
+
+    fn on_classic_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
+        let (me, is_current) = (call.env.me, join.ring_seq >= self.ring.seq);
+        let is_heeded = match &self.state {
+            State::Gather => true,
+            State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
+            _ if join.failed.contains(&me) => false,
+            _ if self.members.contains(&join.from) => is_current,
+            _ => !join.withdraws() && !self.is_settling(call),
+        };
+        if !is_heeded {
+            return None;
+        }
+        let was_running = self.state == State::Gather && !self.round.is_closed();
+        let news = self.round.open(&self.members, me).merge(&join, me, &self.members);
+        let restarts = !was_running || news == News::Growth;
+        if restarts || news == News::Disagreement && !call.env.rules.on(Mutation::CalmGather) {
+            self.shift_to_gather(call);
+        }
+        self.round.count(join);
+        if restarts {
+            return Some(self.announce(call));
+        }
+        self.check_consensus(call)
+    }
+
+    /// Whether other members may still be in recovery. Foreign nodes repeat their messages, so they can wait.
+    fn is_settling(&self, call: &Call<'_>) -> bool {
+        let is_young = self.members.len() == 1 || call.syncing && call.env.rules.on(Mutation::CalmGather);
+        is_young && call.env.now < self.settles_by
+    }
+
+    /// Takes a multicast of a ring for which [`Membership::accepts_frames`] is false. A classic daemon answers this node's
+    /// own traffic with a join, so a leased ring need not react to it.
+    pub fn on_foreign_frame(&mut self, from: NodeId, ring: RingId, call: &mut Call<'_>) -> Option<Transition> {
+        self.counters.foreign += u64::from(self.is_operational() || self.state == State::Gather);
+        (!self.is_stale(from, ring, call.env)).then(|| self.on_foreign_node(from, false, call))?
+    }
+
+    pub fn on_merge_detect(&mut self, frame: &[u8], order: Order, call: &mut Call<'_>) -> Option<Transition> {
+        let Ok((from, ring)) = frame::decode_merge_detect(frame, order) else {
+            self.counters.bad_frames += 1;
+            return None;
+        };
+        if ring == self.ring || from == call.env.me || self.is_stale(from, ring, call.env) {
+            return None;
+        }
+        let mark = frame.get(frame::MERGE_DETECT..).and_then(Mark::decode);
+        self.admission.on_mark(from, mark, call.env.now);
+        let may_open = !self.round.is_closed() || !self.watches(from) && self.is_operational();
+        self.on_foreign_node(from, mark.is_none() && may_open, call)
+    }
+
+    /// Whether a member's frame was in flight when this ring formed.
+    fn is_stale(&self, from: NodeId, ring: RingId, env: &Env) -> bool {
+        self.members.contains(&from) && ring.seq < self.ring.seq && env.rules.on(Mutation::CalmGather)
+    }
+
+    /// A node of another ring is probed, unless it or this node `is_classic`. Then it takes part in the next gather.
+    fn on_foreign_node(&mut self, node: NodeId, is_classic: bool, call: &mut Call<'_>) -> Option<Transition> {
+        if self.negotiation.is_leased && !is_classic {
+            self.probe(node, call);
+            return None;
+        }
+        let is_gathering = self.state == State::Gather;
+        if !is_gathering && (!self.is_operational() || self.is_settling(call)) {
+            return None;
+        }
+        (self.round.open(&self.members, call.env.me).add(node) || !is_gathering).then(|| {
+            self.shift_to_gather(call);
+            self.announce(call)
+        })
+    }
+
+    pub(super) fn send_merge_detect(&mut self, call: &mut Call<'_>) {
+        let (mut frame, mark) = (frame::merge_detect(call.env.me, self.ring), self.mark());
+        mark.inspect(|mark| mark.encode(&mut frame));
+        let frame = Bytes::from(frame);
+        match call.env.absent(&self.members).filter(|absent| mark.is_some() && absent.len() < self.members.len()) {
+            Some(absent) => absent.into_iter().for_each(|node| send(call.outputs, node, frame.clone())),
+            None => send(call.outputs, ALL, frame),
+        }
+    }
+
+    /// The representative sends merge-detects while the ring multicasts nothing else, unless every node is a member.
+    pub fn set_idle(&mut self, idle: bool, env: &Env) {
+        if !idle {
+            self.merge_detect.stop();
+        } else if self.ring.rep == env.me
+            && self.is_operational()
+            && !self.merge_detect.is_running()
+            && env.listed.as_ref() != Some(&self.members)
+        {
+            self.merge_detect.set(env.now.after(env.merge_interval(self.members.len())));
+        }
+    }
+
+    /// A ring of one has no token visits, and is idle for as long as peers are configured.
+    pub fn look_for_peers(&mut self, env: &Env) {
+        if env.has_peers && self.is_singleton() {
+            self.set_idle(true, env);
+        }
+    }
+}

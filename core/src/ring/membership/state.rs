@@ -1,0 +1,73 @@
+//! The state of the membership protocol, and the requests that change it.
+
+use evensong_proto::ids::NodeId;
+use evensong_proto::TotemConfchg;
+
+use crate::wire::commit::{CommitEntry, CommitToken};
+
+/// The states of Totem. Its operational state has two parts.
+#[derive(Debug, PartialEq, Eq)]
+pub enum State {
+    Idle,
+    Gather,
+    Commit(Vec<NodeId>),
+    /// `transitional`: the members that come from this node's old ring. `started`: the regular token was created.
+    Recovery {
+        members: Vec<NodeId>,
+        transitional: Vec<NodeId>,
+        started: bool,
+    },
+    /// The ring is installed, but its services may still have the quorum verdict of the previous one.
+    Synchronizing,
+    Settled,
+    Left,
+}
+
+impl State {
+    #[inline]
+    pub fn is_operational(&self) -> bool {
+        matches!(self, State::Synchronizing | State::Settled)
+    }
+
+    /// The members of the ring that this node has committed to and not installed.
+    pub fn committed(&self) -> Option<&[NodeId]> {
+        match self {
+            State::Commit(members) | State::Recovery { members, .. } => Some(members),
+            _ => None,
+        }
+    }
+}
+
+/// What leases or admission require of the state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Demand {
+    /// Leave the current ring or attempt, if any, and propose the next ring.
+    Gather,
+    /// Give up the members that have not agreed to that proposal.
+    Refuse,
+    /// Install a ring of one now.
+    Singleton,
+    /// A proposal that had to wait may be permitted now.
+    Review,
+    /// A late member has answered.
+    RetransmitToken,
+}
+
+/// A state change that the other parts of the ring must follow.
+#[derive(Debug)]
+pub enum Transition {
+    /// The current ring, or the attempt to form one, has ended.
+    Gather,
+    /// This node has agreed to a new ring. The token must be forwarded.
+    Commit(CommitToken),
+    /// The token must be forwarded again. The entries are those of the transitional members.
+    Recovery(CommitToken, Vec<CommitEntry>),
+    /// The representative must create the regular token.
+    CreateToken,
+    /// A ring of one was installed, with these transitional and regular configurations.
+    Singleton(Box<[TotemConfchg; 2]>),
+    /// The ring continues, and its token gets another timeout.
+    AwaitToken,
+    /// The ring continues, and the last token is to be retransmitted soon.
+    RetransmitToken,
+}
