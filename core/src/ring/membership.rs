@@ -12,23 +12,26 @@
 //! | `Monitor` | which members to give up, from `Leases`, their `Responses` and the functions of `verdict` |
 //! | `Promises` | whether a ring is safe; it alone issues a `Permit` |
 //! | `Suspension` | when clients are told that this node is not quorate |
-//! | `Admission` | which foreign nodes may join, after their `Quarantine` |
+//! | `Peers` | which foreign nodes may join, from the `Candidacy` and the stall `Budget` of each |
+//! | `Admission` | when a merge has failed |
 //!
 //! Its own methods are in `gather`, `commit`, `routing`, `statuses`, `merging` and `report`.
 
 mod admission;
+mod budget;
+mod candidacy;
 mod cause;
-mod classic;
 mod commit;
 mod exchange;
 mod gather;
+mod lists;
 mod merging;
 mod monitor;
 mod negotiation;
 mod origin;
 mod pacer;
+mod peers;
 mod promises;
-mod quarantine;
 mod report;
 mod responses;
 mod round;
@@ -43,12 +46,14 @@ mod visits;
 
 use evensong_proto::ids::{NodeId, RingId};
 
-use self::admission::Admission;
+use self::candidacy::PERIOD;
 use self::cause::Cause;
 use self::exchange::Exchange;
+use self::merging::Admission;
 use self::monitor::Monitor;
 pub use self::monitor::SyncWait;
 use self::negotiation::Negotiation;
+use self::peers::Peers;
 use self::round::Round;
 pub use self::state::Transition;
 use self::state::{Demand, State};
@@ -84,6 +89,7 @@ pub struct Membership {
     rule: QuorumRule,
     round: Round,
     negotiation: Negotiation,
+    peers: Peers,
     exchange: Exchange,
     monitor: Monitor,
     admission: Admission,
@@ -113,6 +119,7 @@ impl Membership {
             rule: QuorumRule::default(),
             round: Round::new(seed),
             negotiation: Negotiation::alone(config.ring_timers().failure),
+            peers: Peers::default(),
             exchange: Exchange::new(config.seed),
             monitor: Monitor::new(seed),
             admission: Admission::default(),
@@ -230,7 +237,7 @@ impl Membership {
     fn update_protection(&mut self) {
         let is_majority = self.members.len() > 1 && self.rule.is_majority(self.members.iter().copied());
         self.admission.is_protected = self.negotiation.is_leased && is_majority;
-        self.admission.is_strict = self.admission.is_protected && !self.rule.lacks_quorum();
+        self.peers.is_strict = self.admission.is_protected && !self.rule.lacks_quorum();
     }
 
     /// Takes the state of the service synchronization.
@@ -268,11 +275,17 @@ impl Membership {
             Suspicion::TokenTimeout => "token timeout",
             Suspicion::HeartbeatTimeout => "heartbeat timeout",
             Suspicion::FailedToReceive { rotations } => {
-                return Some(
-                    self.resign(notices::failed_to_receive(self.ring, call.entry.aru.next(), rotations), call),
+                log(
+                    call.outputs,
+                    LogLevel::Error,
+                    notices::failed_to_receive(self.ring, call.entry.aru.next(), rotations),
                 );
+                return Some(self.resign(call));
             }
-            Suspicion::FailedToSend => return Some(self.resign(notices::FAILED_TO_SEND.to_owned(), call)),
+            Suspicion::FailedToSend => {
+                log(call.outputs, LogLevel::Error, notices::FAILED_TO_SEND.to_owned());
+                return Some(self.resign(call));
+            }
             // That member removes itself.
             Suspicion::Stalled(_) => return None,
         };
@@ -291,7 +304,7 @@ impl Membership {
 
     fn on_demand(&mut self, demand: Demand, call: &mut Call<'_>) -> Option<Transition> {
         let gathering = self.state == State::Gather;
-        let ends_ring = self.is_operational() && matches!(demand, Demand::Gather | Demand::Singleton);
+        let ends_ring = self.is_operational() && matches!(demand, Demand::Gather | Demand::Resign);
         self.counters.token_lost += u64::from(ends_ring && self.monitor.leases.has_failed(&self.members));
         match demand {
             Demand::Gather | Demand::Review if gathering => self.review(call),
@@ -302,10 +315,7 @@ impl Membership {
                 let demand = self.give_up(|node| refused.contains(&node), Cause::Omitted, call)?;
                 self.on_demand(demand, call)
             }
-            Demand::Singleton => {
-                self.shift_to_gather(call);
-                Some(self.install_singleton(call))
-            }
+            Demand::Resign => Some(self.resign(call)),
             Demand::RetransmitToken => (!gathering).then_some(Transition::RetransmitToken),
         }
     }
@@ -349,7 +359,7 @@ impl Membership {
         } else if self.monitor.suspension.expire(due) || !self.negotiation.renew.expire(due) {
             None
         } else if !self.is_operational() {
-            self.negotiation.renew.set(call.env.now.after(admission::PERIOD));
+            self.negotiation.renew.set(call.env.now.after(PERIOD));
             None
         } else {
             Some(Demand::Gather)
@@ -357,8 +367,12 @@ impl Membership {
     }
 
     fn notice_pause(&mut self, now: Instant) {
-        self.monitor.notice_pause(&self.exchange, now);
-        self.admission.notice_pause(now);
+        self.monitor.notice_pause(&self.peers, now);
+        // A pause of this node breaks no contact, or a member that pauses often would keep every candidate out.
+        if let Some(pause) = self.admission.timer.deadline().map(|due| now.since(due)).filter(|it| *it > PERIOD / 4) {
+            self.admission.timer.set(now);
+            self.peers.iter_mut().for_each(|(_, peer)| peer.candidacy.excuse(pause, now));
+        }
     }
 
     /// Asserts the invariants.

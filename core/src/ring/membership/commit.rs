@@ -9,7 +9,7 @@ use super::cause::Cause;
 use super::negotiation::Negotiation;
 use super::origin::Origin;
 use super::promises::Permit;
-use super::stall::UNCHARGED;
+use super::stall::{StallClock, UNCHARGED};
 use super::state::{State, Transition};
 use super::table::Member;
 use super::Membership;
@@ -118,17 +118,16 @@ impl Membership {
     pub(super) fn watch(&mut self, env: &Env, outputs: &mut Outputs) {
         let Some(agreement) = self.negotiation.agreement.take() else { return };
         if self.monitor.leases.terms.is_none() {
-            self.monitor.stalls.on_progress(env.now);
+            self.monitor.stalls = StallClock::new(env.now);
         }
         outputs.push_back(Output::Sentinel(Box::new(agreement.sentinel_orders(env.me, self.exchange.incarnation))));
         self.admission.merge = None;
+        agreement.members.iter().for_each(|(node, run)| _ = self.peers.meet(*node, Some(*run)));
         self.monitor.leases.watch(agreement, env.me, env.now);
     }
 
-    pub(super) fn install_singleton(&mut self, call: &mut Call<'_>) -> Transition {
+    pub(super) fn install_singleton(&mut self, permit: Permit, call: &mut Call<'_>) -> Transition {
         let me = call.env.me;
-        let leases = &self.monitor.leases;
-        let permit = leases.promises.permit_alone(me, &leases.rivals(me), &self.rule, call.env.now);
         self.adopt(self.next_ring(me), &[me], permit, call);
         let transitional = self.members.iter().copied().filter(|node| *node == me).collect();
         let changes = self.install(vec![me], transitional, call.env, call.outputs);
@@ -158,10 +157,11 @@ impl Membership {
         let has_same_members = std::mem::replace(&mut self.members, members.clone()) == members;
         (self.state, self.installed) = (State::Synchronizing, ring);
         self.settles_by = env.now + if members.len() == 1 { SINGLETON_TIME } else { env.config.token };
-        self.round.close();
+        self.round.finish();
         self.permit.stop();
         self.install_leases(env, outputs);
         self.admission.on_install(&members);
+        self.peers.on_install(&members);
         log(outputs, LogLevel::Notice, notices::formed(ring, &joined, &left));
         let failed = self.leaves.finish(&left);
         if failed.is_some() || (left.is_empty() && has_same_members) {
@@ -193,7 +193,6 @@ impl Membership {
         self.update_protection();
         if let (None, Some(watched)) = (self.negotiation.terms, self.monitor.leases.terms) {
             let former = self.monitor.leases.clear();
-            self.monitor.start_over();
             self.dismiss(former, watched, env);
             outputs.push_back(Output::Sentinel(Box::default()));
         }
@@ -222,13 +221,13 @@ impl Membership {
             if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
                 continue;
             }
-            self.admission.poll(node, Some(terms.timeout), env.now);
-            let quarantine = &mut self.admission.quarantine;
+            self.poll(node, terms.timeout, env.now);
+            let budget = &mut self.peers.meet(node, Some(member.incarnation)).budget;
             // A ring without a majority cannot tell whose fault it was.
             if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {
-                quarantine.charge(node, member.incarnation, stall, env.stall_budget(), env.now);
+                budget.charge(stall, env.stall_budget(), env.now);
             }
-            quarantine.on_removal(node, member.incarnation, env.rules.on(Mutation::ShortProbation));
+            budget.on_removal(env.rules.on(Mutation::ShortProbation));
         }
     }
 }

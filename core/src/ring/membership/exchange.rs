@@ -4,10 +4,6 @@
 //! echoes a stamp of its addressee that is recent or whose promise still holds. Only fresh frames are signs of life, so a
 //! replayed or forged one is none.
 
-use std::collections::BTreeMap;
-
-use evensong_proto::ids::{NodeId, NODES_MAX};
-
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::wire::status::{Incarnation, Status};
@@ -69,51 +65,32 @@ fn echo_age(terms: Option<Terms>) -> Span {
     terms.map_or(ECHO_AGE_MIN, |terms| terms.timeout.max(ECHO_AGE_MIN))
 }
 
-/// The exchanges with all nodes.
+/// This node's side of all exchanges.
 #[derive(Debug)]
 pub struct Exchange {
     pub incarnation: Incarnation,
     offset: u64,
     last_stamp: u64,
-    contacts: BTreeMap<NodeId, Contact>,
 }
 
 impl Exchange {
     /// `seed` must differ between runs of the daemon.
     pub fn new(seed: u64) -> Exchange {
         let offset = (seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 2) + 1;
-        Exchange {
-            incarnation: Incarnation((seed ^ seed >> 32) as u32),
-            offset,
-            last_stamp: 0,
-            contacts: BTreeMap::new(),
-        }
+        Exchange { incarnation: Incarnation((seed ^ seed >> 32) as u32), offset, last_stamp: 0 }
     }
 
-    pub fn contact(&self, node: NodeId) -> Contact {
-        self.contacts.get(&node).copied().unwrap_or_default()
-    }
-
-    /// Makes room by dropping the contact that has been silent longest.
-    fn entry(&mut self, node: NodeId) -> &mut Contact {
-        if self.contacts.len() >= 2 * NODES_MAX && !self.contacts.contains_key(&node) {
-            let oldest = self.contacts.iter().min_by_key(|(_, contact)| contact.heard).map(|(node, _)| *node);
-            self.contacts.remove(&oldest.unwrap_or(node));
-        }
-        self.contacts.entry(node).or_default()
-    }
-
-    /// The stamp of a status for `to`.
-    pub fn stamp(&mut self, to: NodeId, now: Instant) -> u64 {
-        self.entry(to).sent = Some(now);
+    /// The stamp of a status.
+    pub fn stamp(&mut self, to: &mut Contact, now: Instant) -> u64 {
+        to.sent = Some(now);
         self.last_stamp = self.offset.saturating_add(now.0).max(self.last_stamp + 1);
         self.last_stamp
     }
 
     /// Takes a status under the `terms` of the watched ring.
     pub fn receive(
-        &mut self,
-        from: NodeId,
+        &self,
+        contact: &mut Contact,
         run: Incarnation,
         status: &Status,
         terms: Option<Terms>,
@@ -121,7 +98,6 @@ impl Exchange {
     ) -> Receipt {
         let (max_age, longest_promise) = (echo_age(terms), terms.map_or(Span(0), Terms::longest_promise));
         let sent = (self.offset..=self.last_stamp).contains(&status.echo).then(|| Instant(status.echo - self.offset));
-        let contact = self.entry(from);
         let same_run = contact.heard.is_some() && contact.incarnation == run;
         if status.stamp == contact.echo.stamp || same_run && status.stamp <= contact.newest {
             return Receipt::Duplicate;

@@ -5,11 +5,11 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
 use super::cause::Cause;
+use super::lists::Lists;
 use super::promises::Permit;
 use super::state::{State, Transition};
 use super::Membership;
-use crate::output::LogLevel;
-use crate::ring::env::{log, send, successor, Call, Env, Outputs, ALL};
+use crate::ring::env::{send, successor, Call, Env, Outputs, ALL};
 use crate::ring::mutation::Mutation;
 use crate::time::Instant;
 use crate::wire::commit::CommitToken;
@@ -36,12 +36,11 @@ impl Membership {
         self.counters.gathered += 1;
         self.counters.gathered_in_vain += 1;
         if let Some(member) = call.stalled {
-            let peers = if member == me { self.view().members.to_vec() } else { vec![member] };
-            self.admission.full_size.extend(peers.into_iter().filter(|node| *node != me));
+            self.peers.suspect_paths(&if member == me { self.view().members.to_vec() } else { vec![member] });
         }
         if let (State::Commit(members), true) = (&self.state, self.is_slow(env)) {
             // Whichever of them stays outside may have lost the commit token for its size.
-            self.admission.full_size.extend(members);
+            self.peers.suspect_paths(members);
         }
         let before = std::mem::replace(&mut self.state, State::Gather);
         self.ended = if before.is_operational() { now } else { self.ended };
@@ -62,16 +61,16 @@ impl Membership {
         !self.is_operational() && env.now.since(self.ended) >= env.gather_patience()
     }
 
-    /// Declares this node failed and continues alone.
-    pub(super) fn resign(&mut self, text: String, call: &mut Call<'_>) -> Transition {
-        log(call.outputs, LogLevel::Error, text);
-        if self.is_closed() {
-            self.give_up(|_| true, Cause::Resigned, call);
-            return self.enter_gather(call);
+    /// Gives up all members, and forms a ring of one.
+    pub(super) fn resign(&mut self, call: &mut Call<'_>) -> Transition {
+        let me = call.env.me;
+        self.give_up(|_| true, Cause::Resigned, call);
+        if !self.is_closed() {
+            self.send_withdrawal(false, me, call.outputs);
+            let lists = self.round.open(&self.members, me);
+            lists.fail(&Vec::from_iter(lists.proposed().filter(|node| *node != me)));
         }
-        self.send_withdrawal(false, call.env.me, call.outputs);
-        self.shift_to_gather(call);
-        self.install_singleton(call)
+        self.enter_gather(call)
     }
 
     /// Sends a join that lists this node as failed. One that `leaves` lacks it in the other list.
@@ -111,8 +110,10 @@ impl Membership {
     /// case that hears neither.
     pub(super) fn send_join(&mut self, call: &mut Call<'_>) {
         let env @ &Env { me, .. } = call.env;
-        let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers) else { return };
-        let is_for_all = !self.round.is_closed() || self.round.is_late(env) || self.admission.is_proposer();
+        let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers).map(Lists::into_parts) else {
+            return;
+        };
+        let is_for_all = self.round.is_public(env) || self.admission.is_proposer();
         let mut audience = if is_for_all || proc[0] == me { vec![ALL] } else { vec![proc[0], successor(&proc, me)] };
         audience.dedup();
         let join = Join { from: me, leaves: false, proc, failed, ring_seq: self.ring.seq };
@@ -133,19 +134,16 @@ impl Membership {
             return None;
         }
         if members.len() == 1 {
-            return Some(self.install_singleton(call));
+            return Some(self.install_singleton(permit, call));
         }
         self.shift_to_commit(CommitToken::new(self.next_ring(me), members, self.round.is_closed()), permit, call)
     }
 
     pub(super) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
         let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
-        let promises = &self.monitor.leases.promises;
-        let is_merge = self.is_closed() && members.iter().any(|node| self.members.binary_search(node).is_err());
-        match is_merge && self.rule.lacks_quorum() {
-            true => promises.permit_merge(members, &self.rule, now),
-            false => promises.permit(members, &self.monitor.leases.rivals(env.me), &self.rule, now),
-        }
+        let has_guests = members.iter().any(|node| self.members.binary_search(node).is_err());
+        let (leases, is_merge) = (&self.monitor.leases, self.is_closed() && has_guests);
+        leases.promises.permit(members, &leases.rivals(env.me), is_merge, &self.rule, now)
     }
 
     /// Permits a ring of these sorted members. If promises forbid it, this node stops renewing them, and a review

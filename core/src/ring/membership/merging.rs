@@ -1,16 +1,16 @@
-//! Merges, as a host and as a candidate. `Admission` keeps the evidence.
-
-use std::collections::BTreeSet;
+//! Merges, as a host and as a candidate. `admission` explains the check that precedes them.
 
 use evensong_proto::ids::NodeId;
 
-use super::admission::Rank;
+use super::candidacy::{Rank, GAP, INTEREST, PATIENCE, PERIOD};
 use super::cause::Cause;
 use super::state::{Demand, State};
 use super::Membership;
+use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
 use crate::ring::notices;
+use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Incarnation, Mark, Status};
@@ -19,6 +19,55 @@ use crate::wire::status::{flag, Incarnation, Mark, Status};
 const MERGE_PATIENCE: Span = Span::from_millis(1200);
 /// A candidate's promise to its hosts. It must run out within that time if the candidate chooses between them.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
+/// A guest has one of these flags while it wants to join, and while it follows the invitation.
+const WILLING: u16 = flag::ACCEPTED | flag::READY;
+
+/// A merged ring that is being formed.
+#[derive(Debug)]
+pub struct Merge {
+    /// Sorted.
+    pub members: Vec<NodeId>,
+    began: Instant,
+    is_proposer: bool,
+    /// By then all must have agreed, as the proposer sees it. The others wait for longer.
+    deadline: Option<Instant>,
+}
+
+/// This node's part in admission, on both sides of the check.
+#[derive(Debug, Default)]
+pub struct Admission {
+    pub merge: Option<Merge>,
+    /// The next period of status requests to foreign nodes.
+    pub timer: Timer,
+    /// This node's ring is a leased majority.
+    pub is_protected: bool,
+    /// This node was a guest of the last merge that began since its ring was installed.
+    pub is_guest: bool,
+    /// It has been on a ring with others.
+    has_merged: bool,
+    /// A higher `config_version` of the first ring that it tried to join.
+    pub newer_config: Option<u64>,
+}
+
+impl Admission {
+    /// Whether a merged ring with this node is being formed.
+    pub fn is_merging(&self, node: NodeId) -> bool {
+        self.merge.as_ref().is_some_and(|merge| merge.members.contains(&node))
+    }
+
+    pub fn is_proposer(&self) -> bool {
+        self.merge.as_ref().is_some_and(|merge| merge.is_proposer)
+    }
+
+    /// All proposed members agree. The commit token may take long to come.
+    pub fn on_consensus(&mut self) {
+        self.merge.iter_mut().for_each(|merge| merge.deadline = None);
+    }
+
+    pub fn on_install(&mut self, members: &[NodeId]) {
+        (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
+    }
+}
 
 impl Membership {
     /// The flags that rank this node's ring.
@@ -44,31 +93,60 @@ impl Membership {
             return None;
         }
         let is_apart = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
-        call.outputs.extend(self.admission.compare_config(from, &status, env.config_version));
+        self.compare_config(from, &status, call);
         if status.flags & flag::PROTECTED != 0 && answers {
             self.vouch_for(from, now);
         }
         if self.admission.is_protected {
             self.monitor.leases.borrow(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
         }
-        self.admission.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
-        let was_willing = self.admission.is_willing(from, now);
-        let raised = self.admission.on_status(from, run, status, answers, now);
-        self.admission.poll(from, None, now);
+        self.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
         let is_invited = self.state == State::Gather && self.admission.is_proposer() && self.admission.is_merging(from);
-        if is_invited && was_willing && !self.admission.is_willing(from, now) {
+        let candidacy = &mut self.peers.meet(from, Some(run)).candidacy;
+        let was_willing = candidacy.says(WILLING, now);
+        let raised = candidacy.on_status(status, answers, now);
+        let declines = is_invited && was_willing && !candidacy.says(WILLING, now);
+        self.poll(from, INTEREST, now);
+        if declines {
             self.abort_merge(env);
             return Some(Demand::Gather);
         }
-        if raised != 0 && self.admission.rank_of(from, now) > Some(self.rank()) {
-            let hosts = self.admission.ring_of(from).to_vec();
+        if raised != 0 && self.peers[from].candidacy.rank(now) > Some(self.rank()) {
+            let hosts = self.peers[from].candidacy.members.clone();
             hosts.iter().filter(|host| **host != from && **host != env.me).for_each(|host| self.probe(*host, call));
-            let host = self.admission.host(self.rank(), now).filter(|host| hosts.first() == Some(host));
+            let host = self.peers.host(self.rank(), now).filter(|host| hosts.first() == Some(host));
             if let Some(host) = host.filter(|host| self.is_accepted_by(*host, env)) {
                 self.send_status(host, 0, None, call);
             }
         }
         (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
+    }
+
+    /// As in corosync, a node with an older configuration must not join its first ring.
+    fn compare_config(&mut self, node: NodeId, status: &Status, call: &mut Call<'_>) {
+        let (own, theirs) = (call.env.config_version, status.config_version);
+        if status.flags & flag::PROTECTED != 0 && !self.admission.has_merged && (1..theirs).contains(&own) {
+            self.admission.newer_config = Some(theirs);
+        } else if (1..own).contains(&theirs) {
+            let detail = format!("its config_version is {theirs}, not {own}");
+            call.outputs.push_back(Observation::Departure { node, reason: Departure::Outdated, detail }.into());
+        }
+    }
+
+    /// Asks a foreign node for its status for this `time`.
+    pub(super) fn poll(&mut self, node: NodeId, time: Span, now: Instant) {
+        self.peers.entry(node).candidacy.poll_until(now + time);
+        if !self.admission.timer.is_running() {
+            self.admission.timer.set(now + PERIOD);
+        }
+    }
+
+    /// Another node knows that these foreign ones run, so this one tries to reach them too.
+    pub(super) fn on_hearsay(&mut self, nodes: impl IntoIterator<Item = NodeId>, now: Instant) {
+        for node in nodes {
+            self.poll(node, INTEREST, now);
+            self.peers.entry(node).candidacy.on_sign(now);
+        }
     }
 
     /// Promises a host to be quorate in no ring without it. If that host loses a member, it can then keep its quorum
@@ -87,13 +165,9 @@ impl Membership {
 
     /// Whether this node can tell the representative of the ring that it wants to join that all its members are ready.
     pub(super) fn is_accepted_by(&self, host: NodeId, env: &Env) -> bool {
-        let hosts = self.admission.ring_of(host);
-        if !self.is_available() || !self.admission.is_accepted_by(host, env.now) {
-            return false;
-        }
-        let mut members = [hosts, &self.members].concat();
-        members.sort_unstable();
-        self.ask_permit(&members, env).is_ok()
+        let hosts = &self.peers[host].candidacy.members;
+        let are_ready = hosts.iter().all(|node| self.peers[*node].candidacy.says(flag::READY, env.now));
+        are_ready && self.is_available() && self.ask_permit(&union(hosts, &self.members), env).is_ok()
     }
 
     /// The representative proposes a merge with the accepted candidates.
@@ -103,31 +177,38 @@ impl Membership {
             State::Settled => self.members.len() == 1 || !self.monitor.stalls.is_stalled(env.now),
             _ => self.state == State::Synchronizing && self.monitor.sync.device,
         };
-        let is_candidate = self.admission.host(self.rank(), env.now).is_some();
+        let is_candidate = self.peers.host(self.rank(), env.now).is_some();
         if self.members.first() != Some(&env.me) || !is_stable || is_candidate {
             return None;
         }
-        let guests = self.admission.select(&self.members, waited, env.now);
-        let members = Vec::from_iter(BTreeSet::from_iter(guests.iter().chain(&self.members).copied()));
+        let guests = self.peers.select(&self.members, waited, env.now);
+        let members = union(&guests, &self.members);
         (!guests.is_empty() && self.ask_permit(&members, env).is_ok()).then(|| self.propose_merge(members, env))
     }
 
     fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
         let patience = MERGE_PATIENCE + env.config.join * 4 + env.config.send_join + env.join_round();
-        self.admission.begin_merge(members, Some(patience), self.rank(), env.now);
+        self.begin_merge(members, Some(env.now + patience), env.now);
         Demand::Gather
+    }
+
+    /// Starts to form a merged ring. Only its proposer has a `deadline`.
+    fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, now: Instant) {
+        let has_higher = members.iter().any(|node| self.peers[*node].candidacy.rank(now) > Some(self.rank()));
+        self.admission.is_guest = deadline.is_none() && has_higher;
+        self.admission.merge = Some(Merge { members, began: now, is_proposer: deadline.is_some(), deadline });
+        self.admission.timer.set(now + PERIOD);
     }
 
     /// Whether a foreign node's closed join invites this node to a higher ring. It leaves the members that are not invited.
     pub(super) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
         let Env { me, now, .. } = *call.env;
-        let hosts = Vec::from_iter(join.proc.iter().copied().filter(|node| !self.members.contains(node)));
-        let accepts = join.proc.contains(&me)
-            && self.is_available()
-            && self.admission.would_join(join.from, &hosts, self.rank(), now);
+        let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
+        let accepts =
+            join.proc.contains(&me) && self.is_available() && self.peers.would_join(join.from, hosts, self.rank(), now);
         if accepts {
             self.give_up(|node| !join.proc.contains(&node), Cause::Omitted, call);
-            self.admission.begin_merge(join.proc.clone(), None, self.rank(), now);
+            self.begin_merge(union(&join.proc, &[]), None, now);
         }
         accepts
     }
@@ -137,7 +218,7 @@ impl Membership {
         let (env, members) = (call.env, self.members.clone());
         let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
         let is_guest = |node: &&NodeId| !remaining.contains(node);
-        let is_welcome = |node: &NodeId| !self.watches(*node) && self.admission.is_in_contact(*node, env.now);
+        let is_welcome = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
         match &self.admission.merge {
             // The other members propose a ring without guests until they have the first one's join.
             Some(_) if is_rescue && remaining.first() == Some(&env.me) => {}
@@ -148,7 +229,7 @@ impl Membership {
                 && remaining.iter().all(|node| join.proc.contains(node))
                 && join.proc.iter().filter(is_guest).all(is_welcome) =>
             {
-                self.admission.begin_merge(join.proc.clone(), None, self.rank(), env.now);
+                self.begin_merge(union(&join.proc, &[]), None, env.now);
             }
             _ => {}
         }
@@ -166,8 +247,8 @@ impl Membership {
     /// The first of those members replaces the missing votes by candidates, so that no ring without quorum comes between.
     pub(super) fn rescue(&mut self, env: &Env) {
         let hosts = self.remaining(env.me);
-        let guests = self.admission.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
-        let members = Vec::from_iter(guests.chain(hosts.iter().copied()));
+        let guests = self.peers.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
+        let members = union(&Vec::from_iter(guests), &hosts);
         let has_guests = members.len() > hosts.len();
         let suffices = has_guests && self.rule.counts_absent_nodes() && self.rule.could_be_quorate(&members);
         if hosts.first() == Some(&env.me) && suffices {
@@ -175,35 +256,59 @@ impl Membership {
         }
     }
 
-    /// A merge has failed. Its hosts blame the guests, unless a member or a classic daemon has interfered.
+    /// Abandons a merge. Its hosts charge the time to the guests, unless a member or a classic daemon has interfered.
     pub(super) fn abort_merge(&mut self, env: &Env) {
+        let Some(Merge { members, began, .. }) = self.admission.merge.take() else { return };
         let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
-        self.admission.abort_merge(blames.then(|| env.stall_budget()), env.now);
+        for node in members.into_iter().filter(|node| !self.members.contains(node)) {
+            let peer = self.peers.entry(node);
+            peer.candidacy.on_failure(blames);
+            if blames {
+                peer.budget.charge(env.now.since(began), env.stall_budget(), env.now);
+                peer.budget.on_removal(true);
+            }
+        }
     }
 
     /// Asks the foreign nodes for their status, and advances admission.
     pub(super) fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
-        let (env, now) = (call.env, call.env.now);
-        for node in self.admission.due(self.rank(), now) {
+        let (env, now, rank) = (call.env, call.env.now, self.rank());
+        if self.admission.merge.is_some() || self.peers.iter().any(|(_, peer)| peer.candidacy.is_polled(now)) {
+            self.admission.timer.set(now + PERIOD);
+        }
+        for node in self.peers.take_due(self.members.len(), self.peers.host(rank, now), now) {
             self.request_status(node, call);
         }
-        if let Some(merge) = &self.admission.merge {
-            let is_present = |node| self.members.contains(&node) || self.admission.is_in_contact(node, now);
-            if !merge.has_failed(self.state == State::Gather, is_present, env) {
-                return None;
-            }
-            self.abort_merge(env);
-            return Some(Demand::Gather);
+        if let Some(Merge { members, began, deadline, .. }) = &self.admission.merge {
+            let is_late =
+                self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + PATIENCE);
+            let is_whole =
+                members.iter().all(|node| self.members.contains(node) || self.peers.is_in_contact(*node, now));
+            return (is_late || !is_whole).then(|| {
+                self.abort_merge(env);
+                Demand::Gather
+            });
         }
-        for node in self.admission.take_unreachable(now) {
-            log(call.outputs, LogLevel::Warning, notices::unreachable(node));
+        for (node, peer) in self.peers.iter_mut() {
+            if peer.candidacy.take_unreachable(now) {
+                log(call.outputs, LogLevel::Warning, notices::unreachable(node));
+            }
         }
         // A member that a candidate cannot reach learns only from the others that it runs.
-        for member in self.admission.unheard(&self.members, self.rank(), now) {
-            if member != env.me {
+        let candidates = self.peers.nodes(|_, it| it.contact(now) > Some(GAP) && it.rank(now) < Some(rank));
+        for member in self.members.clone().into_iter().filter(|member| *member != env.me) {
+            if candidates.iter().any(|node| !self.peers[*node].candidacy.hears_all(&[member], now)) {
                 self.request_status(member, call);
             }
         }
         self.admit(true, env)
     }
+}
+
+/// The nodes of both lists, sorted.
+fn union(one: &[NodeId], other: &[NodeId]) -> Vec<NodeId> {
+    let mut nodes = [one, other].concat();
+    nodes.sort_unstable();
+    nodes.dedup();
+    nodes
 }

@@ -7,9 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use evensong_proto::ids::NodeId;
 
 use super::cause::Cause;
-use super::exchange::Exchange;
 use super::pacer::Pacer;
-use super::quarantine::Quarantine;
+use super::peers::Peers;
 use super::stall::{StallClock, STALL};
 use super::state::{Demand, State};
 use super::suspension::Suspension;
@@ -58,11 +57,10 @@ pub struct Scene<'a> {
     pub env: &'a Env,
     pub outputs: &'a mut Outputs,
     pub rule: &'a QuorumRule,
-    pub exchange: &'a Exchange,
+    pub peers: &'a mut Peers,
     pub state: &'a State,
     /// The highest sequence number of the ring, and its sender.
     pub high: (Seq, NodeId),
-    pub quarantine: &'a mut Quarantine,
     /// The members of the installed ring, unless they are the guests of a merge.
     pub hosts: Option<&'a [NodeId]>,
 }
@@ -102,13 +100,6 @@ pub struct Monitor {
 impl Monitor {
     pub fn new(seed: u64) -> Monitor {
         Monitor { pacer: Pacer::new(seed), ..Monitor::default() }
-    }
-
-    /// Forgets everything but the promises of earlier rings, and what they owe.
-    pub fn start_over(&mut self) {
-        let Monitor { leases, mut pacer, suspension, .. } = std::mem::take(self);
-        pacer.stop();
-        *self = Monitor { leases, pacer, suspension, ..Monitor::default() };
     }
 
     /// A token visit that has `sent` frames. `progress`: the ring delivers.
@@ -182,15 +173,15 @@ impl Monitor {
     }
 
     /// Whether a node with this `round_trip` could keep its lease. If a member is as far away, the fault may be that one's.
-    pub fn tolerates(&self, round_trip: Span, exchange: &Exchange) -> bool {
+    pub fn tolerates(&self, round_trip: Span, peers: &Peers) -> bool {
         let limit = self.leases.terms.map_or(Span(u64::MAX), |terms| Span(terms.timeout.0 / 2));
-        round_trip < limit || self.leases.active().any(|(node, _)| exchange.contact(node).round_trip >= limit)
+        round_trip < limit || self.leases.active().any(|(node, _)| peers[node].contact.round_trip >= limit)
     }
 
     /// Gives the members time to answer if this node has not run for a while.
-    pub fn notice_pause(&mut self, exchange: &Exchange, now: Instant) {
+    pub fn notice_pause(&mut self, peers: &Peers, now: Instant) {
         let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };
-        let round_trip = self.leases.all().map(|(node, _)| exchange.contact(node).round_trip).min().unwrap_or_default();
+        let round_trip = self.leases.all().map(|(node, _)| peers[node].contact.round_trip).min().unwrap_or_default();
         // Frames have queued up meanwhile. Only a lease that has ended anyway leaves time to read them.
         self.leases.update();
         let lapsed = self.leases.all().map(|(_, member)| now.since(Leases::lapses_at(member, terms))).min();
@@ -248,7 +239,7 @@ impl Monitor {
     fn anyone_says(&self, flag: u16, scene: &Scene<'_>) -> bool {
         // On a slow link, a recent status echoes an old request.
         let limit = Span(STALL.0 + self.leases.slack().0);
-        let is_recent = |node| scene.exchange.contact(node).heard.is_some_and(|at| scene.env.now.since(at) <= limit);
+        let is_recent = |node| scene.peers[node].contact.heard.is_some_and(|at| scene.env.now.since(at) <= limit);
         self.flags(scene.state, scene.env.now) & flag != 0
             || self.leases.active().any(|(node, member)| member.flags & flag != 0 && is_recent(node))
     }
@@ -261,7 +252,7 @@ impl Monitor {
             self.leases.excuse_all(now);
         }
         for (node, member) in self.leases.all_mut() {
-            let contact = scene.exchange.contact(node);
+            let contact = scene.peers[node].contact;
             member.responses.judge(contact.replied, contact.allowance(), now);
         }
         let (high, origin) = scene.high;
@@ -285,10 +276,10 @@ impl Monitor {
             self.leases.on_reception(now);
             self.leases.excuse_all(now);
         }
-        self.review_trust(scene.exchange, now);
+        self.review_trust(scene.peers, now);
     }
 
-    fn review_trust(&mut self, exchange: &Exchange, now: Instant) {
+    fn review_trust(&mut self, peers: &Peers, now: Instant) {
         let (worst, is_explained) = (self.leases.worst_wait(now), self.leases.has_rejected());
         self.suspects = self.leases.all().filter(|(_, it)| verdict::has_suspect(it.responses.waited(now))).count();
         // A member with several bad paths explains why their other ends wait.
@@ -298,7 +289,7 @@ impl Monitor {
             member.trust = verdict::trust(Evidence {
                 waited: member.responses.waited(now),
                 worst,
-                has_missed_lately: member.responses.has_missed_within(LATELY + exchange.contact(node).allowance(), now),
+                has_missed_lately: member.responses.has_missed_within(LATELY + peers[node].contact.allowance(), now),
                 is_waiting: member.flags & waits != 0,
                 is_explained,
             });
@@ -338,8 +329,7 @@ impl Monitor {
             self.suspension.step_down();
             return None;
         }
-        self.reject_all(|_| true, Cause::Resigned, now, scene.outputs);
-        Some(Demand::Singleton)
+        Some(Demand::Resign)
     }
 
     fn reject_silent(&mut self, terms: Terms, scene: &mut Scene<'_>) {
@@ -389,7 +379,7 @@ impl Monitor {
             is_faulty: member.responses.is_evidently_faulty() && member.responses.has_missed_within(RECENTLY, now),
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
-            stalled: scene.quarantine.charges(node, now).1,
+            stalled: scene.peers[node].budget.charges(now).1,
             juniority: member.since.since(eldest).0 / SAME_AGE.0,
         }
     }

@@ -5,8 +5,8 @@
 //! and issues the [`Permit`] without which no ring is adopted. A wrong decision elsewhere costs only availability.
 //!
 //! A promise ends early only if its holder is known not to rely on it: its daemon has ended, or it has confirmed a later
-//! ring. A ring waits for the promises of its members, unless it has no quorum to keep: the ring of one that the protocol
-//! falls back to, a merge of a node without quorum, and the rings of a restarted daemon. Those form at once, and
+//! ring. A ring waits for the promises of its members, unless it has no quorum to keep: a merge of a node without quorum,
+//! and the rings of a restarted daemon. Those form at once, and
 //! [owe](Permit::owed) the rest of the time.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -171,25 +171,29 @@ impl Promises {
         }
     }
 
-    /// Until when the promises forbid a ring of these sorted `members`. The sorted `rivals` have given this node up.
-    fn bind_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
-        let is_outside = |node: &NodeId| members.binary_search(node).is_err();
-        let lent = self.lent_binds_until(members, rule);
-        if !rule.could_be_quorate(members) {
-            return lent;
-        }
+    /// Until when the promises to former members forbid a ring of these `members`. The `rivals` have given this node up.
+    fn made_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
         // If the rivals could be quorate too, neither side steps down, and each would wait for the other's
         // confirmation. A majority always waits.
         let is_rivalry = rule.could_be_quorate(rivals) && !rule.is_majority(members.iter().copied());
-        let rivals = if is_rivalry { rivals } else { &[] };
-        let binding = |node: &NodeId| is_outside(node) && rivals.binary_search(node).is_err();
-        self.ends().filter(|(node, _)| binding(node)).map(|(_, end)| end).fold(lent, Instant::max)
+        let binds = |node: &NodeId| members.binary_search(node).is_err() && !(is_rivalry && rivals.contains(node));
+        let last = self.made.iter().filter(|(node, _)| binds(node)).map(|(_, promise)| self.end_of(promise)).max();
+        last.filter(|_| rule.could_be_quorate(members)).unwrap_or_default()
     }
 
     /// The same for the promises of a candidate. It has missed the rings of its hosts, which may have moved the tie-breaker.
-    fn lent_binds_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
+    fn lent_to_others_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
         let lent = self.lent.iter().filter(|(node, _)| members.binary_search(node).is_err()).map(|(_, until)| *until);
         lent.max().filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default()
+    }
+
+    /// The same for the promises of the predecessor.
+    fn inherited_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
+        let (until, holders) = &self.inherited;
+        let lacks_holder = |holders: &Vec<NodeId>| holders.iter().any(|node| members.binary_search(node).is_err());
+        Some(*until)
+            .filter(|_| holders.as_ref().is_none_or(lacks_holder) && rule.may_be_relied_on(members))
+            .unwrap_or_default()
     }
 
     /// Permits a ring of these sorted `members`, or says from when it will.
@@ -197,39 +201,18 @@ impl Promises {
         &self,
         members: &[NodeId],
         rivals: &[NodeId],
+        is_merge: bool,
         rule: &QuorumRule,
         now: Instant,
     ) -> Result<Permit, Instant> {
-        match self.bind_until(members, rivals, rule) {
-            until if until > now => Err(until),
-            _ => Ok(self.permit_owing(members, Instant(0), rule, now)),
-        }
-    }
-
-    /// The same for a merge of a node without quorum. It waits only for its short promises as a candidate, because its
-    /// hosts may still have quorum.
-    pub fn permit_merge(&self, members: &[NodeId], rule: &QuorumRule, now: Instant) -> Result<Permit, Instant> {
-        assert!(rule.lacks_quorum(), "a quorate node must wait for its promises");
-        match self.lent_binds_until(members, rule) {
-            until if until > now => Err(until),
-            _ => Ok(self.permit_owing(members, self.bind_until(members, &[], rule), rule, now)),
-        }
-    }
-
-    /// Permits a ring of one at once.
-    pub fn permit_alone(&self, me: NodeId, rivals: &[NodeId], rule: &QuorumRule, now: Instant) -> Permit {
-        let until = if rule.may_be_relied_on(&[me]) { self.bind_until(&[me], rivals, rule) } else { Instant(0) };
-        self.permit_owing(&[me], until, rule, now)
-    }
-
-    fn permit_owing(&self, members: &[NodeId], until: Instant, rule: &QuorumRule, now: Instant) -> Permit {
         assert!(members.is_sorted(), "the members of a ring are sorted");
-        let (inherited_until, holders) = &self.inherited;
-        let lacks_holder = |holders: &Vec<NodeId>| holders.iter().any(|node| members.binary_search(node).is_err());
-        let is_bound =
-            *inherited_until > now && holders.as_ref().is_none_or(lacks_holder) && rule.may_be_relied_on(members);
-        let until = if is_bound { until.max(*inherited_until) } else { until };
-        Permit { members: members.to_vec(), could_be_quorate: rule.could_be_quorate(members), owed: until.since(now) }
+        let (made, lent) = (self.made_until(members, rivals, rule), self.lent_to_others_until(members, rule));
+        let from = if is_merge && rule.lacks_quorum() { lent } else { lent.max(made) };
+        if from > now {
+            return Err(from);
+        }
+        let owed = made.max(self.inherited_until(members, rule)).since(now);
+        Ok(Permit { members: members.to_vec(), could_be_quorate: rule.could_be_quorate(members), owed })
     }
 
     /// This node adopts a ring.
@@ -273,7 +256,7 @@ mod tests {
 
     /// The time that the ring would owe, or from when it is permitted.
     fn ask(promises: &Promises, members: &[u32], seconds: u64) -> Result<Instant, Instant> {
-        promises.permit(&ids(members), &[], &three(), at(seconds)).map(|permit| at(0) + permit.owed())
+        promises.permit(&ids(members), &[], false, &three(), at(seconds)).map(|permit| at(0) + permit.owed())
     }
 
     #[test]
@@ -306,7 +289,7 @@ mod tests {
     #[test]
     fn no_promise_is_made_that_the_adopted_ring_breaks() {
         let mut promises = after_visit();
-        let permit = promises.permit(&ids(&[1, 2]), &[], &three(), at(9)).expect("the promise has expired");
+        let permit = promises.permit(&ids(&[1, 2]), &[], false, &three(), at(9)).expect("the promise has expired");
         promises.adopt(&permit);
         promises.make(NodeId(3), RUN, 8, at(20));
         promises.lend(NodeId(3), at(20), at(9));
@@ -325,20 +308,8 @@ mod tests {
     #[test]
     fn a_node_without_quorum_merges_at_once_and_owes_what_is_left() {
         let rule = QuorumRule { quorate_ring: Some(Vec::new()), ..three() };
-        let permit = after_visit().permit_merge(&ids(&[1, 2]), &rule, at(3));
+        let permit = after_visit().permit(&ids(&[1, 2]), &[], true, &rule, at(3));
         assert_eq!(permit.map(|permit| at(0) + permit.owed()), Ok(at(5)));
-    }
-
-    #[test]
-    fn a_ring_of_one_that_has_the_majority_owes_what_is_left() {
-        let rule = QuorumRule {
-            total: 5,
-            with_help: 3,
-            unaided: 3,
-            votes: [(1, 3), (2, 1), (3, 1)].map(|(node, votes)| (NodeId(node), votes)).into(),
-            ..three()
-        };
-        assert_eq!(at(0) + after_visit().permit_alone(NodeId(1), &[], &rule, at(3)).owed(), at(5));
     }
 
     #[test]

@@ -50,18 +50,20 @@ impl Membership {
         }
     }
 
-    /// Why running nodes are not admitted.
+    /// Why running nodes are not admitted. Only a protected ring enforces probation.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
-        self.admission.exclusion(now)
+        let (nodes, times): (Vec<NodeId>, Vec<Span>) = self.peers.on_probation(now).into_iter().unzip();
+        let remaining = times.into_iter().max().filter(|_| self.admission.is_protected);
+        self.peers.exclusion(now).or(remaining.map(|remaining| Fault::Probation { nodes, remaining }))
     }
 
     /// The nodes with recent stalls or on probation.
     pub fn standings(&self, now: Instant) -> Vec<Standing> {
         let charged = self.monitor.leases.active().filter_map(|(node, _)| {
-            let (stalls, stalled) = self.admission.quarantine.charges(node, now);
+            let (stalls, stalled) = self.peers[node].budget.charges(now);
             (stalls > 0).then_some(Standing { node, stalls, stalled, probation: Span(0) })
         });
-        let waiting = self.admission.on_probation(now).into_iter().filter(|_| self.admission.is_protected);
+        let waiting = self.peers.on_probation(now).into_iter().filter(|_| self.admission.is_protected);
         charged.chain(waiting.map(|(node, probation)| Standing { node, probation, ..Standing::default() })).collect()
     }
 

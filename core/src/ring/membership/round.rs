@@ -3,15 +3,14 @@
 //! In a closed gather, leases and admission decide the proposal, and joins only confirm it. A node sends its closed join
 //! when the safety rule permits that ring. The classic gather finds the members from the joins, as corosync does.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{NodeId, NODES_MAX};
 
-use super::classic::Lists;
+use super::lists::Lists;
 use crate::ring::env::Env;
 use crate::ring::timer::{Jitter, Timer};
 use crate::time::{Instant, Span};
-use crate::wire::join::Join;
 
 /// The time to send one copy of a join.
 const JOIN_COST: Span = Span(50_000);
@@ -20,27 +19,16 @@ const NODES_PER_INTERVAL: u64 = 8;
 /// Fewest joins per consensus timeout.
 const JOINS_MIN: u64 = 4;
 
-/// The proposals of a closed gather.
-#[derive(Debug, Default)]
-struct Proposals {
-    own: Vec<NodeId>,
-    is_permitted: bool,
-    /// The last proposal of each other node, and the nodes whose proposal equals this one's.
-    others: BTreeMap<NodeId, Vec<NodeId>>,
-    agreeing: BTreeSet<NodeId>,
-}
-
-#[derive(Debug)]
-enum Method {
-    Closed(Proposals),
-    /// The lists outlast a failed attempt to form their ring.
-    Classic(Lists),
-}
-
 /// The gather that is running, or that would follow the installed ring.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Round {
-    method: Method,
+    /// The lists of a classic gather outlast a failed attempt to form their ring.
+    is_classic: bool,
+    own: Lists,
+    /// A closed join may be sent.
+    is_permitted: bool,
+    /// The last lists of each other node.
+    others: BTreeMap<NodeId, Lists>,
     began: Instant,
     /// When the last join was sent.
     sent: Option<Instant>,
@@ -53,41 +41,36 @@ pub struct Round {
 
 impl Round {
     pub fn new(seed: u64) -> Round {
-        let (method, jitter) = (Method::Closed(Proposals::default()), Jitter::new(seed));
-        let (join, consensus) = Default::default();
-        Round { method, began: Instant(0), sent: None, join, consensus, awaits_commit: false, jitter }
+        Round { jitter: Jitter::new(seed), ..Round::default() }
     }
 
     pub fn is_closed(&self) -> bool {
-        matches!(self.method, Method::Closed(_))
+        !self.is_classic
     }
 
-    /// The next gather is closed, unless it is opened.
-    pub fn close(&mut self) {
-        self.method = Method::Closed(Proposals::default());
+    /// A ring is installed. The next gather is closed, unless it is opened.
+    pub fn finish(&mut self) {
+        *self = Round { jitter: self.jitter, ..Round::default() };
     }
 
-    /// Uses the classic gather until it is closed again. Returns its lists, which begin with the `members` and this node.
+    /// Uses the classic gather from now on. Returns its lists, which begin with the `members` and this node.
     pub fn open(&mut self, members: &[NodeId], me: NodeId) -> &mut Lists {
-        if self.is_closed() {
-            self.method = Method::Classic(Lists::new(members.iter().copied().chain([me])));
+        if !std::mem::replace(&mut self.is_classic, true) {
+            self.own = Lists::new(&[&[me], members].concat(), &[]);
         }
-        let Method::Classic(lists) = &mut self.method else { unreachable!("the gather has just been opened") };
-        lists
+        &mut self.own
     }
 
     /// Starts the gather, or starts it again. All must agree anew.
     pub fn begin(&mut self, env: &Env) {
-        (self.began, self.awaits_commit) = (env.now, false);
+        (self.began, self.awaits_commit, self.is_permitted) = (env.now, false, false);
+        self.others.clear();
         if !self.join.is_running() {
             self.join.set(env.now + env.config.join.max(env.config.send_join));
         }
-        match &mut self.method {
-            Method::Closed(proposals) => (*proposals, self.sent) = Default::default(),
-            Method::Classic(lists) => {
-                lists.forget_agreement();
-                self.consensus.set(env.now + env.config.consensus);
-            }
+        match self.is_classic {
+            true => self.consensus.set(env.now + env.config.consensus),
+            false => self.sent = None,
         }
     }
 
@@ -95,65 +78,45 @@ impl Round {
         (self.join, self.consensus) = Default::default();
     }
 
-    /// Whether the gather has lasted so long that a closed join goes to all nodes.
-    pub fn is_late(&self, env: &Env) -> bool {
-        env.now.since(self.began) >= env.gather_patience()
+    /// Whether a join goes to all nodes, because the gather is classic or late.
+    pub fn is_public(&self, env: &Env) -> bool {
+        self.is_classic || env.now.since(self.began) >= env.gather_patience()
     }
 
-    /// Sets this node's proposal, if the gather is closed. Returns whether that still needs a permit.
+    /// Sets the proposal of a closed gather. Returns whether that still needs a permit.
     pub fn propose(&mut self, members: &[NodeId]) -> bool {
-        let Method::Closed(proposals) = &mut self.method else { return false };
-        if members != proposals.own {
-            proposals.others.retain(|node, _| members.binary_search(node).is_ok());
-            let agreeing = proposals.others.iter().filter(|(_, theirs)| *theirs == members).map(|(node, _)| *node);
-            (proposals.agreeing, proposals.own, proposals.is_permitted) = (agreeing.collect(), members.to_vec(), false);
+        if !self.is_classic && !self.own.proposed().eq(members.iter().copied()) {
+            (self.own, self.is_permitted) = (Lists::new(members, &[]), false);
         }
-        !proposals.is_permitted
+        !self.is_classic && !self.is_permitted
     }
 
     /// The safety rule permits that proposal.
     pub fn on_permit(&mut self) {
-        if let Method::Closed(proposals) = &mut self.method {
-            proposals.is_permitted = true;
-        }
+        self.is_permitted = true;
     }
 
-    /// Counts the agreement of a join.
-    pub fn count(&mut self, join: Join) {
-        match &mut self.method {
-            Method::Classic(lists) => lists.count(&join),
-            Method::Closed(proposals) => {
-                match join.proc == proposals.own {
-                    true => proposals.agreeing.insert(join.from),
-                    false => proposals.agreeing.remove(&join.from),
-                };
-                proposals.others.insert(join.from, join.proc);
-            }
+    /// Records the lists of another node.
+    pub fn count(&mut self, node: NodeId, lists: Lists) {
+        if self.others.len() < NODES_MAX || self.others.contains_key(&node) {
+            self.others.insert(node, lists);
         }
     }
 
     /// The proposed members, sorted.
     pub fn proposed(&self) -> Vec<NodeId> {
-        match &self.method {
-            Method::Closed(proposals) => proposals.own.clone(),
-            Method::Classic(lists) => lists.proposed(),
-        }
+        self.own.proposed().collect()
     }
 
     /// The proposed members that have not agreed yet.
-    pub fn awaited(&self, me: NodeId) -> Box<dyn Iterator<Item = NodeId> + '_> {
-        match &self.method {
-            Method::Classic(lists) => Box::new(lists.awaited(me)),
-            Method::Closed(Proposals { own, agreeing, .. }) => {
-                Box::new(own.iter().copied().filter(move |node| *node != me && !agreeing.contains(node)))
-            }
-        }
+    pub fn awaited(&self, me: NodeId) -> impl Iterator<Item = NodeId> + '_ {
+        self.own.proposed().filter(move |node| *node != me && self.others.get(node) != Some(&self.own))
     }
 
     /// The time between repetitions of a join, and the least time between two different ones. Without the second, each
     /// peer's first join would trigger one to all, and a large ring would not form.
     fn intervals(&self, env: &Env) -> (Span, Span) {
-        let (nodes, config) = (self.proposed().len() as u64, &env.config);
+        let (nodes, config) = (self.own.proposed().count() as u64, &env.config);
         let all_to_all = if self.is_closed() { Span::ZERO } else { env.join_round() };
         let repeat = all_to_all.max(config.join * (nodes / NODES_PER_INTERVAL));
         let repeat = repeat.min(config.consensus / JOINS_MIN).max(config.join);
@@ -169,15 +132,13 @@ impl Round {
         due <= env.now || self.proposed() == [env.me]
     }
 
-    /// Plans the next repetition, and returns the `proc` and `failed` lists to send now, if there are any.
-    pub fn take_join(&mut self, env: &Env) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
+    /// Plans the next repetition, and returns the lists to send now, if there are any.
+    pub fn take_join(&mut self, env: &Env) -> Option<Lists> {
         self.join.set(env.now + self.intervals(env).0);
-        let lists = match &self.method {
-            Method::Closed(proposals) => proposals.is_permitted.then(|| (proposals.own.clone(), Vec::new()))?,
-            Method::Classic(lists) => lists.to_vecs(),
-        };
-        self.sent = Some(env.now);
-        Some(lists)
+        (self.is_classic || self.is_permitted).then(|| {
+            self.sent = Some(env.now);
+            self.own.clone()
+        })
     }
 
     pub fn next_timer(&self) -> Timer {
@@ -189,13 +150,14 @@ impl Round {
         self.join.expire(due)
     }
 
-    /// If the consensus timer of a classic gather expires at `due`, returns whether the gather must start again.
+    /// If the consensus timer expires at `due`, marks the nodes failed that have not agreed. Returns whether the gather
+    /// must start again.
     pub fn expire_consensus(&mut self, due: Instant, env: &Env) -> Option<bool> {
-        let (true, Method::Classic(lists)) = (self.consensus.expire(due), &mut self.method) else { return None };
-        if lists.fail_awaited(env.me) || std::mem::replace(&mut self.awaits_commit, true) {
+        let awaited = self.consensus.expire(due).then(|| Vec::from_iter(self.awaited(env.me)))?;
+        if self.own.fail(&awaited) || std::mem::replace(&mut self.awaits_commit, true) {
             return Some(true);
         }
-        lists.forget_agreement();
+        self.others.clear();
         self.consensus.set(env.now + env.config.token);
         Some(false)
     }

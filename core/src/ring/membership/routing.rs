@@ -8,7 +8,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::cause::Cause;
-use super::classic::News;
+use super::lists::{Lists, News};
 use super::state::{Demand, State, Transition};
 use super::table::Member;
 use super::Membership;
@@ -93,7 +93,7 @@ impl Membership {
     /// Takes a join on a leased ring.
     fn route_join(&mut self, join: Join, mark: Option<Mark>, call: &mut Call<'_>) -> Option<Transition> {
         let (sender, closed) = (self.sender(&join, mark), mark.filter(|mark| mark.has(flag::CLOSED)));
-        self.admission.on_mark(join.from, mark, call.env.now);
+        self.peers.on_mark(join.from, mark, call.env.now);
         if sender == Sender::Foreign && closed.is_some() && self.accept_invitation(&join, call) {
             return self.on_closed_join(join, call);
         }
@@ -114,21 +114,16 @@ impl Membership {
     }
 
     fn on_closed_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
-        let ends = match &self.state {
-            State::Gather if self.round.is_closed() => {
-                self.round.count(join);
-                return self.review(call);
-            }
-            // Its sender will not accept the commit token.
-            State::Commit(members) if *members != join.proc => members.contains(&join.from),
-            State::Commit(members) | State::Recovery { members, .. } => {
-                join.ring_seq >= self.ring.seq && members.contains(&join.from)
-            }
-            _ => true,
-        };
-        ends.then(|| {
+        let lists = Lists::new(&join.proc, &[]);
+        if self.state == State::Gather {
+            self.round.count(join.from, lists);
+            return self.review(call);
+        }
+        // A member that proposes another ring will not accept the commit token.
+        let is_new = join.ring_seq >= self.ring.seq || matches!(&self.state, State::Commit(it) if *it != join.proc);
+        self.state.committed().is_none_or(|members| is_new && members.contains(&join.from)).then(|| {
             self.shift_to_gather(call);
-            self.round.count(join);
+            self.round.count(join.from, lists);
             self.announce(call)
         })
     }
@@ -145,13 +140,14 @@ impl Membership {
         if !is_heeded {
             return None;
         }
+        let lists = Lists::new(&join.proc, &join.failed);
         let was_running = self.state == State::Gather && !self.round.is_closed();
-        let news = self.round.open(&self.members, me).merge(&join, me, &self.members);
+        let news = self.round.open(&self.members, me).merge(join.from, &lists, me, &self.members);
         let restarts = !was_running || news == News::Growth;
         if restarts || news == News::Disagreement && !call.env.rules.on(Mutation::CalmGather) {
             self.shift_to_gather(call);
         }
-        self.round.count(join);
+        self.round.count(join.from, lists);
         if restarts {
             return Some(self.announce(call));
         }
@@ -180,7 +176,7 @@ impl Membership {
             return None;
         }
         let mark = frame.get(frame::MERGE_DETECT..).and_then(Mark::decode);
-        self.admission.on_mark(from, mark, call.env.now);
+        self.peers.on_mark(from, mark, call.env.now);
         let may_open = !self.round.is_closed() || !self.watches(from) && self.is_operational();
         self.on_foreign_node(from, mark.is_none() && may_open, call)
     }
@@ -200,7 +196,7 @@ impl Membership {
         if !is_gathering && (!self.is_operational() || self.is_settling(call)) {
             return None;
         }
-        (self.round.open(&self.members, call.env.me).add(node) || !is_gathering).then(|| {
+        (self.round.open(&self.members, call.env.me).add(&[node]) || !is_gathering).then(|| {
             self.shift_to_gather(call);
             self.announce(call)
         })

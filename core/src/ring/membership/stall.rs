@@ -47,6 +47,10 @@ pub struct StallClock {
 }
 
 impl StallClock {
+    pub fn new(now: Instant) -> StallClock {
+        StallClock { progress: now, ..StallClock::default() }
+    }
+
     #[inline]
     pub fn on_progress(&mut self, now: Instant) {
         self.progress = now;

@@ -45,8 +45,8 @@ pub enum Demand {
     Gather,
     /// Give up the members that have not agreed to that proposal.
     Refuse,
-    /// Install a ring of one now.
-    Singleton,
+    /// Give up all members.
+    Resign,
     /// A proposal that had to wait may be permitted now.
     Review,
     /// A late member has answered.

@@ -4,12 +4,13 @@ use bytes::Bytes;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
+use super::candidacy::{INTEREST, PERIOD};
 use super::cause::Cause;
 use super::exchange::Receipt;
 use super::monitor::{Poll, Scene};
 use super::state::{Demand, State, Transition};
 use super::table::Member;
-use super::{admission, stall, Membership};
+use super::{stall, Membership};
 use crate::config::DataPath;
 use crate::ring::env::{send, Call, Env, ALL};
 use crate::time::{Instant, Span};
@@ -73,30 +74,29 @@ impl Membership {
         // A confirmation is a fact, however old the frame is.
         let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
-        self.admission.on_sign(from, now);
-        if has(flag::FULL_SIZE) {
-            self.admission.require_full_size(from);
-        }
-        let needs_padding = !self.watches(from) && self.admission.full_size.contains(&from);
-        let answered = self.exchange.contact(from).answered;
+        let (is_member, peer) = (self.watches(from), self.peers.entry(from));
+        peer.candidacy.on_sign(now);
+        peer.needs_full_size |= has(flag::FULL_SIZE) && !is_member;
+        let (needs_padding, answered) = (peer.needs_full_size && !is_member, peer.contact.answered);
         let receipt = match needs_padding && !has(flag::PADDED) {
             true => Receipt::Unproven,
-            false => self.exchange.receive(from, run, &status, self.monitor.leases.terms, now),
+            false => self.exchange.receive(&mut peer.contact, run, &status, self.monitor.leases.terms, now),
         };
         match receipt {
             Receipt::Duplicate => return demand,
             Receipt::Unproven => {}
-            Receipt::Fresh(sent) if self.watches(from) => {
+            Receipt::Fresh(sent) if is_member => {
                 demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
             }
             Receipt::Fresh(sent) => {
-                let answers = sent > answered && self.monitor.tolerates(now.since(sent), &self.exchange);
+                let answers = sent > answered && self.monitor.tolerates(now.since(sent), &self.peers);
                 demand = self.on_foreign_status(from, run, status, (sent, answers), call).or(demand)
             }
         }
         if replies > 0 {
-            // A node that still waits for this one must get a small frame, which must not pass for a large one.
-            let echo = if needs_padding && !is_foreign { 0 } else { stamp };
+            // A node that still waits for this one, or that large frames do not reach, learns from a small one that this
+            // node runs. That must not pass for a large one.
+            let echo = if needs_padding && (!is_foreign || receipt == Receipt::Unproven) { 0 } else { stamp };
             self.send_status(from, replies - 1, Some(echo), call);
         }
         demand
@@ -134,8 +134,8 @@ impl Membership {
                 self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
             }
         }
-        self.admission.on_hearsay(status.hears.into_iter().filter(|node| !self.members.contains(node)), now);
-        self.monitor.leases.reward(from, sent, self.exchange.contact(from).allowance(), now);
+        self.on_hearsay(Vec::from_iter(status.hears.into_iter().filter(|node| !self.members.contains(node))), now);
+        self.monitor.leases.reward(from, sent, self.peers[from].contact.allowance(), now);
         let demand = is_news.then(|| self.check_members(call)).flatten();
         demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
     }
@@ -169,10 +169,9 @@ impl Membership {
 
     /// Applies the rules of the [`super::Monitor`].
     pub(super) fn check_members(&mut self, call: &mut Call<'_>) -> Option<Demand> {
-        let (env, quarantine) = (call.env, &mut self.admission.quarantine);
-        let Membership { rule, exchange, state, members, .. } = self;
+        let Membership { rule, peers, state, members, .. } = self;
         let hosts = (!self.admission.is_guest).then_some(&members[..]);
-        let mut scene = Scene { env, outputs: call.outputs, rule, exchange, state, high: call.high, quarantine, hosts };
+        let mut scene = Scene { env: call.env, outputs: call.outputs, rule, peers, state, high: call.high, hosts };
         let (poll, demand) = self.monitor.check(&mut scene);
         let news = self.report_news(call);
         if poll != Poll::None && news.is_none() {
@@ -185,27 +184,27 @@ impl Membership {
     pub(super) fn probe(&mut self, node: NodeId, call: &mut Call<'_>) {
         let now = call.env.now;
         if !self.watches(node) {
-            self.admission.poll(node, None, now);
+            self.poll(node, INTEREST, now);
         }
-        if self.exchange.contact(node).sent.is_none_or(|sent| now.since(sent) > admission::PERIOD) {
+        if self.peers[node].contact.sent.is_none_or(|sent| now.since(sent) > PERIOD) {
             self.send_status(node, HANDSHAKE, None, call);
         }
     }
 
     /// Asks a node for its status.
     pub(super) fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
-        let is_current = self.exchange.contact(to).is_current(self.monitor.leases.terms, call.env.now);
+        let is_current = self.peers[to].contact.is_current(self.monitor.leases.terms, call.env.now);
         self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
     }
 
     /// Sends a status. A reply has the stamp to `echo`.
     pub(super) fn send_status(&mut self, to: NodeId, replies: u8, echo: Option<u64>, call: &mut Call<'_>) {
-        let (env, now, contact, leases) = (call.env, call.env.now, self.exchange.contact(to), &self.monitor.leases);
+        let (env, now, contact, leases) = (call.env, call.env.now, self.peers[to].contact, &self.monitor.leases);
         let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
-        let full_size = !is_member && self.admission.full_size.contains(&to);
-        let host = if is_member { None } else { self.admission.host(self.rank(), now) };
-        let is_ready = self.is_operational() && host.is_none() && self.admission.remaining(to, now) == Some(Span::ZERO);
-        let tells_contacts = is_member || self.admission.rank_of(to, now) > Some(self.rank());
+        let full_size = !is_member && self.peers[to].needs_full_size;
+        let host = if is_member { None } else { self.peers.host(self.rank(), now) };
+        let is_ready = self.is_operational() && host.is_none() && self.peers.has_passed(to, now);
+        let tells_contacts = is_member || self.peers[to].candidacy.rank(now) > Some(self.rank());
         let flags = [
             (flag::SETTLED, self.state == State::Settled),
             (flag::READY, is_ready || self.admission.is_merging(to)),
@@ -225,8 +224,8 @@ impl Membership {
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),
             members: if self.members.contains(&to) { Vec::new() } else { self.members.clone() },
-            hears: if tells_contacts { self.admission.in_contact(now) } else { Vec::new() },
-            stamp: self.exchange.stamp(to, now),
+            hears: if tells_contacts { self.peers.nodes(|_, it| it.contact(now).is_some()) } else { Vec::new() },
+            stamp: self.exchange.stamp(&mut self.peers.entry(to).contact, now),
         };
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
         let mut frame =

@@ -27,26 +27,25 @@ impl Monitor {
         scene.outputs.push_back(Observation::Stall { duration, charged: charged.clone() }.into());
         let mut exhausted = Vec::new();
         for (node, member) in self.leases.active().filter(|(node, _)| charged.contains(node)) {
-            let (run, time) = (member.incarnation, duration - UNCHARGED);
             // The other members must have seen enough to take this node's side.
-            if scene.quarantine.charge(node, run, time, scene.env.stall_budget(), stall.end())
+            if scene.peers.entry(node).budget.charge(duration - UNCHARGED, scene.env.stall_budget(), stall.end())
                 && member.responses.is_evidently_faulty()
             {
                 exhausted.push(node);
             }
         }
-        let culprit = charged.first().map(|node| (*node, scene.quarantine.charges(*node, stall.end())));
+        let culprit = charged.first().map(|node| (*node, scene.peers[*node].budget.charges(stall.end())));
         if self.leases.worst_wait(now) > Span::ZERO {
             log(scene.outputs, LogLevel::Warning, notices::stalled(duration, culprit));
         }
         // Under loss on all links, single stalls are charged at random.
-        let levels = self.leases.active().map(|(node, _)| (scene.quarantine.charges(node, now).1, node));
+        let levels = self.leases.active().map(|(node, _)| (scene.peers[node].budget.charges(now).1, node));
         let outliers = verdict::outliers(levels.collect(), 4);
         exhausted.retain(|node| outliers.contains(node));
         // Nodes that were cut off together leave together, or they would see each other leave.
         let can_spare = self.can_spare(&exhausted, scene) && scene.env.rules.on(Mutation::StallBudget);
         for node in exhausted.into_iter().filter(|_| can_spare) {
-            let (count, total) = scene.quarantine.charges(node, stall.end());
+            let (count, total) = scene.peers[node].budget.charges(stall.end());
             self.reject(node, Cause::Stalls { count, total }, now, scene.outputs);
         }
     }

@@ -1,0 +1,117 @@
+//! The stall budget of a node, and how long it must stay in contact before it is admitted again.
+//!
+//! The budget is a leaky bucket. Each stall that a node causes fills it, also one that ends in its removal or is a failed
+//! merge. A node whose bucket is full is removed, and kept out until its contact is steady. A restart empties the bucket.
+
+use crate::time::{Instant, Span};
+
+/// The contact that any removed node needs. It keeps out a node whose link works only now and then.
+pub const SHORT_WAIT: Span = Span::from_millis(1000);
+/// The contact that a node needs after it has used up its budget.
+pub const LONG_WAIT: Span = Span::from_millis(10_000);
+/// The bucket leaks this part of the time that passes, so a node may stall the ring for a tenth of the time.
+const LEAK_DIVISOR: u64 = 10;
+/// Two stalls never use up the budget, such as the pauses of a snapshot. The others must take this part of it.
+const REST_DIVISOR: u64 = 10;
+
+/// The stalls of one incarnation.
+#[derive(Debug, Default)]
+pub struct Budget {
+    /// The level of the bucket at the end of the last stall, and the stalls since it was empty.
+    level: Span,
+    charged_at: Instant,
+    stalls: u32,
+    /// The two longest of those stalls, and the sum of the others.
+    longest: [Span; 2],
+    rest: Span,
+    is_exhausted: bool,
+    /// The contact that it needs, while it is outside.
+    wait: Span,
+}
+
+impl Budget {
+    fn level_at(&self, time: Instant) -> Span {
+        self.level - time.since(self.charged_at) / LEAK_DIVISOR
+    }
+
+    /// Charges a stall that ends `now`. Returns whether that uses up a budget of this `size`.
+    pub fn charge(&mut self, stall: Span, size: Span, now: Instant) -> bool {
+        let level = self.level_at(now - stall);
+        if level == Span::ZERO {
+            (self.stalls, self.longest, self.rest) = Default::default();
+        }
+        let mut three = [self.longest[0], self.longest[1], stall];
+        three.sort_unstable();
+        (self.stalls, self.longest, self.rest) = (self.stalls + 1, [three[1], three[2]], self.rest + three[0]);
+        (self.level, self.charged_at) = ((level + stall).min(size * 2), now);
+        self.is_exhausted = self.level >= size && self.rest >= size / REST_DIVISOR;
+        self.is_exhausted
+    }
+
+    /// The node is outside after its last stall.
+    pub fn on_removal(&mut self, is_lenient: bool) {
+        self.wait = if self.is_exhausted || !is_lenient { LONG_WAIT } else { SHORT_WAIT };
+    }
+
+    pub fn on_admission(&mut self) {
+        (self.wait, self.is_exhausted) = (Span::ZERO, false);
+    }
+
+    /// The contact that the node needs to be admitted.
+    pub fn wait(&self) -> Span {
+        self.wait
+    }
+
+    /// The number of its recent stalls, and what is left of them in the bucket.
+    pub fn charges(&self, now: Instant) -> (u32, Span) {
+        Some((self.stalls, self.level_at(now))).filter(|(_, level)| *level > Span::ZERO).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUDGET: Span = Span::from_millis(20_000);
+
+    /// Charges stalls, each after some calm, in ms. Returns the time at which the budget is used up.
+    fn exhausted_at(stalls: &[(u64, u64)]) -> Option<u64> {
+        let (mut budget, mut now) = (Budget::default(), Instant(0));
+        let is_last = |(calm, stall): &&(u64, u64)| {
+            now = now + Span::from_millis(calm + stall);
+            budget.charge(Span::from_millis(*stall), BUDGET, now)
+        };
+        stalls.iter().find(is_last).is_some().then(|| now.since(Instant(0)).as_millis())
+    }
+
+    #[test]
+    fn a_node_that_stalls_the_ring_half_of_the_time_is_out_in_a_minute() {
+        for ms in [900, 4000, 7000] {
+            assert!((40_000..60_000).contains(&exhausted_at(&[(ms, ms); 100]).expect("it is used up")), "{ms}");
+        }
+        assert!(exhausted_at(&[(100, 4000); 6]).is_some());
+    }
+
+    #[test]
+    fn short_stalls_rare_ones_and_any_two_are_free() {
+        assert_eq!(exhausted_at(&[(2000, 2500); 7]), None);
+        assert_eq!(exhausted_at(&[(41_000, 4000); 100]), None);
+        assert_eq!(exhausted_at(&[(1000, 25_000); 2]), None);
+    }
+
+    #[test]
+    fn case_vm_5_the_short_stalls_that_follow_two_pauses_remove_nobody() {
+        assert_eq!(exhausted_at(&[(5000, 17_000), (50, 700), (5000, 17_000), (50, 700)]), None);
+    }
+
+    #[test]
+    fn the_wait_has_two_lengths() {
+        let mut budget = Budget::default();
+        let waits = [1, 2, 3, 4, 5].map(|cut| {
+            budget.charge(Span::from_millis(8000), BUDGET, Instant(0) + Span::from_millis(cut * 15_000));
+            budget.on_removal(true);
+            budget.wait()
+        });
+        assert_eq!(waits, [SHORT_WAIT, SHORT_WAIT, LONG_WAIT, LONG_WAIT, LONG_WAIT]);
+    }
+}

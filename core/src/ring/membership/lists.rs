@@ -1,0 +1,122 @@
+//! The two lists of a join, and corosync's rule for merging them.
+//!
+//! `proc` has the nodes that take part, and `failed` those of them that are left out. In the classic gather both only grow
+//! until a ring is installed, which is why it converges (Amir et al., 1995).
+
+use evensong_proto::ids::{NodeId, NODES_MAX};
+
+/// What a join has meant for the lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum News {
+    /// It had nothing that they lack.
+    None,
+    /// A foreign node has marked others failed, which only a member of the old ring may do.
+    Disagreement,
+    Growth,
+}
+
+/// Both lists are sorted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Lists {
+    proc: Vec<NodeId>,
+    failed: Vec<NodeId>,
+}
+
+impl Lists {
+    /// Takes lists in any order.
+    pub fn new(proc: &[NodeId], failed: &[NodeId]) -> Lists {
+        let mut lists = Lists::default();
+        grow(&mut lists.proc, proc);
+        grow(&mut lists.failed, failed);
+        lists
+    }
+
+    pub fn into_parts(self) -> (Vec<NodeId>, Vec<NodeId>) {
+        (self.proc, self.failed)
+    }
+
+    /// The proposed members, sorted.
+    pub fn proposed(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.proc.iter().copied().filter(|node| self.failed.binary_search(node).is_err())
+    }
+
+    /// Adds nodes that take part. Returns whether any is new.
+    pub fn add(&mut self, nodes: &[NodeId]) -> bool {
+        grow(&mut self.proc, nodes)
+    }
+
+    /// Marks nodes failed, if they take part. Returns whether any mark is new.
+    pub fn fail(&mut self, nodes: &[NodeId]) -> bool {
+        let known = Vec::from_iter(nodes.iter().copied().filter(|node| self.proc.binary_search(node).is_ok()));
+        grow(&mut self.failed, &known)
+    }
+
+    /// Adds what is new in the lists of the node `from`. This node comes from the ring of these `members`.
+    pub fn merge(&mut self, from: NodeId, theirs: &Lists, me: NodeId, members: &[NodeId]) -> News {
+        if self.failed.contains(&from) {
+            return News::None;
+        }
+        let has_more_nodes = self.add(&theirs.proc);
+        let has_more_marks = match theirs.failed.contains(&me) {
+            true => self.fail(&[from]),
+            false => members.contains(&from) && self.fail(&theirs.failed),
+        };
+        match has_more_nodes || has_more_marks {
+            true => News::Growth,
+            false if theirs.failed.iter().all(|node| self.failed.binary_search(node).is_ok()) => News::None,
+            false => News::Disagreement,
+        }
+    }
+}
+
+/// Adds nodes to a sorted list, as far as a join has room for them. Returns whether any was new.
+fn grow(list: &mut Vec<NodeId>, nodes: &[NodeId]) -> bool {
+    let before = list.len();
+    for node in nodes.iter().filter(|node| **node != NodeId(0)) {
+        if let (Err(at), true) = (list.binary_search(node), list.len() < NODES_MAX) {
+            list.insert(at, *node);
+        }
+    }
+    list.len() > before
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn nodes(ids: &[u32]) -> Vec<NodeId> {
+        ids.iter().copied().map(NodeId).collect()
+    }
+
+    /// Gives node 1, which comes from the ring of 1, 2 and 3, these joins. Returns its proposal.
+    fn proposal(joins: &[(u32, &[u32], &[u32])]) -> Vec<NodeId> {
+        let members = nodes(&[1, 2, 3]);
+        let mut lists = Lists::new(&members, &[]);
+        for &(from, proc, failed) in joins {
+            lists.merge(NodeId(from), &Lists::new(&nodes(proc), &nodes(failed)), NodeId(1), &members);
+        }
+        lists.proposed().collect()
+    }
+
+    #[test]
+    fn a_failure_mark_outlives_its_cause() {
+        assert_eq!(proposal(&[(2, &[3, 1, 2], &[3]), (2, &[1, 2, 3], &[]), (3, &[1, 2, 3], &[])]), nodes(&[1, 2]));
+    }
+
+    #[test]
+    fn only_a_member_can_mark_another_node() {
+        assert_eq!(proposal(&[(4, &[3, 4], &[3])]), nodes(&[1, 2, 3, 4]));
+    }
+
+    #[test]
+    fn a_node_that_marks_this_one_is_marked_and_then_ignored() {
+        assert_eq!(proposal(&[(2, &[1, 2, 3], &[1, 3]), (2, &[1, 2, 3, 4], &[3])]), nodes(&[1, 3]));
+    }
+
+    #[test]
+    fn forged_joins_cannot_overfill_a_list_or_displace_this_node() {
+        let [first, second] = [0, 384].map(|start| Vec::from_iter(start..start + 384));
+        let members = proposal(&[(2, &first, &second), (2, &second, &[999])]);
+        assert_eq!((members.len(), members[0]), (NODES_MAX, NodeId(1)));
+    }
+}
