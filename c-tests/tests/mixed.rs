@@ -178,26 +178,33 @@ fn one_of_ours_leads_and_crashes_amid_large_messages() {
     crash(&[Evensong, Corosync, Evensong]);
 }
 
-/// B30 with an original: it hears a ring that it cannot be on, and asks to be let in again and again.
-#[test]
-fn case_b30_an_original_that_cannot_talk_to_one_node_leaves_the_others_in_peace() {
-    let Some((lab, mut group)) = ring("udp", &[Evensong, Evensong, Corosync]) else { return };
+/// The configurations that node 1 delivers within 20 s in which it cannot reach node 3. The ring must recover afterwards.
+fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
+    let (lab, mut group) = ring("udp", engines)?;
+    let count = || lab.node(1).log().matches("A new membership").count();
     group.talk(&[0, 1], 100, 100);
+    let before = count();
     lab.cut(1, 3);
-    lab.ring_within(&[1, 2], Duration::from_secs(30)).expect("the two that can talk and are there first");
-    std::thread::sleep(Duration::from_secs(5));
-    let rings = |group: &mut Group| {
-        group.wait_for_members(&[0, 1]);
-        group.stream(0).events.iter().filter(|event| matches!(event, Event::Ring(..))).count()
-    };
-    let before = rings(&mut group);
-    std::thread::sleep(Duration::from_secs(15));
-    let more = rings(&mut group) - before;
-    assert!(more <= 4, "{more} configurations in 15 seconds");
+    std::thread::sleep(Duration::from_secs(20));
+    let configurations = count() - before;
     lab.heal();
     group.wait_for_members(&[0, 1, 2]);
     group.settle(&[0, 1, 2]);
-    group.check();
+    group.check_ours();
+    Some(configurations)
+}
+
+/// B30: corosync's gather admits every node that some member hears, so the ring forms and breaks again and again.
+#[test]
+fn case_b30_a_broken_path_to_corosync_changes_the_ring_no_more_often_than_among_corosync_nodes() {
+    let counts = std::thread::scope(|scope| {
+        let rings = [[Evensong, Evensong, Corosync], [Corosync; 3]];
+        let threads = rings.map(|engines| scope.spawn(move || configurations_during_a_cut(&engines)));
+        threads.map(|thread| thread.join().expect("the ring recovers"))
+    });
+    let [Some(ours), Some(theirs)] = counts else { return };
+    println!("{ours} configurations, and {theirs} on corosync alone");
+    assert!(ours <= 2 * theirs.max(2), "{ours} configurations, and {theirs} on corosync alone");
 }
 
 /// Where one direction between two nodes fails, whoever is left out comes back when it works again. What

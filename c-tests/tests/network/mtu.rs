@@ -14,22 +14,34 @@ fn config(transport: &str) -> Config {
     Config::default().transport(transport).totem("token_coefficient: 0").totem("fail_recv_const: 250")
 }
 
-/// Node 1 sends large messages, and the `victims` lose packets above `mtu`. Then the path heals.
-fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) {
-    let Some(mut cluster) = Cluster::form(engines, config(transport)) else { return };
-    let cpu = |node: &Node| node.processor_time().as_secs_f64();
-    let failures = |node: &Node| node.log().matches("FAILED TO ").count();
+/// Node 1 sends large messages, and the `victims` lose packets above `mtu`. Returns the most rings that a node has left
+/// since the first, within [`WATCH`].
+fn drop_large_packets(cluster: &mut Cluster, victims: &[usize], mtu: u32) -> usize {
     cluster.lab.single();
     victims.iter().for_each(|node| cluster.lab.drop_above(*node, mtu));
-    let (began, before) = (Instant::now(), cluster.lab.nodes().iter().map(cpu).collect::<Vec<_>>());
     cluster.group.talk(&[0], 20, 10_000);
     cluster.wait_until("a node to leave", |cluster| cluster.logs().contains("FAILED TO "));
     std::thread::sleep(WATCH);
+    cluster.lab.nodes().iter().map(|node| node.log().matches("FAILED TO ").count()).max().unwrap_or(0)
+}
+
+/// A leased ring does not merge again over such a path. Beside corosync it does, but no more often than corosync alone.
+/// Then the path heals.
+fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) {
+    let mut most_failures = 2;
+    if engines.contains(&Corosync) {
+        let Some(mut reference) = Cluster::form(&vec![Corosync; engines.len()], config(transport)) else { return };
+        most_failures += drop_large_packets(&mut reference, victims, mtu);
+    }
+    let Some(mut cluster) = Cluster::form(engines, config(transport)) else { return };
+    let cpu = |node: &Node| node.processor_time().as_secs_f64();
+    let (began, before) = (Instant::now(), cluster.lab.nodes().iter().map(cpu).collect::<Vec<_>>());
+    let failures = drop_large_packets(&mut cluster, victims, mtu);
 
     let logs = cluster.logs();
+    println!("{failures} rings have failed, of {most_failures} allowed");
+    assert!(failures <= most_failures, "{failures} rings have failed, of {most_failures} allowed\n{logs}");
     for (node, before) in cluster.lab.nodes().iter().zip(before) {
-        // Without backoff, a ring fails every second.
-        assert!(failures(node) <= 2, "node {} does not back off\n{logs}", node.number());
         if node.engine() == Some(Evensong) {
             let share = (cpu(node) - before) / began.elapsed().as_secs_f64();
             assert!(share < 0.2, "node {} used {share:.2} of a core", node.number());
