@@ -17,6 +17,12 @@ const RESOLUTION: f64 = 1.0;
 const WATCHDOG: &str = "/run/watchdog";
 
 /// The resource avoids the coordinator. Its node must then elect itself before it can react, and the majority need not.
+const AWAY_FROM_COORDINATOR: &str =
+    r##"<rule id="r" score="-INFINITY"><expression id="e" attribute="#is_dc" operation="eq" value="true"/></rule>"##;
+/// With two nodes, it runs on the one that loses the tie.
+const ON_NODE_2: &str =
+    r##"<rule id="r" score="1000"><expression id="e" attribute="#uname" operation="eq" value="node2"/></rule>"##;
+
 const CIB: &str = r##"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
 <configuration><crm_config><cluster_property_set id="options">
 <nvpair id="o1" name="stonith-watchdog-timeout" value="10s"/>
@@ -28,8 +34,7 @@ const CIB: &str = r##"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0
 <meta_attributes id="m"><nvpair id="m1" name="resource-stickiness" value="100"/></meta_attributes>
 <operations><op id="d1-stop" name="stop" interval="0" timeout="120s"/></operations></primitive>
 </resources><constraints>
-<rsc_location id="l" rsc="d1"><rule id="r" score="-INFINITY">
-<expression id="e" attribute="#is_dc" operation="eq" value="true"/></rule></rsc_location>
+<rsc_location id="l" rsc="d1">PLACE</rsc_location>
 </constraints></configuration><status/></cib>
 "##;
 
@@ -44,6 +49,16 @@ stop)
     rm -f /run/slow ;;
 esac
 "#;
+
+/// A cluster, and the way in which the node with the resource is cut off.
+#[derive(Clone, Copy, Debug)]
+struct Case {
+    engine: Engine,
+    failure_timeout_ms: Option<u32>,
+    /// Three, or two with a tie-breaker.
+    nodes: usize,
+    in_steps: bool,
+}
 
 /// Seconds after the cut.
 #[derive(Clone, Copy, Debug)]
@@ -90,9 +105,13 @@ fn with_settings(command: &str) -> String {
     )
 }
 
-fn run(engine: Engine, failure_timeout_ms: Option<u32>) -> Option<Times> {
+fn run(case: Case) -> Option<Times> {
     let records = tempfile::tempdir().expect("a temporary directory");
-    let lab = cluster(engine, 3, 3, default_timers(quorum(""), failure_timeout_ms))?;
+    let (options, place, online, started) = match case.nodes {
+        2 => ("auto_tie_breaker: 1", ON_NODE_2, "Online: [ node1 node2 ]", "Started node2"),
+        _ => ("", AWAY_FROM_COORDINATOR, "Online: [ node1 node2 node3 ]", "Started node"),
+    };
+    let lab = cluster(case.engine, case.nodes, case.nodes, default_timers(quorum(options), case.failure_timeout_ms))?;
     let mut running = Vec::new();
     for node in lab.nodes() {
         confine(node);
@@ -108,20 +127,37 @@ fn run(engine: Engine, failure_timeout_ms: Option<u32>) -> Option<Times> {
     lab.wait_until("sbd has written its pid file", || {
         lab.nodes().iter().all(|node| node.path("/run/sbd.pid").exists())
     });
-    running.extend((1..=3).map(|number| start_with(&lab, number, CIB, &with_settings("pacemakerd"))));
-    see(&lab, 1, "crm_mon -1", &["Online: [ node1 node2 node3 ]", "Started node"]);
+    let cib = CIB.replace("PLACE", place);
+    running.extend((1..=case.nodes).map(|number| start_with(&lab, number, &cib, &with_settings("pacemakerd"))));
+    see(&lab, 1, "crm_mon -1", &[online, started]);
     see(&lab, 1, "cibadmin -Q -o crm_config", &["name=\"have-watchdog\" value=\"true\""]);
     // sbd must have seen the healthy cluster before it reacts to a broken one.
     std::thread::sleep(Duration::from_secs(5));
-    Some(cut_off(&lab, home(&lab, 1).expect("the resource runs"), records.path()))
+    Some(cut_off(&lab, case, home(&lab, 1).expect("the resource runs"), records.path()))
 }
 
-fn cut_off(lab: &Lab, victim: usize, records: &Path) -> Times {
-    let others = [victim % 3 + 1, (victim + 1) % 3 + 1];
-    let mut observers = [victim, others[0], others[1]].map(|number| Observer::start(lab.node(number)));
-    lab.wait_until("the clients run", || observers.iter_mut().all(|one| one.history().has_members(&[1, 2, 3])));
+/// The link is cut for 1 s, works for 0.7 s, and then carries nothing towards the `others` until shortly before the
+/// default failure timeout.
+fn fade(lab: &Lab, victim: usize, others: &[usize]) {
+    let wait = |ms: u64| std::thread::sleep(Duration::from_millis(ms));
+    lab.split(&[&[victim], others]);
+    wait(1000);
+    lab.heal();
+    wait(700);
+    others.iter().for_each(|other| lab.cut_one_way(victim, *other));
+    wait(if others.len() == 1 { 6000 } else { 7400 });
+}
+
+fn cut_off(lab: &Lab, case: Case, victim: usize, records: &Path) -> Times {
+    let all = Vec::from_iter(1..=case.nodes);
+    let others = Vec::from_iter(all.iter().copied().filter(|number| *number != victim));
+    let mut observers = Vec::from_iter([victim].iter().chain(&others).map(|number| Observer::start(lab.node(*number))));
+    lab.wait_until("the clients run", || observers.iter_mut().all(|one| one.history().has_members(&all)));
     fs::write(records.join("cut"), "").expect("a file");
     let cut = now();
+    if case.in_steps {
+        fade(lab, victim, &others);
+    }
     lab.split(&[&[victim], &others]);
     let ended = lab.node(victim).ended_within(PATIENCE);
     let reset = now();
@@ -133,11 +169,11 @@ fn cut_off(lab: &Lab, victim: usize, records: &Path) -> Times {
     };
     let started = || others.iter().find_map(|number| recorded("start", *number));
     lab.wait_until("the resource starts elsewhere", || started().is_some());
-    let [own, majority @ ..] = observers.each_mut().map(Observer::history);
-    let removal = majority.map(|history| history.removals().next().expect("the node was removed").1.time);
+    let histories = Vec::from_iter(observers.iter_mut().map(Observer::history));
+    let removals = histories[1..].iter().map(|history| history.removals().next().expect("the node was removed").1.time);
     Times {
-        inquorate: own.views.iter().find(|view| !view.quorate).expect("the node lost quorum").time - cut,
-        removed: removal[0].min(removal[1]) - cut,
+        inquorate: histories[0].views.iter().find(|view| !view.quorate).expect("the node lost quorum").time - cut,
+        removed: removals.fold(f64::INFINITY, f64::min) - cut,
         stop: recorded("stop", victim).unwrap_or(reset) - cut,
         reset: reset - cut,
         start: started().expect("it has started") - cut,
@@ -150,30 +186,58 @@ fn median(runs: &[Times], of: fn(&Times) -> f64) -> f64 {
     values[values.len() / 2]
 }
 
-#[test]
-#[ignore = "takes four minutes: make test-slow"]
-fn a_cut_off_node_gives_up_its_resource_no_later_than_on_corosync() {
+/// Plays all cases side by side, several times. `None` if a program is missing.
+fn play(cases: &[Case]) -> Option<Vec<Vec<Times>>> {
     if !installed(&["pacemakerd", "crm_mon", "sbd"]) || !Engine::Corosync.is_here() {
-        return;
+        return None;
     }
-    let kinds = [(Engine::Corosync, None), (Engine::Evensong, None), (Engine::Evensong, Some(1000))];
-    let mut results = kinds.map(|_| Vec::new());
+    let mut results = vec![Vec::new(); cases.len()];
     for _ in 0..RUNS {
         let round = std::thread::scope(|scope| {
-            kinds.map(|(engine, timeout)| scope.spawn(move || run(engine, timeout))).map(|thread| thread.join())
+            let threads = Vec::from_iter(cases.iter().map(|case| scope.spawn(|| run(*case))));
+            Vec::from_iter(threads.into_iter().map(|thread| thread.join()))
         });
-        for ((kind, runs), times) in kinds.iter().zip(&mut results).zip(round) {
-            let Some(times) = times.unwrap_or_else(|_| panic!("{kind:?} failed")) else { return };
-            println!("{kind:?}: {times:.2?}");
+        for ((case, runs), times) in cases.iter().zip(&mut results).zip(round) {
+            let times = times.unwrap_or_else(|_| panic!("{case:?} failed"))?;
+            println!("{case:?}: {times:.2?}");
             runs.push(times);
         }
     }
+    Some(results)
+}
+
+/// Compares evensong with corosync, for a clean cut and for a link that dies in steps.
+fn assert_as_safe_as_corosync(nodes: usize, short_timeout_ms: Option<u32>) {
+    let corosync = |in_steps: bool| Case { engine: Engine::Corosync, failure_timeout_ms: None, nodes, in_steps };
+    let evensong = |in_steps: bool| Case { engine: Engine::Evensong, ..corosync(in_steps) };
+    let mut cases = vec![corosync(false), corosync(true), evensong(false), evensong(true)];
+    cases.extend(short_timeout_ms.map(|ms| Case { failure_timeout_ms: Some(ms), ..evensong(false) }));
+    let Some(results) = play(&cases) else { return };
     let lateness =
-        |runs: &Vec<Times>| [median(runs, |run| run.stop - run.start), median(runs, |run| run.reset - run.start)];
-    let medians = results.each_ref().map(lateness);
-    println!("median seconds from the start elsewhere to the stop and to the reset, for {kinds:?}: {medians:.2?}");
-    for ((kind, runs), ours) in kinds.iter().zip(&results).zip(medians).skip(1) {
-        assert!(runs.iter().all(|run| run.inquorate <= run.removed), "{kind:?}: removed while quorate");
-        assert!(ours.iter().zip(medians[0]).all(|(ours, theirs)| *ours <= theirs + RESOLUTION), "{kind:?} is later");
+        |runs: &[Times]| [median(runs, |run| run.stop - run.start), median(runs, |run| run.reset - run.start)];
+    // The resource never finishes stopping, so it runs until its node resets.
+    let runs_twice = |runs: &[Times]| runs.iter().any(|run| run.start < run.reset);
+    for (case, runs) in cases.iter().zip(&results).skip(2) {
+        let reference = &results[usize::from(case.in_steps)];
+        let (ours, theirs) = (lateness(runs), lateness(reference));
+        println!("{case:?}: median seconds from the start elsewhere to the stop and the reset: {ours:.2?}; corosync: {theirs:.2?}");
+        assert!(runs.iter().all(|run| run.inquorate <= run.removed), "{case:?}: removed while quorate");
+        assert!(!runs_twice(runs) || runs_twice(reference), "{case:?}: the resource ran twice");
+        assert!(
+            case.in_steps || ours.iter().zip(theirs).all(|(ours, theirs)| *ours <= theirs + RESOLUTION),
+            "{case:?} is later"
+        );
     }
+}
+
+#[test]
+#[ignore = "takes five minutes: make test-slow"]
+fn a_cut_off_node_gives_up_its_resource_no_later_than_on_corosync() {
+    assert_as_safe_as_corosync(3, Some(1000));
+}
+
+#[test]
+#[ignore = "takes five minutes: make test-slow"]
+fn case_mem_1_the_loser_of_a_tie_gives_up_its_resource_no_later_than_on_corosync() {
+    assert_as_safe_as_corosync(2, None);
 }
