@@ -9,6 +9,10 @@ use crate::target::Build;
 pub const VICTIM: usize = 2;
 /// The second node of [`Case::TwoSilent`].
 pub const SECOND_VICTIM: usize = 3;
+/// A flapping node is watched this many times as long as other faults, since it first uses up its stall budget.
+const FLAPPING_WINDOWS: f64 = 5.0;
+/// The seconds for which its floor holds.
+const FLAPPING_SECONDS: f64 = 300.0;
 const TOKEN_MS: u32 = 3000;
 const SHORT_TIMEOUT_MS: u32 = 1000;
 
@@ -25,6 +29,26 @@ pub enum Case {
     Lossy,
     Deaf,
     Idle,
+}
+
+/// A further figure of a case.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Extra {
+    /// The longest time in which a healthy node delivered nothing.
+    Gap,
+    /// From the repair until all nodes are in one quorate ring.
+    Return,
+}
+
+impl Extra {
+    /// The row's name and its floor, which the membership contract sets.
+    pub fn row(self, ring: Ring, case: Case) -> (String, Goal) {
+        let (figure, seconds) = match self {
+            Extra::Gap => ("longest gap", ((ring.failure_timeout() + 2.0) * 100.0).round() / 100.0),
+            Extra::Return => ("back after the repair", if case == Case::Silent { 3.0 } else { 15.0 }),
+        };
+        (format!("{}: {}, {figure}", ring.name(), case.name()), Goal::ValueAtMost(seconds))
+    }
 }
 
 /// A daemon and its settings.
@@ -129,6 +153,11 @@ impl Case {
         (format!("{}: {}{figure}", ring.name(), self.name()), unit)
     }
 
+    /// The seconds for which service is measured, if the section has this `window`.
+    pub fn window(self, window: f64) -> f64 {
+        window * if self == Case::Flapping { FLAPPING_WINDOWS } else { 1.0 }
+    }
+
     /// The floor, where service is measured for `window` seconds.
     pub fn goal(self, ring: Ring, window: f64) -> Goal {
         let (timeout, short) = (ring.failure_timeout(), ring.variant == Variant::Short);
@@ -138,7 +167,8 @@ impl Case {
             Case::Silent | Case::Rejecting => within(timeout + 0.5),
             Case::TwoSilent => within(timeout + 1.5),
             Case::ShortCut | Case::Stopped => Goal::Never,
-            Case::Flapping => Goal::ValueAtLeast(if short { 90.0 } else { 70.0 }),
+            Case::Flapping if self.window(window) < FLAPPING_SECONDS => Goal::None,
+            Case::Flapping => Goal::ValueAtLeast(if short { 90.0 } else { 80.0 }),
             Case::Lossy => Goal::ValueAtLeast(95.0),
             Case::Deaf => Goal::ValueAtLeast(((1.0 - (timeout + 2.0) / window).max(0.0) * 1000.0).round() / 10.0),
             Case::Idle => Goal::RatioAtMost { must: 1.0, aim: 0.5 },
@@ -181,6 +211,7 @@ mod tests {
         let goals = |case: Case| rings.map(|(nodes, variant)| case.goal(Ring { nodes, variant }, 60.0));
         assert_eq!(goals(Case::Silent), [8.53, 27.12, 1.5].map(Goal::ValueAtMost));
         assert_eq!(goals(Case::TwoSilent), [9.53, 28.12, 2.5].map(Goal::ValueAtMost));
+        assert_eq!(goals(Case::Flapping), [80.0, 80.0, 90.0].map(Goal::ValueAtLeast));
         assert_eq!(goals(Case::Deaf), [83.3, 52.3, 95.0].map(Goal::ValueAtLeast));
     }
 }

@@ -17,7 +17,7 @@ use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
 use crate::section::{Need, Pace, Spec};
 use crate::session::{catch_panic, Session};
-use case::{Case, Ring, Variant};
+use case::{Case, Extra, Ring, Variant};
 use trial::{Outcome, Trial};
 use verdict::Histories;
 
@@ -26,7 +26,7 @@ pub const SPEC: Spec = Spec {
     title: "Failover: one node fails, flaps or loses packets",
     programs: &["cpgflood"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 16.0, 130.0), Pace(1, 60.0, 480.0), Pace(5, 60.0, 2400.0), Pace(3, 60.0, 1440.0)],
+    paces: [Pace(1, 16.0, 200.0), Pace(1, 60.0, 740.0), Pace(5, 60.0, 3700.0), Pace(3, 60.0, 2220.0)],
     all_cases_by_default: true,
     axis: None,
     measure,
@@ -60,15 +60,16 @@ struct Results {
     /// Seconds for which service is measured.
     window: f64,
     figures: BTreeMap<(Ring, Case), Vec<f64>>,
+    extras: BTreeMap<(Ring, Case, Extra), Vec<f64>>,
     /// By ring and index into [`CHECKS`]: the sum over all cases, for each run.
     violations: BTreeMap<(Ring, usize), BTreeMap<usize, f64>>,
 }
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    report.method = Some(match extent.runs {
-        1 => format!("One run, with service measured for {} s", extent.seconds),
-        runs => format!("Median of {runs} runs, with service measured for {} s", extent.seconds),
-    });
+    let runs = if extent.runs == 1 { "One run".to_owned() } else { format!("Median of {} runs", extent.runs) };
+    let (usual, flapping) = (extent.seconds, Case::Flapping.window(extent.seconds));
+    report.method =
+        Some(format!("{runs}, with service measured for {usual} s, and for {flapping} s beside a flapping node"));
     let mut results = Results { window: extent.seconds, ..Results::default() };
     let sizes: &[usize] = if extent.quick { &[3] } else { &[3, 16] };
     for run in 0..extent.runs {
@@ -169,7 +170,10 @@ impl Results {
         let label = format!("{}: {}", ring.name(), case.name());
         let ours = ring.variant != Variant::Corosync;
         let mut notes = Vec::new();
-        let figure = outcome.and_then(|Outcome { figure, histories }| {
+        let figure = outcome.and_then(|Outcome { figure, extras, histories }| {
+            for (extra, seconds) in extras {
+                self.extras.entry((ring, case, extra)).or_default().push(seconds);
+            }
             for (index, (rule, check)) in CHECKS.iter().enumerate() {
                 let nodes = check(&histories);
                 *self.violations.entry((ring, index)).or_default().entry(run).or_default() += nodes.len() as f64;
@@ -223,6 +227,11 @@ impl Results {
                 }
                 let (name, unit) = case.row(ring);
                 rows.push((row(&name, unit, samples), case.goal(ring, self.window)));
+                for &(.., extra) in self.extras.keys().filter(|(of, about, _)| (*of, *about) == (ring, case)) {
+                    let samples = both.map(|ring| self.extras.get(&(ring, case, extra)).cloned().unwrap_or_default());
+                    let (name, goal) = extra.row(ring, case);
+                    rows.push((row(&name, "s", samples), goal));
+                }
             }
             for (index, (rule, _)) in CHECKS.iter().enumerate() {
                 let sums = |ring| self.violations.get(&(ring, index)).into_iter().flat_map(BTreeMap::values);

@@ -6,7 +6,7 @@ use evensong_lab::lab::Lab;
 use evensong_lab::observer::{now, Observer, PROBES_PER_SECOND};
 use nix::sys::signal::Signal;
 
-use super::case::{Case, Ring, SECOND_VICTIM, VICTIM};
+use super::case::{Case, Extra, Ring, SECOND_VICTIM, VICTIM};
 use super::verdict::{Histories, TIMELY};
 use crate::interrupt::Interrupt;
 use crate::process::CpuMeter;
@@ -24,6 +24,9 @@ const AFTERMATH: f64 = 2.0;
 pub struct Outcome {
     /// In the unit of the case's row.
     pub figure: Result<f64, String>,
+    /// In seconds.
+    pub extras: Vec<(Extra, f64)>,
+    /// Until the repair.
     pub histories: Histories,
 }
 
@@ -58,6 +61,7 @@ impl<'a> Trial<'a> {
             return Err("the ring broke before the fault".to_owned());
         }
         self.logged = self.logged.map(|(node, _)| (node, self.lab.node(node).log().len()));
+        let (start, window) = (now(), self.case.window(window));
         let figure = match self.case {
             Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => self.recovery(),
             Case::ShortCut | Case::Stopped => self.outage(),
@@ -70,7 +74,16 @@ impl<'a> Trial<'a> {
             .find_map(|(node, observer)| (Some(node) != killed && !observer.is_running()).then_some(node))
         {
             Some(node) => Err(format!("the client on node {node} lost its daemon")),
-            None => Ok(Outcome { figure, histories: self.histories() }),
+            None => {
+                let (histories, mut extras) = (self.histories(), Vec::new());
+                if matches!(self.case, Case::Flapping | Case::Lossy | Case::Deaf) {
+                    extras.push((Extra::Gap, histories.longest_gap(start, start + window)));
+                }
+                if matches!(self.case, Case::Silent | Case::Flapping) && figure.is_ok() {
+                    extras.push((Extra::Return, self.repair()?));
+                }
+                Ok(Outcome { figure, extras, histories })
+            }
         }
     }
 
@@ -118,6 +131,19 @@ impl<'a> Trial<'a> {
             self.interrupt.sleep(0.2)?;
         }
         Err(format!("no membership of the healthy nodes within {limit:.0} s"))
+    }
+
+    /// Seconds from the repair of the network until all nodes are in one quorate ring.
+    fn repair(&mut self) -> Result<f64, String> {
+        let (start, limit) = (now(), 2.0 * self.ring.token_and_consensus() + 20.0);
+        self.lab.heal();
+        while now() < start + limit {
+            if let Some(time) = self.histories().reunited() {
+                return Ok((time - start).max(0.0));
+            }
+            self.interrupt.sleep(0.2)?;
+        }
+        Err(format!("the node is not back within {limit:.0} s"))
     }
 
     /// The removals that a brief fault causes.

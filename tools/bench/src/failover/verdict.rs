@@ -1,6 +1,6 @@
 //! The figures of one trial, from what the clients on its nodes were told.
 
-use evensong_lab::observer::History;
+use evensong_lab::observer::{History, View};
 
 use super::case::Case;
 
@@ -38,6 +38,23 @@ impl Histories {
         100.0 * (0..probes).filter(timely).count() as f64 / probes as f64
     }
 
+    /// The longest time between `start` and `end` in which a healthy node delivered no probe.
+    pub fn longest_gap(&self, start: f64, end: f64) -> f64 {
+        let of_node = |history: &History| {
+            let arrivals = history.deliveries.iter().map(|(time, _)| time.clamp(start, end));
+            let times = Vec::from_iter([start].into_iter().chain(arrivals).chain([end]));
+            times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max)
+        };
+        self.healthy().map(|(_, history)| of_node(history)).fold(0.0, f64::max)
+    }
+
+    /// Since when all nodes have been in one quorate ring, if they are.
+    pub fn reunited(&self) -> Option<f64> {
+        let is_whole = |view: &&View| view.quorate && view.members.len() == self.nodes.len();
+        let since = |history: &History| Some(history.views.iter().rev().take_while(is_whole).last()?.time);
+        self.nodes.iter().try_fold(0.0, |latest: f64, history| Some(latest.max(since(history)?)))
+    }
+
     /// The healthy nodes that lost another healthy node, or lost quorum although the healthy nodes are a majority.
     pub fn harmed(&self) -> Vec<usize> {
         let healthy = self.case.healthy(self.nodes.len());
@@ -65,8 +82,6 @@ impl Histories {
 
 #[cfg(test)]
 mod tests {
-    use evensong_lab::observer::View;
-
     use super::*;
 
     /// Three nodes, each of which reports one change: its time and the new members.
@@ -90,6 +105,24 @@ mod tests {
         let apart = |case| after(case, [(8.0, &[1]), (9.0, &[2]), (8.0, &[3])]);
         assert_eq!((apart(Case::Deaf).harmed(), apart(Case::Deaf).recovered()), (vec![1, 3], None));
         assert_eq!((apart(Case::TwoSilent).harmed(), apart(Case::TwoSilent).recovered()), (vec![], Some(8.0)));
+    }
+
+    #[test]
+    fn the_longest_gap_is_that_of_a_healthy_node_and_may_last_until_the_end() {
+        let history =
+            |times: &[f64]| History { deliveries: times.iter().map(|time| (*time, 1)).collect(), ..History::default() };
+        let nodes = vec![history(&[1.0, 4.0, 9.0]), history(&[]), history(&[1.0, 4.0])];
+        assert_eq!(Histories { case: Case::Lossy, nodes }.longest_gap(0.0, 10.0), 6.0);
+    }
+
+    #[test]
+    fn a_node_is_back_when_the_last_one_sees_all() {
+        let back = |last: &[usize]| after(Case::Silent, [(8.0, &[1, 2, 3]), (9.0, last), (8.0, &[1, 2, 3])]);
+        let mut histories = back(&[2]);
+        assert_eq!(histories.reunited(), None);
+        let whole = View { time: 11.0, ..histories.nodes[1].views[0].clone() };
+        histories.nodes[1].views.push(whole);
+        assert_eq!(histories.reunited(), Some(11.0));
     }
 
     #[test]
