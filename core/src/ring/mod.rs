@@ -764,7 +764,7 @@ impl<M> Ring<M> {
         self.detector.fault(self.membership.fault(self.env.me, now), self.has_peers(), &self.env.config, now)
     }
 
-    /// The membership protocol, for its exclusions and disruptions.
+    /// The membership protocol, for its reports.
     pub fn membership(&self) -> &Membership {
         &self.membership
     }
