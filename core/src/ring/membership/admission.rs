@@ -54,7 +54,7 @@ impl Peers {
     /// They must rank above its `own` ring, and not come from a lower one than its host's.
     pub fn would_join(&self, node: NodeId, hosts: usize, own: Rank, now: Instant) -> bool {
         let offered = self[node].candidacy.rank(now);
-        offered.is_some_and(|rank| rank.with_size(hosts) > own)
+        offered.is_some_and(|rank| rank.part(hosts) > own)
             && offered >= self.host(own, now).and_then(|host| self[host].candidacy.rank(now))
     }
 

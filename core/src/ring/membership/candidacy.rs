@@ -36,9 +36,9 @@ impl Rank {
         }
     }
 
-    /// The rank of a part of that ring.
-    pub fn with_size(self, size: usize) -> Rank {
-        Rank { size, ..self }
+    /// The rank of a part of that ring, which has at most this `size`.
+    pub fn part(self, size: usize) -> Rank {
+        Rank { size: size.min(self.size), ..self }
     }
 }
 

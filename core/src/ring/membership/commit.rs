@@ -122,7 +122,7 @@ impl Membership {
         }
         outputs.push_back(Output::Sentinel(Box::new(agreement.sentinel_orders(env.me, self.exchange.incarnation))));
         self.admission.merge = None;
-        agreement.members.iter().for_each(|(node, run)| _ = self.peers.meet(*node, Some(*run)));
+        agreement.members.iter().for_each(|(node, run)| _ = self.peers.meet(*node, *run));
         self.monitor.leases.watch(agreement, env.me, env.now);
     }
 
@@ -222,7 +222,7 @@ impl Membership {
                 continue;
             }
             self.poll(node, terms.timeout, env.now);
-            let budget = &mut self.peers.meet(node, Some(member.incarnation)).budget;
+            let budget = &mut self.peers.meet(node, member.incarnation).budget;
             // A ring without a majority cannot tell whose fault it was.
             if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {
                 budget.charge(stall, env.stall_budget(), env.now);

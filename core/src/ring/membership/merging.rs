@@ -15,7 +15,7 @@ use crate::time::{Instant, Span};
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Incarnation, Mark, Status};
 
-/// The time to agree on a merged ring, beyond four join intervals.
+/// The time to agree on a merged ring, beyond four join intervals and two round trips.
 const MERGE_PATIENCE: Span = Span::from_millis(1200);
 /// A candidate's promise to its hosts. It must run out within that time if the candidate chooses between them.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
@@ -94,15 +94,15 @@ impl Membership {
         }
         let is_apart = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
         self.compare_config(from, &status, call);
-        if status.flags & flag::PROTECTED != 0 && answers {
+        if status.flags & (flag::PROTECTED | flag::QUORATE) != 0 && answers {
             self.vouch_for(from, now);
         }
-        if self.admission.is_protected {
+        if self.rank_flags() != 0 {
             self.monitor.leases.borrow(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
         let is_invited = self.state == State::Gather && self.admission.is_proposer() && self.admission.is_merging(from);
-        let candidacy = &mut self.peers.meet(from, Some(run)).candidacy;
+        let candidacy = &mut self.peers.meet(from, run).candidacy;
         let was_willing = candidacy.says(WILLING, now);
         let raised = candidacy.on_status(status, answers, now);
         let declines = is_invited && was_willing && !candidacy.says(WILLING, now);
@@ -150,7 +150,7 @@ impl Membership {
     }
 
     /// Promises a host to be quorate in no ring without it. If that host loses a member, it can then keep its quorum
-    /// until this node has replaced that member.
+    /// until this node has replaced that member. With a lowered threshold, this also prevents a second quorate ring.
     fn vouch_for(&mut self, host: NodeId, now: Instant) {
         let is_left_out = self.admission.merge.is_some() && !self.admission.is_merging(host);
         if !is_left_out && !self.rule.could_be_quorate(&self.members) {
@@ -187,7 +187,8 @@ impl Membership {
     }
 
     fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
-        let patience = MERGE_PATIENCE + env.config.join * 4 + env.config.send_join + env.join_round();
+        let round_trip = members.iter().map(|node| self.peers[*node].contact.round_trip).max().unwrap_or_default();
+        let patience = MERGE_PATIENCE + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2;
         self.begin_merge(members, Some(env.now + patience), env.now);
         Demand::Gather
     }
@@ -239,9 +240,9 @@ impl Membership {
         }
     }
 
-    /// Whether the members that remain of a protected ring are no majority.
+    /// Whether the members that remain of a quorate or protected ring are no majority.
     pub(super) fn is_losing_majority(&self, me: NodeId) -> bool {
-        self.admission.is_protected && self.is_closed() && !self.rule.is_majority(self.remaining(me))
+        self.rank_flags() != 0 && self.is_closed() && !self.rule.is_majority(self.remaining(me))
     }
 
     /// The first of those members replaces the missing votes by candidates, so that no ring without quorum comes between.

@@ -30,6 +30,8 @@ const LATELY: Span = Span::from_millis(800);
 const RECENTLY: Span = Span::from_millis(2000);
 /// Nodes that start together join within this time.
 const SAME_AGE: Span = Span::from_millis(3000);
+/// The rotations that a new ring needs until it is installed.
+const JOIN_ROTATIONS: u64 = 8;
 /// A busy host reads queued frames at least this much faster than they arrived.
 const READING_SPEEDUP: u64 = 16;
 const READING_MAX: Span = Span::from_millis(1000);
@@ -172,9 +174,13 @@ impl Monitor {
         self.news.take()
     }
 
-    /// Whether a node with this `round_trip` could keep its lease. If a member is as far away, the fault may be that one's.
+    /// Whether a node with this `round_trip` could keep its lease, and join within the stall limit. If a member is as far
+    /// away, the fault may be that one's.
     pub fn tolerates(&self, round_trip: Span, peers: &Peers) -> bool {
-        let limit = self.leases.terms.map_or(Span(u64::MAX), |terms| Span(terms.timeout.0 / 2));
+        let limit = self
+            .leases
+            .terms
+            .map_or(Span(u64::MAX), |terms| (terms.timeout / 2).min(terms.stall_limit / JOIN_ROTATIONS));
         round_trip < limit || self.leases.active().any(|(node, _)| peers[node].contact.round_trip >= limit)
     }
 

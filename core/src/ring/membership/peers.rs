@@ -16,7 +16,7 @@ use crate::wire::status::{Incarnation, Mark};
 pub struct Peer {
     pub contact: Contact,
     pub candidacy: Candidacy,
-    /// The run of its daemon that the next two fields describe; `None` for a classic daemon.
+    /// The run of its daemon that was seen last, and its stalls.
     run: Option<Incarnation>,
     pub budget: Budget,
     /// Its path has dropped large frames, so only statuses of full size prove contact.
@@ -50,11 +50,11 @@ impl Peers {
         self.known.entry(node).or_default()
     }
 
-    /// The record of this `run`. A new daemon starts afresh; it may also have a lower `netmtu`.
-    pub fn meet(&mut self, node: NodeId, run: Option<Incarnation>) -> &mut Peer {
+    /// The record of a `run` that is proven to be the current one. A new daemon has a new budget.
+    pub fn meet(&mut self, node: NodeId, run: Incarnation) -> &mut Peer {
         let peer = self.entry(node);
-        if std::mem::replace(&mut peer.run, run).is_some_and(|before| Some(before) != run) {
-            (peer.budget, peer.needs_full_size) = Default::default();
+        if peer.run.replace(run).is_some_and(|before| before != run) {
+            peer.budget = Budget::default();
         }
         peer
     }
@@ -72,12 +72,13 @@ impl Peers {
         self.iter().filter(|(node, peer)| selected(*node, &peer.candidacy)).map(|(node, _)| node).collect()
     }
 
-    /// Takes the mark of a join or merge-detect.
+    /// Takes the mark of a join or merge-detect. A new daemon may have a lower `netmtu`, and a classic one is no candidate.
     pub fn on_mark(&mut self, node: NodeId, mark: Option<Mark>, now: Instant) {
-        let candidacy = &mut self.meet(node, mark.map(|mark| mark.incarnation)).candidacy;
+        let peer = self.entry(node);
+        peer.needs_full_size &= mark.map(|mark| mark.incarnation) == peer.run;
         match mark {
-            Some(_) => candidacy.on_sign(now),
-            None => *candidacy = Candidacy::default(),
+            Some(_) => peer.candidacy.on_sign(now),
+            None => peer.candidacy = Candidacy::default(),
         }
     }
 

@@ -50,7 +50,7 @@ impl Membership {
         }
     }
 
-    /// Why running nodes are not admitted. Only a protected ring enforces probation.
+    /// Why running nodes are not admitted. The short probation of a ring without a majority is no fault.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let (nodes, times): (Vec<NodeId>, Vec<Span>) = self.peers.on_probation(now).into_iter().unzip();
         let remaining = times.into_iter().max().filter(|_| self.admission.is_protected);
