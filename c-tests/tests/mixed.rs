@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use c_tests::generation::{Knows, PLOAD};
-use c_tests::lab::stream::Event;
 use c_tests::lab::{Config, Engine, Group, Lab};
 use Engine::{Corosync, Evensong};
 

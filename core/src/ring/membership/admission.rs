@@ -33,7 +33,10 @@ impl Peers {
         let largest = polled.iter().map(|node| self[*node].candidacy.members.len()).fold(members, usize::max);
         let pairs = (members + polled.len()).saturating_sub(largest) * (members + polled.len());
         let periods = (pairs as u64 / FULL_RATE_PAIRS).clamp(1, PERIODS_MAX);
-        polled.retain(|node| self.entry(*node).candidacy.take_turn(periods) || host == Some(*node));
+        polled.retain(|node| {
+            let peer = self.entry(*node);
+            peer.candidacy.take_turn(periods, peer.contact.sent, now) || host == Some(*node)
+        });
         polled
     }
 
@@ -129,10 +132,10 @@ impl Peers {
         guests
     }
 
-    /// The candidates that reach these `hosts` and each other, whatever they would have to wait for.
+    /// The candidates that are in no change and reach these `hosts` and each other, whatever they would have to wait for.
     pub fn select_at_once(&self, hosts: &[NodeId], now: Instant) -> Vec<NodeId> {
         let mut guests: Vec<NodeId> = Vec::new();
-        for node in self.nodes(|_, it| it.hears_all(hosts, now)) {
+        for node in self.nodes(|_, it| it.says(flag::SETTLED, now) && it.hears_all(hosts, now)) {
             guests.extend(self.fits(node, &guests, now).then_some(node));
         }
         guests

@@ -55,8 +55,6 @@ pub struct Candidacy {
     /// Since when it says that all members have accepted it.
     pub accepted_since: Instant,
     poll_until: Instant,
-    /// The periods between its last request and the next, and how many of them remain.
-    periods: (u64, u64),
     /// What the pause between requests adds to the limits above.
     slack: Span,
     flags: u16,
@@ -113,16 +111,11 @@ impl Candidacy {
         now < self.poll_until + self.slack
     }
 
-    /// Counts a period, and returns whether a request is due. The intervals double up to `most` periods.
-    pub fn take_turn(&mut self, most: u64) -> bool {
-        let (interval, remaining) = self.periods;
-        let is_due = remaining.min(most) <= 1;
-        let next = (2 * interval).clamp(1, most);
-        self.periods = if is_due { (next, next) } else { (interval, remaining.min(most) - 1) };
-        if is_due {
-            // The contact must last until the answer to this request.
-            self.slack = GAP * (most.max(interval) - 1);
-        }
+    /// Whether a request is due, if there are so many `periods` between two and the last status was `sent` then.
+    pub fn take_turn(&mut self, periods: u64, sent: Option<Instant>, now: Instant) -> bool {
+        let is_due = periods == 1 || sent.is_none_or(|sent| now.since(sent) >= PERIOD * periods);
+        // The contact must last until the answer to the next request.
+        self.slack = (GAP * (periods - 1)).max(if is_due { self.slack / 2 } else { self.slack });
         is_due
     }
 
@@ -133,10 +126,10 @@ impl Candidacy {
         self.running = self.is_polled(now).then(|| (now - running.unwrap_or_default(), now));
     }
 
-    /// Takes a fresh status. `answers`: it echoes a later stamp than any before. Returns the flags that it has raised.
+    /// Takes a fresh status. `answers`: it echoes a later stamp than any before. Returns the flags that are new for its ring.
     pub fn on_status(&mut self, status: Status, answers: bool, now: Instant) -> u16 {
         let lasted = self.contact(now);
-        let raised = status.flags & !lasted.map_or(0, |_| self.flags);
+        let raised = status.flags & !lasted.filter(|_| self.members == status.members).map_or(0, |_| self.flags);
         // Without a list, the sender still counts this node as a member.
         if status.members.is_empty() {
             self.contact = None;

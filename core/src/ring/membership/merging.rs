@@ -113,7 +113,9 @@ impl Membership {
         }
         if raised != 0 && self.peers[from].candidacy.rank(now) > Some(self.rank()) {
             let hosts = self.peers[from].candidacy.members.clone();
-            hosts.iter().filter(|host| **host != from && **host != env.me).for_each(|host| self.probe(*host, call));
+            for host in hosts.iter().copied().filter(|host| ![from, env.me].contains(host)) {
+                self.probe(host, !self.peers[host].candidacy.says(flag::READY, now), call);
+            }
             let host = self.peers.host(self.rank(), now).filter(|host| hosts.first() == Some(host));
             if let Some(host) = host.filter(|host| self.is_accepted_by(*host, env)) {
                 self.send_status(host, 0, None, call);
@@ -281,6 +283,7 @@ impl Membership {
             self.request_status(node, call);
         }
         if let Some(Merge { members, began, deadline, .. }) = &self.admission.merge {
+            deadline.filter(|at| *at > now).inspect(|at| self.admission.timer.hasten(*at));
             let is_late =
                 self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + PATIENCE);
             let is_whole =

@@ -107,7 +107,7 @@ impl Membership {
             (Sender::Outdated | Sender::Guest, _) => None,
             (Sender::Foreign, _) if mark.is_none() && self.is_operational() => self.on_classic_join(join, call),
             _ => {
-                mark.inspect(|_| self.probe(join.from, call));
+                mark.inspect(|_| self.probe(join.from, false, call));
                 None
             }
         }
@@ -189,7 +189,7 @@ impl Membership {
     /// A node of another ring is probed, unless it or this node `is_classic`. Then it takes part in the next gather.
     fn on_foreign_node(&mut self, node: NodeId, is_classic: bool, call: &mut Call<'_>) -> Option<Transition> {
         if self.negotiation.is_leased && !is_classic {
-            self.probe(node, call);
+            self.probe(node, false, call);
             return None;
         }
         let is_gathering = self.state == State::Gather;

@@ -180,14 +180,15 @@ impl Membership {
         demand.or(news)
     }
 
-    /// Asks a node that is not known to be a member for its status.
-    pub(super) fn probe(&mut self, node: NodeId, call: &mut Call<'_>) {
+    /// Asks a node that is not known to be a member for its status: at once if there is no contact, or if `is_urgent`.
+    pub(super) fn probe(&mut self, node: NodeId, is_urgent: bool, call: &mut Call<'_>) {
         let now = call.env.now;
         if !self.watches(node) {
             self.poll(node, INTEREST, now);
         }
-        if self.peers[node].contact.sent.is_none_or(|sent| now.since(sent) > PERIOD) {
-            self.send_status(node, HANDSHAKE, None, call);
+        let is_needed = is_urgent || !self.peers.is_in_contact(node, now);
+        if is_needed && self.peers[node].contact.sent.is_none_or(|sent| now.since(sent) > PERIOD) {
+            self.request_status(node, call);
         }
     }
 

@@ -218,3 +218,27 @@ fn case_r02_old_frames_do_not_keep_a_node_on_its_ring() {
         five.for_each(|case| trickle(case, &[case.bad, (case.bad + 1) % 5]));
     }
 }
+
+/// A switch from corosync restarts one node after the other. The last stop must not find the others waiting for it.
+#[test]
+fn a_classic_ring_of_all_nodes_ends_the_promises_that_a_restarted_daemon_has_inherited() {
+    let options = Options { plain_hosts: 1, ..evensong_sim::failover::options(3, None) };
+    let mut scenario = Scenario { world: World::new(options, 0) };
+    scenario.world.hosts.iter_mut().enumerate().for_each(|(at, host)| host.plain = at == 2);
+    scenario.run(1);
+    scenario.wait_for_one_ring(3000);
+    for host in [0, 1] {
+        scenario.stop(host);
+        scenario.wait_for_one_ring(1000);
+        scenario.start(host);
+        scenario.kill(host);
+        scenario.start(host);
+        scenario.wait_for_one_ring(1000);
+    }
+    scenario.stop(2);
+    for _ in 0..100 {
+        scenario.run(STEP_MS);
+        assert!((0..2).all(|host| scenario.world.checker.is_quorate(host)));
+    }
+    assert_eq!(scenario.members(0), [1, 2]);
+}
