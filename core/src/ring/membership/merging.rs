@@ -154,8 +154,8 @@ impl Membership {
     /// Promises a host to be quorate in no ring without it. If that host loses a member, it can then keep its quorum
     /// until this node has replaced that member. With a lowered threshold, this also prevents a second quorate ring.
     fn vouch_for(&mut self, host: NodeId, now: Instant) {
-        let is_left_out = self.admission.merge.is_some() && !self.admission.is_merging(host);
-        if !is_left_out && !self.rule.could_be_quorate(&self.members) {
+        let is_free = self.state == State::Settled || self.admission.is_merging(host);
+        if is_free && !self.rule.could_be_quorate(&self.members) {
             self.monitor.leases.promises.lend(host, now + CANDIDATE_PROMISE, now);
         }
     }

@@ -207,12 +207,17 @@ impl Promises {
     ) -> Result<Permit, Instant> {
         assert!(members.is_sorted(), "the members of a ring are sorted");
         let (made, lent) = (self.made_until(members, rivals, rule), self.lent_to_others_until(members, rule));
-        let from = if is_merge && rule.lacks_quorum() { lent } else { lent.max(made) };
+        let could_be_quorate = rule.could_be_quorate(members);
+        // The hosts of a candidate may still have quorum, which they would lose if the ring owed its short promises.
+        let from = match is_merge && rule.lacks_quorum() {
+            true => Some(lent).filter(|_| could_be_quorate).unwrap_or_default(),
+            false => lent.max(made),
+        };
         if from > now {
             return Err(from);
         }
-        let owed = made.max(self.inherited_until(members, rule)).since(now);
-        Ok(Permit { members: members.to_vec(), could_be_quorate: rule.could_be_quorate(members), owed })
+        let owed = made.max(lent).max(self.inherited_until(members, rule)).since(now);
+        Ok(Permit { members: members.to_vec(), could_be_quorate, owed })
     }
 
     /// This node adopts a ring.
