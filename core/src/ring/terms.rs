@@ -37,7 +37,7 @@ impl Terms {
     }
 
     pub fn ticks(self, count: u64) -> Span {
-        Span(count * (self.timeout.0 / 25).min(TICK_MAX.0))
+        (self.timeout / 25).min(TICK_MAX) * count
     }
 
     /// The longest hold of an idle token.
@@ -47,7 +47,7 @@ impl Terms {
 
     /// A lease of this age is renewed by status. The token of an idle ring renews it from the visit before the last.
     pub fn late(self) -> Span {
-        Span(2 * self.hold().0 + self.ticks(1).0)
+        self.hold() * 2 + self.ticks(1)
     }
 
     /// Whether the setting is below the default.
@@ -67,7 +67,7 @@ impl Terms {
 
     /// The same for a promise of any length. Clock rates may differ by 1 %.
     pub fn lease_of(self, promise: Span) -> Span {
-        Span(promise.0.saturating_sub(self.margin().0 + promise.0 / 100))
+        promise - self.margin() - promise / 100
     }
 }
 

@@ -5,7 +5,7 @@
 //! the contact has lasted long enough. When all have, the candidate tells the representative, which proposes the merged
 //! ring. A merge that does not form promptly is abandoned as a whole.
 //!
-//! A ring that is about to lose its majority takes every candidate that reaches its remaining members, in the same change.
+//! A ring that is about to lose its quorum takes the candidates that reach its remaining members, in the same change.
 
 use std::collections::BTreeSet;
 

@@ -55,7 +55,7 @@ impl Cause {
 
 impl fmt::Display for Cause {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ms = |span: Span| span.0 / 1_000_000;
+        let ms = Span::as_millis;
         match *self {
             Cause::Ended => write!(out, "its daemon has exited"),
             Cause::Left => write!(out, "it has sent its leave message"),

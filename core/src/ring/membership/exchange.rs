@@ -57,7 +57,7 @@ impl Contact {
 
     /// Whether each side still has a stamp of the other that it can echo.
     pub fn is_current(&self, terms: Option<Terms>, now: Instant) -> bool {
-        self.heard.is_some() && now.since(self.answered).0 <= echo_age(terms).0 / 2
+        self.heard.is_some() && now.since(self.answered) <= echo_age(terms) / 2
     }
 }
 

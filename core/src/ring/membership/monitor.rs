@@ -116,7 +116,7 @@ impl Monitor {
             self.pacer.end_grace();
         }
         // If this node's link slows down, the members can count their promises only from a stamp that has left before.
-        if sent > MAX_MESSAGES && terms.is_shortened() && now.since(self.stamped).0 > terms.stall_limit.0 / 8 {
+        if sent > MAX_MESSAGES && terms.is_shortened() && now.since(self.stamped) > terms.stall_limit / 8 {
             (self.stamped, self.stamps_due) = (now, true);
             self.pacer.set_deadline(Some(now));
         }
@@ -191,8 +191,8 @@ impl Monitor {
         // Frames have queued up meanwhile. Only a lease that has ended anyway leaves time to read them.
         self.leases.update();
         let lapsed = self.leases.all().map(|(_, member)| now.since(Leases::lapses_at(member, terms))).min();
-        let reading = Span(lapsed.unwrap_or_default().0 / READING_SPEEDUP).min(READING_MAX);
-        self.pacer.resume(Span(terms.margin().0 + 2 * round_trip.min(terms.margin()).0 + reading.0), now);
+        let reading = (lapsed.unwrap_or_default() / READING_SPEEDUP).min(READING_MAX);
+        self.pacer.resume(terms.margin() + round_trip.min(terms.margin()) * 2 + reading, now);
         self.leases.excuse_all(now);
         self.stalls.observe(true, now);
     }
@@ -238,13 +238,13 @@ impl Monitor {
     /// Whether a large ring must not pause between rounds, because this node's lease is about to expire.
     fn needs_round(&self, terms: Terms, scene: &Scene<'_>) -> bool {
         let is_near = |expiry: Instant| scene.env.now < expiry && expiry <= scene.env.now.after(terms.late());
-        self.leases.slack().0 > 0 && self.leases.expiry(scene.env.me, scene.rule).is_some_and(is_near)
+        self.leases.slack() > Span::ZERO && self.leases.expiry(scene.env.me, scene.rule).is_some_and(is_near)
     }
 
     /// Whether this node, or a member that has answered lately, has a flag.
     fn anyone_says(&self, flag: u16, scene: &Scene<'_>) -> bool {
         // On a slow link, a recent status echoes an old request.
-        let limit = Span(STALL.0 + self.leases.slack().0);
+        let limit = STALL + self.leases.slack();
         let is_recent = |node| scene.peers[node].contact.heard.is_some_and(|at| scene.env.now.since(at) <= limit);
         self.flags(scene.state, scene.env.now) & flag != 0
             || self.leases.active().any(|(node, member)| member.flags & flag != 0 && is_recent(node))
@@ -271,7 +271,7 @@ impl Monitor {
             }
         }
         // Frames that came with the last token do not count.
-        let is_late = |at: Instant| at.since(self.leases.visit()) > Span(terms.late().0 + terms.ticks(1).0).max(STALL);
+        let is_late = |at: Instant| at.since(self.leases.visit()) > (terms.late() + terms.ticks(1)).max(STALL);
         self.receiving = is_late(self.streamed) && now.since(self.streamed) <= STALL;
         let (receiving, device) = (self.anyone_says(flag::RECEIVING, scene), self.anyone_says(flag::DEVICE, scene));
         if device {
@@ -309,8 +309,8 @@ impl Monitor {
     /// When this node must have lost quorum, if it could be quorate now.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
         let nodes = Vec::from_iter(self.leases.all().map(|(node, _)| node).chain([scene.env.me]));
-        let time = if scene.env.rules.on(Mutation::MinorityRing) { terms.margin().0 / 2 } else { 0 };
-        scene.rule.could_be_quorate(&nodes).then(|| expiry.after(Span(time)))
+        let time = if scene.env.rules.on(Mutation::MinorityRing) { terms.margin() / 2 } else { Span::ZERO };
+        scene.rule.could_be_quorate(&nodes).then(|| expiry + time)
     }
 
     /// With an expired lease, keeps only the members that it still hears. If their ring is late, quorum is suspended.
@@ -372,7 +372,14 @@ impl Monitor {
         if losers.is_empty() && age >= terms.margin() * verdict::patience(&records, is_lowest) {
             losers = verdict::losers(&pairs, &records);
         }
-        losers.into_iter().for_each(|(node, with)| self.reject(node, Cause::Conflict(with), now, scene.outputs));
+        for (node, with) in losers {
+            let cause = match self.leases.get(node) {
+                _ if records[&node].is_guest => Cause::Omitted,
+                Some(member) if records[&node].is_silent => silence(member, now),
+                _ => Cause::Conflict(with),
+            };
+            self.reject(node, cause, now, scene.outputs);
+        }
     }
 
     fn record(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Record {

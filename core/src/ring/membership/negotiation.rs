@@ -69,7 +69,7 @@ impl Negotiation {
             let incarnations = vec![Incarnation::default(); token.addrs.len()];
             token.lease = Some(LeaseOffer { incarnations, ..LeaseOffer::default() });
         }
-        let ms = |span: Span| u32::try_from(span.0 / 1_000_000).unwrap_or(u32::MAX);
+        let ms = |span: Span| u32::try_from(span.as_millis()).unwrap_or(u32::MAX);
         token.lease = token.lease.take().zip(own).map(|(mut offer, own)| {
             offer.timeout_ms = offer.timeout_ms.max(ms(own.timeout));
             offer.stall_limit_ms = offer.stall_limit_ms.max(ms(own.stall_limit));

@@ -44,7 +44,7 @@ impl Pacer {
     pub fn take_poll(&mut self, interval: Span, now: Instant) -> bool {
         let due = self.next_poll <= now;
         if due {
-            self.next_poll = now.after(Span(interval.0 - self.jitter.below(Span(interval.0 / 3)).0));
+            self.next_poll = now + (interval - self.jitter.below(interval / 3));
         }
         due
     }

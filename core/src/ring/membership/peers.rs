@@ -16,7 +16,7 @@ use crate::wire::status::{Incarnation, Mark};
 pub struct Peer {
     pub contact: Contact,
     pub candidacy: Candidacy,
-    /// The run of its daemon that was seen last, and its stalls.
+    /// The run of its daemon that the next two fields describe.
     run: Option<Incarnation>,
     pub budget: Budget,
     /// Its path has dropped large frames, so only statuses of full size prove contact.
@@ -50,11 +50,11 @@ impl Peers {
         self.known.entry(node).or_default()
     }
 
-    /// The record of a `run` that is proven to be the current one. A new daemon has a new budget.
+    /// The record of this `run`. A new daemon starts afresh; it may also have a lower `netmtu`.
     pub fn meet(&mut self, node: NodeId, run: Incarnation) -> &mut Peer {
         let peer = self.entry(node);
         if peer.run.replace(run).is_some_and(|before| before != run) {
-            peer.budget = Budget::default();
+            (peer.budget, peer.needs_full_size) = Default::default();
         }
         peer
     }
@@ -72,13 +72,11 @@ impl Peers {
         self.iter().filter(|(node, peer)| selected(*node, &peer.candidacy)).map(|(node, _)| node).collect()
     }
 
-    /// Takes the mark of a join or merge-detect. A new daemon may have a lower `netmtu`, and a classic one is no candidate.
+    /// Takes the mark of a join or merge-detect. A classic daemon has none, and is no candidate.
     pub fn on_mark(&mut self, node: NodeId, mark: Option<Mark>, now: Instant) {
-        let peer = self.entry(node);
-        peer.needs_full_size &= mark.map(|mark| mark.incarnation) == peer.run;
         match mark {
-            Some(_) => peer.candidacy.on_sign(now),
-            None => peer.candidacy = Candidacy::default(),
+            Some(mark) => self.meet(node, mark.incarnation).candidacy.on_sign(now),
+            None => self.entry(node).candidacy = Candidacy::default(),
         }
     }
 

@@ -4,8 +4,8 @@
 //! holds have run out, so it is enough that every node keeps the promises that it has made. [`Promises`] records them,
 //! and issues the [`Permit`] without which no ring is adopted. A wrong decision elsewhere costs only availability.
 //!
-//! A promise ends early only if its holder is known not to rely on it: its daemon has ended, or it has confirmed a later
-//! ring. A ring waits for the promises of its members, unless it has no quorum to keep: a merge of a node without quorum,
+//! A promise ends early only if its holder is known not to rely on it: its daemon has ended, it has confirmed a later
+//! ring, or a quorate ring has formed without it. A ring waits for the promises of its members, unless it has no quorum to keep: a merge of a node without quorum,
 //! and the rings of a restarted daemon. Those form at once, and
 //! [owe](Permit::owed) the rest of the time.
 

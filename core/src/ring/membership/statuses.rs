@@ -107,11 +107,15 @@ impl Membership {
         from: NodeId,
         run: Incarnation,
         ring: RingId,
-        status: Status,
+        mut status: Status,
         sent: Instant,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
         let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
+        // A member that is on a later ring has given this node up, even if it cannot confirm that ring yet.
+        if ring.seq > self.ring.seq && !status.members.is_empty() {
+            status.rejected = vec![me];
+        }
         // Every member had committed to the watched ring before its token came here.
         let applies = ring == leases.ring || sent >= leases.since;
         let was_late = leases.is_late(leases.get(from)?, stall::STALL, sent);
@@ -220,7 +224,7 @@ impl Membership {
             flags: flags | self.monitor.flags(&self.state, now),
             replies,
             echo,
-            promise_ms: u32::try_from(promise.0 / 1_000_000).unwrap_or(u32::MAX),
+            promise_ms: u32::try_from(promise.as_millis()).unwrap_or(u32::MAX),
             config_version: env.config_version,
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),
@@ -244,8 +248,8 @@ impl Membership {
     /// Asks the members whose status is due, or `all` that run.
     pub(super) fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
         // A busy large ring takes some time to rotate, and longer to change. A round of requests would prolong both.
-        let usual = self.monitor.leases.slack().0 * if self.state == State::Settled { 1 } else { 2 };
-        let stalled = self.monitor.stalls.is_stalled(Instant(call.env.now.0.saturating_sub(usual)));
+        let usual = self.monitor.leases.slack() * if self.state == State::Settled { 1 } else { 2 };
+        let stalled = self.monitor.stalls.is_stalled(call.env.now - usual);
         let asked = self.monitor.leases.ask(all, stalled, call.env.now);
         asked.into_iter().for_each(|node| self.request_status(node, call));
     }

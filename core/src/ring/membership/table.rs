@@ -301,7 +301,7 @@ impl Leases {
     pub fn on_answer(&mut self, node: NodeId, sent: Instant, timeout: Span) {
         let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
         member.responses.on_answer(sent);
-        if timeout.0 > 0 {
+        if timeout > Span::ZERO {
             let lease = terms.lease_of(timeout.min(terms.longest_promise()));
             member.lease_until = member.lease_until.max(sent.after(lease));
         }
@@ -382,8 +382,8 @@ impl Leases {
     /// overloaded ring stalled, so the total rate stays constant as long as five requests fit into the timeout.
     pub fn slack(&self) -> Span {
         let ticks = (self.members.len() as u64).pow(2) / FULL_RATE_MEMBERS.pow(2);
-        let slack = |terms: Terms| terms.ticks(ticks.max(1)).0.min(terms.timeout.0 / 5) - terms.ticks(1).0;
-        Span(self.terms.map_or(0, slack))
+        let slack = |terms: Terms| terms.ticks(ticks.max(1)).min(terms.timeout / 5) - terms.ticks(1);
+        self.terms.map_or(Span::ZERO, slack)
     }
 
     /// When this node stops expecting a promise of the member. A new member has a whole lease to make its first.

@@ -88,12 +88,12 @@ impl Monitor {
             }
             State::Gather if self.anyone_says(flag::WAITING, scene) || self.reports().next().is_some() => return None,
             // The other members' verdicts come first.
-            State::Gather if waited.0 < terms.stall_limit.0 + 2 * LIMIT_MARGIN.0 => return None,
+            State::Gather if waited < terms.stall_limit + LIMIT_MARGIN * 2 => return None,
             State::Gather => Demand::Refuse,
             _ => Demand::Gather,
         };
         self.stalls.restart_wait(now);
-        let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.0 / 1_000_000);
+        let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.as_millis());
         log(scene.outputs, LogLevel::Warning, text);
         // Another attempt with the same guests could stall just as long.
         (!self.abandon_merge(scene)).then_some(demand)
