@@ -76,7 +76,13 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
         for &from in &nodes[2..] {
             // Peers share a link or a CPU, and each copy of a join takes 50 µs.
             now = Instant(now.0 + 50_000 * u64::from(count));
-            let join = Join { from, leaves: false, proc: nodes.clone(), failed: Vec::new(), ring_seq: 5 };
+            let join = Join {
+                from,
+                leaves: false,
+                proc: [&nodes[..nodes.len() / 2], &[from]].concat(),
+                failed: Vec::new(),
+                ring_seq: 5,
+            };
             let mut frame = Vec::new();
             join.encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
             ring.packets(&Bytes::from(frame).into(), now, &mut outputs);

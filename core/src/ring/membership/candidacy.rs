@@ -151,8 +151,8 @@ impl Candidacy {
         self.contact = self.contact.map(|(since, last)| (since, now.min(last + pause)));
     }
 
-    /// A merge with it has failed, so it must pass the check again; from the start if it `is_to_blame`.
-    pub fn on_failure(&mut self, is_to_blame: bool) {
+    /// This node's ring has changed or a merge has failed, so it must pass the check again; from the start if it `is_to_blame`.
+    pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
         self.contact = self.contact.filter(|_| !is_to_blame);
     }

@@ -101,13 +101,14 @@ impl Membership {
             self.monitor.leases.borrow(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
-        let is_invited = self.state == State::Gather && self.admission.is_proposer() && self.admission.is_merging(from);
-        let candidacy = &mut self.peers.meet(from, run).candidacy;
-        let was_willing = candidacy.says(WILLING, now);
-        let raised = candidacy.on_status(status, answers, now);
-        let declines = is_invited && was_willing && !candidacy.says(WILLING, now);
+        let raised = self.peers.meet(from, run).candidacy.on_status(status, answers, now);
+        // Only the answer to a status that has followed the repeated invitation says whether the guest has taken that.
+        let has_answered = |merge: &Merge| {
+            merge.is_proposer && merge.members.contains(&from) && sent > merge.began + env.config.join * 2
+        };
+        let is_invited = self.state == State::Gather && self.admission.merge.as_ref().is_some_and(has_answered);
         self.poll(from, INTEREST, now);
-        if declines {
+        if is_invited && !self.peers[from].candidacy.says(WILLING, now) {
             self.abort_merge(env);
             return Some(Demand::Gather);
         }
@@ -265,7 +266,7 @@ impl Membership {
         let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
         for node in members.into_iter().filter(|node| !self.members.contains(node)) {
             let peer = self.peers.entry(node);
-            peer.candidacy.on_failure(blames);
+            peer.candidacy.start_over(blames);
             if blames {
                 peer.budget.charge(env.now.since(began), env.stall_budget(), env.now);
                 peer.budget.on_removal(true);

@@ -87,6 +87,7 @@ impl Peers {
 
     /// A ring of these members is installed.
     pub fn on_install(&mut self, members: &[NodeId]) {
+        self.known.values_mut().for_each(|peer| peer.candidacy.start_over(false));
         for node in members {
             let peer = self.entry(*node);
             (peer.candidacy, peer.needs_full_size) = Default::default();

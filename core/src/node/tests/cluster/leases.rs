@@ -88,7 +88,8 @@ fn replayed_frames_extend_neither_a_promise_nor_a_lease() {
     let (mut cluster, frames) = formed();
     cluster.cut = vec![(1, 3), (2, 3)];
     let stalled = StatusFrame { to: NodeId(0), ring: RingId::default(), body: Body::Stalled, ..frames[0].1.clone() };
-    for _ in 0..(TIMEOUT_MS + 400) / 100 {
+    // A silent host is out within half a second more, depending on where the token was held.
+    for _ in 0..(TIMEOUT_MS + 500) / 100 {
         frames.iter().for_each(|(to, frame)| inject(&mut cluster, *to, frame));
         inject(&mut cluster, 1, &stalled);
         cluster.run(100);
