@@ -158,6 +158,11 @@ impl Promises {
         self.made.get(&node).is_some_and(fits) && self.made.remove(&node).is_some()
     }
 
+    /// A node has left from the ring `ring_seq`, which need not be leased. The leave of an earlier run has a lower number.
+    pub fn on_leave(&mut self, node: NodeId, ring_seq: u64) {
+        self.made.retain(|holder, promise| *holder != node || promise.ring_seq > ring_seq);
+    }
+
     /// The end of the promise to this incarnation.
     pub fn until(&self, node: NodeId, incarnation: Incarnation) -> Option<Instant> {
         self.made.get(&node).filter(|promise| promise.incarnation == incarnation).map(|promise| self.end_of(promise))

@@ -71,6 +71,7 @@ impl Membership {
 
     /// Takes a leave message. The leave of an earlier run has a lower ring number.
     fn on_leave(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Demand> {
+        self.monitor.leases.promises.on_leave(join.from, join.ring_seq);
         if join.ring_seq >= self.monitor.leases.ring.seq {
             self.monitor.reject(join.from, Cause::Left, call.env.now, call.outputs);
         }
