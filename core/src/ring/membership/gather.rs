@@ -65,6 +65,8 @@ impl Membership {
     pub(super) fn resign(&mut self, call: &mut Call<'_>) -> Transition {
         let me = call.env.me;
         self.give_up(|_| true, Cause::Resigned, call);
+        // Candidates must not delay this ring, which may be the only way to tell the clients.
+        self.abort_merge(call.env);
         if !self.is_closed() {
             self.send_withdrawal(false, me, call.outputs);
             let lists = self.round.open(&self.members, me);
