@@ -86,6 +86,8 @@ pub struct Membership {
     /// Until when that ring ignores classic nodes, and when it ended.
     settles_by: Instant,
     ended: Instant,
+    /// Until then this node stays apart, because a classic ring has carried the token but not the data.
+    backs_off_until: Instant,
     rule: QuorumRule,
     round: Round,
     negotiation: Negotiation,
@@ -116,6 +118,7 @@ impl Membership {
             members: Vec::new(),
             settles_by: Instant(0),
             ended: Instant(0),
+            backs_off_until: Instant(0),
             rule: QuorumRule::default(),
             round: Round::new(seed),
             negotiation: Negotiation::alone(config.ring_timers().failure),
@@ -332,7 +335,9 @@ impl Membership {
     pub fn on_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Transition> {
         let env = call.env;
         if self.merge_detect.expire(due) && env.has_peers {
-            self.send_merge_detect(call);
+            if env.now >= self.backs_off_until {
+                self.send_merge_detect(call);
+            }
             self.look_for_peers(env);
             None
         } else if self.round.expire_join(due) {

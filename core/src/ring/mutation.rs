@@ -71,7 +71,8 @@ pub enum Mutation {
     StallBudget,
     /// Each ring gets a new salt for its session keys. The simulator applies this.
     FreshSalts,
-    /// A classic gather does not start for a stale frame, during synchronization, or again for a join that adds nothing.
+    /// A classic gather does not start for a stale frame, during synchronization, after a stall, or again for a join that
+    /// adds nothing.
     CalmGather,
     /// A lost token is retransmitted after a few rotation times.
     QuickRetransmit,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
+use super::candidacy::INTEREST;
 use super::cause::Cause;
 use super::negotiation::Negotiation;
 use super::origin::Origin;
@@ -13,6 +14,7 @@ use super::stall::{StallClock, UNCHARGED};
 use super::state::{State, Transition};
 use super::table::Member;
 use super::Membership;
+use crate::config::DataPath;
 use crate::output::{LogLevel, Output};
 use crate::ring::env::{log, Call, Env, Outputs};
 use crate::ring::mutation::Mutation;
@@ -221,7 +223,9 @@ impl Membership {
             if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
                 continue;
             }
-            self.poll(node, terms.timeout, env.now);
+            // Without multicasts, the first sign of a node comes only when its last stamp has aged for the timeout.
+            let extra = if env.data_path == DataPath::Multicast { INTEREST } else { Span::ZERO };
+            self.poll(node, terms.timeout + extra, env.now);
             let budget = &mut self.peers.meet(node, member.incarnation).budget;
             // A ring without a majority cannot tell whose fault it was.
             if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {

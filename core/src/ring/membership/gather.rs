@@ -11,10 +11,14 @@ use super::state::{State, Transition};
 use super::Membership;
 use crate::ring::env::{send, successor, Call, Env, Outputs, ALL};
 use crate::ring::mutation::Mutation;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::Mark;
+
+/// A classic ring cannot test a path before a merge. Without this pause, one that drops large packets would break it
+/// every second, which is several times as often as among corosync nodes.
+const BACKOFF: Span = Span::from_millis(8000);
 
 impl Membership {
     /// Enters gather, a closed one if possible, and sends the first join.
@@ -37,6 +41,9 @@ impl Membership {
         self.counters.gathered_in_vain += 1;
         if let Some(member) = call.stalled {
             self.peers.suspect_paths(&if member == me { self.view().members.to_vec() } else { vec![member] });
+        }
+        if call.stalled.is_some() && !self.negotiation.is_leased && env.rules.on(Mutation::CalmGather) {
+            self.backs_off_until = now + BACKOFF;
         }
         if let (State::Commit(members), true) = (&self.state, self.is_slow(env)) {
             // Whichever of them stays outside may have lost the commit token for its size.

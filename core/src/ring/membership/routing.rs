@@ -155,10 +155,10 @@ impl Membership {
         self.check_consensus(call)
     }
 
-    /// Whether other members may still be in recovery. Foreign nodes repeat their messages, so they can wait.
+    /// Whether other members may still be in recovery, or this node backs off. Foreign nodes repeat their messages.
     fn is_settling(&self, call: &Call<'_>) -> bool {
         let is_young = self.members.len() == 1 || call.syncing && call.env.rules.on(Mutation::CalmGather);
-        is_young && call.env.now < self.settles_by
+        is_young && call.env.now < self.settles_by || call.env.now < self.backs_off_until
     }
 
     /// Takes a multicast of a ring for which [`Membership::accepts_frames`] is false. A classic daemon answers this node's

@@ -84,6 +84,10 @@ impl Membership {
         };
         match receipt {
             Receipt::Duplicate => return demand,
+            // If multicasts do not pass, no merge-detect arrives to keep up the interest in this node.
+            Receipt::Unproven if needs_padding && call.env.data_path == DataPath::Multicast => {
+                self.poll(from, INTEREST, now)
+            }
             Receipt::Unproven => {}
             Receipt::Fresh(sent) if is_member => {
                 demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
