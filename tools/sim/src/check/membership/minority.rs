@@ -85,7 +85,9 @@ impl MinorityFirst {
             let is_member = |host: &Host| config.members.contains(&host.id);
             let memory = self.timeouts.failure + self.timeouts.guard;
             let forgot = |host: &Host| is_member(host) && host.ended_at.is_some_and(|ended| now < ended + memory);
-            match hosts.iter().any(forgot) {
+            // Nodes without quorum may merge while their promises last, and then withhold quorum.
+            let is_quorate = |(at, host): (usize, &Host)| is_member(host) && checker.is_quorate(at);
+            match hosts.iter().any(forgot) || self.has_provider && !hosts.iter().enumerate().any(is_quorate) {
                 true if self.has_provider => self.suspended.push(index),
                 follows_restart => {
                     let majority = Majority { config: index, installed_at: now, follows_restart };
