@@ -6,7 +6,18 @@ use c_tests::Running;
 
 use crate::same::Twins;
 
-/// Takes process ids out: the number before the node's, or the one between two delimiters.
+/// Takes out the group of the lab's ring watchers, which corosync sometimes still lists after they have ended.
+fn without_watchers(text: &str) -> String {
+    let mut is_watcher = false;
+    let is_wanted = |line: &&str| {
+        let is_list_of_names = line.ends_with(':');
+        is_watcher = line.starts_with("lab.ring") && !is_list_of_names || is_watcher && line.starts_with("\t\t");
+        !is_watcher
+    };
+    text.lines().filter(is_wanted).map(|line| line.replace("lab.ring:", "") + "\n").collect()
+}
+
+/// Also takes process ids out: the number before the node's, or the one between two delimiters.
 pub fn without_pids(text: &str) -> String {
     let line = |line: &str| match line.strip_prefix("\t\t") {
         Some(row) => row.trim_start().split_once('\t').map_or_else(String::new, |(_pid, rest)| format!("PID {rest}")),
@@ -15,7 +26,7 @@ pub fn without_pids(text: &str) -> String {
             _ => line.to_owned(),
         },
     };
-    text.lines().map(|text| line(text) + "\n").collect()
+    without_watchers(text).lines().map(|text| line(text) + "\n").collect()
 }
 
 pub fn member(lab: &Lab, number: usize, group: &str) -> Running {
@@ -23,6 +34,12 @@ pub fn member(lab: &Lab, number: usize, group: &str) -> Running {
     let mut running = lab.node(number).client(&program).arg(group).spawn();
     running.expect_line("v");
     running
+}
+
+#[test]
+fn the_watchers_are_left_out_of_every_format() {
+    let listings = ["lab.ring\n\t\t7\t1\none\n\t\t8\t2\n", "lab.ring:7:1\none:8:2\n", "lab.ring:one:\n"];
+    assert_eq!(listings.map(without_watchers), ["one\n\t\t8\t2\n", "one:8:2\n", "one:\n"]);
 }
 
 #[test]

@@ -115,19 +115,6 @@ fn tidy(shown: &str) -> String {
     lines.lines().filter(|line| !wrong.iter().any(|key| line.contains(key))).map(|line| format!("{line}\n")).collect()
 }
 
-/// Without the group of those who watch the ring for this test: on the original some stay in it when they are
-/// gone.
-fn groups(shown: &str) -> String {
-    let text = cpgtool::without_pids(shown);
-    let mut watchers = false;
-    let wanted = |line: &&str| {
-        let member = line.starts_with("PID ");
-        watchers = line.starts_with("lab.ring") || watchers && member;
-        !watchers
-    };
-    text.lines().filter(wanted).map(|line| format!("{line}\n")).collect()
-}
-
 #[test]
 fn ten_states_of_a_seed_look_the_same() {
     let seed = seed(4);
@@ -149,7 +136,7 @@ fn ten_states_of_a_seed_look_the_same() {
             twins.compare(&past, number, &format!("corosync-cfgtool {line}"), str::to_owned);
         }
         for line in ["-e", "-n"] {
-            twins.compare(&past, number, &format!("corosync-cpgtool {line}"), groups);
+            twins.compare(&past, number, &format!("corosync-cpgtool {line}"), cpgtool::without_pids);
         }
         for line in ["", " -m stats"] {
             twins.compare(&past, number, &format!("corosync-cmapctl{line}"), tidy);
