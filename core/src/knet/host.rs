@@ -218,16 +218,10 @@ impl Host {
         LinkSet::of(self.links.iter().filter(|link| link.address.is_some()))
     }
 
-    /// The links for a status frame. It takes a failing one only if there is no other, since copies would hide from
-    /// the ring the loss that stops its data.
+    /// The links for a status frame. One that loses most pings carries no data, so a status over it would keep a member
+    /// that the token cannot reach.
     pub fn status_route(&self) -> LinkSet {
-        let addressed = self.links.iter().filter(|link| link.address.is_some());
-        let sound = LinkSet::of(addressed.clone().filter(|link| !link.heartbeat.is_failing()));
-        if sound.len() > 0 {
-            sound
-        } else {
-            LinkSet::of(addressed.take(1))
-        }
+        LinkSet::of(self.links.iter().filter(|link| link.address.is_some() && !link.heartbeat.is_failing()))
     }
 
     /// The links for the next batch; all of them if it is `urgent`.

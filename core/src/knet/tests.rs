@@ -175,6 +175,17 @@ fn a_status_frame_arrives_once_over_any_link_in_any_state() {
 }
 
 #[test]
+fn a_link_that_loses_too_much_for_data_carries_no_status_either() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.loss = [[0, 85]; 2];
+    pair.run(30_000);
+    assert_eq!([pair.send(2, b"data"), pair.send(2, &status())], [[]; 2]);
+    pair.loss = [[0; 2]; 2];
+    pair.run(10_000);
+    assert_eq!(pair.send(2, &status()), [0, 1]);
+}
+
+#[test]
 fn a_status_frame_makes_data_fail_over_and_resume() {
     let mut pair = Pair::new(Policy::Passive);
     pair.carries[0] = 0;
