@@ -319,7 +319,6 @@ impl Membership {
                 self.on_demand(demand, call)
             }
             Demand::Resign => Some(self.resign(call)),
-            Demand::RetransmitToken => (!gathering).then_some(Transition::RetransmitToken),
         }
     }
 

@@ -324,7 +324,6 @@ impl<M> Ring<M> {
         match transition {
             Transition::Gather => self.stop_token(),
             Transition::AwaitToken => self.detector.await_token(&self.env),
-            Transition::RetransmitToken => self.sender.hasten(Activity::Light, &self.env),
             Transition::Commit(token) => {
                 self.prepare_ring(token.addrs.len());
                 self.forward_commit_token(token, outputs);

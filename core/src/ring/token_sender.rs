@@ -117,9 +117,10 @@ impl TokenSender {
     fn transmit(&mut self, activity: Activity, env: &Env, outputs: &mut Outputs) {
         if let Some((to, token)) = self.last.clone() {
             let mut timeout = self.next_timeout(activity, env);
-            // A fixed interval could hit every outage of a flapping link, while the statuses that pass keep its node in.
-            if self.retries > 0 && timeout == env.config.token_retransmit && env.terms.is_some() {
-                timeout.0 -= self.jitter.below(Span(timeout.0 / 3)).0;
+            // Statuses that pass a lossy or flapping link keep its node in, so the token gets as many chances as they do.
+            let tick = env.terms.map(|terms| terms.ticks(1).min(env.config.token_retransmit));
+            if let Some(tick) = tick.filter(|tick| self.retries > 0 && timeout >= *tick) {
+                timeout = tick - self.jitter.below(tick / 3);
             }
             self.timer.set(env.now.after(timeout));
             send(outputs, to, token);

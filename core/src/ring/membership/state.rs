@@ -49,8 +49,6 @@ pub enum Demand {
     Resign,
     /// A proposal that had to wait may be permitted now.
     Review,
-    /// A late member has answered.
-    RetransmitToken,
 }
 
 /// A state change that the other parts of the ring must follow.
@@ -68,6 +66,4 @@ pub enum Transition {
     Singleton(Box<[TotemConfchg; 2]>),
     /// The ring continues, and its token gets another timeout.
     AwaitToken,
-    /// The ring continues, and the last token is to be retransmitted soon.
-    RetransmitToken,
 }

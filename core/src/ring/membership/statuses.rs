@@ -10,7 +10,7 @@ use super::exchange::Receipt;
 use super::monitor::{Poll, Scene};
 use super::state::{Demand, State, Transition};
 use super::table::Member;
-use super::{stall, Membership};
+use super::Membership;
 use crate::config::DataPath;
 use crate::ring::env::{send, Call, Env, ALL};
 use crate::time::{Instant, Span};
@@ -122,7 +122,6 @@ impl Membership {
         }
         // Every member had committed to the watched ring before its token came here.
         let applies = ring == leases.ring || sent >= leases.since;
-        let was_late = leases.is_late(leases.get(from)?, stall::STALL, sent);
         let member = leases.get_mut(from)?;
         if member.incarnation != run {
             let (old, is_successor) = (member.incarnation, sent >= member.since);
@@ -145,7 +144,7 @@ impl Membership {
         self.on_hearsay(Vec::from_iter(status.hears.into_iter().filter(|node| !self.members.contains(node))), now);
         self.monitor.leases.reward(from, sent, self.peers[from].contact.allowance(), now);
         let demand = is_news.then(|| self.check_members(call)).flatten();
-        demand.or(self.permit.is_running().then_some(Demand::Review)).or(was_late.then_some(Demand::RetransmitToken))
+        demand.or(self.permit.is_running().then_some(Demand::Review))
     }
 
     /// Gives up the `selected` members.
