@@ -62,11 +62,11 @@ use super::env::{log, Call, Env, Outputs, View};
 use super::mutation::Mutation;
 use super::notices::{self, Leaves};
 use super::number;
+use super::ordering::Reach;
 use super::timer::Timer;
 use crate::config::{Inherited, NodeConfig};
 use crate::health::Disruptions;
 use crate::output::LogLevel;
-use crate::seq::Seq;
 use crate::stats::RingCounters;
 use crate::time::Instant;
 use crate::votes::QuorumRule;
@@ -248,13 +248,13 @@ impl Membership {
         self.monitor.sync = wait;
     }
 
-    /// A visit of the regular token that has `sent` frames. This node has all frames up to `aru`.
+    /// A visit of the regular token that has `sent` frames.
     /// `progress`: the token's aru has advanced or is complete.
     #[inline]
     pub fn on_visit(
         &mut self,
         token: &mut Token,
-        aru: Seq,
+        reach: Reach,
         progress: bool,
         sent: u32,
         env: &Env,
@@ -264,7 +264,7 @@ impl Membership {
         if self.negotiation.agreement.is_some() {
             self.watch(env, outputs);
         }
-        let is_productive = self.monitor.leases.on_visit(token, aru, env);
+        let is_productive = self.monitor.leases.on_visit(token, reach, env);
         let progress = progress && is_productive;
         self.monitor.on_visit(terms, progress && self.state == State::Settled, sent, env.now);
     }

@@ -54,6 +54,14 @@ pub enum Event<M> {
     Config(Arc<TotemConfchg>),
 }
 
+/// Two positions in the sequence of a ring. They differ while a safe message waits for the other members.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Reach {
+    /// This node has all frames up to here.
+    pub received: Seq,
+    pub deliverable: Seq,
+}
+
 /// What is delivered before the frames of a newly installed ring.
 #[derive(Debug)]
 enum Pending<M> {
@@ -213,6 +221,12 @@ impl<M> Ordering<M> {
     #[inline]
     pub fn aru(&self) -> Seq {
         self.live().my_aru()
+    }
+
+    /// How far this node has received, and how far it can deliver.
+    #[inline]
+    pub fn reach(&self) -> Reach {
+        Reach { received: self.aru(), deliverable: self.live().due() }
     }
 
     /// Origin, frames and bytes of the entries after `seq`, newest first.

@@ -210,7 +210,6 @@ impl Monitor {
         }
         if let Some(stall) = self.stalls.take_ended() {
             self.settle(stall, scene);
-            self.leases.excuse_all(now);
         }
         if now < self.quiet_until(terms) && !self.leases.has_rejected() && self.reports().next().is_none() {
             self.pacer.check_at(self.quiet_until(terms));
@@ -254,7 +253,7 @@ impl Monitor {
     fn observe(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
         let previous = std::mem::replace(&mut self.polled, now);
-        if previous < self.stalls.progress() {
+        if previous < self.stalls.progress().min(self.leases.stall_began()) {
             self.leases.excuse_all(now);
         }
         for (node, member) in self.leases.all_mut() {

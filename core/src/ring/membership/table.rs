@@ -16,8 +16,8 @@ use super::stall::STALL;
 use super::verdict::{self, Answer, Trust};
 use super::visits::Visits;
 use crate::ring::env::Env;
+use crate::ring::ordering::Reach;
 use crate::ring::terms::Terms;
-use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
@@ -130,9 +130,9 @@ impl Leases {
 
     /// See [`Visits::record`].
     #[inline]
-    pub fn on_visit(&mut self, token: &mut Token, aru: Seq, env: &Env) -> bool {
+    pub fn on_visit(&mut self, token: &mut Token, reach: Reach, env: &Env) -> bool {
         let Some(terms) = self.terms else { return false };
-        let is_productive = self.visits.record(token, env.me, aru, env.now);
+        let is_productive = self.visits.record(token, env.me, reach, env.now);
         // Only the withholder clears the field, so a corrupt value needs an owner.
         if token.withholder != NodeId(0) && !self.is_active(token.withholder) {
             token.withholder = env.me;
@@ -274,7 +274,7 @@ impl Leases {
     }
 
     /// The start of the clock of the current stall.
-    fn stall_began(&self) -> Instant {
+    pub fn stall_began(&self) -> Instant {
         self.visits.promised().max(self.received)
     }
 

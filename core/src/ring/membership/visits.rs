@@ -1,11 +1,12 @@
 //! What the visits of the token promise and prove.
 //!
 //! A visit is a promise to all members, and the token's return proves theirs, made after the previous visit. But a token
-//! that gets through only now and then must not restart the clock of a stall. So a visit promises nothing if this node
-//! has not been able to deliver for a while, and the token tells the other members of that.
+//! that gets through only now and then must not restart the clock of a stall. So a node that has not been able to deliver
+//! for a while marks the token, and no visit of a marked token promises anything.
 
 use evensong_proto::ids::NodeId;
 
+use crate::ring::ordering::Reach;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::wire::token::Token;
@@ -13,12 +14,21 @@ use crate::wire::token::Token;
 /// A longer rotation is late, and a visit that comes this long after the last productive one makes no promise.
 const PROMPT: Span = Span::from_millis(1000);
 
+#[derive(Clone, Copy, Debug)]
+struct Visit {
+    at: Instant,
+    /// The token's sequence number, and how far this node could deliver.
+    sent: Seq,
+    deliverable: Seq,
+    /// The token left without a mark.
+    has_promised: bool,
+}
+
 /// The visits of one ring's token. Each takes constant time.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Visits {
-    /// The last one, and this node's aru then.
-    last: Option<(Instant, Seq)>,
-    /// The last one at which this node had all frames, or had got further in a prompt rotation.
+    last: Option<Visit>,
+    /// The last one at which this node had all frames and was not held up, or delivered more after a prompt rotation.
     productive: Instant,
     promised: Instant,
     renewed: Option<Instant>,
@@ -30,25 +40,27 @@ impl Visits {
         Visits { productive: now, promised: now, ..Visits::default() }
     }
 
-    /// Records a visit at which this node has all frames up to `aru`. Returns whether it is productive.
+    /// Records a visit. Returns whether it is productive.
     #[inline]
-    pub fn record(&mut self, token: &mut Token, me: NodeId, aru: Seq, now: Instant) -> bool {
-        let (previous, previous_aru) = self.last.unwrap_or((now, aru));
-        let (is_complete, has_advanced) = (aru == token.seq, aru != previous_aru);
-        if [NodeId(0), me].contains(&token.withholder) {
-            (self.renewed, token.withholder) = (self.last(), NodeId(0));
+    pub fn record(&mut self, token: &mut Token, me: NodeId, reach: Reach, now: Instant) -> bool {
+        let visit = Visit { at: now, sent: reach.deliverable, deliverable: reach.deliverable, has_promised: false };
+        let previous = self.last.unwrap_or(visit);
+        let (has_all, has_advanced) = (reach.received == token.seq, reach.deliverable != previous.deliverable);
+        let is_complete = has_all && (has_advanced || previous.sent.is_up_to(reach.deliverable));
+        if previous.has_promised && token.withholder == NodeId(0) {
+            self.renewed = Some(previous.at);
         }
-        self.last = Some((now, aru));
-        if now.since(self.productive) <= PROMPT {
-            self.promised = now;
-        } else {
+        if now.since(self.productive) > PROMPT {
             token.withholder = me;
             // A ring whose rotations are all late still needs a clock that advances.
             if is_complete || has_advanced {
-                self.promised = previous;
+                self.promised = previous.at;
             }
+        } else if [NodeId(0), me].contains(&token.withholder) {
+            (self.promised, token.withholder) = (now, NodeId(0));
         }
-        let is_productive = is_complete || has_advanced && now.since(previous) <= PROMPT;
+        self.last = Some(Visit { sent: token.seq, has_promised: token.withholder == NodeId(0), ..visit });
+        let is_productive = is_complete || has_advanced && now.since(previous.at) <= PROMPT;
         if is_productive {
             self.productive = now;
         }
@@ -56,7 +68,7 @@ impl Visits {
     }
 
     pub fn last(&self) -> Option<Instant> {
-        self.last.map(|(at, _)| at)
+        self.last.map(|visit| visit.at)
     }
 
     /// The time from which this node's promises to all members count.
@@ -87,7 +99,7 @@ mod tests {
         let visit = |&(ms, lacks, withholder): &(u64, u32, u32)| {
             let first = Token::first(Default::default(), Seq(9 + lacks));
             let mut token = Token { withholder: NodeId(withholder), ..first };
-            visits.record(&mut token, NodeId(1), Seq(9), at(ms));
+            visits.record(&mut token, NodeId(1), Reach { received: Seq(9), deliverable: Seq(9) }, at(ms));
             (visits.promised().since(at(0)).as_millis(), token.withholder.0)
         };
         let results = steps.iter().map(visit).collect();
@@ -107,8 +119,8 @@ mod tests {
     }
 
     #[test]
-    fn a_rotation_in_which_a_member_has_withheld_its_promise_renews_no_lease() {
-        let (visits, results) = play(&[(10, 0, 0), (20, 0, 0), (30, 0, 2)]);
-        assert_eq!((visits.renewed(), results[2]), (Some(at(10)), (30, 2)));
+    fn a_marked_token_neither_renews_a_lease_nor_gets_a_promise() {
+        let (visits, results) = play(&[(10, 0, 0), (20, 0, 0), (30, 0, 2), (40, 0, 0)]);
+        assert_eq!((visits.renewed(), results[2], results[3]), (Some(at(10)), (20, 2), (40, 0)));
     }
 }

@@ -72,7 +72,9 @@ impl Monitor {
             2 * witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count() >= witnesses().count().max(1)
         };
         let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
-        let culprit = self.leases.culprits(4, now).first().copied().filter(|_| is_chargeable).or(stuck);
+        let is_faulty = |node: &NodeId| self.leases.get(*node).is_some_and(|it| it.responses.is_evidently_faulty());
+        let culprit =
+            self.leases.culprits(4, now).first().copied().filter(|it| is_chargeable && is_faulty(it)).or(stuck);
         if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(&[*node], scene)) {
             self.reject(node, Cause::Stalls { count: 1, total: waited }, now, scene.outputs);
             return None;
@@ -96,13 +98,8 @@ impl Monitor {
         let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.as_millis());
         log(scene.outputs, LogLevel::Warning, text);
         // Another attempt with the same guests could stall just as long.
-        (!self.abandon_merge(scene)).then_some(demand)
-    }
-
-    /// Gives up the members that the installed ring does not have. Returns whether there were any.
-    fn abandon_merge(&mut self, scene: &mut Scene<'_>) -> bool {
         let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
-        guests.iter().for_each(|guest| self.reject(*guest, Cause::Omitted, scene.env.now, scene.outputs));
-        !guests.is_empty()
+        guests.iter().for_each(|guest| self.reject(*guest, Cause::Omitted, now, scene.outputs));
+        guests.is_empty().then_some(demand)
     }
 }
