@@ -73,6 +73,11 @@ impl Candidacy {
         self.flags & flag != 0 && self.contact(now).is_some()
     }
 
+    /// Whether it waits for an invitation of this node, or is forming a merged ring with it.
+    pub fn is_willing(&self, now: Instant) -> bool {
+        self.says(flag::ACCEPTED, now) || self.says(flag::READY, now) && !self.says(flag::SETTLED, now)
+    }
+
     /// The rank of its ring, while there is contact.
     pub fn rank(&self, now: Instant) -> Option<Rank> {
         self.contact(now).map(|_| Rank::of(self.flags, &self.members))

@@ -122,7 +122,7 @@ impl Membership {
         let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers).map(Lists::into_parts) else {
             return;
         };
-        let is_for_all = self.round.is_public(env) || self.admission.is_proposer();
+        let is_for_all = self.round.is_public(env) || self.admission.is_proposer(me);
         let mut audience = if is_for_all || proc[0] == me { vec![ALL] } else { vec![proc[0], successor(&proc, me)] };
         audience.dedup();
         let join = Join { from: me, leaves: false, proc, failed, ring_seq: self.ring.seq };

@@ -1,5 +1,7 @@
 //! Merges, as a host and as a candidate. `admission` explains the check that precedes them.
 
+use std::cmp::Reverse;
+
 use evensong_proto::ids::NodeId;
 
 use super::candidacy::{Rank, GAP, INTEREST, PATIENCE, PERIOD};
@@ -19,8 +21,6 @@ use crate::wire::status::{flag, Incarnation, Mark, Status};
 const MERGE_PATIENCE: Span = Span::from_millis(1200);
 /// A candidate's promise to its hosts. It must run out within that time if the candidate chooses between them.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
-/// A guest has one of these flags while it wants to join, and while it follows the invitation.
-const WILLING: u16 = flag::ACCEPTED | flag::READY;
 
 /// A merged ring that is being formed.
 #[derive(Debug)]
@@ -28,7 +28,8 @@ pub struct Merge {
     /// Sorted.
     pub members: Vec<NodeId>,
     began: Instant,
-    is_proposer: bool,
+    /// The first of the hosts.
+    proposer: NodeId,
     /// By then all must have agreed, as the proposer sees it. The others wait for longer.
     deadline: Option<Instant>,
 }
@@ -55,8 +56,8 @@ impl Admission {
         self.merge.as_ref().is_some_and(|merge| merge.members.contains(&node))
     }
 
-    pub fn is_proposer(&self) -> bool {
-        self.merge.as_ref().is_some_and(|merge| merge.is_proposer)
+    pub fn is_proposer(&self, node: NodeId) -> bool {
+        self.merge.as_ref().is_some_and(|merge| merge.proposer == node)
     }
 
     /// All proposed members agree. The commit token may take long to come.
@@ -102,13 +103,14 @@ impl Membership {
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, answers, now);
-        // Only the answer to a status that has followed the repeated invitation says whether the guest has taken that.
+        // Only the answer to a status that has followed the repeated invitation says whether its sender takes part.
         let has_answered = |merge: &Merge| {
-            merge.is_proposer && merge.members.contains(&from) && sent > merge.began + env.config.join * 2
+            let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
+            is_partner && sent > merge.began + env.config.join * 2
         };
         let is_invited = self.state == State::Gather && self.admission.merge.as_ref().is_some_and(has_answered);
         self.poll(from, INTEREST, now);
-        if is_invited && !self.peers[from].candidacy.says(WILLING, now) {
+        if is_invited && !self.peers[from].candidacy.is_willing(now) {
             self.abort_merge(env);
             return Some(Demand::Gather);
         }
@@ -192,15 +194,18 @@ impl Membership {
     fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
         let round_trip = members.iter().map(|node| self.peers[*node].contact.round_trip).max().unwrap_or_default();
         let patience = MERGE_PATIENCE + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2;
-        self.begin_merge(members, Some(env.now + patience), env.now);
+        self.begin_merge(members, Some(env.now + patience), env);
         Demand::Gather
     }
 
     /// Starts to form a merged ring. Only its proposer has a `deadline`.
-    fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, now: Instant) {
-        let has_higher = members.iter().any(|node| self.peers[*node].candidacy.rank(now) > Some(self.rank()));
-        self.admission.is_guest = deadline.is_none() && has_higher;
-        self.admission.merge = Some(Merge { members, began: now, is_proposer: deadline.is_some(), deadline });
+    fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, &Env { me, now, .. }: &Env) {
+        let rank =
+            |node| if self.members.contains(&node) { Some(self.rank()) } else { self.peers[node].candidacy.rank(now) };
+        let first_host = members.iter().copied().max_by_key(|node| (rank(*node), Reverse(*node)));
+        let proposer = first_host.filter(|_| deadline.is_none()).unwrap_or(me);
+        self.admission.is_guest = !self.members.contains(&proposer);
+        self.admission.merge = Some(Merge { members, began: now, proposer, deadline });
         self.admission.timer.set(now + PERIOD);
     }
 
@@ -212,7 +217,7 @@ impl Membership {
             join.proc.contains(&me) && self.is_available() && self.peers.would_join(join.from, hosts, self.rank(), now);
         if accepts {
             self.give_up(|node| !join.proc.contains(&node), Cause::Omitted, call);
-            self.begin_merge(union(&join.proc, &[]), None, now);
+            self.begin_merge(union(&join.proc, &[]), None, call.env);
         }
         accepts
     }
@@ -224,8 +229,8 @@ impl Membership {
         let is_guest = |node: &&NodeId| !remaining.contains(node);
         let is_welcome = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
         match &self.admission.merge {
-            // The other members propose a ring without guests until they have the first one's join.
-            Some(_) if is_rescue && remaining.first() == Some(&env.me) => {}
+            // In a rescue, the other hosts propose a ring without guests until they have the first one's join.
+            Some(merge) if merge.proposer != join.from && (merge.proposer != env.me || is_rescue) => {}
             Some(merge) if merge.members != join.proc => self.abort_merge(env),
             // Only the first member's join counts then, or two members would keep taking up each other's failed merge.
             None if (self.is_operational() || is_rescue && remaining.first() == Some(&join.from))
@@ -233,7 +238,7 @@ impl Membership {
                 && remaining.iter().all(|node| join.proc.contains(node))
                 && join.proc.iter().filter(is_guest).all(is_welcome) =>
             {
-                self.begin_merge(union(&join.proc, &[]), None, env.now);
+                self.begin_merge(union(&join.proc, &[]), None, env);
             }
             _ => {}
         }

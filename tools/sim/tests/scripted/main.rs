@@ -7,6 +7,7 @@ mod failover;
 mod large;
 mod link_choice;
 mod links;
+mod merges;
 mod partitions;
 mod prompt;
 mod readers;

@@ -1,0 +1,50 @@
+//! A merge that one side abandons must not hold up the other side.
+
+use evensong_sim::failover::options;
+use evensong_sim::scenario::Scenario;
+
+/// Two nodes with 1 ms per hop, of which the first has just restarted.
+fn merging() -> Scenario {
+    let mut options = options(2, None);
+    (options.link.delay, options.totem.seqno_unchanged_const) = (1_000_000, Some(3));
+    let mut scenario = Scenario::with(options);
+    scenario.wait_for_one_ring(3000);
+    scenario.kill(0);
+    scenario.run(10);
+    scenario.start(0);
+    scenario
+}
+
+/// That scenario at each of the 30 ms before the merged ring is installed.
+fn moments() -> impl Iterator<Item = Scenario> {
+    let (mut first, mut installed) = (merging(), 0_u64);
+    while first.members(1).len() < 2 {
+        first.run(1);
+        installed += 1;
+        assert!(installed < 3000, "the rings merge");
+    }
+    (installed.saturating_sub(30)..installed).map(|at| {
+        let mut scenario = merging();
+        scenario.run(at);
+        scenario
+    })
+}
+
+#[test]
+fn a_proposer_that_restarts_during_a_merge_is_back_within_3_s() {
+    for mut scenario in moments() {
+        scenario.kill(0);
+        scenario.run(10);
+        scenario.start(0);
+        scenario.wait_for_one_ring(3000);
+    }
+}
+
+#[test]
+fn a_guest_that_pauses_during_a_merge_is_back_within_3_s_of_its_return() {
+    for mut scenario in moments() {
+        scenario.pause(1, 2000);
+        scenario.run(2000);
+        scenario.wait_for_one_ring(3000);
+    }
+}
