@@ -73,7 +73,7 @@ use crate::votes::QuorumRule;
 use crate::wire::token::Token;
 
 /// Decides which ring to form.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Membership {
     state: State,
     /// The ring that this node is on or has committed to.
@@ -111,27 +111,14 @@ impl Membership {
         let seq = Some(config.last_ring_seq).filter(|seq| number::may_be_stored(*seq)).unwrap_or(0) + 1;
         let (ring, seed) = (RingId { rep: config.node, seq }, config.seed ^ u64::from(config.node.0));
         Membership {
-            state: State::Idle,
             ring,
             ring_seq_max: seq,
-            installed: RingId::default(),
-            members: Vec::new(),
-            settles_by: Instant(0),
-            ended: Instant(0),
-            backs_off_until: Instant(0),
-            rule: QuorumRule::default(),
             round: Round::new(seed),
             negotiation: Negotiation::alone(config.ring_timers().failure),
-            peers: Peers::default(),
             exchange: Exchange::new(config.seed),
             monitor: Monitor::new(seed),
-            admission: Admission::default(),
             inherited: config.inherited.clone(),
-            permit: Timer::default(),
-            merge_detect: Timer::default(),
-            leaves: Leaves::default(),
-            disruptions: Disruptions::default(),
-            counters: RingCounters::default(),
+            ..Membership::default()
         }
     }
 

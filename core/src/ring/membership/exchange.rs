@@ -66,7 +66,7 @@ fn echo_age(terms: Option<Terms>) -> Span {
 }
 
 /// This node's side of all exchanges.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Exchange {
     pub incarnation: Incarnation,
     offset: u64,
@@ -111,9 +111,7 @@ impl Exchange {
             }
             return Receipt::Unproven;
         };
-        if sent > contact.answered {
-            contact.answered = sent;
-        }
+        contact.answered = contact.answered.max(sent);
         // A request has an odd count, and its echo has waited.
         if sent > contact.replied && status.replies.is_multiple_of(2) {
             (contact.replied, contact.round_trip) = (sent, now.since(sent));

@@ -162,13 +162,6 @@ impl Monitor {
         }
     }
 
-    /// Gives up the active members that `selected` names.
-    pub fn reject_all(&mut self, selected: impl Fn(NodeId) -> bool, cause: Cause, now: Instant, outputs: &mut Outputs) {
-        for node in self.leases.nodes(|_| true).into_iter().filter(|node| selected(*node)) {
-            self.reject(node, cause, now, outputs);
-        }
-    }
-
     /// Whether members were given up since the last call; if so, whether the others must be told at once.
     pub fn take_news(&mut self) -> Option<bool> {
         self.news.take()

@@ -132,17 +132,7 @@ mod tests {
         };
         for (agreed, renews) in [(6600, false), (2200, true)] {
             let lease = Some(LeaseOffer { timeout_ms: agreed, stall_limit_ms: agreed, ..LeaseOffer::default() });
-            let (ring, addrs, entries) = Default::default();
-            let token = CommitToken {
-                token_seq: Default::default(),
-                ring,
-                retrans: 0,
-                memb_index: 0,
-                addrs,
-                entries,
-                lease,
-                compact: false,
-            };
+            let token = CommitToken { lease, ..CommitToken::new(RingId::default(), Vec::new(), false) };
             let terms = Some(Terms { timeout: config(2200).timeout, stall_limit: config(2200).stall_limit });
             let mut negotiation = Negotiation { offered: Some(config(2200)), terms, ..Negotiation::default() };
             negotiation.reconfigure(Some(config(6600)), Instant(1));

@@ -6,8 +6,9 @@ use evensong_proto::TotemConfchg;
 use crate::wire::commit::{CommitEntry, CommitToken};
 
 /// The states of Totem. Its operational state has two parts.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub enum State {
+    #[default]
     Idle,
     Gather,
     Commit(Vec<NodeId>),

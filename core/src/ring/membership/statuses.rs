@@ -154,7 +154,9 @@ impl Membership {
         cause: Cause,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
-        self.monitor.reject_all(selected, cause, call.env.now, call.outputs);
+        for node in self.monitor.leases.nodes(|_| true).into_iter().filter(|node| selected(*node)) {
+            self.monitor.reject(node, cause, call.env.now, call.outputs);
+        }
         self.report_news(call)
     }
 
