@@ -12,7 +12,10 @@
 //! | 41+4n | 24n | their entries: previous ring id 12, aru 4, high delivered 4, received flag 4 |
 //! | 41+28n | 17+4n | optional [`LeaseOffer`]: `evl2`, three times in milliseconds, a flag byte, the incarnations |
 //!
-//! A compact token has 1 in the header's `encapsulated` field, and in place of the members and their entries:
+//! A member that misses the offer would take a leased ring for a classic one, so a truncated offer is an error.
+//!
+//! A compact token has 1 in the header's `encapsulated` field, or 2 if it has an offer. In place of the members and their
+//! entries, it has:
 //!
 //! | width | field |
 //! |---|---|
@@ -36,6 +39,7 @@ use crate::seq::Seq;
 /// The range of a ring's failure timeout, and so of `evensong.failure_timeout_ms`.
 pub const FAILURE_TIMEOUT_MS: RangeInclusive<u32> = 500..=3_600_000;
 const COMPACT: u8 = 1;
+const COMPACT_WITH_OFFER: u8 = 2;
 const LEASE_MAGIC: [u8; 4] = *b"evl2";
 
 /// Size of a commit token without members.
@@ -81,6 +85,15 @@ pub struct LeaseOffer {
 }
 
 impl LeaseOffer {
+    fn size(members: usize) -> usize {
+        LEASE_MAGIC.len() + 3 * 4 + 1 + 4 * members
+    }
+
+    /// Whether the `rest` of a frame is only the beginning of an offer.
+    fn is_truncated(rest: &[u8], members: usize) -> bool {
+        (1..LeaseOffer::size(members)).contains(&rest.len()) && rest.iter().zip(&LEASE_MAGIC).all(|(a, b)| a == b)
+    }
+
     fn decode(mut reader: Reader<'_>, members: usize) -> Option<LeaseOffer> {
         reader.array("lease magic").ok().filter(|magic| *magic == LEASE_MAGIC)?;
         let timeout_ms = reader.u32("timeout").ok().filter(|ms| FAILURE_TIMEOUT_MS.contains(ms))?;
@@ -115,14 +128,18 @@ impl CommitToken {
 
     /// Bytes of the classic frame for this many members, with its [`LeaseOffer`].
     pub fn leased_size(members: usize) -> usize {
-        COMMIT + (4 + COMMIT_ENTRY) * members + LEASE_MAGIC.len() + 3 * 4 + 1 + 4 * members
+        COMMIT + (4 + COMMIT_ENTRY) * members + LeaseOffer::size(members)
     }
 
     /// Appends the frame of this hop.
     pub fn encode(&self, from: NodeId, target: NodeId, order: Order, out: &mut Vec<u8>) {
         debug_assert!(self.addrs.len() == self.entries.len() && self.addrs.len() <= NODES_MAX);
         out.reserve(COMMIT + (4 + COMMIT_ENTRY) * self.addrs.len());
-        let encapsulated = if self.compact { COMPACT } else { 0 };
+        let encapsulated = match (self.compact, &self.lease) {
+            (false, _) => 0,
+            (true, None) => COMPACT,
+            (true, Some(_)) => COMPACT_WITH_OFFER,
+        };
         FrameHeader { order, kind: FrameType::CommitToken, encapsulated, node: from, target }.encode(out);
         let mut writer = Writer::new(out, order);
         writer.u32(self.token_seq.0);
@@ -156,7 +173,8 @@ impl CommitToken {
         let at_index = reader.clone();
         let memb_index = reader.u32("memb_index")?;
         let at_count = reader.clone();
-        let compact = FrameHeader::decode(bytes).is_ok_and(|header| header.encapsulated == COMPACT);
+        let form = FrameHeader::decode(bytes).map_or(0, |header| header.encapsulated);
+        let compact = matches!(form, COMPACT | COMPACT_WITH_OFFER);
         let count = reader.count(if compact { 0 } else { 4 + COMMIT_ENTRY }, NODES_MAX, "addr_entries")?;
         if count == 0 {
             return Err(at_count.error("addr_entries", Fault::Value));
@@ -168,6 +186,10 @@ impl CommitToken {
             true => read_compact(&mut reader, count, order)?,
             false => (read_nodes(&mut reader, count, "addr")?, read_entries(&mut reader, count, order)?),
         };
+        let rest = &bytes[reader.position()..];
+        if LeaseOffer::is_truncated(rest, count) || form == COMPACT_WITH_OFFER && rest.is_empty() {
+            return Err(reader.error("lease offer", Fault::Short));
+        }
         let lease = LeaseOffer::decode(reader, count);
         Ok(CommitToken { token_seq, ring, retrans, memb_index, addrs, entries, lease, compact })
     }

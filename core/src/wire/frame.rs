@@ -8,7 +8,7 @@
 //! | 0 | 2 | magic 0xC070; which way round it stands tells the sender's byte order |
 //! | 2 | 1 | version, 3 |
 //! | 3 | 1 | type |
-//! | 4 | 1 | encapsulated: 2 = ordinary, 1 = recovery copy, 3 = relayed (evensong); 0 in other types than mcast |
+//! | 4 | 1 | encapsulated: 2 = ordinary, 1 = recovery copy, 3 = relayed (evensong); the tokens have their own values |
 //! | 5 | 4 | node id: originator of a mcast, else who sent the frame |
 //! | 9 | 4 | target node id, 0 = all |
 //!

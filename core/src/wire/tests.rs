@@ -5,7 +5,7 @@ use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::commit::{CommitEntry, CommitToken, COMMIT, COMMIT_ENTRY};
+use super::commit::{CommitEntry, CommitToken, LeaseOffer, COMMIT, COMMIT_ENTRY};
 use super::frame::{decode_hold_cancel, decode_merge_detect, FrameHeader, FrameType, Mcast, HEADER};
 use super::join::{Join, JOIN};
 use super::token::{Token, RTR_ENTRY, RTR_MAX, TOKEN, TOKEN_FRAME_MAX};
@@ -303,6 +303,25 @@ fn members_of_a_commit_token_at_their_limits() {
             assert_eq!(fault(&bytes), Some(("addr_entries", Fault::TooMany)));
         }
     }
+}
+
+#[test]
+fn a_truncated_frame_loses_neither_its_lease_offer_nor_its_mark() {
+    let incarnations = vec![Default::default(); 2];
+    let lease = Some(LeaseOffer { timeout_ms: 1000, stall_limit_ms: 1000, incarnations, ..LeaseOffer::default() });
+    let commit = |compact| {
+        let token = CommitToken::new(RingId::default(), vec![NodeId(1), NodeId(2)], compact);
+        Frame::Commit(CommitToken { lease: lease.clone(), ..token })
+    };
+    let marked = Frame::Token(Token { withholder: NodeId(2), ..Token::first(RingId::default(), Seq(0)) });
+    let accepted_prefixes = |frame: Frame| {
+        let bytes = frame.encode(Order::NATIVE);
+        assert_eq!(fault(&bytes), None);
+        Vec::from_iter((HEADER..bytes.len()).filter(|length| fault(&bytes[..*length]).is_none()))
+    };
+    assert_eq!([commit(true), marked].map(accepted_prefixes), [[0; 0]; 2]);
+    // That is the frame which corosync forwards.
+    assert_eq!(accepted_prefixes(commit(false)), [COMMIT + 2 * (4 + COMMIT_ENTRY)]);
 }
 
 /// An entry that nobody has filled in is not converted.

@@ -17,6 +17,7 @@
 //! On a ring whose members all announce congestion control, 16 bytes of feedback may follow: the tag 0x45564c31,
 //! the node (0: none) and bytes of a [`Limit`], and the node with a light sender (0: none). A word of flags may follow:
 //! 1 while the ring relays, and 2 if a last word names a member of a leased ring whose visit has made no promise.
+//! Such a token also has 1 in the header's `encapsulated` field, so that a truncated one cannot pass for a promise.
 //!
 //! Other bytes behind the requests are passed over, as the original does; a frame above 1500 bytes is
 //! refused, as its later versions do.
@@ -114,7 +115,8 @@ impl Token {
     pub fn encode(&self, from: NodeId, target: NodeId, order: Order, out: &mut Vec<u8>) {
         debug_assert!(self.rtr.len() <= RTR_MAX);
         out.reserve(TOKEN + RTR_ENTRY * self.rtr.len());
-        FrameHeader { order, kind: FrameType::Token, encapsulated: 0, node: from, target }.encode(out);
+        let is_withheld = self.withholder != NodeId(0);
+        FrameHeader { order, kind: FrameType::Token, encapsulated: is_withheld.into(), node: from, target }.encode(out);
         let mut writer = Writer::new(out, order);
         writer.u32(self.seq.0);
         writer.u32(self.token_seq.0);
@@ -129,7 +131,6 @@ impl Token {
             write_ring(&mut writer, *ring);
             writer.u32(seq.0);
         }
-        let is_withheld = self.withholder != NodeId(0);
         if self.limit.is_some() || self.light != NodeId(0) || self.relay || is_withheld {
             let limit = self.limit.unwrap_or(Limit { node: NodeId(0), bytes: 0 });
             writer.u32(FEEDBACK_TAG);
@@ -166,6 +167,9 @@ impl Token {
             rtr.push((read_ring(&mut reader)?, Seq(reader.u32("rtr_list.seq")?)));
         }
         let (limit, light, relay, withholder) = read_feedback(&mut reader).unwrap_or_default();
+        if withholder == NodeId(0) && FrameHeader::decode(bytes).is_ok_and(|header| header.encapsulated == 1) {
+            return Err(reader.error("withholder", Fault::Short));
+        }
         Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit, light, relay, withholder })
     }
 }
