@@ -131,7 +131,10 @@ impl Membership {
 
     fn on_classic_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
         let (me, is_current) = (call.env.me, join.ring_seq >= self.ring.seq);
+        let is_calm = call.env.rules.on(Mutation::CalmGather);
         let is_heeded = match &self.state {
+            // The lists of a gather that has left this node out would make the next one fail too, and so on in turn.
+            State::Gather if join.failed.contains(&me) && is_calm => self.round.proposed().contains(&join.from),
             State::Gather => true,
             State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
             _ if join.failed.contains(&me) => false,
@@ -145,7 +148,7 @@ impl Membership {
         let was_running = self.state == State::Gather && !self.round.is_closed();
         let news = self.round.open(&self.members, me).merge(join.from, &lists, me, &self.members);
         let restarts = !was_running || news == News::Growth;
-        if restarts || news == News::Disagreement && !call.env.rules.on(Mutation::CalmGather) {
+        if restarts || news == News::Disagreement && !is_calm {
             self.shift_to_gather(call);
         }
         self.round.count(join.from, lists);
