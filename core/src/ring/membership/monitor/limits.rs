@@ -9,6 +9,7 @@ use crate::ring::env::log;
 use crate::ring::membership::cause::Cause;
 use crate::ring::membership::stall::{Stall, UNCHARGED};
 use crate::ring::membership::state::{Demand, State};
+use crate::ring::membership::table::Member;
 use crate::ring::membership::verdict;
 use crate::ring::mutation::Mutation;
 use crate::ring::notices;
@@ -23,6 +24,9 @@ impl Monitor {
     /// Charges a stall that has ended, and removes a member that has used up its budget with it.
     pub(super) fn settle(&mut self, stall: Stall, scene: &mut Scene<'_>) {
         let (now, duration) = (scene.env.now, stall.duration());
+        // On a slow ring every rotation is a stall, and a member must not pay for the requests of an earlier one.
+        let is_innocent = |it: &&mut Member| !it.responses.has_missed_within(now.since(stall.end()) + duration, now);
+        self.leases.all_mut().map(|(_, it)| it).filter(is_innocent).for_each(|it| it.responses.excuse(now));
         let charged = if stall.is_chargeable() { self.leases.culprits(2, now) } else { Vec::new() };
         scene.outputs.push_back(Observation::Stall { duration, charged: charged.clone() }.into());
         let mut exhausted = Vec::new();
