@@ -73,9 +73,10 @@ impl Candidacy {
         self.flags & flag != 0 && self.contact(now).is_some()
     }
 
-    /// Whether it waits for an invitation of this node, or is forming a merged ring with it.
-    pub fn is_willing(&self, now: Instant) -> bool {
-        self.says(flag::ACCEPTED, now) || self.says(flag::READY, now) && !self.says(flag::SETTLED, now)
+    /// Whether it is forming a merged ring with this node. While that `is_gathering`, it may still await the invitation.
+    pub fn is_willing(&self, is_gathering: bool, now: Instant) -> bool {
+        let has_left_its_ring = !self.says(flag::SETTLED, now) && (self.says(flag::READY, now) || !is_gathering);
+        has_left_its_ring || is_gathering && self.says(flag::ACCEPTED, now)
     }
 
     /// The rank of its ring, while there is contact.

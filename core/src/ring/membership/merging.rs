@@ -108,9 +108,9 @@ impl Membership {
             let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
             is_partner && sent > merge.began + env.config.join * 2
         };
-        let is_invited = self.state == State::Gather && self.admission.merge.as_ref().is_some_and(has_answered);
         self.poll(from, INTEREST, now);
-        if is_invited && !self.peers[from].candidacy.is_willing(now) {
+        let is_willing = self.peers[from].candidacy.is_willing(self.state == State::Gather, now);
+        if !is_willing && self.admission.merge.as_ref().is_some_and(has_answered) {
             self.abort_merge(env);
             return Some(Demand::Gather);
         }
