@@ -127,6 +127,11 @@ impl Env {
         self.config.failure.map_or(self.config.token, |failure| failure.token)
     }
 
+    /// The timeouts that this node offers, if it has fast membership.
+    pub fn own_terms(&self) -> Option<Terms> {
+        self.config.failure.map(Terms::from)
+    }
+
     /// For how long one member may stall the ring.
     pub fn stall_budget(&self) -> Span {
         self.config.failure.map_or(Span(u64::MAX), |failure| failure.stall_budget)

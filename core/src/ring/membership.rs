@@ -114,7 +114,7 @@ impl Membership {
             ring,
             ring_seq_max: seq,
             round: Round::new(seed),
-            negotiation: Negotiation::alone(config.ring_timers().failure),
+            negotiation: Negotiation::alone(config.ring_timers().failure.map(Into::into)),
             exchange: Exchange::new(config.seed),
             monitor: Monitor::new(seed),
             inherited: config.inherited.clone(),
@@ -212,9 +212,9 @@ impl Membership {
     /// Applies changed settings through a new ring. Timeouts that only follow the size of the nodelist wait for the next.
     pub fn reconfigure(&mut self, resized: bool, env: &Env) {
         if self.members.len() == 1 && self.state == State::Settled {
-            self.negotiation = Negotiation::alone(env.config.failure);
+            self.negotiation = Negotiation::alone(env.own_terms());
         } else if !resized || env.config.failure.is_some() != self.negotiation.terms.is_some() {
-            self.negotiation.reconfigure(env.config.failure, env.now);
+            self.negotiation.reconfigure(env.own_terms(), env.now);
         }
     }
 
@@ -265,11 +265,8 @@ impl Membership {
             Suspicion::TokenTimeout => "token timeout",
             Suspicion::HeartbeatTimeout => "heartbeat timeout",
             Suspicion::FailedToReceive { rotations } => {
-                log(
-                    call.outputs,
-                    LogLevel::Error,
-                    notices::failed_to_receive(self.ring, call.entry.aru.next(), rotations),
-                );
+                let text = notices::failed_to_receive(self.ring, call.entry.aru.next(), rotations);
+                log(call.outputs, LogLevel::Error, text);
                 return Some(self.resign(call));
             }
             Suspicion::FailedToSend => {

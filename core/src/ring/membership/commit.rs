@@ -95,7 +95,7 @@ impl Membership {
         self.origin(call).sign(&mut token, at);
         self.adopt(token.ring, &token.addrs, permit, call);
         let extends_quorum = self.rule.extends_quorum(&token.addrs);
-        self.negotiation.sign(&mut token, at, call.env.config.failure, self.exchange.incarnation, extends_quorum);
+        self.negotiation.sign(&mut token, at, call.env.own_terms(), self.exchange.incarnation, extends_quorum);
         self.monitor.leases.reinstate(&token.addrs, call.env.now);
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
@@ -189,7 +189,7 @@ impl Membership {
             self.monitor.leases.promises.settle();
         }
         match is_alone {
-            true => self.negotiation = Negotiation::alone(env.config.failure),
+            true => self.negotiation = Negotiation::alone(env.own_terms()),
             false => self.negotiation.is_leased = self.negotiation.terms.is_some(),
         }
         self.update_protection();

@@ -7,7 +7,6 @@
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
-use crate::config::FailureConfig;
 use crate::output::SentinelOrders;
 use crate::ring::terms::Terms;
 use crate::ring::timer::Timer;
@@ -39,9 +38,9 @@ impl Agreement {
 /// What this node has offered, and what came of it.
 #[derive(Debug, Default)]
 pub struct Negotiation {
-    offered: Option<FailureConfig>,
+    offered: Option<Terms>,
     /// The settings of a reload since then.
-    reloaded: Option<FailureConfig>,
+    reloaded: Option<Terms>,
     /// The terms of the last ring that reached recovery.
     pub terms: Option<Terms>,
     /// For how long that ring must do without quorum, because of the promises of its members.
@@ -60,7 +59,7 @@ impl Negotiation {
         &mut self,
         token: &mut CommitToken,
         at: usize,
-        own: Option<FailureConfig>,
+        own: Option<Terms>,
         run: Incarnation,
         extends_quorum: bool,
     ) {
@@ -94,20 +93,19 @@ impl Negotiation {
         self.owed = owing.zip(self.terms).map_or(Span::ZERO, |(it, terms)| ms(it.owed_ms).min(terms.longest_promise()));
         self.is_leased &= self.terms.is_some();
         // Another member has offered what this node loaded after it had signed.
-        if self.reloaded.is_some_and(|own| self.terms == Some(own.into())) {
+        if self.reloaded.is_some() && self.terms == self.reloaded {
             self.renew.stop();
         }
     }
 
     /// The negotiation of a node that is alone.
-    pub fn alone(own: Option<FailureConfig>) -> Negotiation {
+    pub fn alone(own: Option<Terms>) -> Negotiation {
         Negotiation { offered: own, is_leased: own.is_some(), ..Negotiation::default() }
     }
 
     /// Plans a new ring if the settings would change its terms.
-    pub fn reconfigure(&mut self, own: Option<FailureConfig>, now: Instant) {
-        let exceeds =
-            |own: FailureConfig, terms: Terms| own.timeout > terms.timeout || own.stall_limit > terms.stall_limit;
+    pub fn reconfigure(&mut self, own: Option<Terms>, now: Instant) {
+        let exceeds = |own: Terms, terms: Terms| own.timeout > terms.timeout || own.stall_limit > terms.stall_limit;
         self.reloaded = own;
         match (self.offered, own, self.terms) {
             (None, Some(_), _) | (Some(_), None, Some(_)) => self.renew.set(now),
@@ -126,14 +124,11 @@ mod tests {
 
     #[test]
     fn a_reload_during_the_commit_needs_another_ring_only_for_other_terms() {
-        let config = |ms| {
-            let time = Span::from_millis(ms);
-            FailureConfig { timeout: time, stall_limit: time, token: time, stall_budget: time }
-        };
+        let config = |ms| Terms { timeout: Span::from_millis(ms), stall_limit: Span::from_millis(ms) };
         for (agreed, renews) in [(6600, false), (2200, true)] {
             let lease = Some(LeaseOffer { timeout_ms: agreed, stall_limit_ms: agreed, ..LeaseOffer::default() });
             let token = CommitToken { lease, ..CommitToken::new(RingId::default(), Vec::new(), false) };
-            let terms = Some(Terms { timeout: config(2200).timeout, stall_limit: config(2200).stall_limit });
+            let terms = Some(config(2200));
             let mut negotiation = Negotiation { offered: Some(config(2200)), terms, ..Negotiation::default() };
             negotiation.reconfigure(Some(config(6600)), Instant(1));
             negotiation.conclude(&token);

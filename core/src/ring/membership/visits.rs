@@ -2,7 +2,7 @@
 //!
 //! A visit is a promise to all members, and the token's return proves theirs, made after the previous visit. But a token
 //! that gets through only now and then must not restart the clock of a stall. So a node that has not been able to deliver
-//! for a while marks the token, and no visit of a marked token promises anything.
+//! for a while marks the token, which then proves nothing and gets no promise that counts from its arrival.
 
 use evensong_proto::ids::NodeId;
 
