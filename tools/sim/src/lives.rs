@@ -200,6 +200,10 @@ impl World {
         self.list_all();
         for at in 0..self.hosts.len() {
             if self.hosts[at].daemon.is_some() {
+                // A pause has just been cut short, and the next look at its packets may be planned for much later.
+                if self.hosts[at].run_due {
+                    self.queue.push(self.now, Event::Run { host: at, life: self.hosts[at].life });
+                }
                 continue;
             }
             if self.hosts[at].returns || self.faults_rng.one_in(2) {
