@@ -168,12 +168,16 @@ fn last_arrival(world: &World) -> u64 {
 /// How long the ring of all may take to form: twice the time that it takes when a member is lost,
 /// with three seconds for what the hosts themselves need. With fast membership, a node that was removed
 /// also has to pass its probation.
+///
+/// corosync's gather has no such bound, because the marks of one round spoil the next. Nine of its stand-ins alone miss it
+/// in 2 % of the seeds of the profile `membership`. So where one takes part, each node may cost a round.
 pub fn bound(world: &World) -> Span {
     let classic = world.totem.token.0 + world.totem.consensus.0;
     let (removal, probation) = Timeouts::of(&world.totem).map_or((classic, 0), |timeouts| {
         (classic.max(timeouts.stall_limit), timeouts.probation(world.checker.most_removals()))
     });
-    Span(2 * (removal + 3_000 * MILLI) + probation)
+    let rounds = if world.options.plain_hosts > 0 { world.hosts.len().max(2) as u64 } else { 2 };
+    Span(rounds * (removal + 3_000 * MILLI) + probation)
 }
 
 /// Lets clients rest and waits until all is settled: the ring within a bound, and then what waits
