@@ -68,7 +68,7 @@ proptest! {
     }
 
     #[test]
-    fn a_truncated_or_impossible_lease_offer_is_none(timeout_ms in 0u32..1000, stall_limit_ms in 0u32..2000) {
+    fn a_truncated_lease_offer_is_refused_and_an_impossible_one_ignored(timeout_ms in 0u32..1000, stall_limit_ms in 0u32..2000) {
         let (addrs, ring) = (vec![NodeId(1), NodeId(2)], RingId { rep: NodeId(1), seq: 8 });
         let lease = Some(LeaseOffer { timeout_ms, stall_limit_ms, owed_ms: 40, extends_quorum: true, incarnations: vec![Incarnation(7); 2] });
         let entries = vec![CommitEntry::default(); 2];
@@ -76,6 +76,6 @@ proptest! {
         token.encode(NodeId(1), NodeId(2), Order::Big, &mut bytes);
         let offer = |len: usize| CommitToken::decode(&bytes[..len], Order::Big).map(|token| token.lease);
         prop_assert_eq!(offer(bytes.len()), Ok(token.lease.filter(|_| (500..=stall_limit_ms).contains(&timeout_ms))));
-        prop_assert!((bytes.len() - 20..bytes.len()).all(|len| offer(len) == Ok(None)));
+        prop_assert!((bytes.len() - 20..bytes.len()).all(|len| offer(len).is_err()));
     }
 }
