@@ -238,18 +238,10 @@ impl Membership {
     /// A visit of the regular token that has `sent` frames.
     /// `progress`: the token's aru has advanced or is complete.
     #[inline]
-    pub fn on_visit(
-        &mut self,
-        token: &mut Token,
-        reach: Reach,
-        progress: bool,
-        sent: u32,
-        env: &Env,
-        outputs: &mut Outputs,
-    ) {
+    pub fn on_visit(&mut self, token: &mut Token, reach: Reach, progress: bool, sent: u32, env: &Env) {
         let Some(terms) = self.negotiation.terms else { return };
         if self.negotiation.agreement.is_some() {
-            self.watch(env, outputs);
+            self.watch(env);
         }
         let is_productive = self.monitor.leases.on_visit(token, reach, env);
         let progress = progress && is_productive;

@@ -443,7 +443,7 @@ impl<M> Ring<M> {
             None => {}
         }
         let progress = self.detector.progress_at() == env.now;
-        self.membership.on_visit(&mut token, self.ordering.reach(), progress, sent, env, outputs);
+        self.membership.on_visit(&mut token, self.ordering.reach(), progress, sent, env);
         token.token_seq = token.token_seq.next();
         if self.ordering.end_visit(&mut token, env) {
             self.ordering.install(self.membership.finish_recovery(env, outputs), env);

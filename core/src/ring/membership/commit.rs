@@ -106,10 +106,14 @@ impl Membership {
         Origin { me: call.env.me, members: &self.members, entry: CommitEntry { ring: self.installed, ..call.entry } }
     }
 
-    fn shift_to_recovery(&mut self, token: CommitToken, call: &Call<'_>) -> Transition {
+    fn shift_to_recovery(&mut self, token: CommitToken, call: &mut Call<'_>) -> Transition {
         let (transitional, entries) = self.origin(call).transitional(&token);
         self.counters.recovered += 1;
         self.negotiation.conclude(&token);
+        // Other members make promises to this node before it gets the first token, so they must learn of its end.
+        let orders =
+            self.negotiation.agreement.iter().map(|it| it.sentinel_orders(call.env.me, self.exchange.incarnation));
+        call.outputs.extend(orders.map(|orders| Output::Sentinel(Box::new(orders))));
         self.update_protection();
         self.state = State::Recovery { members: token.addrs.clone(), transitional, started: false };
         Transition::Recovery(token, entries)
@@ -117,12 +121,11 @@ impl Membership {
 
     /// The first regular token of a leased ring has arrived.
     #[cold]
-    pub(super) fn watch(&mut self, env: &Env, outputs: &mut Outputs) {
+    pub(super) fn watch(&mut self, env: &Env) {
         let Some(agreement) = self.negotiation.agreement.take() else { return };
         if self.monitor.leases.terms.is_none() {
             self.monitor.stalls = StallClock::new(env.now);
         }
-        outputs.push_back(Output::Sentinel(Box::new(agreement.sentinel_orders(env.me, self.exchange.incarnation))));
         self.admission.merge = None;
         agreement.members.iter().for_each(|(node, run)| _ = self.peers.meet(*node, *run));
         self.monitor.leases.watch(agreement, env.me, env.now);

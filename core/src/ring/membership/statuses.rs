@@ -35,7 +35,7 @@ impl Membership {
         self.monitor.leases.update();
         let demand = match body {
             Body::Ended => self.release(from, incarnation, u64::MAX, Cause::Ended, call),
-            Body::Stalled if ring == self.monitor.leases.ring => {
+            Body::Stalled if ring.seq >= self.monitor.leases.ring.seq => {
                 self.monitor.leases.on_stalled(from, incarnation, now);
                 None
             }
