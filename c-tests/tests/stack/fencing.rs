@@ -23,9 +23,11 @@ const AWAY_FROM_COORDINATOR: &str =
 const ON_NODE_2: &str =
     r##"<rule id="r" score="1000"><expression id="e" attribute="#uname" operation="eq" value="node2"/></rule>"##;
 
+/// With a watchdog timeout of 5 s, sbd resets a node 8 to 11 s after it has lost quorum, on both daemons. A wait of 10 s
+/// would therefore leave it to chance on which of them the resource runs twice.
 const CIB: &str = r##"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
 <configuration><crm_config><cluster_property_set id="options">
-<nvpair id="o1" name="stonith-watchdog-timeout" value="10s"/>
+<nvpair id="o1" name="stonith-watchdog-timeout" value="12s"/>
 <nvpair id="o2" name="no-quorum-policy" value="stop"/>
 <nvpair id="o3" name="dc-deadtime" value="10s"/>
 <nvpair id="o4" name="startup-fencing" value="false"/>
