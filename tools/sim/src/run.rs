@@ -151,7 +151,11 @@ pub fn play(world: &mut World) -> Outcome {
 fn promise_wait(world: &World) -> u64 {
     let is_incomplete = world.hosts.iter().any(|host| host.daemon.is_none());
     let timeouts = Timeouts::of(&world.totem).filter(|_| is_incomplete);
-    timeouts.map_or(0, |timeouts| timeouts.failure + evensong_contract::GAP_MARGIN.as_nanos() as u64)
+    // A quorum device raises a shortened failure timeout to 12 s less its `sync_timeout`, up to the default.
+    let sync_ms = world.config_of(0).quorum.device.and_then(|device| device.sync_timeout_ms);
+    let needed = sync_ms.map_or(0, |ms| 12_000u64.saturating_sub(ms.into()) * MILLI);
+    let failure = |timeouts: Timeouts| timeouts.failure.max(needed.min(timeouts.stall_limit));
+    timeouts.map_or(0, |timeouts| failure(timeouts) + evensong_contract::GAP_MARGIN.as_nanos() as u64)
 }
 
 /// When the last frame arrives that was sent until now.
