@@ -379,7 +379,8 @@ impl Monitor {
         let eldest = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
         Record {
             is_guest: scene.is_guest(node),
-            is_silent: self.leases.is_late(member, terms.lease() / 2, now),
+            // During short stalls, a large ring asks only the suspects.
+            is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now),
             is_spare: self.can_spare(&[node], scene),
             is_faulty: member.responses.is_evidently_faulty() && member.responses.has_missed_within(RECENTLY, now),
             loss: member.responses.loss(),
