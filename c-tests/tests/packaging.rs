@@ -35,6 +35,16 @@ fn case_c03_the_packages_satisfy_clients_of_corosync_3_1_10() {
 }
 
 #[test]
+fn case_ops_3_the_commands_and_pkg_config_name_one_version_of_corosync() {
+    let version = field("pkgconfig/libcpg.pc", "Version:");
+    for (command, option) in [("corosync", "-v"), ("corosync-quorumtool", "-V")] {
+        let done = Program::new(stage::usr().join("sbin").join(command)).arg(option).run();
+        let first = done.expect_success().stdout.lines().next().unwrap_or_default();
+        assert!(first.trim_end_matches('\'').ends_with(&version), "{first}");
+    }
+}
+
+#[test]
 fn case_c06_every_linked_crate_has_its_licence_notice() {
     let notices = fs::read_to_string(stage::usr().join("share/doc/evensong/licences/THIRD-PARTY")).expect("notices");
     let (commands, libraries) = (read("cmd/commands.tsv"), read("ffi/abi/libraries.tsv"));

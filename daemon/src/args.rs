@@ -10,12 +10,9 @@ use std::path::{Path, PathBuf};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
 use clap_complete::Shell;
+use evensong_proto::COROSYNC_VERSION;
 
 use crate::error::exit;
-
-/// Version of the original whose behaviour, files and frames this build follows. Tools read
-/// it from the first line of `-v`.
-pub const FOLLOWS: &str = "3.1.7";
 
 /// Switches as given.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Parser)]
@@ -89,7 +86,7 @@ fn completions(shell: Shell, program: &Path) -> String {
 /// `version`); the second says what really runs.
 fn version_text(version: &str) -> String {
     format!(
-        "Corosync Cluster Engine, version '{FOLLOWS}'\n\
+        "Corosync Cluster Engine, version '{COROSYNC_VERSION}'\n\
          Provided by evensong {version}, which follows the version above\n"
     )
 }
@@ -121,7 +118,7 @@ mod tests {
     #[test]
     fn version_and_help_go_to_standard_output() {
         let Command::Show(text) = args(&["-f", "-v"]) else { panic!("must show") };
-        assert!(text.starts_with("Corosync Cluster Engine, version '3.1.7'\n"));
+        assert!(text.starts_with("Corosync Cluster Engine, version '3.1.10'\n"));
         assert!(text.contains("evensong 9.9,"));
         let Command::Show(text) = args(&["--help"]) else { panic!("must show") };
         assert!(text.contains("-c") && text.contains("FILE"));

@@ -10,12 +10,12 @@ use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
 use evensong_core::time::Instant;
-use evensong_proto::{Value, DEFAULT_RUN_DIR, SOCKET_NAME};
+use evensong_proto::{Value, COROSYNC_VERSION, DEFAULT_RUN_DIR, SOCKET_NAME};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::stat::{umask, Mode};
 
-use crate::args::{Args, FOLLOWS};
+use crate::args::Args;
 use crate::config::{self, DaemonConfig, Severity, Source};
 use crate::error::{exit, Error};
 use crate::event_loop::{EventLoop, Surroundings};
@@ -74,7 +74,7 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     config.net.as_ref().map_or(Ok(()), process::check_endpoint)?;
     log::abort_on_panic();
     let _logger = log::init(&config.log)?;
-    log::notice!(Subsystem::Main, "Evensong {version} (in place of Corosync {FOLLOWS}) starting up");
+    log::notice!(Subsystem::Main, "Evensong {version} (in place of Corosync {COROSYNC_VERSION}) starting up");
     if let Source::File(path) = &source {
         log::notice!(Subsystem::Config, "Using configuration file {}", path.display());
     }

@@ -11,7 +11,7 @@ fn test(text: &str, switches: &[&str]) -> Finished {
 fn the_version_is_told_in_the_form_that_tools_read() {
     let done = Setup::default().prepare().program_line().arg("-v").run();
     assert_eq!(done.code(), Some(0));
-    assert!(done.stdout.starts_with("Corosync Cluster Engine, version '3.1.7'\n"), "{}", done.stdout);
+    assert!(done.stdout.starts_with("Corosync Cluster Engine, version '3.1.10'\n"), "{}", done.stdout);
     assert!(done.stdout.contains("evensong"), "{}", done.stdout);
     assert_eq!(done.stderr, "");
 }

@@ -11,11 +11,10 @@ use evensong_command::quorum::{flag, Cluster};
 use evensong_command::{code_name, print, Failure};
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::Request;
+use evensong_proto::COROSYNC_VERSION;
 
 use show::Style;
 
-/// The corosync whose place this takes: scripts compare versions.
-const FOLLOWS: &str = "3.1.7";
 /// Exit status of a partition without quorum.
 const NOT_QUORATE: u8 = 2;
 /// As long as a wait can be; then it begins anew.
@@ -106,7 +105,7 @@ fn main() -> ExitCode {
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
     if arguments.version {
-        print(&format!("corosync-quorumtool version: {FOLLOWS}\n"));
+        print(&format!("corosync-quorumtool version: {COROSYNC_VERSION}\n"));
         return Ok(0);
     }
     let style = Style {

@@ -39,8 +39,6 @@ impl Statistics {
     /// Updates or clears the keys that a request concerns. `stats_map`: its client uses the statistics map.
     pub fn before_request(&mut self, request: &Request, stats_map: bool, maps: &mut Maps, shared: &mut Shared) {
         let stats = self.current(shared);
-        maps.config.refresh("runtime.config.totem.window_size", Value::U32(stats.window.frames));
-        maps.config.refresh("runtime.config.totem.max_messages", Value::U32(stats.window.visit_frames));
         match (stats_map, request) {
             (false, Request::Get { key }) => {
                 if let Some(value) = shared.traffic.value(key) {

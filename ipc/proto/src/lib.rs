@@ -32,5 +32,8 @@ pub use status::Status;
 pub use types::*;
 pub use value::{Value, VALUE_MAX};
 
+/// The corosync release whose interfaces evensong has. Scripts compare the versions that the commands and pkg-config print.
+pub const COROSYNC_VERSION: &str = "3.1.10";
+
 #[cfg(test)]
 mod tests;
