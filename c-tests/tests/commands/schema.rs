@@ -40,10 +40,26 @@ fn run(lab: &Lab, line: &str) -> Program {
     lab.node(1).program("sh").args(["-c", line]).env("PATH", path)
 }
 
+/// The schema of this release must describe every field that this release prints.
+fn forbid_other_fields(schema: &mut Value) {
+    match schema {
+        Value::Object(fields) => {
+            fields.values_mut().for_each(forbid_other_fields);
+            if fields.contains_key("properties") {
+                fields.insert("additionalProperties".to_owned(), false.into());
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(forbid_other_fields),
+        _ => {}
+    }
+}
+
 impl Schema {
     pub fn of(lab: &Lab) -> Schema {
         let text = run(lab, "evensong schema").run();
-        Schema(serde_json::from_str(&text.expect_success().stdout).expect("JSON"))
+        let mut schema = serde_json::from_str(&text.expect_success().stdout).expect("JSON");
+        forbid_other_fields(&mut schema);
+        Schema(schema)
     }
 
     /// Panics with all that does not fit.
@@ -63,14 +79,14 @@ impl Schema {
 }
 
 #[test]
-fn the_schema_rejects_unknown_missing_and_mistyped_fields() {
+fn case_ops_4_the_schema_allows_new_fields_and_rejects_missing_and_mistyped_ones() {
     let printed = Program::new(stage::usr().join("bin/evensong")).arg("schema").run();
     let schema = Schema(serde_json::from_str(&printed.expect_success().stdout).expect("JSON"));
     for (name, value, errors) in [
         ("outcome", json!({ "done": true, "error": null }), 0),
         ("outcome", json!({ "done": true }), 1),
         ("groups", json!([{ "group": "a" }]), 0),
-        ("groups", json!([{ "group": "a", "members": [{ "node": 1, "pid": 2, "extra": 3 }] }]), 1),
+        ("groups", json!([{ "group": "a", "members": [{ "node": 1, "pid": 2, "extra": 3 }] }]), 0),
         ("members", json!([{ "node": 1, "name": "a", "local": true }]), 0),
         ("members", json!([{ "node": 1, "name": "a", "local": true, "votes": null }]), 1),
         ("change", json!({ "event": "create", "key": "a", "type": "u8", "value": 1 }), 0),

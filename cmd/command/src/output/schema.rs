@@ -8,6 +8,7 @@ use serde_json::{json, Value};
 use super::{cfg, cmap, history, quorum, report, status, Group, KeyFile, Record};
 
 /// The schema document, with one definition per kind of output. The definition names are a stable interface.
+/// Objects allow further fields, so that the output of a later release is valid too.
 pub fn schema() -> Value {
     json!({
         "$schema": "https://json-schema.org/draft/2020-12/schema",
@@ -36,15 +37,12 @@ fn define<T: JsonSchema>(description: &str) -> Schema {
     // Inlining keeps Rust type names out of the document.
     let settings = SchemaSettings::draft2020_12().for_serialize().with(|settings| settings.inline_subschemas = true);
     let mut schema = settings.into_generator().subschema_for::<T>();
-    RecursiveTransform(make_strict).transform(&mut schema);
+    RecursiveTransform(drop_format).transform(&mut schema);
     schema.insert("description".to_owned(), description.into());
     schema
 }
 
-/// Forbids unknown fields, and drops formats such as `uint32`, which strict validators reject as non-standard.
-fn make_strict(schema: &mut Schema) {
+/// Drops formats such as `uint32`, which strict validators reject as non-standard.
+fn drop_format(schema: &mut Schema) {
     schema.remove("format");
-    if schema.get("properties").is_some() {
-        schema.insert("additionalProperties".to_owned(), false.into());
-    }
 }
