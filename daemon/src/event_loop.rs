@@ -236,6 +236,8 @@ impl<S: Surroundings> EventLoop<S> {
             }
             self.step(&mut turns)?;
         };
+        // Pacemaker's cts-lab waits for this line.
+        self.around.log(LogLevel::Notice, "SERV", "Unloading all Corosync service engines.");
         self.input(Input::Leave);
         let until = Instant::now() + LEAVE_MAX;
         while !self.node.has_taken_leave() && Instant::now() < until {

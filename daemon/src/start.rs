@@ -74,7 +74,11 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     config.net.as_ref().map_or(Ok(()), process::check_endpoint)?;
     log::abort_on_panic();
     let _logger = log::init(&config.log)?;
-    log::notice!(Subsystem::Main, "Evensong {version} (in place of Corosync {COROSYNC_VERSION}) starting up");
+    // crm_report and crm history find each start and stop by the words "Corosync Cluster Engine".
+    log::notice!(
+        Subsystem::Main,
+        "Evensong {version} (in place of Corosync Cluster Engine {COROSYNC_VERSION}) starting up"
+    );
     if let Source::File(path) = &source {
         log::notice!(Subsystem::Config, "Using configuration file {}", path.display());
     }
@@ -98,7 +102,10 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
         log::error!(Subsystem::Main, "{error}");
         History::open(&state_dir, node).add(Record::new(event::STOP, format!("Failed: {error}")));
     }
-    log::notice!(Subsystem::Main, "Evensong exiting");
+    match result.as_ref().map_or_else(Error::exit_code, |status| *status) {
+        0 => log::notice!(Subsystem::Main, "Corosync Cluster Engine exiting normally"),
+        status => log::error!(Subsystem::Main, "Corosync Cluster Engine exiting with status {status}"),
+    }
     result
 }
 
@@ -197,14 +204,13 @@ impl Surroundings for Process {
     }
 
     fn ready(&mut self) -> std::io::Result<()> {
+        // cts-lab and crm_report look for core files there. No other file system is to be kept busy.
+        std::env::set_current_dir(&self.work_dir).or_else(|_| std::env::set_current_dir("/"))?;
         log::notice!(Subsystem::Main, "Ready for clients");
         if let Err(error) = evensong_notify::notify_ready() {
             log::warning!(Subsystem::Main, "Could not report readiness to the service manager: {error}");
         }
-        match self.background.take() {
-            Some(background) => background.ready(&self.work_dir).map_err(std::io::Error::other),
-            None => Ok(()),
-        }
+        self.background.take().map_or(Ok(()), |background| background.ready().map_err(std::io::Error::other))
     }
 
     fn start_sentinel(&mut self) -> std::io::Result<Sentinel> {

@@ -43,6 +43,8 @@ pub enum Suspicion {
 #[derive(Debug, Default)]
 pub struct FailureDetector {
     token: Timer,
+    /// Since when the token is awaited, until that has been logged.
+    awaited: Option<Instant>,
     heartbeat: Timer,
     /// The last visit at which the token's aru had advanced or was complete, and the visits since.
     progress_at: Instant,
@@ -95,6 +97,13 @@ impl FailureDetector {
     /// This node has sent a commit token or created the regular one.
     pub fn await_token(&mut self, env: &Env) {
         self.token.set(env.now.after(env.config.token));
+        self.awaited = Some(env.now);
+    }
+
+    /// The warning of a token that is still missing, once for each wait. It may never come, so its arrival is too late.
+    #[inline]
+    pub fn take_warning(&mut self, env: &Env) -> Option<String> {
+        super::notices::late_token(env.now.since(self.awaited?), &env.config).inspect(|_| self.awaited = None)
     }
 
     #[inline]

@@ -277,6 +277,7 @@ impl<M> Ring<M> {
     pub fn tick(&mut self, now: Instant, outputs: &mut Outputs) {
         self.env.now = now;
         self.detector.on_input(&self.env);
+        log_any(outputs, LogLevel::Warning, self.detector.take_warning(&self.env));
         while let Some(due) = self.next_deadline().filter(|due| *due <= now) {
             if let Some(suspicion) = self.detector.poll(due) {
                 self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call));

@@ -86,6 +86,8 @@ impl<S: Surroundings> EventLoop<S> {
             limit.as_secs_f64() * 1000.0
         );
         self.around.log(LogLevel::Warning, "MAIN", &text);
+        // crm_report matches this one.
+        self.around.log(LogLevel::Notice, "TOTEM", &format!("Process pause detected for {} ms", length.as_millis()));
         self.input(Input::Map(stats::pauses(&self.delays.pauses)));
     }
 }

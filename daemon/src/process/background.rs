@@ -4,7 +4,6 @@
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
-use std::path::Path;
 
 use nix::sys::wait::{waitpid, WaitStatus};
 use nix::unistd::{dup2, pipe, setsid, Pid};
@@ -50,19 +49,15 @@ fn wait(mut word: File, child: Pid) -> u8 {
 impl Background {
     /// Lets the starting process end with success, and gives the standard streams away.
     /// Until here errors can be read where the daemon was started.
-    pub fn ready(mut self, work_dir: &Path) -> Result<(), Error> {
-        detach(work_dir).map_err(Error::Detach)?;
+    pub fn ready(mut self) -> Result<(), Error> {
+        detach().map_err(Error::Detach)?;
         // Whoever started the daemon may be gone already.
         let _told = self.starter.write_all(&[0]);
         Ok(())
     }
 }
 
-fn detach(work_dir: &Path) -> io::Result<()> {
-    // Core files are written to the working directory; none must keep a file system busy.
-    if std::env::set_current_dir(work_dir).is_err() {
-        std::env::set_current_dir("/")?;
-    }
+fn detach() -> io::Result<()> {
     let null = OpenOptions::new().read(true).write(true).open("/dev/null")?;
     for stream in [libc::STDIN_FILENO, libc::STDOUT_FILENO, libc::STDERR_FILENO] {
         dup2(null.as_raw_fd(), stream)?;
