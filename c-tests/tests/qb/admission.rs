@@ -56,7 +56,7 @@ fn case_b05_uidgid_decides_access_and_files_are_private() {
         debian(node, "setpriv").args(line.split(' ')).spawn()
     };
     assert_eq!(outcome(user("connect")), "CS_ERR_ACCESS");
-    node.wait_for_log("Denied connection attempt from 4001:4002");
+    node.wait_for_log("Denied connection attempt from 4001:4002; uidgid lists neither the user nor its primary group");
     node.tool("corosync-cmapctl -s uidgid.gid.4002 u8 1");
     assert_eq!(outcome(user("echo")), "CS_OK");
 

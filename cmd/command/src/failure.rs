@@ -67,9 +67,9 @@ fn hint(error: Status) -> String {
         Status::Library => format!("Cannot connect to {socket}: is evensongd running?"),
         Status::Timeout => format!("The daemon at {socket} is not responding: it is stopped or hung"),
         Status::TryAgain => "The daemon is not ready yet: try again in a moment".to_owned(),
-        Status::Access => {
-            "Permission denied: only root and the users and groups listed in uidgid { } may connect".to_owned()
-        }
+        Status::Access => "Permission denied: only root and the users and groups listed in uidgid { } may connect\n\
+             Only the primary group counts. For a supplementary one, run: sg GROUP -c COMMAND"
+            .to_owned(),
         Status::NoResources => "The daemon has reached its connection limit".to_owned(),
         _ => format!("{} from {socket}", code_name(error)),
     }
@@ -84,6 +84,11 @@ mod tests {
         let listed = |name| lists_cmap_socket(&format!("0: 00000002 00000000 00010000 0001 01 4711 {name}\n"));
         assert_eq!(["@cmap", "@cmap@@@", "@cmap2", "/run/cmap", ""].map(listed), [true, true, false, false, false]);
         assert!(!listed("@cmap\n0: 00000002 00000000 00010000 0001 01 4712 /run/evensong/ipc.sock"));
+    }
+
+    #[test]
+    fn case_ops_9_a_refusal_says_which_group_counts() {
+        assert!(hint(Status::Access).contains("Only the primary group counts"));
     }
 
     #[test]

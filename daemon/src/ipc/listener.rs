@@ -148,7 +148,9 @@ impl Gate<'_> {
         if may_connect(self.node.map(), uid, gid) {
             return Ok(());
         }
-        Err(Refusal { status: Status::Access, text: Some(format!("Denied connection attempt from {uid}:{gid}")) })
+        let text =
+            format!("Denied connection attempt from {uid}:{gid}; uidgid lists neither the user nor its primary group");
+        Err(Refusal { status: Status::Access, text: Some(text) })
     }
 
     /// Checks that the service is available and that the limits allow another connection of `memory` bytes.
