@@ -113,7 +113,8 @@ const TOTEM: &[(&str, Kind)] = &[
     ("knet_compression_model", Choice(&["none", "zlib", "lz4", "lz4hc", "lzo2", "lzma", "bzip2", "zstd"])),
     ("block_unlisted_ips", YES_NO_WORD),
     ("cancel_token_hold_on_retransmit", YES_NO_WORD),
-    ("rrp_mode", NO_RRP),
+    // The daemon ignores it, but dlm_controld reads it to choose between TCP and SCTP.
+    ("rrp_mode", Text),
     ("rrp_token_expired_timeout", NO_RRP),
     ("rrp_problem_count_timeout", NO_RRP),
     ("rrp_problem_count_threshold", NO_RRP),

@@ -82,8 +82,9 @@ fn convert(bytes: &[u8], file: &Place, nodes: &[NewNode], problems: &mut Problem
         return None;
     };
     let has_nodelist = !root.all("nodelist").is_empty();
-    let was_knet =
-        has_nodelist && totem::transport(root) == TransportKind::Knet && root.last("totem", "rrp_mode").is_none();
+    // Corosync 2 had another default transport, and only its files have a redundant ring without naming knet.
+    let may_be_knet = root.last("totem", "rrp_mode").is_none() || root.last("totem", "transport").is_some();
+    let was_knet = has_nodelist && totem::transport(root) == TransportKind::Knet && may_be_knet;
     let mut converter = Converter { edits: Edits::default(), was_knet, problems };
     converter.section(root);
     converter.edits.append(&version.at, "transport: knet");
@@ -162,7 +163,10 @@ impl Converter<'_> {
     fn entry(&mut self, section: &Section, entry: &Entry) {
         let value = entry.value.as_str();
         let replacement = match (section.path.as_str(), entry.key.as_str()) {
-            ("totem", "rrp_mode") if matches!(value, "active" | "passive") => Some(format!("link_mode: {value}")),
+            // The key stays, because dlm_controld reads it.
+            ("totem", "rrp_mode") if !self.was_knet && matches!(value, "active" | "passive") => {
+                return self.edits.append(&entry.at, format!("link_mode: {value}"));
+            }
             ("totem", "crypto_cipher") if value == "3des" => Some("crypto_cipher: aes256".to_owned()),
             ("totem", "secauth") if !self.was_knet && !value.starts_with("off") => Some("secauth: on".to_owned()),
             ("totem", "transport" | "nodeid" | "clear_node_high_bit") => None,

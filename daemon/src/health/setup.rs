@@ -13,11 +13,13 @@ use crate::net::knet::crypto::CryptoConfig;
 use crate::net::TransportKind;
 
 /// Keys that must agree, with their defaults.
-const KEYS: [(&str, &str); 5] = [
+const KEYS: [(&str, &str); 6] = [
     ("totem.token", "3000"),
     ("totem.token_coefficient", "650"),
     ("totem.consensus", "unset"),
     ("totem.link_mode", "passive"),
+    // Nodes whose dlm_controld has chosen different protocols hang in mount.
+    ("totem.rrp_mode", "none"),
     ("evensong.failure_timeout_ms", "unset"),
 ];
 

@@ -128,7 +128,7 @@ fn upgraded_files_keep_encryption_and_both_rings() {
     ] {
         let new = upgraded(&text, nodes).expect("it can be converted");
         assert_eq!(said(&load(&new)), [""; 0], "{new}");
-        assert!(new.starts_with("# site A\n") && new.contains("link_mode: active"));
+        assert!(new.starts_with("# site A\n") && new.contains("link_mode: active") && new.contains("rrp_mode: active"));
         assert_eq!(upgraded(&new, &[]).as_ref(), Ok(&new));
         let config = start(&new);
         assert_eq!((config.node.node.0, config.node.nodes.len()), (2, 3));
