@@ -3,6 +3,7 @@
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{channel, Receiver, Sender};
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 
 use crate::config::{self, DaemonConfig, Keys, Problem, Severity, Source};
 use crate::log::{self, flight, Subsystem};
+use crate::process::RunDir;
 
 /// How long opening the log's files may take before that counts as failed.
 const REOPEN_MAX: Duration = Duration::from_secs(5);
@@ -25,6 +27,8 @@ pub enum Errand {
     ReopenLogs(u64),
     /// Write the flight recorder into this directory; the number is the node's, 0: nobody waits.
     Dump(u64, PathBuf),
+    /// Restore the files of the run directory.
+    RestoreRunDir(Arc<RunDir>),
 }
 
 /// What came of it.
@@ -36,6 +40,8 @@ pub enum Done {
     LogsReopened(u64, bool),
     /// The flight recorder is in this file, or the log says why not.
     Dumped(u64, Option<PathBuf>),
+    /// The new native socket, if the old one was gone.
+    RunDirRestored(io::Result<Option<UnixListener>>),
 }
 
 /// Errands under way, seen from the loop.
@@ -73,6 +79,7 @@ impl Errands {
                 Errand::Read(..) => Done::Read(Err(format!("cannot start a thread: {error}"))),
                 Errand::ReopenLogs(ticket) => Done::LogsReopened(ticket, false),
                 Errand::Dump(ticket, _) => Done::Dumped(ticket, None),
+                Errand::RestoreRunDir(_) => Done::RunDirRestored(Err(error)),
             });
         }
     }
@@ -101,6 +108,7 @@ fn run(errand: Errand) -> Done {
         Errand::Read(source, before) => Done::Read(read(source, &before).map(Box::new)),
         Errand::ReopenLogs(ticket) => Done::LogsReopened(ticket, log::reopen_and_wait(REOPEN_MAX)),
         Errand::Dump(ticket, dir) => Done::Dumped(ticket, dump(&dir)),
+        Errand::RestoreRunDir(dir) => Done::RunDirRestored(dir.restore()),
     }
 }
 

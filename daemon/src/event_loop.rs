@@ -21,12 +21,14 @@ mod leaving;
 mod neighbour;
 mod network;
 mod outputs;
+mod run_dir;
 mod sentinel;
 mod state;
 mod throttle;
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use evensong_core::config::Inherited;
@@ -51,11 +53,12 @@ use self::outputs::Outputs;
 use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
-use crate::errands::Errands;
+use crate::errands::{Errand, Errands};
 use crate::health::Health;
 use crate::history::{event, Record};
 use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
 use crate::net::Transport;
+use crate::process::RunDir;
 use crate::sentinel::Sentinel;
 use crate::sys::scheduling::{cpu_time, is_real_time};
 use crate::sys::wait::epoll_wait;
@@ -96,6 +99,7 @@ const TOKEN_NET: u64 = 2;
 const TOKEN_ERRANDS: u64 = 3;
 const TOKEN_SENTINEL: u64 = 4;
 const TOKEN_CLOCK: u64 = 5;
+const TOKEN_RUN_DIR: u64 = 6;
 const TOKEN_CLIENT: u64 = 1 << 32;
 
 /// What the loop needs from the process around it.
@@ -122,6 +126,8 @@ pub trait Surroundings {
     fn source(&self) -> Source;
     /// Where state is kept.
     fn state_dir(&self) -> PathBuf;
+    /// Where the native socket is.
+    fn run_dir(&self) -> &Arc<RunDir>;
 }
 
 /// The loop and all it owns.
@@ -163,7 +169,7 @@ pub struct EventLoop<S: Surroundings> {
 }
 
 impl<S: Surroundings> EventLoop<S> {
-    /// Sets the loop up; clients can connect as soon as it runs.
+    /// Sets the loop up; clients can connect as soon as it runs. The first of the `listeners` is the native one.
     pub fn new(
         node: Node,
         ipc: Server,
@@ -227,6 +233,7 @@ impl<S: Surroundings> EventLoop<S> {
         while self.around.ring_seq_is_pending() {
             std::thread::sleep(STORE_POLL);
         }
+        self.watch_run_dir()?;
         self.around.ready()?;
         self.watchdog = Watchdog::begin(self.node.map(), self.errands.bell());
         let mut turns = (0, Instant::now());
@@ -551,6 +558,7 @@ impl<S: Surroundings> EventLoop<S> {
                 TOKEN_NET => self.attend(),
                 TOKEN_ERRANDS => self.end_errands(),
                 TOKEN_SENTINEL => self.sentinel.iter_mut().for_each(Sentinel::on_hangup),
+                TOKEN_RUN_DIR => self.errands.begin(Errand::RestoreRunDir(Arc::clone(self.around.run_dir()))),
                 TOKEN_CLOCK => self.clock.acknowledge(),
                 // Closing a connection frees megabytes. The next poll reports the remaining ones again.
                 _ if self.ipc.clients.stats().closed >= closed + CLOSES_MAX => {}

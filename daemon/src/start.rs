@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use evensong_core::config::Inherited;
 use evensong_core::input::{Input, MapEdit};
@@ -10,7 +11,7 @@ use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
 use evensong_core::time::Instant;
-use evensong_proto::{Value, COROSYNC_VERSION, DEFAULT_RUN_DIR, SOCKET_NAME};
+use evensong_proto::{Value, COROSYNC_VERSION, DEFAULT_RUN_DIR};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::stat::{umask, Mode};
@@ -24,7 +25,7 @@ use crate::history::{event, History, Record};
 use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, tell, Level, Subsystem};
 use crate::net;
-use crate::process::{self, Background, Instance, PidFile, PromiseRecord, State, Writer};
+use crate::process::{self, Background, PidFile, PromiseRecord, RunDir, State, Writer};
 use crate::sentinel::Sentinel;
 use crate::stats::CONFIG_FILE;
 
@@ -65,12 +66,11 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
         getrandom::u64().map_err(|error| system("get a random seed")(std::io::Error::other(error.to_string())))?;
     // Whoever may connect must get to the socket, also when the mask of whoever starts the daemon is 077.
     umask(Mode::from_bits_truncate(0o022));
-    let dir = config::run_dir();
-    let mut instance = Instance::claim(&dir)?;
-    instance.write_pid()?;
+    let run_dir = Arc::new(RunDir::claim(config::run_dir(), config.socket_mode)?);
+    let dir = run_dir.path();
     // Before the first thread, which inherits it.
     let signals = block_signals().map_err(system("set up signal handling"))?;
-    let (_pid_file, pid_file_error) = claim_pid_file(args.pid_file.as_deref(), &dir)?;
+    let (_pid_file, pid_file_error) = claim_pid_file(args.pid_file.as_deref(), dir)?;
     config.net.as_ref().map_or(Ok(()), process::check_endpoint)?;
     log::abort_on_panic();
     let _logger = log::init(&config.log)?;
@@ -95,9 +95,9 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     let previous = config.system.previous_state_dir.as_deref().map(state_in);
     (config.node.last_ring_seq, config.node.quorum.tracked_votes) = process::restore(&state, previous.as_ref());
     let has_state = config.node.last_ring_seq > 0 || state.has_ring_seq();
-    config.node.inherited = PromiseRecord::new(&dir).take(&config.node, has_state);
+    config.node.inherited = PromiseRecord::new(dir).take(&config.node, has_state);
     let (state_dir, node) = (config.system.state_dir.clone(), config.node.node.0);
-    let result = serve(config, &dir, signals, background, state, version);
+    let result = serve(config, &run_dir, signals, background, state, version);
     if let Err(error) = &result {
         log::error!(Subsystem::Main, "{error}");
         History::open(&state_dir, node).add(Record::new(event::STOP, format!("Failed: {error}")));
@@ -122,21 +122,22 @@ fn claim_pid_file(named: Option<&Path>, run_dir: &Path) -> Result<(Option<PidFil
 
 fn serve(
     config: DaemonConfig,
-    dir: &Path,
+    run_dir: &Arc<RunDir>,
     signals: SignalFd,
     background: Option<Background>,
     state: State,
     version: &str,
 ) -> Result<u8, Error> {
     let health = Health::start(Setup::new(&config), version);
-    let path = dir.join(SOCKET_NAME);
-    let mut listeners = vec![native::listen(&path, config.socket_mode).map_err(system("listen for clients"))?];
+    let (dir, socket) = (run_dir.path(), run_dir.listen().map_err(system("listen for clients"))?);
+    let mut listeners = vec![native::listener(socket, run_dir.socket_path())];
     listeners.extend(config.foreign_ipc.listen(dir));
     process::prepare(&config.system, config.limits.clients_max);
     let (work_dir, writer) = (config.system.state_dir.clone(), Writer::new(state, config.node.last_ring_seq));
     let lock_memory = config.system.lock_memory;
     let promises = PromiseRecord::new(dir);
-    let around = Process { source: config.source.clone(), background, work_dir, writer, promises, lock_memory };
+    let (source, run_dir) = (config.source.clone(), Arc::clone(run_dir));
+    let around = Process { source, background, run_dir, work_dir, writer, promises, lock_memory };
     let kept_max = crate::sys::memory::usable().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
     let ipc = Server::new(Limits { kept_max, ..config.limits });
     let alone = config::standalone_links(&config);
@@ -184,6 +185,7 @@ pub fn ident() -> String {
 struct Process {
     source: Source,
     background: Option<Background>,
+    run_dir: Arc<RunDir>,
     work_dir: PathBuf,
     writer: Writer,
     promises: PromiseRecord,
@@ -235,6 +237,10 @@ impl Surroundings for Process {
 
     fn state_dir(&self) -> PathBuf {
         self.work_dir.clone()
+    }
+
+    fn run_dir(&self) -> &Arc<RunDir> {
+        &self.run_dir
     }
 
     fn source(&self) -> Source {

@@ -88,3 +88,19 @@ fn case_a17_the_log_reaches_a_stream_syslog() {
     listener.accept().expect("a connection").0.read_to_string(&mut text).expect("read");
     assert!(text.contains("starting up\0<") && text.contains("Ready for clients\0<"), "{text:?}");
 }
+
+#[test]
+fn case_ops_6_a_deleted_run_directory_comes_back() {
+    let Some(lab) = Lab::new(1) else { return };
+    let node = lab.node(1);
+    node.start(Engine::Evensong);
+    let restored = || node.log().matches("was deleted, and is restored").count();
+    let damages = ["rm -r /run/evensong", "rm /run/evensong/ipc.sock", "mv /run/evensong /run/old"];
+    for (before, damage) in damages.into_iter().enumerate() {
+        node.shell(damage);
+        lab.wait_until(damage, || restored() > before);
+        node.shell("corosync-cfgtool -s && test -s /run/evensong/evensongd.pid");
+    }
+    node.tool("corosync-cfgtool -H --force");
+    assert!(node.ends().success());
+}

@@ -138,6 +138,7 @@ impl<S: Surroundings> EventLoop<S> {
                     let path = path.map(|path| path.to_string_lossy().into_owned()).unwrap_or_default();
                     self.input(Input::Dumped { ticket, path });
                 }
+                Done::RunDirRestored(result) => self.on_run_dir_restored(result),
                 Done::LogsReopened(ticket, done) => self.input(Input::LogsReopened { ticket, done }),
             }
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::net::UnixStream;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::time::{Duration, Instant};
 
 use evensong_proto::Status;
@@ -82,6 +82,14 @@ impl Acceptor {
         }
         let (next_key, spare) = (listeners.len() as u64, Some(File::open("/dev/null")?));
         Ok(Acceptor { epoll, listeners, pending: BTreeMap::new(), next_key, spare })
+    }
+
+    /// Replaces the socket of the first listener, whose file was deleted.
+    pub fn replace_first(&mut self, socket: UnixListener) -> io::Result<()> {
+        socket.set_nonblocking(true)?;
+        self.epoll.add(&socket, EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
+        let old = std::mem::replace(&mut self.listeners[0].socket, socket);
+        Ok(self.epoll.delete(&old)?)
     }
 
     /// When [`Acceptor::poll`] is due even if the descriptor is not ready.

@@ -55,6 +55,12 @@ impl Instance {
         }
     }
 
+    /// Whether the locked file is still the one that another daemon would find.
+    pub fn is_in_place(&self) -> bool {
+        let identity = |data: std::fs::Metadata| (data.dev(), data.ino());
+        self.path.symlink_metadata().is_ok_and(|found| self.file.metadata().map(identity).ok() == Some(identity(found)))
+    }
+
     /// Writes this process's id into the file.
     pub fn write_pid(&mut self) -> Result<(), Error> {
         let mut write = || {

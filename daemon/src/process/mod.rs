@@ -8,15 +8,16 @@ mod migration;
 mod pid_file;
 mod privileges;
 mod promises;
+mod run_dir;
 mod state;
 mod writer;
 
 pub use background::{into_background, Background};
 pub use endpoint::check_endpoint;
-pub use instance::Instance;
 pub use migration::restore;
 pub use pid_file::PidFile;
 pub use privileges::prepare;
 pub use promises::PromiseRecord;
+pub use run_dir::RunDir;
 pub use state::State;
 pub use writer::Writer;

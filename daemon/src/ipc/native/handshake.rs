@@ -1,11 +1,9 @@
 //! The native socket and handshake: the client sends `Hello` and receives `Welcome` with its shared memory.
 
-use std::fs::Permissions;
-use std::io::{self, ErrorKind, IoSlice};
+use std::io::{self, IoSlice};
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::Instant;
 
 use evensong_proto::{Hello, Service, Status, Welcome, HELLO_SIZE, VERSION};
@@ -15,16 +13,9 @@ use nix::sys::socket::{sendmsg, ControlMessage, MsgFlags, UnixAddr};
 use super::connection::NativeConnection;
 use crate::ipc::listener::{Answer, Dialect, Gate, Listener, Peer, Progress, Refusal};
 
-/// Listens at `path` with the permissions `mode`. The instance lock protects the path, so a socket found there was
-/// left by a killed daemon and is removed.
-pub fn listen(path: &Path, mode: u32) -> io::Result<Listener> {
-    match std::fs::remove_file(path) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let listener = Listener { socket: UnixListener::bind(path)?, dialect: Box::new(Native), path: Some(path.into()) };
-    std::fs::set_permissions(path, Permissions::from_mode(mode))?;
-    Ok(listener)
+/// Speaks the native dialect on a socket that is bound to `path`.
+pub fn listener(socket: UnixListener, path: PathBuf) -> Listener {
+    Listener { socket, dialect: Box::new(Native), path: Some(path) }
 }
 
 #[derive(Debug)]

@@ -11,7 +11,7 @@ mod wakeup;
 
 use evensong_proto::request::BadRequest;
 use evensong_shm::Corrupt;
-pub use handshake::listen;
+pub use handshake::listener;
 
 use super::fault::Fault;
 
