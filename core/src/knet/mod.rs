@@ -8,6 +8,7 @@
 
 mod batch;
 mod dedup;
+mod derived;
 mod engine;
 mod event;
 mod heartbeat;

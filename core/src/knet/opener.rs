@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use bytes::BytesMut;
 
+use super::derived::Miss;
 use super::keyring::{Keyring, Role};
 use super::session::{is_marked, Serial, Session};
 use super::PacketKey;
@@ -65,13 +66,16 @@ impl<K: PacketKey + PartialEq> Opener<K> {
         for datagram in datagrams.chunks(stride) {
             if !is_marked(datagram) {
                 self.open_envelopes(keys, &[false, true], datagram, stride);
-            } else if let Some((at, role, serial)) = session.open(keys, datagram, &mut self.buffer) {
-                self.results.push(Ok((at, role, Protection::Session(serial))));
-            } else {
-                let index = self.results.len();
-                self.open_envelopes(keys, &[false], datagram, stride);
-                let opened = self.results.drain(index..).flatten().next();
-                self.results.push(Ok(opened.unwrap_or((0..0, Role::Active, Protection::Stale))));
+                continue;
+            }
+            match session.open(keys, datagram, &mut self.buffer) {
+                Ok((at, role, serial)) => self.results.push(Ok((at, role, Protection::Session(serial)))),
+                Err(miss) => {
+                    let index = self.results.len();
+                    self.open_envelopes(keys, &[false], datagram, stride);
+                    let result = self.results.drain(index..).find(|result| result.is_ok() || miss == Miss::Forged);
+                    self.results.push(result.unwrap_or(Ok((0..0, Role::Active, Protection::Stale))));
+                }
             }
         }
     }
@@ -145,6 +149,10 @@ mod tests {
     impl PacketKey for Letter {
         type Error = char;
         type Session = NoCipher;
+
+        fn digest(_: &[u8]) -> Salt {
+            Salt::default()
+        }
 
         fn derive(&self, _: &Salt, _: NodeId, _: u64) -> Option<NoCipher> {
             None

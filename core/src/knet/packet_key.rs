@@ -35,6 +35,9 @@ pub trait PacketKey {
         report: impl FnMut(Result<Range<usize>, Self::Error>),
     );
 
+    /// A collision-resistant hash, which turns the description of a session into its salt.
+    fn digest(bytes: &[u8]) -> Salt;
+
     /// The session key of one sender and phase; `None` if this key has no cipher.
     fn derive(&self, salt: &Salt, node: NodeId, phase: u64) -> Option<Self::Session>;
 

@@ -5,8 +5,9 @@
 //! ```
 //!
 //! Integers are big-endian. The first 12 bytes are both the nonce and the associated data. A key is derived from the
-//! cluster key, the sender's salt and id, and the counter's high bits. A salt serves one ring, and the counter only grows,
-//! also across key rotations, so no nonce repeats under a key.
+//! cluster key, the session's salt, the sender's id, and the counter's high bits, its *phase*. The counter only grows, also
+//! across key rotations, so no nonce repeats under a key. The salt is a hash of the ring id and of a random value from
+//! every member, so it is new even if one member's generator repeats itself, as after the revert of a virtual machine.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -14,6 +15,7 @@ use std::ops::Range;
 use bytes::{BufMut, BytesMut};
 use evensong_proto::ids::{NodeId, RingId};
 
+use super::derived::{DerivedKeys, Miss};
 use super::keyring::{Keyring, Role};
 use super::{Batch, Engine, Overhead, PacketKey, Path};
 use crate::output::{Salt, SessionStep};
@@ -27,8 +29,6 @@ pub const NONCE: usize = 12;
 /// Bytes of the tag.
 pub const TAG: usize = 16;
 const COUNTER_BITS: u32 = 48;
-/// Keys kept for one sender: two phases, during a key rotation.
-const KEYS_MAX: usize = 4;
 
 /// The AEAD key of one sender and phase.
 pub trait SessionKey: Clone + Debug {
@@ -83,43 +83,15 @@ impl<S: SessionKey> Sealer<S> {
     }
 }
 
-/// A member's salt, and the keys derived from it that have been used.
-#[derive(Debug)]
-struct Member<S> {
-    node: NodeId,
-    salt: Salt,
-    keys: Vec<((Role, u64), S)>,
-}
-
-impl<S: SessionKey> Member<S> {
-    /// Calls `apply` with a key. A new key is kept only if that succeeds, so forged packets displace none.
-    #[inline]
-    fn with_key<K: PacketKey<Session = S>, T>(
-        &mut self,
-        (cluster_key, role): (&K, Role),
-        counter: u64,
-        apply: impl FnOnce(&S) -> Option<T>,
-    ) -> Option<T> {
-        let phase = counter >> S::PHASE_BITS;
-        if let Some((_, key)) = self.keys.iter().find(|(id, _)| *id == (role, phase)) {
-            return apply(key);
-        }
-        let key = cluster_key.derive(&self.salt, self.node, phase)?;
-        let result = apply(&key)?;
-        self.keys.truncate(KEYS_MAX - 1);
-        self.keys.insert(0, ((role, phase), key));
-        Some(result)
-    }
-}
-
 /// The keys of the current ring. Without any, all frames keep knet's envelope.
 #[derive(Debug)]
 pub struct Session<K: PacketKey> {
     node: NodeId,
     number: u32,
     ring: RingId,
+    salt: Salt,
     /// Sorted by node id.
-    members: Vec<Member<K::Session>>,
+    members: Vec<(NodeId, DerivedKeys<K::Session>)>,
     /// All members can open this node's packets.
     started: bool,
     counter: u64,
@@ -130,8 +102,8 @@ pub struct Session<K: PacketKey> {
 impl<K: PacketKey + PartialEq> Session<K> {
     /// The state of `node` before its first ring.
     pub fn new(node: NodeId) -> Session<K> {
-        let ring = RingId::default();
-        Session { node, number: 0, ring, members: Vec::new(), started: false, counter: 0, generation: 0 }
+        let (ring, salt) = Default::default();
+        Session { node, number: 0, ring, salt, members: Vec::new(), started: false, counter: 0, generation: 0 }
     }
 
     /// Takes a step of the node, before the frames that follow it are sent.
@@ -139,8 +111,9 @@ impl<K: PacketKey + PartialEq> Session<K> {
         match step {
             SessionStep::End => (self.members, self.started) = (Vec::new(), false),
             SessionStep::Accept { ring, salts } => {
-                let members = salts.into_iter().map(|(node, salt)| Member { node, salt, keys: Vec::new() }).collect();
-                *self = Session { number: self.number.wrapping_add(1), ring, members, ..Session::new(self.node) };
+                let (number, salt) = (self.number.wrapping_add(1), K::digest(&describe(ring, &salts)));
+                let members = salts.into_iter().map(|(node, _)| (node, DerivedKeys::default())).collect();
+                *self = Session { number, ring, salt, members, ..Session::new(self.node) };
             }
             SessionStep::Start => self.started = !self.members.is_empty(),
         }
@@ -186,7 +159,9 @@ impl<K: PacketKey + PartialEq> Session<K> {
     fn own_key(&mut self, keys: &Keyring<K>) -> Option<K::Session> {
         self.follow(keys);
         let own = self.position(self.node)?;
-        self.members[own].with_key((keys.active(), Role::Active), self.counter, |key| Some(key.clone()))
+        let phase = self.counter >> K::Session::PHASE_BITS;
+        let derive = || keys.active().derive(&self.salt, self.node, phase);
+        self.members[own].1.with_key(Role::Active, phase, derive, |key| Some(key.clone())).ok()
     }
 
     /// Appends the packet of a datagram to `out`. Returns its range there, and the key that opened it.
@@ -196,35 +171,50 @@ impl<K: PacketKey + PartialEq> Session<K> {
         keys: &Keyring<K>,
         datagram: &[u8],
         out: &mut BytesMut,
-    ) -> Option<(Range<usize>, Role, Serial)> {
+    ) -> Result<(Range<usize>, Role, Serial), Miss> {
         self.follow(keys);
-        let (&nonce, sealed) = datagram.split_first_chunk::<NONCE>().filter(|(_, sealed)| sealed.len() > TAG)?;
-        let fields = u64::from_be_bytes(*nonce.last_chunk()?);
+        let parts = datagram.split_first_chunk::<NONCE>().filter(|(_, sealed)| sealed.len() > TAG);
+        let (&nonce, sealed) = parts.ok_or(Miss::Stale)?;
+        let fields = u64::from_be_bytes(*nonce.last_chunk().ok_or(Miss::Stale)?);
         let (sender, counter) = (NodeId((fields >> COUNTER_BITS) as u32), fields % (1 << COUNTER_BITS));
-        let (at, start) = (self.position(sender)?, out.len());
-        let role = Role::ALL.into_iter().find(|role| {
+        let (at, start) = (self.position(sender).ok_or(Miss::Stale)?, out.len());
+        let (phase, mut miss) = (counter >> K::Session::PHASE_BITS, Miss::Stale);
+        for role in Role::ALL {
+            let Some(key) = keys.get(role) else { continue };
             let open = |key: &K::Session| {
                 out.extend_from_slice(sealed);
                 let is_authentic = key.open(nonce, &mut out[start..]);
                 out.truncate(if is_authentic { out.len() - TAG } else { start });
                 is_authentic.then_some(())
             };
-            keys.get(*role).and_then(|key| self.members[at].with_key((key, *role), counter, open)).is_some()
-        })?;
-        Some((start..out.len(), role, Serial { session: self.number, sender, counter }))
+            match self.members[at].1.with_key(role, phase, || key.derive(&self.salt, sender, phase), open) {
+                Ok(()) => return Ok((start..out.len(), role, Serial { session: self.number, sender, counter })),
+                Err(why) => miss = why,
+            }
+        }
+        Err(miss)
     }
 
     /// Drops the derived keys when the cluster's keys have changed.
     #[inline]
     fn follow(&mut self, keys: &Keyring<K>) {
         if std::mem::replace(&mut self.generation, keys.generation()) != keys.generation() {
-            self.members.iter_mut().for_each(|member| member.keys.clear());
+            self.members.iter_mut().for_each(|(_, keys)| keys.clear());
         }
     }
 
     fn position(&self, node: NodeId) -> Option<usize> {
-        self.members.binary_search_by_key(&node, |member| member.node).ok()
+        self.members.binary_search_by_key(&node, |(member, _)| *member).ok()
     }
+}
+
+/// What the salt of a session is the hash of: the ring id, and each member's id and random value.
+fn describe(ring: RingId, salts: &[(NodeId, Salt)]) -> Vec<u8> {
+    let mut bytes = [&ring.rep.0.to_be_bytes()[..], &ring.seq.to_be_bytes()].concat();
+    for (node, salt) in salts {
+        bytes.extend(node.0.to_be_bytes().iter().chain(salt));
+    }
+    bytes
 }
 
 /// Whether a datagram looks like one of a session. One random IV in four billion does too.

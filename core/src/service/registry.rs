@@ -73,7 +73,7 @@ pub const ENTRIES: &[Entry] = &[
     // One instance does the work of corosync's mon and wd.
     Entry { create: Some(|_| Box::<resources::Resources>::default()), ..Entry::without_instance("mon", 6, 0..0) },
     Entry::without_instance("wd", 7, 0..0),
-    // Function 1 is the capability announcement; function 4 belongs to flow control, and 6 carries salts.
+    // Function 1 is the capability announcement; function 4 belongs to flow control, and 6 and 7 carry salts.
     Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
     Entry { name: None, ..Entry::new("saf", Service::Saf, 0..1, |config| Box::new(Saf::new(config))) },
     Entry {

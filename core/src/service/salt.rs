@@ -1,4 +1,4 @@
-//! A member's salt for the session keys of one ring: service 20, function 6. Earlier releases ignore it.
+//! A member's salt for the session keys of one ring: service 20, function 7. Earlier releases ignore it.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -7,6 +7,7 @@
 //! | 28 | 32 | salt |
 //!
 //! A ring uses session keys if every member sends this. Another derivation or packet format needs another function.
+//! Release 0.3.0 sends function 6, which is ignored, so a ring with it keeps knet's format.
 
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 use evensong_proto::ids::RingId;
@@ -17,7 +18,7 @@ use crate::wire::frame::{read_ring, write_ring, RING_ID};
 use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// The function id.
-pub const FUNCTION: u32 = 6;
+pub const FUNCTION: u32 = 7;
 
 /// Appends group header and message.
 pub fn encode(ring: RingId, salt: &Salt, out: &mut Vec<u8>) {

@@ -87,5 +87,6 @@ fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
         faults: kinds,
         fault_every: token / rng.pick(&[1, 2, 4]),
         redundant,
+        reverted: None,
     }
 }

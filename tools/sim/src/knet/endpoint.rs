@@ -67,7 +67,8 @@ impl Endpoint {
             session: Session::new(node),
             salts: Rng::new(nonce, 24),
             salt: None,
-            fresh_salts: options.rule_off != Some(Mutation::FreshSalts),
+            fresh_salts: options.rule_off != Some(Mutation::FreshSalts)
+                && options.knet.as_ref().is_none_or(|knet| knet.reverted != Some(host)),
             reservations: Vec::new(),
             opener: Opener::default(),
             phases: VecDeque::new(),

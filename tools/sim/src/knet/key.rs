@@ -42,7 +42,7 @@ impl SimKey {
 pub struct SimSessionKey {
     /// The id of the cluster key.
     pub cluster_key: u32,
-    /// The sender's salt.
+    /// The session's salt.
     pub salt: Salt,
     /// The sender.
     pub node: NodeId,
@@ -68,6 +68,13 @@ impl SessionKey for SimSessionKey {
 impl PacketKey for SimKey {
     type Error = Rejected;
     type Session = SimSessionKey;
+
+    fn digest(bytes: &[u8]) -> Salt {
+        let (mut hasher, mut salt) = (DefaultHasher::new(), Salt::default());
+        bytes.hash(&mut hasher);
+        salt[..8].copy_from_slice(&hasher.finish().to_be_bytes());
+        salt
+    }
 
     fn derive(&self, salt: &Salt, node: NodeId, phase: u64) -> Option<SimSessionKey> {
         (self.overhead.header > 0).then_some(SimSessionKey { cluster_key: self.id, salt: *salt, node, phase })

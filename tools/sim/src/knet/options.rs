@@ -59,6 +59,8 @@ pub struct KnetOptions {
     pub fault_every: u64,
     /// Every pair of hosts keeps a working link and nothing else fails, so the membership must not change.
     pub redundant: bool,
+    /// A host whose generator is reverted to a snapshot before every ring, so that it always draws the same salt.
+    pub reverted: Option<usize>,
 }
 
 impl KnetOptions {
@@ -75,6 +77,7 @@ impl KnetOptions {
             faults: Vec::new(),
             fault_every: 0,
             redundant: false,
+            reverted: None,
         }
     }
 

@@ -95,8 +95,9 @@ fn a_seed_determines_the_run() {
 }
 
 /// Crashes, restarts that lose the state file, partitions and key rotations.
-fn churn(seed: u64, rule_off: Option<Mutation>) -> World {
-    let knet = KnetOptions { faults: vec![LinkFault::Rekey], fault_every: 20 * SECOND, ..KnetOptions::new(1) };
+fn churn(seed: u64, rule_off: Option<Mutation>, reverted: Option<usize>) -> World {
+    let knet =
+        KnetOptions { reverted, faults: vec![LinkFault::Rekey], fault_every: 20 * SECOND, ..KnetOptions::new(1) };
     let mut options = Options { seed, rule_off, wiped: 800_000, ..over_knet(Scenario::options(3), knet) };
     options.faults = vec![Kind::Crash, Kind::Partition];
     (options.fault_every, options.outage, options.fault_time) = (10 * SECOND, 8 * SECOND, 900 * SECOND);
@@ -109,15 +110,26 @@ fn churn(seed: u64, rule_off: Option<Mutation>) -> World {
 #[test]
 fn no_nonce_repeats_under_a_session_key() {
     for seed in 1..=rounds(4).into() {
-        let world = churn(seed, None);
+        let world = churn(seed, None, None);
         assert_eq!(world.wrong, None, "seed {seed}");
         let keys = || world.knet.as_ref().expect("knet").nonces.keys();
         let salts = keys().map(|key| key.salt).collect::<BTreeSet<_>>();
         assert!(salts.len() > 6 && keys().any(|key| key.phase > 0) && keys().any(|key| key.cluster_key > 0));
         assert!(world.hosts.iter().any(|host| host.life > 1), "seed {seed}");
     }
-    let wrong = churn(1, Some(Mutation::FreshSalts)).wrong;
+    let wrong = churn(1, Some(Mutation::FreshSalts), None).wrong;
     assert!(wrong.as_ref().is_some_and(|wrong| wrong.property == Property::UniqueNonces), "{wrong:?}");
+}
+
+/// Most restarts also lose the state file, so ring ids repeat too.
+#[test]
+fn case_key_1_no_nonce_repeats_when_one_node_is_reverted_with_its_generator() {
+    for host in 0..3 {
+        let world = churn(1, None, Some(host));
+        assert_eq!(world.wrong, None, "host {host}");
+        let own = world.knet.as_ref().expect("knet").nonces.keys().filter(|key| key.node == world.hosts[host].id);
+        assert!(own.map(|key| key.salt).collect::<BTreeSet<_>>().len() > 6, "host {host}");
+    }
 }
 
 fn use_session(scenario: &mut Scenario) -> Vec<bool> {

@@ -8,6 +8,7 @@ use bytes::{BufMut, BytesMut};
 use evensong_core::knet::{Overhead, PacketKey};
 use evensong_core::output::Salt;
 use evensong_proto::ids::NodeId;
+use sha2::{Digest, Sha256};
 
 use super::cbc::LANES;
 use super::mac::{self, Authenticator};
@@ -71,6 +72,10 @@ impl PacketKey for EnvelopeKey {
                 }
             }
         }
+    }
+
+    fn digest(bytes: &[u8]) -> Salt {
+        Sha256::digest(bytes).into()
     }
 
     fn derive(&self, salt: &Salt, node: NodeId, phase: u64) -> Option<GcmKey> {
