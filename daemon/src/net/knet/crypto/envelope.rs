@@ -64,7 +64,10 @@ impl PacketKey for EnvelopeKey {
 
     fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut) {
         match self.envelope() {
-            Some(envelope) => envelope.seal(packets, mode::random_iv, out),
+            Some(envelope) => {
+                let is_cbc = envelope.overhead.block > 0;
+                envelope.seal(packets, if is_cbc { mode::pooled_iv } else { mode::fresh_iv }, out);
+            }
             None => {
                 for (header, payload) in packets {
                     out.extend_from_slice(header.as_ref());

@@ -39,15 +39,51 @@ pub fn new(cipher: Cipher, key: &[u8]) -> Option<Box<dyn Mode>> {
     })
 }
 
-/// A fresh IV from the kernel's random number generator.
-pub fn random_iv() -> [u8; BLOCK] {
-    thread_local!(static POOL: RefCell<Vec<[u8; BLOCK]>> = const { RefCell::new(Vec::new()) });
+/// An IV for CTR. One that waited in memory would repeat the key stream after the revert of a virtual machine.
+pub fn fresh_iv() -> [u8; BLOCK] {
+    let mut iv = [0; BLOCK];
+    fill(&mut iv);
+    iv
+}
+
+thread_local!(static POOL: RefCell<Vec<[u8; BLOCK]>> = const { RefCell::new(Vec::new()) });
+
+/// An IV for CBC, where a repeated one shows only whether two packets begin alike.
+pub fn pooled_iv() -> [u8; BLOCK] {
     POOL.with_borrow_mut(|pool| {
         if pool.is_empty() {
             let mut fresh = [[0; BLOCK]; IV_POOL];
-            getrandom::fill(fresh.as_flattened_mut()).expect("encryption requires getrandom(2) or /dev/urandom");
+            fill(fresh.as_flattened_mut());
             pool.extend(fresh);
         }
         pool.pop().expect("the pool was refilled")
     })
+}
+
+fn fill(bytes: &mut [u8]) {
+    getrandom::fill(bytes).expect("encryption requires getrandom(2) or /dev/urandom");
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_core::knet::PacketKey;
+
+    use super::super::{CryptoConfig, EnvelopeKey, Hash, Key};
+    use super::*;
+
+    #[test]
+    fn case_key_2_a_snapshot_of_the_process_determines_no_iv_of_ctr() {
+        let repeats = |cipher| {
+            let config = CryptoConfig::new(cipher, Hash::Sha256, Key::new(&[7; Key::MIN]).expect("long enough"));
+            let (key, snapshot) = (EnvelopeKey::new(config.as_ref()), vec![[9; BLOCK]; IV_POOL]);
+            let [first, second] = [(); 2].map(|()| {
+                POOL.set(snapshot.clone());
+                let mut sealed = bytes::BytesMut::new();
+                key.seal([([1], [0])], &mut sealed);
+                sealed
+            });
+            first == second
+        };
+        assert_eq!([Cipher::Aes256, Cipher::Aes128Ctr, Cipher::Aes256Ctr].map(repeats), [true, false, false]);
+    }
 }
