@@ -4,6 +4,7 @@ mod data_path;
 mod failure;
 mod faults;
 mod inherited;
+mod inline_key;
 pub mod quorum;
 mod readers;
 
@@ -11,6 +12,7 @@ pub use data_path::DataPath;
 pub use failure::{FailureConfig, FAILURE_TIMEOUT_MS};
 pub use faults::{faults, Bound, Fault};
 pub use inherited::Inherited;
+pub use inline_key::InlineKey;
 pub use readers::ReaderLimits;
 
 use evensong_proto::ids::NodeId;
@@ -45,6 +47,8 @@ pub struct NodeConfig {
     pub always_frame: bool,
     /// `totem.config_version`; 0: none.
     pub config_version: u64,
+    /// `totem.key`. The map has only its fingerprint.
+    pub inline_key: Option<InlineKey>,
     /// Votes and quorum.
     pub quorum: QuorumOptions,
     /// Limits on unread events.
@@ -278,6 +282,7 @@ impl Default for NodeConfig {
             honour_safe: true,
             always_frame: false,
             config_version: 0,
+            inline_key: None,
             quorum: QuorumOptions::default(),
             readers: ReaderLimits::default(),
             saf: SafConfig::default(),

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use evensong_core::input::MapEdit;
-use evensong_core::map::Map;
+use evensong_core::map::{Map, SECRET_KEY};
 
 use crate::config::{self, Severity, Source};
 pub use crate::stats::CONFIG_FILE as FILE_FIGURE;
@@ -28,6 +28,10 @@ pub fn compare(named: Option<&Path>, map: &Map) -> Option<Comparison> {
     let outcome = config::reload(source, &config::in_force(map));
     let told = outcome.problems.iter().filter(|problem| problem.severity >= Severity::Warning);
     let problems = told.map(ToString::to_string).collect();
-    let changes = outcome.config.as_ref().map(|config| config::edits(map, &config.keys)).unwrap_or_default();
-    Some(Comparison { file, problems, good: outcome.config.is_some(), changes })
+    let changes = outcome.config.map(|mut config| {
+        // The map is what a privileged client has read, so it has the key and not its fingerprint.
+        config.keys.extend(config.node.inline_key.map(|key| (SECRET_KEY.to_owned(), key.reveal())));
+        config::edits(map, &config.keys)
+    });
+    Some(Comparison { file, problems, good: changes.is_some(), changes: changes.unwrap_or_default() })
 }

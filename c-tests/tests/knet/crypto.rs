@@ -191,6 +191,42 @@ fn keys_stay_out_of_logs_reports_and_the_blackbox() {
     }
 }
 
+/// How often `needle` occurs in the writable memory that a core dump of the process would have.
+fn occurrences_in_dump(pid: u32, needle: &[u8]) -> usize {
+    let memory = std::fs::File::open(format!("/proc/{pid}/mem")).expect("the daemon runs");
+    let maps = std::fs::read_to_string(format!("/proc/{pid}/smaps")).expect("the daemon runs");
+    let (mut range, mut count) = (0..0, 0);
+    for line in maps.lines() {
+        let address = |text| u64::from_str_radix(text, 16).ok();
+        let bounds = line.split(' ').next().and_then(|first| first.split_once('-'));
+        range = bounds.and_then(|(start, end)| Some(address(start)?..address(end)?)).unwrap_or(range);
+        if line.starts_with("VmFlags:") && line.contains(" wr") && !line.contains(" dd") {
+            let mut bytes = vec![0; (range.end - range.start) as usize];
+            // A mapping may have gone meanwhile.
+            let _read = std::os::unix::fs::FileExt::read_at(&memory, &mut bytes, range.start);
+            count += bytes.windows(needle.len()).filter(|window| window[0] == needle[0] && *window == needle).count();
+        }
+    }
+    count
+}
+
+#[test]
+fn case_key_3_a_core_dump_has_neither_the_key_nor_its_predecessor() {
+    let secrets = ["Xq7secretZ-of-a-key-file", "Xq7secretZ-in-the-config"];
+    let Some(lab) = lab(2, config(&[0])) else { return };
+    lab.nodes().iter().for_each(|node| node.write(AUTHKEY, secrets[0].repeat(10)));
+    let mut cluster = Cluster::start(lab, &[Evensong; 2]);
+    cluster.load();
+    cluster.progress(10);
+    let count = |cluster: &Cluster, text: &str| occurrences_in_dump(cluster.node(1).pid(), &text.as_bytes()[..16]);
+    // The check of the next start reads the key now and then.
+    cluster.lab.wait_until("no copy of the key file", || count(&cluster, secrets[0]) == 0);
+    cluster.rotate(config(&[0]).totem(&format!("key: {}", secrets[1].repeat(10))));
+    cluster.progress(10);
+    cluster.lab.wait_until("no copy of either key", || secrets.map(|secret| count(&cluster, secret)) == [0; 2]);
+    assert!(count(&cluster, "runtime.config.totem.token") > 0, "the search finds what is there");
+}
+
 fn wait_for_session_keys(cluster: &Cluster, nodes: &[usize], used: bool) {
     for node in nodes {
         let status = cluster.node(*node).client(stage::usr().join("bin/evensong")).arg("status");

@@ -344,7 +344,12 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
         let mut ids = if nodes.is_empty() { vec![local] } else { ring_ids(&nodes, root) };
         ids.sort();
         let quorum = quorum::read(root, &nodes, &ring_ids(&nodes, root));
-        NodeConfig { quorum, readers, ..node_config(root, transport, local, ids, &own) }
+        NodeConfig {
+            quorum,
+            readers,
+            inline_key: secret::inline_key(root, text),
+            ..node_config(root, transport, local, ids, &own)
+        }
     });
     let config = node.map(|node| DaemonConfig {
         source: Source::File(file.to_path_buf()),
@@ -477,6 +482,7 @@ fn node_config(
         honour_safe: own.safe_delivery,
         always_frame: own.always_frame,
         config_version: version.unwrap_or(0),
+        inline_key: None,
         quorum: QuorumOptions::default(),
         readers: ReaderLimits::default(),
         seed: 0,

@@ -1,14 +1,17 @@
 //! Recognizes lines that hold the cluster key, so that the parser neither copies nor quotes them.
 //!
-//! The key's entry in the tree has an empty value, so it cannot reach a message. The transport and cmap take the
+//! The key's entry in the tree has an empty value, so it cannot reach a message. The transport and the node take the
 //! value from the file's text.
 
+use evensong_core::config::InlineKey;
 use evensong_core::map::SECRET_KEY;
 use evensong_proto::Value;
+use sha2::{Digest, Sha256};
 
 use super::keys::kind;
 use super::parse::{raw_value, Section};
 use crate::net::knet::crypto::Key;
+use crate::sys::secret::SecretBytes;
 
 /// The setting's name if `line`, trimmed and found in `section`, may hold the key. That includes a key in the
 /// wrong section, under a misspelled name or with wrong syntax.
@@ -25,8 +28,18 @@ pub fn name<'a>(section: &str, line: &'a [u8]) -> Option<&'a str> {
     is_secret.then_some(name)
 }
 
-/// `totem.key` for cmap, if the file with this `text` sets it.
+fn value<'a>(root: &Section, text: &'a [u8]) -> Option<&'a [u8]> {
+    Some(raw_value(text, root.last("totem", "key")?)).filter(|value| !value.is_empty())
+}
+
+/// `totem.key`, if the file with this `text` sets it.
+pub fn inline_key(root: &Section, text: &[u8]) -> Option<InlineKey> {
+    value(root, text).map(|value| InlineKey::new(SecretBytes::new(value)))
+}
+
+/// Its entry in cmap: a fingerprint, so that trackers learn of a change.
 pub fn cmap_entry(root: &Section, text: &[u8]) -> Option<(String, Value)> {
-    let value = raw_value(text, root.last("totem", "key")?);
-    (!value.is_empty()).then(|| (SECRET_KEY.to_owned(), Value::Text(value.to_vec())))
+    let digest = Sha256::digest(value(root, text)?);
+    let fingerprint = u64::from_be_bytes(*digest.first_chunk()?);
+    Some((SECRET_KEY.to_owned(), Value::text(format!("(fingerprint {fingerprint:016x})"))))
 }

@@ -13,6 +13,7 @@ pub mod process;
 pub mod refuse;
 pub mod resident;
 pub mod scheduling;
+pub mod secret;
 pub mod socket;
 pub mod sysv;
 pub mod wait;

@@ -1,6 +1,6 @@
 //! Requests, answers and events of cmap clients.
 
-use crate::{coded, Value};
+use crate::{coded, coded_struct, Value};
 
 coded! {
     /// What a program asks of the map that its connection is for.
@@ -72,6 +72,16 @@ coded! {
             /// What the library calls it; comes back in events.
             mark: u64,
         },
+    }
+}
+
+coded_struct! {
+    /// A key with its value.
+    pub struct Entry {
+        /// The key.
+        pub key: String,
+        /// Its value.
+        pub value: Value,
     }
 }
 

@@ -30,6 +30,13 @@ pub enum Value {
     Binary(Vec<u8>),
 }
 
+impl Default for Value {
+    /// An empty text.
+    fn default() -> Value {
+        Value::Text(Vec::new())
+    }
+}
+
 impl Value {
     /// A text.
     pub fn text(text: impl Into<String>) -> Value {

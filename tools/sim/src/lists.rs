@@ -45,6 +45,7 @@ impl World {
             saf: Default::default(),
             nodes,
             discovery: false,
+            inline_key: None,
         }
     }
 

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::cmap::{Answer, Entry, Request};
 use evensong_proto::ids::ClientId;
-use evensong_proto::Status;
+use evensong_proto::{Status, Value};
 
 use super::guarded::is_guarded;
 use super::trackers::{Tracker, Trackers, ADD, DELETE, MODIFY, PREFIX};
+use crate::config::InlineKey;
 use crate::map::{Map, Refused, SECRET_KEY};
 use crate::service::context::Maps;
 use crate::stats::{cleared_by, CLEAR};
@@ -46,6 +47,11 @@ fn status(refused: Refused) -> Status {
     }
 }
 
+/// The value that a client gets for a key that it can see.
+fn shown(key: &str, stored: &Value, secret: Option<&InlineKey>) -> Value {
+    secret.filter(|_| key == SECRET_KEY).map_or_else(|| stored.clone(), InlineKey::reveal)
+}
+
 impl Client {
     /// Whether a key exists for this client.
     pub fn can_see(&self, key: &str) -> bool {
@@ -59,7 +65,7 @@ impl Client {
         request: Request,
         last_iteration: &mut u64,
         trackers: &mut Trackers,
-        maps: &mut Maps,
+        (maps, secret): (&mut Maps, Option<&InlineKey>),
     ) -> Result<Option<Answer>, Status> {
         let map = if self.map == STATS { &mut maps.stats } else { &mut maps.config };
         let done = |result: Result<(), Refused>| result.map(|()| None).map_err(status);
@@ -78,8 +84,8 @@ impl Client {
                 Ok(Some(Answer::Value { value }))
             }
             Request::Get { key } => {
-                let value = map.get(&key).filter(|_| self.can_see(&key)).ok_or(Status::NotExist)?.clone();
-                Ok(Some(Answer::Value { value }))
+                let value = map.get(&key).filter(|_| self.can_see(&key)).ok_or(Status::NotExist)?;
+                Ok(Some(Answer::Value { value: shown(&key, value, secret) }))
             }
             Request::IterationStart { prefix } => {
                 if self.iterations.len() >= ITERATIONS_MAX {
@@ -89,7 +95,9 @@ impl Client {
                 self.iterations.insert(*last_iteration, Iteration { prefix, last: None });
                 Ok(Some(Answer::Iteration { iteration: *last_iteration }))
             }
-            Request::IterationNext { iteration } => self.next(iteration, map).map(Some),
+            Request::IterationNext { iteration } => {
+                self.next(iteration, map, secret).map(|Entry { key, value }| Some(Answer::Item { key, value }))
+            }
             Request::IterationEnd { iteration } => {
                 self.iterations.remove(&iteration).map(|_| None).ok_or(Status::BadHandle)
             }
@@ -119,13 +127,13 @@ impl Client {
         }
     }
 
-    fn next(&mut self, iteration: u64, map: &Map) -> Result<Answer, Status> {
+    fn next(&mut self, iteration: u64, map: &Map, secret: Option<&InlineKey>) -> Result<Entry, Status> {
         let at = self.iterations.get_mut(&iteration).ok_or(Status::BadHandle)?;
         let (key, value) = map.next(&at.prefix, at.last.as_deref()).ok_or(Status::NoSections)?;
         at.last = Some(key.to_owned());
         if !self.can_see(key) {
-            return self.next(iteration, map);
+            return self.next(iteration, map, secret);
         }
-        Ok(Answer::Item { key: key.to_owned(), value: value.clone() })
+        Ok(Entry { key: key.to_owned(), value: shown(key, value, secret) })
     }
 }

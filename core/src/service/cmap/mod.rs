@@ -120,7 +120,8 @@ impl Cmap {
             _ => String::new(),
         };
         let tracks = matches!(request, Request::TrackAdd { .. } | Request::TrackFigures { .. });
-        let answer = state.request(client, request, &mut self.last_iteration, &mut self.trackers, context.maps);
+        let values = (&mut *context.maps, context.config.inline_key.as_ref());
+        let answer = state.request(client, request, &mut self.last_iteration, &mut self.trackers, values);
         if tracks && self.read_at.is_none() && self.trackers.any_in(STATS) {
             self.read_at = Some(context.now.after(READ_EVERY));
         }

@@ -10,12 +10,13 @@ use aes::cipher::{
 use aes::Block;
 
 use super::mode::{Mode, BLOCK};
+use crate::sys::secret::Secret;
 
 /// How many packets are encrypted together.
 pub const LANES: usize = 8;
 
 /// A key schedule in CBC mode.
-pub struct Cbc<C>(pub C);
+pub struct Cbc<C>(pub Secret<C>);
 
 impl<C: BlockCipherEncrypt<BlockSize = U16> + BlockCipherDecrypt + Send + Sync> Mode for Cbc<C> {
     fn encrypt(&self, messages: &mut [&mut [u8]]) {

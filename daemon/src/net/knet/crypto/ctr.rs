@@ -6,13 +6,14 @@ use ctr::flavors::Ctr128BE;
 use ctr::CtrCore;
 
 use super::mode::{Mode, BLOCK};
+use crate::sys::secret::Secret;
 
 /// A key schedule in counter mode.
-pub struct Ctr<C>(pub C);
+pub struct Ctr<C>(pub Secret<C>);
 
 impl<C: BlockCipherEncrypt<BlockSize = U16>> Ctr<C> {
     fn apply(&self, iv: &[u8], bytes: &mut [u8]) {
-        let core = CtrCore::<&C, Ctr128BE>::inner_iv_slice_init(&self.0, iv).expect("the IV is one block");
+        let core = CtrCore::<&C, Ctr128BE>::inner_iv_slice_init(&*self.0, iv).expect("the IV is one block");
         StreamCipherCoreWrapper::from_core(core).apply_keystream(bytes);
     }
 }

@@ -8,13 +8,15 @@ use evensong_proto::ids::NodeId;
 use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, AES_256_GCM};
 use ring::hkdf;
 
+use crate::sys::secret::Secret;
+
 /// The name in statistics and in `evensong status`.
 pub const SESSION_CIPHER: &str = "aes256-gcm";
 const LABEL: &[u8] = b"evensong ring key 1";
 
 /// The key of one sender and phase. `ring` calls it less safe because the caller chooses the nonces.
 #[derive(Clone, Debug)]
-pub struct GcmKey(Arc<LessSafeKey>);
+pub struct GcmKey(Arc<Secret<LessSafeKey>>);
 
 impl GcmKey {
     /// The context is the label, the node id (u32) and the phase (u64), big-endian.
@@ -27,7 +29,7 @@ impl GcmKey {
     fn expand(secret: &[u8], salt: &[u8], context: &[&[u8]]) -> GcmKey {
         let extracted = hkdf::Salt::new(hkdf::HKDF_SHA256, salt).extract(secret);
         let key = extracted.expand(context, &AES_256_GCM).expect("32 bytes are within the limit of HKDF");
-        GcmKey(Arc::new(LessSafeKey::new(UnboundKey::from(key))))
+        GcmKey(Arc::new(Secret::new(LessSafeKey::new(UnboundKey::from(key)))))
     }
 
     fn encrypt(&self, nonce: [u8; NONCE], associated: &[u8], packet: &mut [u8]) -> [u8; TAG] {
@@ -55,7 +57,7 @@ mod tests {
     use super::*;
 
     fn raw(key: &str) -> GcmKey {
-        GcmKey(Arc::new(LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &hex(key)).expect("32 bytes"))))
+        GcmKey(Arc::new(Secret::new(LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &hex(key)).expect("32 bytes")))))
     }
 
     /// Test case 16 of McGrew and Viega, "The Galois/Counter Mode of Operation".

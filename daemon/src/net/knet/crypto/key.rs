@@ -2,9 +2,12 @@
 
 use std::fmt;
 use std::io::{self, Read};
+use std::sync::Arc;
 
 use ctutils::CtEq;
 use zeroize::Zeroizing;
+
+use crate::sys::secret::SecretBytes;
 
 /// Why a key is unusable.
 #[derive(Debug, thiserror::Error)]
@@ -20,9 +23,9 @@ pub enum KeyError {
     Io(#[from] io::Error),
 }
 
-/// Key material: zeroized on drop, compared in constant time and never printed.
+/// Key material: wiped on drop, left out of core dumps, compared in constant time and never printed.
 #[derive(Clone)]
-pub struct Key(Zeroizing<Vec<u8>>);
+pub struct Key(Arc<SecretBytes>);
 
 impl Key {
     /// The minimum size in bytes.
@@ -35,7 +38,7 @@ impl Key {
         match bytes.len() {
             len if len < Key::MIN => Err(KeyError::TooShort(len)),
             len if len > Key::MAX => Err(KeyError::TooLong(len)),
-            _ => Ok(Key(Zeroizing::new(bytes.to_vec()))),
+            _ => Ok(Key(Arc::new(SecretBytes::new(bytes)))),
         }
     }
 
@@ -61,7 +64,7 @@ impl Key {
     }
 
     pub(super) fn expose(&self) -> &[u8] {
-        &self.0
+        (*self.0).as_ref()
     }
 }
 

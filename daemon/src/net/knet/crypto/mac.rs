@@ -6,6 +6,7 @@ use hmac::{EagerHash, Hmac, KeyInit, Mac};
 use zeroize::ZeroizeOnDrop;
 
 use super::Hash;
+use crate::sys::secret::Secret;
 
 /// How much of one packet is hashed before the other's turn: one SHA-256 block.
 const STEP: usize = 64;
@@ -18,13 +19,13 @@ pub trait Authenticator: Send + Sync {
     fn verify(&self, messages: &[&[u8]], tags: &[&[u8]], valid: &mut [bool]);
 }
 
-impl<M: Mac + Clone + Send + Sync> Authenticator for M {
+impl<M: Mac + Clone + Send + Sync> Authenticator for Secret<M> {
     fn sign(&self, messages: &[&[u8]], tags: &mut [&mut [u8]]) {
-        absorb(self, messages, |index, mac| tags[index].copy_from_slice(mac.finalize().as_bytes()));
+        absorb(&**self, messages, |index, mac| tags[index].copy_from_slice(mac.finalize().as_bytes()));
     }
 
     fn verify(&self, messages: &[&[u8]], tags: &[&[u8]], valid: &mut [bool]) {
-        absorb(self, messages, |index, mac| valid[index] = mac.verify_slice(tags[index]).is_ok());
+        absorb(&**self, messages, |index, mac| valid[index] = mac.verify_slice(tags[index]).is_ok());
     }
 }
 
@@ -50,8 +51,8 @@ fn absorb<M: Mac + Clone>(keyed: &M, messages: &[&[u8]], mut finish: impl FnMut(
 
 /// Keys the HMAC. Returns `None` for [`Hash::None`].
 pub fn new(hash: Hash, key: &[u8]) -> Option<Box<dyn Authenticator>> {
-    fn keyed<D: EagerHash + ZeroizeOnDrop>(key: &[u8]) -> Box<Hmac<D>> {
-        Box::new(Hmac::new_from_slice(key).expect("HMAC accepts a key of any size"))
+    fn keyed<D: EagerHash + ZeroizeOnDrop>(key: &[u8]) -> Box<Secret<Hmac<D>>> {
+        Box::new(Secret::new(Hmac::new_from_slice(key).expect("HMAC accepts a key of any size")))
     }
     Some(match hash {
         Hash::None => return None,

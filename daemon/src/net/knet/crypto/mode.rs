@@ -9,6 +9,7 @@ use zeroize::ZeroizeOnDrop;
 use super::cbc::Cbc;
 use super::ctr::Ctr;
 use super::Cipher;
+use crate::sys::secret::Secret;
 
 /// The size of an AES block and of an IV.
 pub const BLOCK: usize = 16;
@@ -25,8 +26,8 @@ pub trait Mode: Send + Sync {
 
 /// Expands the first bytes of `key`. Returns `None` for [`Cipher::None`].
 pub fn new(cipher: Cipher, key: &[u8]) -> Option<Box<dyn Mode>> {
-    fn keyed<C: KeyInit + ZeroizeOnDrop>(key: &[u8]) -> C {
-        C::new_from_slice(&key[..C::key_size()]).expect("the slice has the cipher's key size")
+    fn keyed<C: KeyInit + ZeroizeOnDrop>(key: &[u8]) -> Secret<C> {
+        Secret::new(C::new_from_slice(&key[..C::key_size()]).expect("the slice has the cipher's key size"))
     }
     Some(match cipher {
         Cipher::None => return None,
