@@ -18,10 +18,8 @@ pub fn tidy(shown: &str) -> String {
         let parts = line.split('.').enumerate();
         let connection = line.starts_with("stats.ipcs.service");
         // corosync lacks these keys.
-        if ["stats.token.", "stats.window.", "stats.health.", "stats.loop.", "stats.membership.", "stats.sentinel."]
-            .iter()
-            .any(|own| line.starts_with(own))
-        {
+        let own = ["api.", "token.", "window.", "health.", "loop.", "membership.", "sentinel."];
+        if line.strip_prefix("stats.").is_some_and(|rest| own.iter().any(|own| rest.starts_with(own))) {
             continue;
         }
         let kept: Vec<&str> =

@@ -294,3 +294,22 @@ fn commands_report_that_corosync_is_running_instead() {
     let shown = lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-s").run();
     assert!(shown.code() == Some(1) && shown.stderr.contains(hint), "{shown:?}");
 }
+
+#[test]
+fn case_vm_3_status_needs_few_calls() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(Config::default().knet().links(&[0, 1]));
+    lab.form(&[Engine::Evensong; 3]);
+    let node = lab.node(1);
+    // The signal makes the daemon log its counters.
+    let requests = |line: usize| {
+        node.signal(nix::sys::signal::Signal::SIGUSR1);
+        let count = || node.log().split(" connected, ").nth(line)?.split_once(" requests")?.0.parse::<u64>().ok();
+        lab.wait_until("the counters are logged", || count().is_some());
+        count().expect("they were")
+    };
+    let before = requests(1);
+    assert!(node.shell("evensong status || :").contains("node3"));
+    let calls = requests(2) - before;
+    assert!((1..250).contains(&calls), "{calls}");
+}

@@ -8,6 +8,7 @@ mod failure;
 pub mod groups;
 mod maps;
 pub mod output;
+pub mod progress;
 pub mod quorum;
 pub mod value;
 

@@ -1,33 +1,47 @@
 //! Reading the daemon's maps.
 
+use std::sync::OnceLock;
+
 use evensong_connection::{Service, Session};
-use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::cmap::{Answer, Request, BULK_KEY};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::{Status, Value};
 
+use crate::progress;
+
 /// A connection to one of the maps. Errors are `cs_error_t` values.
-pub struct Maps(Session);
+pub struct Maps {
+    session: Session,
+    /// The number of its map.
+    map: u32,
+    /// Whether the daemon knows bulk iteration, once that was asked.
+    has_bulk: OnceLock<bool>,
+}
+
+const STATISTICS: u32 = 1;
 
 impl Maps {
     /// The configuration, and what services tell.
     pub fn config() -> Result<Maps, Status> {
-        Session::open(Service::Cmap).map(Maps)
+        Session::open(Service::Cmap).map(|session| Maps { session, map: 0, has_bulk: OnceLock::new() })
     }
 
     /// Statistics.
     pub fn figures() -> Result<Maps, Status> {
-        let maps = Maps::config()?;
-        maps.0.ask(Request::UseMap { map: 1 })?;
+        let maps = Maps { map: STATISTICS, ..Maps::config()? };
+        maps.session.ask(Request::UseMap { map: STATISTICS })?;
         Ok(maps)
     }
 
     /// For requests and events that have no function here.
     pub fn session(&self) -> &Session {
-        &self.0
+        &self.session
     }
 
     fn ask(&self, request: Request) -> Result<Answer, Status> {
-        match self.0.ask(request)? {
+        let answer = self.session.ask(request);
+        progress::note_answer();
+        match answer? {
             Some(ControlAnswer::Cmap(answer)) => Ok(answer),
             _ => Err(Status::Library),
         }
@@ -55,24 +69,37 @@ impl Maps {
 
     /// Sets a key.
     pub fn set(&self, key: &str, value: Value) -> Result<(), Status> {
-        self.0.ask(Request::Set { key: key.to_owned(), value }).map(|_| ())
+        self.session.ask(Request::Set { key: key.to_owned(), value }).map(|_| ())
+    }
+
+    /// Looks for [`BULK_KEY`]. A connection with trackers cannot change its map, and then does without.
+    fn probe_bulk(&self) -> bool {
+        let select = |map| self.map == STATISTICS || self.session.ask(Request::UseMap { map }).is_ok();
+        select(STATISTICS) && self.get(BULK_KEY).is_ok_and(|value| value.is_some()) & select(self.map)
     }
 
     /// All keys that begin so, in their order. Those that vanish meanwhile may be missing.
     pub fn all(&self, prefix: &str) -> Result<Vec<(String, Value)>, Status> {
+        let has_bulk = *self.has_bulk.get_or_init(|| self.probe_bulk());
         let Answer::Iteration { iteration } = self.ask(Request::IterationStart { prefix: prefix.to_owned() })? else {
             return Err(Status::Library);
         };
         let mut all = Vec::new();
         loop {
-            match self.ask(Request::IterationNext { iteration }) {
+            match self.ask(if has_bulk {
+                Request::IterationBulk { iteration }
+            } else {
+                Request::IterationNext { iteration }
+            }) {
+                Ok(Answer::Items { entries }) if entries.is_empty() => break,
+                Ok(Answer::Items { entries }) => all.extend(entries.into_iter().map(|it| (it.key, it.value))),
                 Ok(Answer::Item { key, value }) => all.push((key, value)),
                 Ok(_) => return Err(Status::Library),
                 Err(Status::NoSections) => break,
                 Err(error) => return Err(error),
             }
         }
-        self.0.ask(Request::IterationEnd { iteration })?;
+        self.session.ask(Request::IterationEnd { iteration })?;
         Ok(all)
     }
 }

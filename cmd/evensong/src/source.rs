@@ -11,7 +11,7 @@ use evensong_command::output::status::{
     Client, Counters, Device, Group, Impairment, Link, Node, Picture, Process, Quorum, Ring,
 };
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
-use evensong_command::{code_name, corosync_is_running, instance, Failure, Maps, Service, Session};
+use evensong_command::{code_name, corosync_is_running, instance, progress, Failure, Maps, Service, Session};
 use evensong_core::stats::{health, membership};
 use evensong_daemon::health::IPV6_EXTRA;
 use evensong_daemon::net::way::longest_packet;
@@ -43,7 +43,7 @@ const CURRENT: u32 = 1;
 /// How long the daemon may take to tell how things are.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Longest time for a whole query. Single calls have no timeout.
+/// Longest time without an answer during a query. Single calls have no timeout.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(15);
 /// Longest wait for the token of an idle ring, and the interval between checks for it.
 const TOKEN_WAIT: Duration = Duration::from_secs(3);
@@ -96,7 +96,7 @@ impl Source {
         let mut source = Source::open()?;
         let (sender, result) = mpsc::channel();
         std::thread::spawn(move || sender.send(work(&mut source)));
-        result.recv_timeout(QUERY_TIMEOUT).map_err(|error| match error {
+        progress::wait(&result, QUERY_TIMEOUT).map_err(|error| match error {
             RecvTimeoutError::Timeout => Failure::connect("Cannot get the cluster status", Status::Timeout),
             RecvTimeoutError::Disconnected => Failure::new("Cannot get the cluster status: internal error"),
         })?
@@ -272,6 +272,7 @@ impl Source {
                 node.speaks = speaks.map(str::to_owned);
             }
             let used = self.cluster.addresses(*id).unwrap_or_default();
+            progress::note_answer();
             if node.addresses.is_empty() {
                 node.addresses = used.iter().map(ToString::to_string).collect();
             }

@@ -72,8 +72,16 @@ coded! {
             /// What the library calls it; comes back in events.
             mark: u64,
         },
+        /// As many further keys of an iteration as fit into a reply. Only a daemon with [`BULK_KEY`] knows this.
+        0x000c => IterationBulk {
+            /// Number that the start answered.
+            iteration: u64,
+        },
     }
 }
+
+/// A key of the statistics map. An earlier daemon lacks it, and would close the connection for `IterationBulk`.
+pub const BULK_KEY: &str = "stats.api.bulk_iteration";
 
 coded_struct! {
     /// A key with its value.
@@ -104,6 +112,11 @@ coded! {
             key: String,
             /// Its value.
             value: Value,
+        },
+        /// To `IterationBulk`.
+        4 => Items {
+            /// The keys; none at the end of the iteration.
+            entries: Vec<Entry>,
         },
     }
 }

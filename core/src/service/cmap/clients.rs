@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use evensong_proto::cmap::{Answer, Entry, Request};
 use evensong_proto::ids::ClientId;
-use evensong_proto::{Status, Value};
+use evensong_proto::{Status, Value, REPLY_SIZE, VALUE_MAX};
 
 use super::guarded::is_guarded;
 use super::trackers::{Tracker, Trackers, ADD, DELETE, MODIFY, PREFIX};
@@ -20,6 +20,11 @@ pub const STATS: u32 = 1;
 
 /// Most open iterations of one client.
 const ITERATIONS_MAX: usize = 4096;
+
+/// A bulk answer ends with the entry that reaches this size, and so fits into a reply whatever that entry is.
+const BULK_BYTES: usize = REPLY_SIZE as usize / 2;
+const ENTRY_OVERHEAD: usize = 16;
+const _: () = assert!(BULK_BYTES + VALUE_MAX + 1024 < REPLY_SIZE as usize);
 
 /// An iteration: where it is.
 #[derive(Debug)]
@@ -98,6 +103,7 @@ impl Client {
             Request::IterationNext { iteration } => {
                 self.next(iteration, map, secret).map(|Entry { key, value }| Some(Answer::Item { key, value }))
             }
+            Request::IterationBulk { iteration } => self.bulk(iteration, map, secret).map(Some),
             Request::IterationEnd { iteration } => {
                 self.iterations.remove(&iteration).map(|_| None).ok_or(Status::BadHandle)
             }
@@ -125,6 +131,19 @@ impl Client {
             }
             Request::UseMap { .. } => Err(Status::NotExist),
         }
+    }
+
+    fn bulk(&mut self, iteration: u64, map: &Map, secret: Option<&InlineKey>) -> Result<Answer, Status> {
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        while bytes < BULK_BYTES {
+            let entry = match self.next(iteration, map, secret) {
+                Err(Status::NoSections) => break,
+                result => result?,
+            };
+            bytes += ENTRY_OVERHEAD + entry.key.len() + entry.value.bytes().len();
+            entries.push(entry);
+        }
+        Ok(Answer::Items { entries })
     }
 
     fn next(&mut self, iteration: u64, map: &Map, secret: Option<&InlineKey>) -> Result<Entry, Status> {

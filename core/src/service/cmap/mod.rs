@@ -15,7 +15,7 @@ pub mod wire;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use evensong_proto::cmap::{Answer, Request};
+use evensong_proto::cmap::{Answer, Request, BULK_KEY};
 use evensong_proto::control::{ControlAnswer, ControlRequest};
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
@@ -241,6 +241,7 @@ impl ControlService for Cmap {
             // Fails only when the map is full.
             let _full = context.maps.config.set(key, Value::text("no"));
         }
+        let _full = context.maps.stats.set(BULK_KEY, Value::U8(1));
         settings::tell(&context.config.totem, context);
     }
 

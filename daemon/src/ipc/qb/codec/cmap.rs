@@ -66,6 +66,8 @@ pub(super) fn answer(out: &mut Message, answer: &Answer, capacity: u64) {
         Answer::Item { key, value } => {
             name(out, 24, key).u64(288, value.c_bytes().len() as u64).bytes(296, &[value.kind()])
         }
+        // This dialect has no request for it.
+        Answer::Items { .. } => out.status(Status::NotSupported.code()),
     };
 }
 
