@@ -257,6 +257,22 @@ pub static FAULTS: &[Fault] = &[
         shown: ("key_changed", &[3]), words: "a restart would isolate the node", ..FILES
     },
 
+    Fault {
+        name: "OPS-7 key open to all",
+        inject: |scene| { scene.shell(&format!("chmod 644 {KEY}")); scene.assert_test_warns("mode 0644") },
+        repair: |scene| scene.shell(&format!("chmod o-rw {KEY}")),
+        shown: ("exposed_key", &[3]), words: "mode 0644", ..RESTART
+    },
+    Fault {
+        name: "OPS-10 FIPS mode",
+        inject: |scene| scene.restart_with(|scene| {
+            scene.shell("mount -t tmpfs none /proc/sys; mkdir /proc/sys/crypto; echo 1 >/proc/sys/crypto/fips_enabled");
+            scene.assert_test_warns("FIPS mode");
+        }),
+        repair: |scene| scene.shell("umount /proc/sys"),
+        shown: ("fips", &[3]), words: "not FIPS-validated", ..RESTART
+    },
+
     // Links.
     Fault {
         name: "cable of link 1", inject: |scene| scene.lab.cut_link(3, 1),
@@ -345,6 +361,12 @@ pub static FAULTS: &[Fault] = &[
     Fault {
         name: "wrong address of a peer", inject: |scene| scene.restart_edited("ring1_addr: 10.88.1.1", "ring1_addr: 10.88.1.9"),
         shown: ("misaddressed", &[1, 3]), words: "10.88.1.1 calls itself node 1", ..RESTART
+    },
+    Fault {
+        name: "OPS-8 name of another node",
+        inject: |scene| scene.restart_with(|scene| { scene.shell("hostname node2"); scene.assert_test_warns("selects node \"node2\"") }),
+        repair: |scene| scene.restart_with(|scene| scene.shell("hostname node3")),
+        shown: ("stopped", &[3]), words: "clean shutdown", third: same(("wrong_name", &[2])), ..RESTART
     },
     Fault {
         name: "name unknown", inject: |scene| name_link(scene, ""), repair: repair_name,

@@ -94,6 +94,13 @@ impl Scene {
         self.lab.node(3).shell(command);
     }
 
+    /// `corosync -t` on node 3 passes, with a warning that has these words.
+    pub fn assert_test_warns(&self, words: &str) {
+        let done = self.lab.node(3).program(stage::daemon()).arg("-t").run();
+        let is_warning = |line: &str| line.contains("warning: ") && line.contains(words);
+        assert!(done.expect_success().stderr.lines().any(is_warning), "{done:?}");
+    }
+
     /// Replaces text in node 3's file.
     pub fn edit(&self, from: &str, to: &str) {
         let text = std::fs::read_to_string(self.lab.node(3).path(FILE)).expect("the file");

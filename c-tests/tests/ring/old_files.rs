@@ -82,6 +82,7 @@ fn a_refused_file_forms_an_encrypted_ring_with_corosync_after_the_upgrade() {
     let Some(lab) = Lab::new(3).filter(|_| Engine::Corosync.is_here()) else { return };
     for node in lab.nodes() {
         node.write("/etc/corosync/authkey", [7; 128]);
+        node.shell("chmod 400 /etc/corosync/authkey");
         // secauth was on by default.
         node.write("/run/old.conf", old_file("transport: udpu", &members()));
         let (code, text) = run(node, "evensongd -f -c /run/old.conf");

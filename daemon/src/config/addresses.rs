@@ -11,7 +11,7 @@ use super::host::Host;
 use super::network;
 use super::nodes::Node;
 use super::parse::Section;
-use super::problem::{Place, Problem, Problems};
+use super::problem::{Concern, Place, Problem, Problems};
 
 /// One `ringN_addr`.
 struct Endpoint<'a> {
@@ -58,12 +58,8 @@ pub fn check(root: &Section, nodes: &[Node], local: usize, host: &Host, problems
     }
     if host.is_verifying() {
         resolve(root, &mut endpoints, host, problems);
-        let is_absent = |address: IpAddr| !address.is_loopback() && !host.has(address);
-        for own in endpoints.iter().filter(|own| own.node.at == nodes[local].at && own.address.is_some_and(is_absent)) {
-            let text = format!("{} is this host, but no interface has the address {}", own.node.label(), own.label());
-            problems.warning(own.at, &own.key(), text).hint(format!("this host has {}", host.address_list()));
-        }
     }
+    check_local(&nodes[local], root.last("evensong", "local_node").is_none(), &endpoints, host, problems);
     check_unique(&endpoints, problems);
     let version = root.last("totem", "ip_version").map(|_| network::ip_version(root));
     for endpoint in &endpoints {
@@ -72,6 +68,30 @@ pub fn check(root: &Section, nodes: &[Node], local: usize, host: &Host, problems
             endpoint.flaw(problems, "is not in the address family that totem.ip_version selects");
         }
         check_reachable(endpoint, address, &endpoints, problems);
+    }
+}
+
+/// Checks that the host has the addresses of the node that it is. A starting daemon waits for them, unless they show
+/// that the node which `is_guessed` from the host name is the wrong one.
+fn check_local(local: &Node, is_guessed: bool, endpoints: &[Endpoint<'_>], host: &Host, problems: &mut Problems) {
+    let is_here =
+        |it: &Endpoint<'_>, here: bool| it.address.is_some_and(|at| !at.is_loopback() && host.has(at) == here);
+    let (own, others): (Vec<_>, Vec<_>) = endpoints.iter().partition(|endpoint| endpoint.node.at == local.at);
+    let rival = others.iter().find(|it| is_here(it, true));
+    let rival = rival.filter(|_| is_guessed && !own.iter().any(|it| is_here(it, true)));
+    for absent in own.iter().filter(|it| is_here(it, false)) {
+        if let Some(rival) = rival {
+            let (name, taken, meant) = (host.name(), local.label(), rival.node.label());
+            let text = format!(
+                "the host name {name} selects {taken}, but the host has the address {} of {meant}",
+                rival.label()
+            );
+            let problem = problems.warning(absent.at, &absent.key(), text);
+            return problem.concern(Concern::WrongName).hint("correct the host name or the nodelist");
+        } else if host.is_verifying() {
+            let text = format!("{} is this host, but no interface has the address {}", local.label(), absent.label());
+            problems.warning(absent.at, &absent.key(), text).hint(format!("this host has {}", host.address_list()));
+        }
     }
 }
 

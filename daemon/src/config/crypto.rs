@@ -1,19 +1,21 @@
 //! Cipher, hash and shared key: `secauth`, `crypto_*`, `keyfile` and `key`.
 
 use std::fs::File;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
 use super::legacy::UPGRADE_HINT;
 use super::parse::{quoted, raw_value, Entry, Section, QUOTED_MAX};
-use super::problem::{Problems, Severity};
+use super::problem::{Concern, Problems, Severity};
 use super::totem;
 use crate::net::knet::crypto::{Cipher, CryptoConfig, Hash, Key, KeyError};
 use crate::net::TransportKind;
 
 /// The key file unless `keyfile` or `key` is set.
 pub const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
+const OTHERS_READ_WRITE: u32 = 0o006;
 const KEYGEN_HINT: &str = "copy the key from a member of the cluster; only for a new cluster, run corosync-keygen";
 
 /// Where the key comes from, and whether it is used.
@@ -24,6 +26,8 @@ pub struct KeySource<'a> {
     pub state_dir: &'a Path,
     /// A node without peers starts even if `key` is invalid.
     pub has_peers: bool,
+    /// The host is in FIPS mode.
+    pub is_fips: bool,
 }
 
 /// Reads the settings and the key. `None` means clear text, or that a problem was reported.
@@ -50,6 +54,14 @@ pub fn read(root: &Section, source: &KeySource<'_>, problems: &mut Problems) -> 
             .error(&cause.at, &path, "encryption needs a crypto_hash other than none")
             .hint("for example crypto_hash: sha256");
     }
+    if source.is_fips {
+        let text =
+            "this host is in FIPS mode, but evensong's cryptography is not FIPS-validated, whatever crypto_model says";
+        problems
+            .warning(&cause.at, &path, text)
+            .concern(Concern::Fips)
+            .hint("use corosync where validation is required");
+    }
     let key = key(root, cause, source, problems)?;
     let cipher = cipher.map_or(Cipher::None, |entry| Cipher::from_name(&entry.value).unwrap_or(Cipher::Aes256));
     CryptoConfig::new(cipher, Hash::from_name(&hash?.value).unwrap_or(Hash::Sha256), key)
@@ -59,6 +71,7 @@ fn key(root: &Section, cause: &Entry, source: &KeySource<'_>, problems: &mut Pro
     let named = root.last("totem", "keyfile").filter(|entry| !entry.value.is_empty());
     if let Some(entry) = root.last("totem", "key") {
         if named.is_none() {
+            check_mode(&entry.at.file, entry, problems);
             return inline_key(entry, source, problems);
         }
         problems.warning(&entry.at, "totem.key", "ignored: keyfile takes precedence");
@@ -71,7 +84,19 @@ fn key(root: &Section, cause: &Entry, source: &KeySource<'_>, problems: &mut Pro
         let text = format!("key file {name}: {reason}");
         problems.error(&entry.at, &format!("totem.{}", entry.key), text).hint(KEYGEN_HINT);
     };
-    key_file(&path).map_err(report).ok()
+    let key = key_file(&path).map_err(report).ok()?;
+    check_mode(&path, entry, problems);
+    Some(key)
+}
+
+/// Warns if every user can read or replace the file that has the key.
+fn check_mode(path: &Path, entry: &Entry, problems: &mut Problems) {
+    let mode = path.metadata().map_or(0, |data| data.mode() & 0o7777);
+    if mode & OTHERS_READ_WRITE != 0 {
+        let text = format!("{} has the cluster's key and mode {mode:04o}, so it is open to all users", path.display());
+        let problem = problems.warning(&entry.at, &format!("totem.{}", entry.key), text);
+        problem.concern(Concern::ExposedKey).hint(format!("chmod o-rw {}", path.display()));
+    }
 }
 
 fn inline_key(entry: &Entry, source: &KeySource<'_>, problems: &mut Problems) -> Option<Key> {

@@ -17,6 +17,9 @@ const THREADS_MAX: usize = 64;
 /// The default key files of corosync and openais.
 const KEY_FILES: [&str; 2] = [super::crypto::DEFAULT_KEY_FILE, "/etc/ais/authkey"];
 
+/// Has `1` while the kernel is in FIPS mode.
+const FIPS_FLAG: &str = "/proc/sys/crypto/fips_enabled";
+
 /// Finds the addresses of a name.
 type LookUp = fn(&str) -> io::Result<Vec<IpAddr>>;
 
@@ -30,6 +33,7 @@ pub struct Host {
     /// `None`: it looks no names up.
     look_up: Option<LookUp>,
     is_verifying: bool,
+    is_fips: bool,
 }
 
 fn look_up(name: &str) -> io::Result<Vec<IpAddr>> {
@@ -54,6 +58,7 @@ impl Host {
             key_files: &KEY_FILES,
             look_up: Some(look_up),
             is_verifying: false,
+            is_fips: std::fs::read(FIPS_FLAG).is_ok_and(|flag| flag.starts_with(b"1")),
         }
     }
 
@@ -66,6 +71,7 @@ impl Host {
             key_files: &[],
             look_up: None,
             is_verifying: false,
+            is_fips: false,
         }
     }
 
@@ -83,6 +89,11 @@ impl Host {
     /// Whether all names must resolve and the local addresses must exist now.
     pub fn is_verifying(&self) -> bool {
         self.is_verifying
+    }
+
+    /// Whether it is to use only validated cryptography.
+    pub fn is_fips(&self) -> bool {
+        self.is_fips
     }
 
     /// Its name.

@@ -53,7 +53,7 @@ pub use map::{edits, Keys};
 pub use nodes::Node;
 use parse::Section;
 use parse::Tree;
-pub use problem::{Place, Problem, Problems, Rejected, Severity};
+pub use problem::{Concern, Place, Problem, Problems, Rejected, Severity};
 pub use reload::in_force;
 pub use settings::{RootCgroup, SystemConfig};
 
@@ -315,7 +315,12 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
         net = at.and_then(|at| network::read(root, &nodes, at, &ids, &mut problems)).or(net);
         knet::check_unsupported(root, &nodes, &mut problems);
         if is_legacy || !nodes.is_empty() {
-            let source = crypto::KeySource { text, state_dir: &system.state_dir, has_peers: nodes.len() > 1 };
+            let source = crypto::KeySource {
+                text,
+                state_dir: &system.state_dir,
+                has_peers: nodes.len() > 1,
+                is_fips: host.is_fips(),
+            };
             let crypto = crypto::read(root, &source, &mut problems);
             if let Some(net) = &mut net {
                 net.knet.crypto = crypto;

@@ -62,6 +62,17 @@ impl From<Severity> for Level {
     }
 }
 
+/// A warning that `evensong status` repeats, because it is about the host and can arise without any change to the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Concern {
+    /// Other users can read or replace the key.
+    ExposedKey,
+    /// The host is in FIPS mode.
+    Fips,
+    /// The host has the name of one node and the address of another.
+    WrongName,
+}
+
 /// One problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
@@ -75,6 +86,8 @@ pub struct Problem {
     pub text: String,
     /// What may help; may be empty.
     pub hint: String,
+    /// Set if `evensong status` shows it too.
+    pub concern: Option<Concern>,
 }
 
 impl Problem {
@@ -156,8 +169,14 @@ pub struct Problems {
 impl Problems {
     /// Adds a problem; a hint may follow with [`Problem::hint`].
     pub fn add(&mut self, severity: Severity, at: Option<&Place>, key: &str, text: impl Into<String>) -> &mut Problem {
-        let problem =
-            Problem { severity, at: at.cloned(), key: key.to_owned(), text: text.into(), hint: String::new() };
+        let problem = Problem {
+            severity,
+            at: at.cloned(),
+            key: key.to_owned(),
+            text: text.into(),
+            hint: String::new(),
+            concern: None,
+        };
         let is_full = self.is_full(severity);
         *self.counts.entry(severity).or_default() += 1;
         if is_full {
@@ -204,7 +223,7 @@ impl Problems {
 
     /// Takes all from `other`, whose errors then fail `-t` but do not prevent the start.
     pub fn append_tolerated(&mut self, other: Problems) {
-        for Problem { severity, at, key, text, hint } in other.list {
+        for Problem { severity, at, key, text, hint, .. } in other.list {
             self.add(severity.min(Severity::Flaw), at.as_ref(), &key, text).hint(hint);
         }
         for (severity, count) in other.counts {
@@ -218,13 +237,26 @@ impl Problems {
         self.list.sort_by_key(|problem| (problem.at.is_none(), problem.at.as_ref().map(place)));
         if let Some((severity, _)) = self.counts.iter().rfind(|(_, count)| **count > LISTED_MAX) {
             let text = format!("{} more problems are not shown", self.counts.values().sum::<usize>() - self.list.len());
-            self.list.push(Problem { severity: *severity, at: None, key: String::new(), text, hint: String::new() });
+            self.list.push(Problem {
+                severity: *severity,
+                at: None,
+                key: String::new(),
+                text,
+                hint: String::new(),
+                concern: None,
+            });
         }
         self.list
     }
 }
 
 impl Problem {
+    /// Makes `evensong status` show it.
+    pub fn concern(&mut self, concern: Concern) -> &mut Problem {
+        self.concern = Some(concern);
+        self
+    }
+
     /// Sets the hint.
     pub fn hint(&mut self, hint: impl Into<String>) {
         self.hint = hint.into();

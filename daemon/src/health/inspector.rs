@@ -13,7 +13,7 @@ use nix::unistd::{access, AccessFlags};
 
 use super::setup::Setup;
 use super::summary::{Finding, Kind};
-use crate::config::{self, Host, Source};
+use crate::config::{self, Concern, Host, Problem, Source};
 use crate::log::{self, Subsystem};
 use crate::net::way::longest_packet;
 use crate::net::TransportKind;
@@ -122,7 +122,7 @@ fn run(shared: &Mutex<Shared>, woken: &Receiver<()>) {
         };
         // A slow name server must not hold the other findings back.
         publish(&names);
-        names.renew(&baseline, &[HOSTS.into()], moved_name);
+        names.renew(&baseline, &[HOSTS.into()], |baseline| [moved_name(baseline), wrong_name(baseline)].concat());
         publish(&names);
     }
 }
@@ -162,8 +162,8 @@ fn watched_files(setup: &Setup) -> Vec<PathBuf> {
 /// Loads the configuration as a start would, and compares it with the running one.
 fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
     let Source::File(_) = active.source else { return Vec::new() };
-    let next = match config::load(active.source.clone(), "").for_start() {
-        Ok(next) if active.has_peers => Setup::new(&next),
+    let (next, notes) = match config::load(active.source.clone(), "").for_start() {
+        Ok(next) if active.has_peers => (Setup::new(&next), next.notes),
         Ok(_) => return Vec::new(),
         Err(rejected) => return vec![Finding::new(Kind::StartFails, rejected.first())],
     };
@@ -171,7 +171,27 @@ fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
     let changed: Vec<&str> = changed.map(|(name, _)| name.as_str()).collect();
     let file = (!changed.is_empty()).then(|| Finding::new(Kind::FileChanged, changed.join(", ")));
     let key = (next.crypto != active.crypto).then(|| Finding::new(Kind::KeyChanged, ""));
-    file.into_iter().chain(key).collect()
+    let concerns = notes.iter().filter_map(concern).filter(|finding| finding.kind != Kind::WrongName);
+    file.into_iter().chain(key).chain(concerns).collect()
+}
+
+fn concern(note: &Problem) -> Option<Finding> {
+    let kind = match note.concern? {
+        Concern::ExposedKey => Kind::ExposedKey,
+        Concern::Fips => Kind::Fips,
+        Concern::WrongName => Kind::WrongName,
+    };
+    Some(Finding::new(kind, &note.text))
+}
+
+/// What `-t` says if the host has another node's address instead of its own.
+fn wrong_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
+    let host = Host::this();
+    if !setup.has_peers || addresses.iter().any(|((node, _), address)| *node == setup.node && host.has(*address)) {
+        return Vec::new();
+    }
+    let problems = config::verify(setup.source.clone(), "").problems;
+    problems.iter().filter_map(concern).filter(|finding| finding.kind == Kind::WrongName).collect()
 }
 
 /// The first name that no longer resolves to the address in use.

@@ -61,6 +61,9 @@ pub enum Kind {
     FileChanged,
     NameMoved,
     StateDir,
+    WrongName,
+    ExposedKey,
+    Fips,
     // The quorum device.
     DeviceMissing,
     DeviceSilent,

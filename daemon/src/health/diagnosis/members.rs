@@ -21,7 +21,11 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
 /// One problem for each finding that members have about themselves.
 fn own_findings<'a>(cluster: &'a Cluster<'_>) -> impl Iterator<Item = Problem> + 'a {
     let mut groups: BTreeMap<_, (Vec<u32>, u64)> = BTreeMap::new();
-    for (node, Finding { kind, link, detail, figure, .. }) in cluster.findings().filter(|(_, it)| it.peers.is_empty()) {
+    let misnamed: Vec<u32> = cluster.reporters_of(Kind::WrongName).collect();
+    // A host that takes itself for another node lacks that node's addresses.
+    let is_cause =
+        |(node, it): &(u32, &Finding)| it.peers.is_empty() && !(it.kind == Kind::LocalLink && misnamed.contains(node));
+    for (node, Finding { kind, link, detail, figure, .. }) in cluster.findings().filter(is_cause) {
         let (nodes, worst) = groups.entry((*kind, *link, detail)).or_default();
         nodes.push(node);
         *worst = (*worst).max(*figure);
@@ -80,6 +84,18 @@ fn describe(
         Kind::NameMoved => (
             format!("On {names}, {detail}"),
             "Correct /etc/hosts or DNS there: after a restart the link would use the new address",
+        ),
+        Kind::WrongName => (
+            format!("This node runs as {names}: {detail}"),
+            "Correct the host name or the nodelist, and restart the daemon",
+        ),
+        Kind::ExposedKey => (
+            format!("On {names}, {detail}"),
+            "Run chmod o-rw on that file. If a user may have read the key, rotate it",
+        ),
+        Kind::Fips => (
+            format!("FIPS mode is on for {names}, but evensong's cryptography is not FIPS-validated"),
+            "Use corosync where validated cryptography is required",
         ),
         Kind::StateDir => (
             format!("{names} cannot write to the state directory {detail}"),

@@ -122,6 +122,11 @@ impl Cluster<'_> {
         })
     }
 
+    /// The members that have a finding of this kind.
+    fn reporters_of(&self, kind: Kind) -> impl Iterator<Item = u32> + '_ {
+        self.findings().filter(move |(_, finding)| finding.kind == kind).map(|(node, _)| node)
+    }
+
     /// The links on which a member has a local fault.
     fn broken_links(&self) -> Vec<(u32, Option<u8>)> {
         let local = self.findings().filter(|(_, finding)| finding.kind == Kind::LocalLink);
@@ -156,7 +161,7 @@ fn quorum(cluster: &Cluster<'_>) -> Option<Problem> {
     let Info { total, highest_expected: expected, quorum: needed, flags, .. } =
         *cluster.votes.as_ref().filter(|votes| votes.flags & info_flag::QUORATE == 0)?;
     let (what, advice) = if cluster.is_isolated() {
-        ("this node is isolated".to_owned(), "Repair the local network fault below")
+        ("this node is isolated".to_owned(), "Repair the local fault below")
     } else if total >= needed && flags & info_flag::WAIT_FOR_ALL != 0 {
         (
             format!("waiting for all nodes (wait_for_all): {total} of {expected} votes"),
