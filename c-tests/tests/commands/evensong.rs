@@ -254,7 +254,10 @@ fn case_f19_packets_that_are_too_long_for_the_way_to_a_node_are_named() {
             shown.contains("! Path MTU between node1 and node2 is 1400 bytes, below the packet size of 1500\n"),
             "{shown}"
         );
-        assert!(shown.contains(&format!("set totem {{ netmtu: {fits} }} on all nodes\n")), "{shown}");
+        assert!(
+            shown.contains(&format!("set totem {{ netmtu: {fits} }} on all nodes, and restart the daemons\n")),
+            "{shown}"
+        );
         (1..=2).for_each(|number| lab.node(number).kill());
         lab.configure(config.totem(&format!("netmtu: {fits}")));
         lab.start(&[1, 2], Engine::Evensong);

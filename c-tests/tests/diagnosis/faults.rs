@@ -55,6 +55,8 @@ const RELOAD: Fault = Fault {
     },
     ..RESTART
 };
+/// A change that stays, and is applied as status advises.
+const ADVISED: Fault = Fault { repair: Scene::apply_as_advised, ..RESTART };
 const NETWORK: Fault = Fault {
     repair: |scene| {
         scene.lab.heal();
@@ -175,14 +177,17 @@ pub static FAULTS: &[Fault] = &[
     // Configuration.
     Fault {
         name: "U10 token", inject: |scene| scene.restart_edited("token: 2000", "token: 10000"),
+        repair: |scene| { scene.restore_files(); scene.apply_as_advised() },
         shown: ("settings_differ", &[3]), words: "totem.token is 10000 instead of 2000", ..RESTART
     },
     Fault {
         name: "U10 cluster name", inject: |scene| scene.restart_edited("cluster_name: lab", "cluster_name: \u{1b}[2Jlab"),
+        repair: |scene| { scene.restore_files(); scene.apply_as_advised() },
         shown: ("settings_differ", &[3]), words: "restart the daemons", ..RESTART
     },
     Fault {
         name: "votes", inject: |scene| scene.restart_edited("name: node2", "name: node2\nquorum_votes: 0"),
+        repair: |scene| { scene.restore_files(); scene.apply_as_advised() },
         shown: ("settings_differ", &[3]), words: "nodelist is 3 nodes with 2 votes", ..RESTART
     },
     Fault {
@@ -214,6 +219,23 @@ pub static FAULTS: &[Fault] = &[
     Fault {
         name: "file changed without a reload", inject: |scene| scene.edit("token: 2000", "token: 2500"),
         shown: ("file_changed", &[3]), words: "configuration in totem.token", ..FILES
+    },
+    Fault {
+        name: "OPS-5 new token in all files", inject: |scene| scene.change_all(knet().token(2500)),
+        shown: ("file_changed", &[1, 2, 3]), words: "configuration in totem.token", ..ADVISED
+    },
+    Fault {
+        name: "OPS-5 new cluster name in all files",
+        inject: |scene| {
+            scene.change_all(knet().totem("cluster_name: other"));
+            let told = scene.reload().expect_success().stderr.clone();
+            assert!(told.contains("node2 keeps its previous totem.cluster_name until its daemon restarts"), "{told}");
+        },
+        shown: ("file_changed", &[1, 2, 3]), words: "totem.cluster_name, which a reload cannot apply", ..ADVISED
+    },
+    Fault {
+        name: "OPS-5 new key in all files", inject: |scene| scene.change_all(knet().key(9)),
+        shown: ("key_changed", &[1, 2, 3]), words: "a restart would isolate the node", ..ADVISED
     },
     Fault {
         name: "F06 reload fails",
@@ -306,9 +328,13 @@ pub static FAULTS: &[Fault] = &[
     Fault { name: "F10 knet_mtu", config: || one_link().totem("knet_mtu: 1500"), words: "totem.knet_mtu", ..BLACK_HOLE },
     Fault { name: "MTU black hole, udpu", config: udpu, words: "lower totem.netmtu", ..BLACK_HOLE },
     Fault {
+        name: "OPS-5 MTU black hole that stays, udpu", config: udpu, words: "lower totem.netmtu",
+        repair: |scene| { scene.change_all(udpu().totem("netmtu: 900")); scene.apply_as_advised(); scene.talk() }, ..BLACK_HOLE
+    },
+    Fault {
         name: "small route MTU", config: udpu,
         inject: |scene| scene.shell("ip route replace 10.88.0.0/24 dev eth0 mtu 1400"),
-        repair: |scene| scene.shell("ip route replace 10.88.0.0/24 dev eth0"),
+        repair: |scene| { scene.change_all(udpu().totem("netmtu: 1400")); scene.apply_as_advised() },
         shown: ("path_mtu", &[3]), words: "netmtu: 1400", ..RESTART
     },
 

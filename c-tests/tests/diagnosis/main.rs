@@ -5,6 +5,7 @@ mod history;
 mod members;
 mod scene;
 
+use std::cell::RefCell;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -29,7 +30,7 @@ fn find<'a>(problems: &'a [Value], (kind, nodes): (&str, &[u32])) -> Option<&'a 
 
 impl Fault {
     /// Whether the members list the fault and nothing unrelated, all alike, and node 3 lists its side of it.
-    fn check(&self, scene: &Scene) -> Result<(), String> {
+    fn check(&self, scene: &Scene, advice: &RefCell<String>) -> Result<(), String> {
         let answers = scene.problems(if self.third.is_some() { &[1, 2] } else { &[1, 2, 3] }, self.shown.0 == "paused");
         let is_related =
             |problem: &Value| problem["kind"] == self.shown.0 || self.also.iter().any(|kind| problem["kind"] == *kind);
@@ -42,6 +43,7 @@ impl Fault {
                 return Err(format!("{answers:#?}"));
             }
         }
+        advice.replace(find(&answers[0], self.shown).expect("it was found")["advice"].to_string());
         let Some(Some(shown)) = self.third else { return Ok(()) };
         let problems = scene.problems(&[3], false).remove(0);
         find(&problems, shown).map(drop).ok_or_else(|| format!("on node 3: {problems:#?}"))
@@ -52,7 +54,9 @@ impl Fault {
         (self.prepare)(&mut scene);
         scene.await_health("before the fault");
         (self.inject)(&mut scene);
-        scene.await_ok("the diagnosis", |scene| self.check(scene));
+        let advice = RefCell::default();
+        scene.await_ok("the diagnosis", |scene| self.check(scene, &advice));
+        scene.advice = advice.take();
         let kind = self.shown.0;
         scene.await_ok("the history and the metrics", |scene| {
             let recorded = scene.history(1).iter().any(|event| event["event"] == "problem" && event["cause"] == kind);

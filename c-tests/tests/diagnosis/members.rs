@@ -42,7 +42,7 @@ fn case_u08_status_shows_each_build_and_what_is_unknown() {
     let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
     lab.configure(udpu());
     lab.form(&[Evensong, Evensong, Corosync]);
-    let scene = Scene { running: Vec::new(), group: None, socket: None, config: udpu(), lab };
+    let scene = Scene { running: Vec::new(), group: None, socket: None, advice: String::new(), config: udpu(), lab };
     assert!(scene.lab.node(1).log().contains(&format!("Evensong {version} ")));
     let expected = format!(
         "\nVersion   corosync on node3\n          evensong {version} on node1, node2\n\

@@ -31,6 +31,8 @@ pub struct Scene {
     pub group: Option<Group>,
     pub socket: Option<std::net::UdpSocket>,
     pub config: Config,
+    /// What status has advised for the fault.
+    pub advice: String,
     pub lab: Lab,
 }
 
@@ -40,7 +42,7 @@ impl Scene {
         lab.configure(config.clone());
         lab.single();
         lab.form(&[Evensong; 3]);
-        Some(Scene { running: Vec::new(), group: None, socket: None, config, lab })
+        Some(Scene { running: Vec::new(), group: None, socket: None, advice: String::new(), config, lab })
     }
 
     fn command(&self, node: usize, line: &str) -> Program {
@@ -128,6 +130,27 @@ impl Scene {
 
     pub fn reload(&self) -> Finished {
         self.lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-R").timeout(PATIENCE).run()
+    }
+
+    /// Puts this configuration on all nodes.
+    pub fn change_all(&mut self, config: Config) {
+        self.config = config;
+        self.restore_files();
+    }
+
+    /// Applies the files in the way that the advice names, and in no other.
+    pub fn apply_as_advised(&mut self) {
+        match ["corosync-cfgtool -R", " and reload", "restart"].map(|words| self.advice.contains(words)) {
+            [false, false, false] => panic!("the advice does not say how to apply the change: {}", self.advice),
+            [false, false, true] => {
+                self.group = None;
+                for node in self.lab.nodes() {
+                    node.stop();
+                    node.restart();
+                }
+            }
+            _ => _ = self.reload().expect_success(),
+        }
     }
 
     /// Adds a firewall rule on node 3 to the hook `input` or `output`.

@@ -22,6 +22,8 @@ struct Results {
     failed: Vec<(u32, String, String)>,
     /// Node id, title, and why its result is unknown.
     unknown: Vec<(u32, String, &'static str)>,
+    /// Title, and the keys that it has not applied.
+    partial: Vec<(String, String)>,
     /// Whether a member that could answer has not.
     incomplete: bool,
 }
@@ -36,6 +38,7 @@ impl Results {
             let why = match daemon.and_then(|daemon| daemon.reload.as_ref()).filter(|reload| reload.request >= request)
             {
                 Some(reload) => {
+                    results.partial.extend(reload.not_applied.clone().map(|keys| (title.clone(), keys)));
                     results.failed.extend(reload.error.clone().map(|error| (*node, title, error)));
                     continue;
                 }
@@ -83,7 +86,7 @@ pub fn run(json: bool) -> Result<u8, Failure> {
     if results.is_none() && local.is_none() {
         complain("Cannot ask for the results of the other members; see evensong status");
     }
-    let Results { failed, unknown, incomplete } = results.unwrap_or_default();
+    let Results { failed, unknown, partial, incomplete } = results.unwrap_or_default();
     let error =
         local.or((!failed.is_empty()).then_some(Status::InvalidParam)).or(incomplete.then_some(Status::Timeout));
     if json {
@@ -103,6 +106,9 @@ pub fn run(json: bool) -> Result<u8, Failure> {
     for (_, title, error) in &failed {
         complain(&printable(format!("{title} keeps its previous configuration: {error}")));
     }
+    for (title, keys) in &partial {
+        complain(&printable(format!("{title} keeps its previous {keys} until its daemon restarts")));
+    }
     if local.is_some() && failed.is_empty() {
         complain("The active configuration is unchanged; see the daemon's log for the cause");
     }
@@ -121,7 +127,8 @@ mod tests {
     #[test]
     fn only_a_member_that_can_answer_is_awaited() {
         let record = |implementation: &str, reports, since, reload: Option<([u64; 2], Option<&str>)>| {
-            let reload = reload.map(|(request, error)| Reload { request, error: error.map(str::to_owned) });
+            let reload =
+                reload.map(|(request, error)| Reload { request, error: error.map(str::to_owned), not_applied: None });
             let daemon = Some(Daemon { implementation: implementation.to_owned(), version: None, reports, reload });
             NodeRecord { listed: true, member_since: since, daemon, ..NodeRecord::default() }
         };
@@ -137,7 +144,7 @@ mod tests {
                 (0, 0, false),
             ),
         ] {
-            let Results { failed, unknown, incomplete } = Results::of([8, 2], &[3], &[(3, record.clone())].into());
+            let Results { failed, unknown, incomplete, .. } = Results::of([8, 2], &[3], &[(3, record.clone())].into());
             assert_eq!((failed.len(), unknown.len(), incomplete), expected, "{record:?}");
         }
     }

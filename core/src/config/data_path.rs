@@ -25,7 +25,7 @@ impl DataPath {
         match self {
             DataPath::Unicast => "Repair the path MTU, or lower totem.netmtu on all nodes and restart them",
             DataPath::Multicast => {
-                "First check that multicast works, then repair the path MTU or lower totem.netmtu on all nodes"
+                "First check that multicast works, then repair the path MTU or lower totem.netmtu on all nodes and restart them"
             }
             DataPath::Probed => "Check the links for packet loss, and the MTU of each interface and switch on the path",
             DataPath::FixedMtu => {

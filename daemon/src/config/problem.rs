@@ -62,7 +62,7 @@ impl From<Severity> for Level {
     }
 }
 
-/// A warning that `evensong status` repeats, because it is about the host and can arise without any change to the file.
+/// A warning that the daemon also passes on to `evensong status` or `corosync-cfgtool -R`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Concern {
     /// Other users can read or replace the key.
@@ -71,6 +71,8 @@ pub enum Concern {
     Fips,
     /// The host has the name of one node and the address of another.
     WrongName,
+    /// A reload has not applied this key.
+    NotApplied,
 }
 
 /// One problem.
@@ -86,7 +88,7 @@ pub struct Problem {
     pub text: String,
     /// What may help; may be empty.
     pub hint: String,
-    /// Set if `evensong status` shows it too.
+    /// Set if a command shows it too.
     pub concern: Option<Concern>,
 }
 
@@ -251,7 +253,7 @@ impl Problems {
 }
 
 impl Problem {
-    /// Makes `evensong status` show it.
+    /// Marks it for the commands.
     pub fn concern(&mut self, concern: Concern) -> &mut Problem {
         self.concern = Some(concern);
         self

@@ -15,7 +15,7 @@ use super::interface::{self, Interface};
 use super::map::{value, Keys};
 use super::nodes::{Node, LINKS_MAX};
 use super::parse::{Entry, Section};
-use super::problem::{Problems, Severity};
+use super::problem::{Concern, Problems, Severity};
 use super::{network, totem};
 use crate::net::{derived_group, TransportKind};
 
@@ -121,6 +121,7 @@ fn keep_ports(root: &mut Section, before: &Keys, problems: &mut Problems) {
         let text = format!("cannot be changed on an existing link; it remains {port}");
         problems
             .warning(&at, &format!("totem.interface.{link}.mcastport"), text)
+            .concern(Concern::NotApplied)
             .hint("remove the link and reload, then add it with the new port and reload again");
         let entry = |key: &str, value: u16| Entry { key: key.to_owned(), value: value.to_string(), at: at.clone() };
         let mut section = Section::new("totem.interface", &at);
@@ -156,7 +157,9 @@ fn keep(root: &mut Section, section: &str, new: Option<Entry>, path: &str, befor
     let at = new.map_or_else(|| root.at.clone(), |entry| entry.at);
     let text = old.map(text);
     let stays = text.as_ref().map_or_else(|| "unset".to_owned(), |text| format!("\"{text}\""));
-    problems.warning(&at, path, format!("cannot be changed without a restart; it remains {stays}"));
+    problems
+        .warning(&at, path, format!("cannot be changed without a restart; it remains {stays}"))
+        .concern(Concern::NotApplied);
     let key = path.rsplit('.').next().unwrap_or_default();
     root.put(section, key, text.map(|value| Entry { key: key.to_owned(), value, at }));
 }

@@ -169,7 +169,11 @@ fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
     };
     let changed = active.essentials.iter().filter(|(name, value)| next.essentials.get(*name) != Some(value));
     let changed: Vec<&str> = changed.map(|(name, _)| name.as_str()).collect();
-    let file = (!changed.is_empty()).then(|| Finding::new(Kind::FileChanged, changed.join(", ")));
+    let file = (!changed.is_empty()).then(|| {
+        let reloaded = config::reload(active.source.clone(), &active.keys).config;
+        let needs_restart = reloaded.is_none_or(|reloaded| Setup::new(&reloaded).essentials != next.essentials);
+        Finding { figure: needs_restart.into(), ..Finding::new(Kind::FileChanged, changed.join(", ")) }
+    });
     let key = (next.crypto != active.crypto).then(|| Finding::new(Kind::KeyChanged, ""));
     let concerns = notes.iter().filter_map(concern).filter(|finding| finding.kind != Kind::WrongName);
     file.into_iter().chain(key).chain(concerns).collect()
@@ -180,6 +184,7 @@ fn concern(note: &Problem) -> Option<Finding> {
         Concern::ExposedKey => Kind::ExposedKey,
         Concern::Fips => Kind::Fips,
         Concern::WrongName => Kind::WrongName,
+        Concern::NotApplied => return None,
     };
     Some(Finding::new(kind, &note.text))
 }

@@ -244,7 +244,7 @@ impl Health {
 
     /// The daemon has applied a configuration, or has failed to.
     pub fn on_reloaded(&mut self, result: Result<Setup, String>, now: Instant) {
-        let requester = self.reloads.end(result.as_ref().err().cloned());
+        let requester = self.reloads.end(result.as_ref().map(|setup| &setup.not_applied[..]));
         let by = requester.map_or("by a signal".to_owned(), |node| format!("from {}", self.setup.layout.title(node)));
         self.history.add(match result {
             Ok(setup) => {

@@ -24,9 +24,10 @@ impl Reloads {
         self.reading = (self.requested, self.requester.take().or(self.reading.1));
     }
 
-    /// Returns the node that asked for the reading, if one did.
-    pub fn end(&mut self, error: Option<String>) -> Option<u32> {
-        self.last = Some(Reload { request: self.reading.0, error });
+    /// Takes the keys that were not applied, or the error. Returns the node that asked for the reading, if one did.
+    pub fn end(&mut self, result: Result<&[String], &String>) -> Option<u32> {
+        let not_applied = result.ok().filter(|keys| !keys.is_empty()).map(|keys| keys.join(", "));
+        self.last = Some(Reload { request: self.reading.0, error: result.err().cloned(), not_applied });
         self.reading.1.take()
     }
 }

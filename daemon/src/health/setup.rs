@@ -8,7 +8,7 @@ use evensong_core::config::NodeConfig;
 use evensong_proto::Value;
 
 use super::diagnosis::{Layout, Listed};
-use crate::config::{self, DaemonConfig, Source};
+use crate::config::{self, Concern, DaemonConfig, Keys, Source};
 use crate::net::knet::crypto::CryptoConfig;
 use crate::net::TransportKind;
 
@@ -39,6 +39,9 @@ pub struct Setup {
     pub(super) frame_size: u32,
     /// The settings with which a restarted node would not fit in, if they differed from the active ones.
     pub(super) essentials: BTreeMap<String, String>,
+    /// Its keys, and those that a reload has left as they were.
+    pub(super) keys: Keys,
+    pub(super) not_applied: Vec<String>,
 }
 
 impl Setup {
@@ -73,6 +76,7 @@ impl Setup {
             ]
             .map(|(name, value)| (name.to_owned(), value)),
         );
+        let not_applied = config.notes.iter().filter(|note| note.concern == Some(Concern::NotApplied));
         Setup {
             source: config.source.clone(),
             node: config.node.node.0,
@@ -90,6 +94,8 @@ impl Setup {
                 .unwrap_or_default(),
             frame_size: config.node.frame_size,
             essentials,
+            keys: config.keys.clone(),
+            not_applied: not_applied.map(|note| note.key.clone()).collect(),
         }
     }
 }

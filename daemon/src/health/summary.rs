@@ -140,6 +140,9 @@ pub struct Reload {
     pub request: (u64, u64),
     /// Why it failed.
     pub error: Option<String>,
+    /// The changed keys that it has not applied, separated by commas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_applied: Option<String>,
 }
 
 /// A member's summary. It says nothing about the key: members share one, and each compares it with its own file.
@@ -167,7 +170,7 @@ impl Summary {
         self.settings =
             self.settings.into_iter().filter(|(name, _)| name.len() <= TEXT_MAX).take(SETTINGS_MAX).collect();
         let details = self.findings.iter_mut().map(|finding| &mut finding.detail);
-        let error = self.reload.iter_mut().filter_map(|reload| reload.error.as_mut());
+        let error = self.reload.iter_mut().flat_map(|reload| reload.error.iter_mut().chain(&mut reload.not_applied));
         for text in details.chain(error).chain(self.settings.values_mut()).chain([&mut self.version]) {
             text.truncate(text.char_indices().nth(TEXT_MAX).map_or(text.len(), |(at, _)| at));
         }

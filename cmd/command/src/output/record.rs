@@ -51,6 +51,9 @@ pub struct Reload {
     pub request: [u64; 2],
     /// Why it failed; null if it succeeded.
     pub error: Option<String>,
+    /// The changed keys that a reload cannot apply, separated by commas; null if there are none.
+    #[serde(default)]
+    pub not_applied: Option<String>,
 }
 
 /// Something that went wrong earlier.

@@ -208,6 +208,8 @@ pub fn two_sided(cluster: &Cluster<'_>, link: u8, reports: &Reports<'_>) -> Prob
 
 fn path_mtu(layout: &Layout, reports: &Reports<'_>) -> Problem {
     let ((nodes, place), Finding { detail, figure, .. }) = (locate(layout, &reports.pairs, 0), reports.first);
-    let advice = format!("Firewalls may drop the IP fragments: set totem {{ netmtu: {figure} }} on all nodes");
+    let advice = format!(
+        "Firewalls may drop the IP fragments: set totem {{ netmtu: {figure} }} on all nodes, and restart the daemons"
+    );
     Problem::new(Kind::PathMtu, &nodes, format!("Path MTU {place} is {detail}"), advice)
 }

@@ -77,6 +77,10 @@ fn describe(
             format!("The key, cipher or hash on disk on {names} is not the one in use, so a restart would isolate the node"),
             "Restore it from another member, or put the new one on all nodes and run corosync-cfgtool -R",
         ),
+        Kind::FileChanged if *figure != 0 => (
+            format!("The file on {names} differs from the active configuration in {detail}, which a reload cannot apply"),
+            "Restore it, or put the same file on all nodes and restart the daemons; evensong report there shows the changes",
+        ),
         Kind::FileChanged => (
             format!("The file on {names} differs from the active configuration in {detail}"),
             "Restore it, or put the same file on all nodes and run corosync-cfgtool -R; evensong report there shows the changes",
