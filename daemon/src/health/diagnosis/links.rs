@@ -180,7 +180,9 @@ pub fn locate(layout: &Layout, pairs: &[(u32, u32)], members: usize) -> (Vec<u32
 pub fn two_sided(cluster: &Cluster<'_>, link: u8, reports: &Reports<'_>) -> Problem {
     let (layout, kind, worst) = (cluster.layout, reports.first.kind, reports.worst);
     let (nodes, place) = locate(layout, &reports.pairs, cluster.members.len());
-    let route = format!("the route to {}", layout.host(nodes.last().copied().unwrap_or_default(), Some(link)));
+    // Every member shows the same text, so it names both ends: one address alone would be the reader's own on that node.
+    let (one, other) = reports.pairs.iter().copied().map(unordered).min().unwrap_or_default();
+    let route = format!("the route between {} and {}", layout.host(one, Some(link)), layout.host(other, Some(link)));
     let cabling = format!("Check cables, bonds and switch ports on {route}: ip -s link");
     let (state, advice) = match kind {
         Kind::OneWay => return one_way(layout, Some(link), reports),

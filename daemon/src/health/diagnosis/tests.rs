@@ -59,7 +59,14 @@ fn a_link_fault_is_located_at_a_node_a_pair_or_the_switch() {
         &[3],
         "Link 1 to n3 is down; traffic uses another",
     );
-    expect(3, 3, &[down(1, &[2, 3])], LinkDown, &[1], "10.0.1.1, and that firewalls admit UDP port 5406");
+    expect(
+        3,
+        3,
+        &[down(1, &[2, 3])],
+        LinkDown,
+        &[1],
+        "between 10.0.1.1 and 10.0.1.2, and that firewalls admit UDP port 5406",
+    );
     expect(3, 3, &[down(1, &[3]), down(3, &[1])], LinkDown, &[1, 3], "between n1 and n3 is down");
     expect(3, 3, &[down(1, &[2, 3]), down(2, &[3])], LinkDown, &[1, 2, 3], "between all members");
 }
