@@ -1,56 +1,107 @@
 //! Writes problems to the log and the history once they last, and again when they end.
+//!
+//! The diagnosis of one incident changes while it lasts: a stalled ring waits for other nodes, and an absent node is first
+//! frozen and then silent. An incident ends only once, so it is identified by what does not change.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::diagnosis::Problem;
 use super::summary::Kind;
-use crate::history::{event, History, Record};
+use crate::history::{event, Record};
 use crate::log::{self, Subsystem};
 
 /// Shorter problems are part of ordinary starts, reloads and membership changes.
 const GRACE: Duration = Duration::from_secs(3);
 /// A stop of delivery may end in a fence, so it is recorded sooner.
 const DELIVERY_GRACE: Duration = Duration::from_millis(500);
+/// The kinds that describe the whole ring, whichever nodes they name.
+const OF_THE_RING: [Kind; 2] = [Kind::Delivery, Kind::Unstable];
 
 #[derive(Debug)]
 struct Alarm {
-    since: Instant,
+    noticed: Instant,
+    began: Instant,
     /// The problem as it was reported.
     reported: Option<Problem>,
 }
 
+/// The state of the ring, beside its problems.
+#[derive(Clone, Copy, Debug)]
+pub struct Circumstances<'a> {
+    /// The nodes that are expected and are no members.
+    pub absent: &'a [u32],
+    /// When the ring last delivered.
+    pub progress: Instant,
+    pub now: Instant,
+}
+
 /// The current problems.
 #[derive(Debug, Default)]
-pub struct Alarms(BTreeMap<(Kind, Option<u8>, Vec<u32>), Alarm>);
+pub struct Alarms {
+    current: BTreeMap<(Kind, Option<u8>, Vec<u32>), Alarm>,
+    /// Since when each node is absent, and the cause that was reported last.
+    absences: BTreeMap<u32, (Instant, Option<Problem>)>,
+}
 
 impl Alarms {
-    pub fn update(&mut self, problems: &[Problem], history: &mut History, now: Instant) {
-        let (mut before, mut raised) = (std::mem::take(&mut self.0), Vec::new());
+    /// Logs what has begun or ended, and returns the records of that.
+    pub fn update(
+        &mut self,
+        problems: &[Problem],
+        Circumstances { absent, progress, now }: Circumstances<'_>,
+    ) -> Vec<Record> {
+        let (mut before, mut raised) = (std::mem::take(&mut self.current), Vec::new());
         for problem in problems {
-            let key = (problem.kind, problem.link, problem.nodes.clone());
-            let earlier = before.remove(&key);
-            let alarm = self.0.entry(key).or_insert(earlier.unwrap_or(Alarm { since: now, reported: None }));
-            let grace = if problem.kind == Kind::Delivery { DELIVERY_GRACE } else { GRACE };
-            if alarm.reported.is_none() && now - alarm.since >= grace {
+            let nodes = if OF_THE_RING.contains(&problem.kind) { Vec::new() } else { problem.nodes.clone() };
+            let (began, grace) = if problem.kind == Kind::Delivery { (progress, DELIVERY_GRACE) } else { (now, GRACE) };
+            let key = (problem.kind, problem.link, nodes);
+            let earlier = before.remove(&key).unwrap_or(Alarm { noticed: now, began, reported: None });
+            let alarm = self.current.entry(key).or_insert(earlier);
+            if alarm.reported.is_none() && now - alarm.noticed >= grace {
                 alarm.reported = Some(problem.clone());
                 raised.push(problem);
             }
         }
-        for Alarm { since, reported } in before.into_values() {
-            let Some(problem) = reported else { continue };
-            if is_logged_here(&problem) {
-                log::notice!(Subsystem::Main, "Ended after {} s: {}", (now - since).as_secs(), problem.what);
-            }
-            history.add(record(event::RESOLVED, &problem).lasting(now - since));
-        }
-        for problem in raised {
-            if is_logged_here(problem) {
-                log::warning!(Subsystem::Main, "{}. {}", problem.what, problem.advice);
-            }
-            history.add(record(event::PROBLEM, problem));
-        }
+        let ended = before.into_values().filter_map(|alarm| Some((alarm.began, alarm.reported?)));
+        let mut ended = Vec::from_iter(ended.filter(|(_, problem)| problem.absent.is_empty()));
+        ended.extend(self.follow_absences(absent, &raised, now));
+        let resolved = ended.iter().map(|(began, problem)| resolve(problem, now - *began));
+        resolved.chain(raised.into_iter().map(raise)).collect()
     }
+
+    /// Returns the beginning and the last cause of the absences that have ended.
+    fn follow_absences(&mut self, absent: &[u32], raised: &[&Problem], now: Instant) -> Vec<(Instant, Problem)> {
+        let mut before = std::mem::take(&mut self.absences);
+        for node in absent {
+            let (since, cause) = before.remove(node).unwrap_or((now, None));
+            let new = raised.iter().find(|problem| problem.absent.contains(node));
+            self.absences.insert(*node, (since, new.map(|problem| (*problem).clone()).or(cause)));
+        }
+        let mut ended: Vec<(Instant, Problem)> = Vec::new();
+        for (since, cause) in before.into_values().filter_map(|(since, cause)| Some((since, cause?))) {
+            // A cause that several nodes share ends with the last of them.
+            let lasts = self.absences.values().any(|(_, other)| other.as_ref() == Some(&cause));
+            if !lasts && !ended.iter().any(|(_, other)| *other == cause) {
+                ended.push((since, cause));
+            }
+        }
+        ended
+    }
+}
+
+fn raise(problem: &Problem) -> Record {
+    if is_logged_here(problem) {
+        log::warning!(Subsystem::Main, "{}. {}", problem.what, problem.advice);
+    }
+    record(event::PROBLEM, problem)
+}
+
+fn resolve(problem: &Problem, duration: Duration) -> Record {
+    if is_logged_here(problem) {
+        log::notice!(Subsystem::Main, "Ended after {} s: {}", duration.as_secs(), problem.what);
+    }
+    record(event::RESOLVED, problem).lasting(duration)
 }
 
 /// The core logs the other kinds itself, with reminders.
@@ -60,4 +111,42 @@ fn is_logged_here(problem: &Problem) -> bool {
 
 fn record(event: &str, Problem { kind, nodes, link, what, .. }: &Problem) -> Record {
     Record { cause: Some(kind.name()), charged: nodes.clone(), link: *link, ..Record::new(event, what) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reviews once per second for 40 s. `state` gives the problem and the absent nodes of each second.
+    fn play(state: impl Fn(u64) -> (Option<(Kind, &'static [u32])>, &'static [u32])) -> Vec<String> {
+        let (mut alarms, start, mut told) = (Alarms::default(), Instant::now(), Vec::new());
+        for second in 0..40 {
+            let (problem, absent) = state(second);
+            let problem =
+                problem.map(|(kind, nodes)| Problem { absent: absent.to_vec(), ..Problem::new(kind, nodes, "", "") });
+            let circumstances = Circumstances { absent, progress: start, now: start + Duration::from_secs(second) };
+            for Record { event, cause, duration_ms, .. } in alarms.update(problem.as_slice(), circumstances) {
+                told.push(format!("{second} {event} {} {}", cause.unwrap_or_default(), duration_ms.unwrap_or(0)));
+            }
+        }
+        told
+    }
+
+    #[test]
+    fn case_vm_7_a_stall_has_one_begin_and_one_end_with_its_whole_duration() {
+        let waits_for: [&[u32]; 3] = [&[], &[3], &[2, 3]];
+        let told = play(|at| ((2..17).contains(&at).then(|| (Kind::Delivery, waits_for[at as usize / 6])), &[]));
+        assert_eq!(told, ["3 problem delivery 0", "17 resolved delivery 17000"]);
+    }
+
+    #[test]
+    fn case_vm_7_an_absence_ends_when_the_node_is_back() {
+        let told = play(|at| match at {
+            0..10 => (Some((Kind::Frozen, &[3])), &[3]),
+            10..20 => (Some((Kind::Silent, &[3])), &[3]),
+            20..22 => (Some((Kind::Apart, &[3])), &[3]),
+            _ => (None, &[]),
+        });
+        assert_eq!(told, ["3 problem frozen 0", "13 problem silent 0", "22 resolved silent 22000"]);
+    }
 }

@@ -19,7 +19,7 @@ mod reloads;
 mod setup;
 mod summary;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -32,7 +32,7 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 use serde_json::json;
 
-use self::alarms::Alarms;
+use self::alarms::{Alarms, Circumstances};
 use self::diagnosis::{diagnose, Cluster, Member, Problem};
 use self::inspector::Inspector;
 pub use self::inspector::IPV6_EXTRA;
@@ -290,9 +290,19 @@ impl Health {
         let settings = setup::shared_settings(node.config(), &self.setup.layout, |key| node.map().get(key));
         let (ring, version) = (self.peers.ring.seq, std::mem::take(&mut self.summary.version));
         self.summary = Summary { ring, version, settings, reload: self.reloads.last.clone(), findings }.bounded();
+        let progress = now.checked_sub(duration(report.since_progress)).unwrap_or(now);
         self.problems = diagnose(&self.cluster(node, report));
-        self.alarms.update(&self.problems, &mut self.history, now);
+        self.record_changes(progress, now);
         self.publish(now);
+    }
+
+    fn record_changes(&mut self, progress: Instant, now: Instant) {
+        // Without a nodelist, only the problems say who is expected.
+        let expected = self.setup.layout.nodes.keys().chain(self.problems.iter().flat_map(|it| &it.absent));
+        let absent = Vec::from_iter(BTreeSet::from_iter(expected.copied().filter(|it| !self.peers.is_member(*it))));
+        for record in self.alarms.update(&self.problems, Circumstances { absent: &absent, progress, now }) {
+            self.history.add(record);
+        }
     }
 
     /// With classic membership, a node with an older `config_version` joins, announces it and exits.

@@ -109,8 +109,11 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let kind = |kind: Kind| if kind == Kind::Silent && is_cut_off { Kind::NoContact } else { kind };
     let forget = if cluster.layout.discovery { ". If it is gone for good, run corosync-cfgtool -R" } else { "" };
     let beyond = groups.iter().filter(|((cause, _), _)| may_be_cut_off(*cause)).map(|(_, it)| it.nodes.len()).sum();
-    let problems = groups.iter().map(|((cause, _), group)| describe(cluster, kind(*cause), group, beyond));
-    problems.map(|problem| Problem { advice: problem.advice.clone() + forget, ..problem }).collect()
+    let problem = |((cause, _), group): (&(Kind, &str), &Group<'_>)| {
+        let problem = describe(cluster, kind(*cause), group, beyond);
+        Problem { advice: problem.advice.clone() + forget, absent: group.nodes.clone(), ..problem }
+    };
+    groups.iter().map(problem).collect()
 }
 
 /// Whether a fault in the network can explain this cause of an absence. Behind such a fault, a node may hear some of

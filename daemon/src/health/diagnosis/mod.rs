@@ -75,6 +75,9 @@ pub struct Problem {
     pub what: String,
     /// The remedy.
     pub advice: String,
+    /// The nodes whose absence it explains.
+    #[serde(skip)]
+    pub absent: Vec<u32>,
 }
 
 impl Problem {
@@ -87,6 +90,7 @@ impl Problem {
             link: None,
             what: what.into(),
             advice: advice.into(),
+            absent: Vec::new(),
         }
     }
 
