@@ -531,17 +531,19 @@ impl<S: Surroundings> EventLoop<S> {
     /// Waits for descriptors, at most `wait` (`None`: for ever), and handles what they tell.
     fn look(&mut self, wait: Option<Duration>) -> io::Result<()> {
         let mut events = [EpollEvent::empty(); EVENTS_MAX];
-        let sleeps = wait != Some(Duration::ZERO);
-        if sleeps {
-            self.outputs.iterations.stop(Instant::now());
+        let asleep = (wait != Some(Duration::ZERO)).then(Instant::now);
+        if let Some(since) = asleep {
+            self.outputs.iterations.stop(since);
         }
         let count = match epoll_wait(&self.epoll, &mut events, wait) {
             Ok(count) => count,
             Err(nix::errno::Errno::EINTR) => 0,
             Err(error) => return Err(error.into()),
         };
-        if sleeps {
-            self.outputs.iterations.start(Instant::now());
+        if let Some(since) = asleep {
+            let now = Instant::now();
+            self.outputs.iterations.start(now);
+            self.outputs.health.on_wakeup((now - since).saturating_sub(wait.unwrap_or(Duration::MAX)), now);
         }
         if let Some(network) = &mut self.network {
             let only_clients =

@@ -458,6 +458,15 @@ pub static FAULTS: &[Fault] = &[
         shown: ("paused", &[3]), words: "on node3 was not scheduled", ..RESTART
     },
     Fault {
+        name: "VM-8 starved of CPU", config: one_link,
+        inject: |scene| {
+            let starve = "p=$(pidof evensongd); while kill -STOP $p; do sleep 0.4; kill -CONT $p; sleep 0.02; done";
+            scene.running.push(scene.lab.node(3).program("sh").args(["-c", starve]).timeout(Duration::from_secs(300)).spawn());
+        },
+        repair: |scene| { scene.running.clear(); scene.lab.node(3).resume() },
+        shown: ("overloaded", &[3]), words: "node3 is overloaded", ..RESTART
+    },
+    Fault {
         name: "sentinel killed", inject: |scene| scene.shell("kill -KILL $(pidof evensong-sentinel)"),
         shown: ("no_sentinel", &[3]), words: "The sentinel is not running on node3", ..RESTART
     },

@@ -16,7 +16,7 @@ const GRACE: Duration = Duration::from_secs(3);
 /// A stop of delivery may end in a fence, so it is recorded sooner.
 const DELIVERY_GRACE: Duration = Duration::from_millis(500);
 /// The kinds that describe the whole ring, whichever nodes they name.
-const OF_THE_RING: [Kind; 2] = [Kind::Delivery, Kind::Unstable];
+const OF_THE_RING: [Kind; 3] = [Kind::Delivery, Kind::Unstable, Kind::Overloaded];
 
 #[derive(Debug)]
 struct Alarm {

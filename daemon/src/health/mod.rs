@@ -3,7 +3,7 @@
 //! | part | job |
 //! |---|---|
 //! | `peers`, `peer`, `link` | the record of the other nodes |
-//! | `local`, `reloads`, `inspector` | evidence about this node, and about its next start |
+//! | `local`, `overload`, `reloads`, `inspector` | evidence about this node, and about its next start |
 //! | `summary` | the findings that follow, which the ring carries to all members |
 //! | `diagnosis` | the problems that follow from all summaries; the same on each member |
 //! | `alarms` | those problems in the log and the history |
@@ -13,6 +13,7 @@ pub mod diagnosis;
 mod inspector;
 mod link;
 mod local;
+mod overload;
 mod peer;
 mod peers;
 mod reloads;
@@ -37,6 +38,7 @@ use self::diagnosis::{diagnose, Cluster, Member, Problem};
 use self::inspector::Inspector;
 pub use self::inspector::IPV6_EXTRA;
 use self::local::{ClientWatch, LossWatch};
+use self::overload::OverloadWatch;
 pub use self::peer::Sign;
 use self::peer::Viewpoint;
 use self::peers::Peers;
@@ -77,6 +79,7 @@ pub struct Health {
     peers: Peers,
     clients: ClientWatch,
     loss: LossWatch,
+    overload: OverloadWatch,
     reloads: Reloads,
     inspector: Inspector,
     alarms: Alarms,
@@ -110,6 +113,7 @@ impl Health {
             peers: Peers::new(setup.node),
             clients: ClientWatch::default(),
             loss: LossWatch::default(),
+            overload: OverloadWatch::default(),
             reloads: Reloads::default(),
             inspector: Inspector::start(Arc::clone(&setup)),
             alarms: Alarms::default(),
@@ -232,6 +236,12 @@ impl Health {
         self.history.add(Record { cause: Some(Kind::Paused.name()), charged: vec![self.setup.node], ..record });
     }
 
+    /// The event loop has woken up this long after its deadline.
+    #[inline]
+    pub fn on_wakeup(&mut self, delay: Duration, now: Instant) {
+        self.overload.on_wakeup(delay, now);
+    }
+
     /// An operator has cleared the statistics of pauses.
     pub fn forget_pause(&mut self) {
         self.pause = None;
@@ -287,6 +297,7 @@ impl Health {
         self.recognize_outdated(node, now);
         findings.extend(self.own_findings(node, &report, server, now));
         findings.extend(net.map(|net| self.network_findings(node, net, &report, now)).unwrap_or_default());
+        findings.extend(self.overload.finding(&findings, now));
         let settings = setup::shared_settings(node.config(), &self.setup.layout, |key| node.map().get(key));
         let (ring, version) = (self.peers.ring.seq, std::mem::take(&mut self.summary.version));
         self.summary = Summary { ring, version, settings, reload: self.reloads.last.clone(), findings }.bounded();

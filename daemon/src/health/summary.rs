@@ -70,6 +70,7 @@ pub enum Kind {
     DeviceNotVoting,
     // Daemons and clients.
     Paused,
+    Overloaded,
     NoSentinel,
     BlockedGroup,
     ClientBlocked,

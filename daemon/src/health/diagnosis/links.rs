@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Cluster, Layout, Problem};
+use crate::health::overload::SYMPTOMS;
 use crate::health::summary::{Finding, Kind};
 use crate::net::TransportKind;
 
@@ -56,12 +57,15 @@ fn unordered((one, other): (u32, u32)) -> (u32, u32) {
 /// One problem for each link and kind of fault. A pair appears only under the most specific kind.
 pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let broken: BTreeSet<_> = cluster.broken_links().into_iter().collect();
+    let overloaded: BTreeSet<u32> = cluster.reporters_of(Kind::Overloaded).collect();
     let mut all: BTreeMap<(u8, Kind), Reports<'_>> = BTreeMap::new();
     for (node, finding) in cluster.findings() {
         let Some(link) = finding.link.or((finding.kind == Kind::PathMtu).then_some(0)) else { continue };
-        for peer in
-            finding.peers.iter().filter(|peer| cluster.is_member(**peer) && !broken.contains(&(**peer, Some(link))))
-        {
+        let is_symptom =
+            |peer: &u32| SYMPTOMS.contains(&finding.kind) && (overloaded.contains(&node) || overloaded.contains(peer));
+        let counts =
+            |peer: &&u32| cluster.is_member(**peer) && !broken.contains(&(**peer, Some(link))) && !is_symptom(peer);
+        for peer in finding.peers.iter().filter(counts) {
             all.entry((link, finding.kind)).or_insert_with(|| Reports::new(finding)).add(node, *peer, finding);
         }
     }

@@ -109,6 +109,10 @@ fn describe(
             format!("The daemon on {names} was not scheduled for {figure} ms within the last 10 minutes"),
             "The host is overloaded, swapping or was paused. To clear this, run there: corosync-cmapctl -C schedmiss",
         ),
+        Kind::Overloaded => (
+            format!("{} overloaded: the daemon keeps running up to {figure} ms late, which delays messages and can make links look slow or lossy", layout.subject(nodes, "is", "are")),
+            "Check the CPU load and swapping there, and on the hypervisor of a virtual machine",
+        ),
         Kind::NoSentinel => (
             format!("The sentinel is not running on {names}: a crash there is noticed only after the failure timeout"),
             "The log there says why. Restart that daemon to replace it",

@@ -72,6 +72,14 @@ fn a_link_fault_is_located_at_a_node_a_pair_or_the_switch() {
 }
 
 #[test]
+fn case_vm_8_overload_explains_the_slow_links_of_its_node_and_no_others() {
+    let (slow, busy) = ((1, Slow, Some(0), &[2, 3][..]), [1, 3].map(|node| (node, Overloaded, None, &[][..])));
+    expect(3, 3, &[slow, (3, Lossy, Some(0), &[2]), busy[0], busy[1]], Overloaded, &[1, 3], "n1, n3 are overloaded");
+    let problems = judge(&layout(3), &summaries(3, &[slow, busy[1]]));
+    assert!(problems.iter().map(|it| (it.kind, &it.nodes[..])).eq([(Slow, &[1, 2][..]), (Overloaded, &[3])]));
+}
+
+#[test]
 fn the_most_specific_end_of_a_link_explains_it() {
     let (down, one_way) = ((3, LinkDown, Some(1), &[1, 2][..]), [1, 2].map(|node| (node, OneWay, Some(1), &[3][..])));
     expect(3, 3, &[one_way[0], one_way[1], down], OneWay, &[3], "the firewall on n3 admits UDP port 5406");
