@@ -108,8 +108,8 @@ pub trait Surroundings {
     fn log(&mut self, level: LogLevel, subsystem: &'static str, text: &str);
     /// Clients can connect now.
     fn ready(&mut self) -> io::Result<()>;
-    /// Starts the sentinel process.
-    fn start_sentinel(&mut self) -> io::Result<Sentinel>;
+    /// Starts the sentinel process of this node.
+    fn start_sentinel(&mut self, node: u32) -> io::Result<Sentinel>;
     /// Starts to store a ring sequence number.
     fn store_ring_seq(&mut self, seq: u64);
     /// Whether frames must still wait for that.

@@ -215,8 +215,8 @@ impl Surroundings for Process {
         self.background.take().map_or(Ok(()), |background| background.ready().map_err(std::io::Error::other))
     }
 
-    fn start_sentinel(&mut self) -> std::io::Result<Sentinel> {
-        Sentinel::start(self.lock_memory)
+    fn start_sentinel(&mut self, node: u32) -> std::io::Result<Sentinel> {
+        Sentinel::start(self.lock_memory, &self.work_dir, node)
     }
 
     fn store_ring_seq(&mut self, seq: u64) {

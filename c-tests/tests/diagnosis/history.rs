@@ -136,3 +136,20 @@ fn a_failed_start_is_no_crash_and_a_relative_directory_has_all_events() {
     assert!(events.iter().map(|event| &event["event"]).eq(["start", "stop", "start", "stop"]), "{events:#?}");
     assert!(events[1]["text"].as_str().is_some_and(|text| text.contains("listen for clients")), "{events:#?}");
 }
+
+#[test]
+fn case_vm_2_the_sentinel_records_a_crash_and_no_orderly_stop() {
+    let Some(scene) = Scene::form(knet()) else { return };
+    let crashes = |node| scene.history(node).iter().filter(|event| event["event"] == "crash").count();
+    scene.lab.node(1).stop();
+    // The second one is alone by then, so its sentinel has nobody to tell.
+    for node in [3, 2] {
+        scene.lab.wait_for_ring(&Vec::from_iter(2..=node));
+        scene.lab.node(node).signal(Signal::SIGKILL);
+        await_event(&scene, node, &json!({ "event": "crash", "text": "The daemon crashed or was killed" }));
+        scene.lab.node(node).kill();
+    }
+    scene.lab.node(3).restart();
+    scene.lab.node(3).stop();
+    assert_eq!([1, 2, 3].map(crashes), [0, 1, 1]);
+}

@@ -15,7 +15,7 @@ impl<S: Surroundings> EventLoop<S> {
         if self.sentinel.is_some() || self.network.is_none() {
             return;
         }
-        let started = self.around.start_sentinel().and_then(|sentinel| {
+        let started = self.around.start_sentinel(self.node.id().0).and_then(|sentinel| {
             self.epoll.add(&sentinel, EpollEvent::new(EpollFlags::EPOLLONESHOT, TOKEN_SENTINEL))?;
             Ok(sentinel)
         });

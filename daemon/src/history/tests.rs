@@ -113,3 +113,15 @@ fn files_merge_by_time_and_show_how_a_run_ended() {
     assert_eq!(shown.join(", "), expected);
     assert!(records[5].text.contains("host was reset") && records[8].text.contains("daemon crashed"));
 }
+
+#[test]
+fn a_crash_that_the_sentinel_recorded_is_shown_once_and_a_later_reset_too() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let start = |time, boot: &str| Record { boot: Some(boot.to_owned()), ..record(1, time, event::START, "") };
+    let crash = |time| record(1, time, event::CRASH, "recorded");
+    let records = [start(10, "a"), crash(20), start(30, "a"), crash(40), start(100, "b")];
+    fs::write(dir.path().join("history_1"), lines(&records)).expect("writable");
+    let crashes = read(dir.path()).records.into_iter().filter(|record| record.event == event::CRASH);
+    let shown = Vec::from_iter(crashes.map(|it| format!("{} {}", it.time_ms, it.text)));
+    assert_eq!(shown, ["20 recorded", "40 recorded", "100 The host was reset or lost power after the previous event"]);
+}

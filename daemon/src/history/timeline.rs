@@ -67,25 +67,27 @@ fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Inserts what a daemon cannot record: a run that ended without a stop.
+/// Inserts what neither the daemon nor its sentinel could record about the end of a run.
 fn with_crashes(records: Vec<Record>) -> Vec<Record> {
-    let (mut all, mut boot, mut stopped) = (Vec::<Record>::new(), None, false);
+    let (mut all, mut boot, mut end) = (Vec::<Record>::new(), None, None::<&str>);
     for record in records {
         if record.event == event::START {
             let before = std::mem::replace(&mut boot, record.boot.clone());
-            if let Some(last) = all.last().filter(|_| !stopped) {
-                let text = match before.zip(boot.as_ref()) {
-                    Some((before, now)) if before != *now => "The host was reset or lost power",
-                    Some(_) => "The daemon crashed or was killed",
-                    None => "The daemon ended without a shutdown",
-                };
+            let text = match (end.take(), before.zip(boot.as_ref()).map(|(before, now)| before != *now)) {
+                (Some(event::STOP), _) => None,
+                (_, Some(true)) => Some("The host was reset or lost power"),
+                (Some(_), _) => None,
+                (None, Some(false)) => Some("The daemon crashed or was killed"),
+                (None, None) => Some("The daemon ended without a shutdown"),
+            };
+            if let Some((last, text)) = all.last().zip(text) {
                 let (time_ms, node) = (record.time_ms, record.node);
                 let crash = Record::new(event::CRASH, format!("{text} after the previous event"));
                 let duration_ms = Some(time_ms.saturating_sub(last.time_ms));
                 all.push(Record { time_ms, node, duration_ms, charged: vec![node], ..crash });
             }
         }
-        stopped = record.event == event::STOP || (stopped && record.event != event::START);
+        end = [event::STOP, event::CRASH].into_iter().find(|event| record.event == *event).or(end);
         all.push(record);
     }
     all

@@ -10,7 +10,9 @@ use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
 use crate::sys::clock::boot_time;
 use crate::sys::mapping::Mapping;
 
-const SIZE: u32 = 4;
+/// The time is at offset 0, and a word that says whether the daemon ends in order follows.
+const FAREWELL: u32 = 4;
+const SIZE: u32 = 8;
 
 /// Milliseconds of boot time, wrapping. Unlike a counter, a time lets the sentinel sleep until a stall could begin.
 #[derive(Debug)]
@@ -33,6 +35,15 @@ impl Heartbeat {
     #[inline]
     pub fn beat(&self, now: Duration) {
         self.0.word(0).store(wrapped(now), Release);
+    }
+
+    /// The daemon is ending in order, and records that itself.
+    pub fn say_farewell(&self) {
+        self.0.word(FAREWELL).store(1, Release);
+    }
+
+    pub fn has_farewell(&self) -> bool {
+        self.0.word(FAREWELL).load(Acquire) != 0
     }
 
     /// The time since the last beat.

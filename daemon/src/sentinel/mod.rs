@@ -11,6 +11,7 @@ mod watch;
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -25,8 +26,11 @@ use crate::sys::scheduling::share_class_with_process;
 
 /// The program's file, beside the daemon's.
 const PROGRAM: &str = "evensong-sentinel";
-/// Its only argument.
+/// Its option.
 const LOCK_MEMORY: &str = "--lock-memory";
+/// The variables that say in which history it records a crash.
+const STATE_DIR: &str = "STATE_DIR";
+const NODE: &str = "NODE";
 /// How often a sentinel that has closed its socket is checked until it can be reaped.
 const REAP_POLL: Duration = Duration::from_millis(10);
 
@@ -44,12 +48,13 @@ pub struct Sentinel {
 
 impl Sentinel {
     /// Starts the process, in the scheduling class of the calling thread.
-    pub fn start(lock_memory: bool) -> io::Result<Sentinel> {
+    pub fn start(lock_memory: bool, state_dir: &Path, node: u32) -> io::Result<Sentinel> {
         let path = std::env::current_exe()?.with_file_name(PROGRAM);
         let (socket, theirs) = socketpair(AddressFamily::Unix, SockType::SeqPacket, None, SockFlag::SOCK_CLOEXEC)?;
         let (heartbeat, file) = Heartbeat::create()?;
         let mut command = Command::new(&path);
         command.args(lock_memory.then_some(LOCK_MEMORY)).env_clear().current_dir("/");
+        command.env(STATE_DIR, state_dir).env(NODE, node.to_string());
         let child = command.stdin(theirs).stdout(file).stderr(Stdio::null()).spawn();
         let child = child.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
         // The daemon was granted this class, and the sentinel is still useful without it.
@@ -108,6 +113,13 @@ impl Sentinel {
             // The kernel has reaped it, because the daemon was started with SIGCHLD ignored.
             Err(_) => Some("status unknown".to_owned()),
         }
+    }
+}
+
+impl Drop for Sentinel {
+    /// A panic aborts the daemon, so this runs only at an orderly end.
+    fn drop(&mut self) {
+        self.heartbeat.say_farewell();
     }
 }
 

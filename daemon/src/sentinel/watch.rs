@@ -7,6 +7,7 @@ use std::fs::File;
 use std::io::{self, stdin, stdout, Stdin};
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, AsRawFd};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -21,15 +22,16 @@ use socket2::Socket;
 use super::briefing::Briefing;
 use super::heartbeat::Heartbeat;
 use super::parent::Parent;
-use super::{LOCK_MEMORY, PROGRAM};
+use super::{LOCK_MEMORY, NODE, PROGRAM, STATE_DIR};
+use crate::history::{event, History, Record};
 use crate::net::Route;
 use crate::sys::process::close_inherited;
 use crate::sys::resident::lock_program;
 
 /// Ticks without an iteration of the event loop that make a stall. The members wait for 25 or more.
 const STALL_TICKS: u32 = 8;
-/// The pauses before each copy of "ended". systemd starts the next daemon only after the last.
-const ENDED_PAUSES_MS: [u64; 4] = [0, 2, 6, 12];
+/// The pauses before the further copies of "ended". systemd starts the next daemon only after the last.
+const ENDED_PAUSES_MS: [u64; 3] = [2, 6, 12];
 /// Without a pidfd: how often, and how long after the hangup, the daemon's exit is polled for.
 const EXIT_POLL: Duration = Duration::from_millis(2);
 const EXIT_PATIENCE: Duration = Duration::from_secs(10);
@@ -78,10 +80,13 @@ impl Watch {
                 check_at = now;
             }
             let watching = !self.briefing.routes.is_empty();
-            if self.hung_up.is_some() && !watching {
+            if self.hung_up.is_some() && !watching && self.heartbeat.has_farewell() {
                 return Ok(());
             }
             if exited {
+                send(&self.briefing.ended, &self.briefing.routes, &mut self.senders);
+                // Its thread writes while the copies are sent, and gets some more time when it is dropped.
+                let _history = (!self.heartbeat.has_farewell()).then(record_crash);
                 for pause in ENDED_PAUSES_MS {
                     std::thread::sleep(Duration::from_millis(pause));
                     send(&self.briefing.ended, &self.briefing.routes, &mut self.senders);
@@ -138,6 +143,15 @@ impl Watch {
             Err(errno) => Err(errno.into()),
         }
     }
+}
+
+/// Records the daemon's exit with its time. If the node is fenced next, nothing else would show which came first.
+fn record_crash() -> Option<History> {
+    let dir = PathBuf::from(std::env::var_os(STATE_DIR)?);
+    let node = std::env::var(NODE).ok()?.parse().ok().filter(|_| dir.is_dir())?;
+    let mut history = History::open(&dir, node);
+    history.add(Record { charged: vec![node], ..Record::new(event::CRASH, "The daemon crashed or was killed") });
+    Some(history)
 }
 
 /// Failures count as packet loss: the datagram is repeated, and the failure timeout remains.
