@@ -56,12 +56,16 @@ pub fn run(Options { mut paths, since, config, json }: Options) -> Result<u8, Fa
     }
     let is_default = paths.is_empty();
     paths.extend(is_default.then(|| history::directory(config.as_deref())));
-    let Timeline { mut records, damaged } = Timeline::read(&paths).map_err(Failure::new)?;
+    let Timeline { mut records, damaged, skewed } = Timeline::read(&paths).map_err(Failure::new)?;
     for (file, places) in &damaged {
         complain(&format!(
             "{}: skipped damaged or unknown records in {places} place(s)",
             printable(file.as_os_str().as_encoded_bytes())
         ));
+    }
+    for (node, ms) in skewed {
+        let skew = duration(ms);
+        complain(&format!("The clock of node {node} was off by up to {skew}, as after a pause of its virtual machine; its events are placed by the rings"));
     }
     if records.is_empty() {
         let hint = if is_default { "; if the daemon uses another file, name it with -c" } else { "" };

@@ -95,7 +95,7 @@ impl Fault {
             ),
             Fault::Unresponsive(silent) => (
                 format!("The token is overdue, waiting for {}", nodes(silent)),
-                "Check the daemon, the host and the links there; the ring continues without it after the failure timeout",
+                "Check the daemon, the host (a virtual machine may be paused) and the links there; the ring continues without it after the failure timeout",
             ),
             Fault::Probation { nodes: waiting, remaining } => (
                 format!("Probation of {} needs {} s more of unbroken contact", nodes(waiting), remaining.0.div_ceil(1_000_000_000)),

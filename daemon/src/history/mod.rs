@@ -1,8 +1,10 @@
 //! The history: what happened on this node, kept in the state directory for `evensong history`.
 //!
-//! `record` is the file format, `writer` appends on a thread of its own, and `timeline` reads and merges files.
+//! `record` is the file format, `writer` appends on a thread of its own, and `timeline` reads and merges files,
+//! with the corrections of `skew`.
 
 mod record;
+mod skew;
 mod timeline;
 mod writer;
 

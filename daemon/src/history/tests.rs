@@ -125,3 +125,22 @@ fn a_crash_that_the_sentinel_recorded_is_shown_once_and_a_later_reset_too() {
     let shown = Vec::from_iter(crashes.map(|it| format!("{} {}", it.time_ms, it.text)));
     assert_eq!(shown, ["20 recorded", "40 recorded", "100 The host was reset or lost power after the previous event"]);
 }
+
+#[test]
+fn case_vm_4_the_events_of_a_paused_guest_are_placed_by_the_rings() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let ring =
+        |node, second: u64, id: &str| record(node, 1000 * second, event::MEMBERSHIP, &format!("Ring {id}, some"));
+    // Node 3 stands still from second 10 to second 70. The others remove it meanwhile.
+    for node in [1, 2] {
+        let records = [ring(node, 1, "1.8"), ring(node, 20, "1.c"), ring(node, 80, "1.10"), ring(node, 95, "1.14")];
+        fs::write(dir.path().join(format!("history_{node}")), lines(&records)).expect("writable");
+    }
+    let paused = [ring(3, 1, "1.8"), ring(3, 18, "3.c"), ring(3, 20, "1.10"), record(3, 30_000, event::STOP, "stop")];
+    fs::write(dir.path().join("history_3"), lines(&paused)).expect("writable");
+    let Timeline { records, skewed, .. } = read(dir.path());
+    let mut shown =
+        Vec::from_iter(records.iter().filter_map(|it| it.text.trim_start_matches("Ring ").split(',').next()));
+    shown.dedup();
+    assert_eq!((shown, skewed), (vec!["1.8", "1.c", "3.c", "1.10", "stop", "1.14"], vec![(3, 60_000)]));
+}

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use super::skew::RingTimes;
 use super::{event, Record, FILE_MAX, FILE_PREFIX};
 
 /// Most bytes read from one file, which may be a concatenation of many.
@@ -12,10 +13,12 @@ const READ_MAX: u64 = 64 * FILE_MAX;
 /// Merged records.
 #[derive(Debug, Default)]
 pub struct Timeline {
-    /// The records by time. Those of one node keep their order, even if its clock was set back.
+    /// The records by time, corrected for clocks that disagree. Those of one node keep their order.
     pub records: Vec<Record>,
     /// The files with damaged or unknown records, and how many places each has.
     pub damaged: Vec<(PathBuf, usize)>,
+    /// The nodes whose records were moved, each with the largest correction in milliseconds.
+    pub skewed: Vec<(u32, u64)>,
 }
 
 impl Timeline {
@@ -39,8 +42,29 @@ impl Timeline {
             }
             seen.extend(lines);
         }
-        timeline.records = merge(nodes.into_values().map(with_crashes));
+        timeline.merge(nodes);
         Ok(timeline)
+    }
+
+    fn merge(&mut self, nodes: BTreeMap<u32, Vec<Record>>) {
+        let (rings, mut keyed) = (RingTimes::new(nodes.values().flatten()), Vec::new());
+        for (node, records) in nodes {
+            let records = with_crashes(records);
+            let corrections = rings.corrections(&records);
+            let largest = corrections.iter().map(|correction| correction.unsigned_abs()).max();
+            self.skewed.extend(largest.filter(|ms| *ms > 0).map(|ms| (node, ms)));
+            let (start, mut limit) = (keyed.len(), u64::MAX);
+            keyed.extend(
+                records.into_iter().zip(corrections).map(|(it, by)| (it.time_ms.saturating_add_signed(by), it)),
+            );
+            // A record sorts no later than any that follow it, so one wrong time in the future displaces no others.
+            for (key, _) in keyed[start..].iter_mut().rev() {
+                limit = limit.min(*key);
+                *key = limit;
+            }
+        }
+        keyed.sort_by_key(|(key, _)| *key);
+        self.records = keyed.into_iter().map(|(_, record)| record).collect();
     }
 }
 
@@ -91,19 +115,4 @@ fn with_crashes(records: Vec<Record>) -> Vec<Record> {
         all.push(record);
     }
     all
-}
-
-fn merge(nodes: impl Iterator<Item = Vec<Record>>) -> Vec<Record> {
-    let mut keyed = Vec::new();
-    for records in nodes {
-        // A record sorts no later than any that follow it, so one wrong time in the future displaces no others.
-        let (start, mut limit) = (keyed.len(), u64::MAX);
-        keyed.extend(records.into_iter().map(|record| (record.time_ms, record)));
-        for (key, _) in keyed[start..].iter_mut().rev() {
-            limit = limit.min(*key);
-            *key = limit;
-        }
-    }
-    keyed.sort_by_key(|(key, _)| *key);
-    keyed.into_iter().map(|(_, record)| record).collect()
 }

@@ -207,7 +207,7 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
         (Kind::NoContact, _) => (
             members.clone(),
             format!("{} has lost contact with all other nodes: {are} offline", layout.names(&members)),
-            format!("First check this node's cable, switch port and firewall ({ports}), then whether the others run"),
+            format!("First check this node's cable, switch port and firewall ({ports}), then whether the others run. If it is a virtual machine, it may have been paused, which it cannot notice itself"),
         ),
         _ => return offline(cluster, kind, nodes),
     };
@@ -223,5 +223,6 @@ fn offline(cluster: &Cluster<'_>, kind: Kind, nodes: &[u32]) -> Problem {
     let stranger = cluster.findings().find(|(_, finding)| finding.kind == Kind::Stranger);
     let hint = stranger.map(|(_, finding)| format!(". It may use another address: {}", finding.detail));
     let advice = format!("Check the host and its daemon, `ping {address}`, and that firewalls admit {ports}");
+    let advice = advice + if kind == Kind::Silent { ". A paused virtual machine is silent too" } else { "" };
     Problem::new(kind, nodes, what, advice + &hint.unwrap_or_default())
 }

@@ -129,6 +129,8 @@ fn a_lone_node_suspects_itself_first() {
     let problems = judge(&knet, &summaries(1, &[(1, Incompatible, Some(0), &[2])]));
     assert!(problems.iter().any(|it| it.nodes == [1] && it.advice.starts_with("Give n1 the")), "{problems:?}");
     expect(1, 3, &[(1, Silent, None, &[2, 3])], NoContact, &[1], "this node's cable");
+    expect(1, 3, &[(1, Silent, None, &[2, 3])], NoContact, &[1], "virtual machine, it may have been paused");
+    expect(2, 3, &[(1, Silent, None, &[3])], Silent, &[3], "A paused virtual machine");
     expect(1, 3, &[(1, Stopped, None, &[2, 3])], Stopped, &[2, 3], "n2, n3 are offline");
 }
 
