@@ -41,12 +41,16 @@ is_enabled() {
 hold_unit() {
 	is_enabled || touch $keep_disabled
 	! grep -qsxF "$policy_mark" $policy || return 0
+	# The policy stays if this package is never configured, so it restrains only corosync's own scripts, and no stop.
 	# An administrator's policy still decides all other cases.
 	if [ -e $policy ] || [ -L $policy ]; then mv $policy $policy.evensong; fi
 	cat >$policy <<-EOF
 	#!/bin/sh
 	$policy_mark
-	case " \$* " in *" corosync "* | *" corosync.service "*) exit 101 ;; esac
+	case "\$DPKG_MAINTSCRIPT_PACKAGE: \$* " in
+	*" stop "*) ;;
+	corosync:*" corosync "* | corosync:*" corosync.service "*) exit 101 ;;
+	esac
 	[ ! -x $policy.evensong ] || exec $policy.evensong "\$@"
 	EOF
 	chmod 755 $policy

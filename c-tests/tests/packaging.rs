@@ -61,3 +61,52 @@ fn case_c06_every_linked_crate_has_its_licence_notice() {
         assert!(notices.contains(&format!("\n{name} {version} (")), "{name} {version}");
     }
 }
+
+/// Runs a shell script in a directory of its own, which `$root` names.
+fn shell(script: &str) -> String {
+    let root = tempfile::tempdir().expect("a directory");
+    let script = format!("set -e; root=$1; cd $root; {script}");
+    Program::new("sh").args(["-c", &script, "sh"]).arg(root.path()).run().expect_success().stdout.clone()
+}
+
+#[test]
+fn case_ops_13_the_apt_hook_may_be_gone_but_not_fail() {
+    let line = field("debian/apt/apt.conf", "DPkg::Pre-Install-Pkgs");
+    let command = line.split('"').nth(1).expect("a command").replace("/usr/share/evensong", "$root");
+    let status = format!("if {command}; then echo 0; else echo 1; fi");
+    assert_eq!(shell(&format!("{status}; echo 'exit 1' >apt-hook; chmod +x apt-hook; {status}")), "0\n1\n");
+}
+
+#[test]
+fn case_ops_13_the_policy_denies_only_starts_by_the_scripts_of_corosync() {
+    let hold = format!("{}\npolicy=$root/policy keep_disabled=$root/disabled; hold_unit", read("debian/shared.sh"));
+    for (package, action, status) in [("corosync", "start", 101), ("corosync", "stop", 0), ("", "start", 0)] {
+        let ask = format!("DPKG_MAINTSCRIPT_PACKAGE={package} ./policy corosync.service {action} && echo 0 || echo $?");
+        assert_eq!(shell(&format!("\n{hold}; {ask}")), format!("{status}\n"), "{package} {action}");
+    }
+}
+
+/// Runs the real dpkg programs on a database that has corosync with two of the three files.
+#[test]
+fn case_vm_9_the_preinst_searches_once_and_renames_what_others_own() {
+    let preinst = read("debian/evensong.preinst").replace("#DIVERTED#", "/usr/sbin/a /usr/sbin/ab /usr/lib/systemd/c");
+    let preinst = preinst.replace("#SHARED#", "runs_corosync() { false; }; is_installed() { true; }");
+    let told = shell(&format!(
+        r#"mkdir -p db/info db/updates bin usr/sbin lib/systemd usr/lib/systemd
+        printf 'Package: corosync\nStatus: install ok installed\nVersion: 3\nArchitecture: all\nMaintainer: m\nDescription: d\n' >db/status
+        printf '/usr/sbin/ab\n/lib/systemd/c\n' >db/info/corosync.list
+        touch usr/sbin/a usr/sbin/ab lib/systemd/c
+        for program in dpkg-query dpkg-divert; do
+            printf '#!/bin/sh\necho %s >>%s/calls\nexec %s "$@"\n' $program $root "$(command -v $program)" >bin/$program
+        done
+        chmod +x bin/*
+        export PATH=$root/bin:$PATH DPKG_ROOT=$root DPKG_ADMINDIR=$root/db
+        preinst() (
+        {preinst}
+        )
+        for action in install upgrade; do preinst $action; wc -l <calls; rm calls; done
+        find usr lib -type f | LC_ALL=C sort"#
+    ));
+    let expected = ["6", "2", "lib/systemd/c.distrib.usr-is-merged", "usr/sbin/a", "usr/sbin/ab.distrib"];
+    assert_eq!(Vec::from_iter(told.lines()), expected);
+}
