@@ -1,6 +1,7 @@
 # For the RHEL and SUSE families. Build from the archive of `make dist`: rpmbuild -tb evensong-VERSION.tar.gz
 # With `--with rustup`, the build uses whichever Rust is in PATH.
 %bcond_with rustup
+%bcond_without check
 
 # The release of corosync whose interfaces these packages have.
 %global corosync_version 3.1.10
@@ -34,6 +35,7 @@ Suggests:       /usr/bin/xsltproc
 Provides:       corosync = %{corosync_version}
 Provides:       corosync%{?_isa} = %{corosync_version}
 Conflicts:      corosync
+# make dist lists the crates of the programs here.
 
 %description
 Evensong provides totally ordered multicast, membership and quorum. It reads
@@ -52,6 +54,7 @@ Provides:       corosync-libs = %{corosync_version}
 Conflicts:      corosynclib
 Conflicts:      corosync-libs
 Conflicts:      libcfg7 libcmap4 libcorosync_common4 libcpg4 libquorum5 libsam4 libvotequorum8
+# make dist lists the crates of the libraries here.
 
 %description libs
 The client libraries with the ABI of corosync 3.1, and libevs.
@@ -61,6 +64,7 @@ Summary:        Legacy client libraries of the evensong cluster engine
 Group:          System/Libraries
 Requires:       %{name}-libs%{?_isa} = %{version}-%{release}
 Conflicts:      libcfg6
+# make dist lists the crates of the libraries here.
 
 %description libs-legacy
 The SA Forum libraries, and the client libraries for programs that were built
@@ -86,9 +90,14 @@ generations.
 %setup -q
 
 %build
-# The distribution's flags would replace the release profile of Cargo.toml.
-unset RUSTFLAGS
+%{?build_rustflags:export RUSTFLAGS="%{build_rustflags}"}
 make stage
+
+%check
+%if %{with check}
+# The test suite needs root, real networks and a second build. This forms a ring of three with the programs as built.
+target/stage/usr/bin/evensong sandbox -- target/stage/usr/bin/evensong status
+%endif
 
 %install
 target/stage/evensong-stage install --destdir %{buildroot} --prefix %{_prefix} --libdir %{_libdir} \
@@ -109,6 +118,8 @@ rmdir %{buildroot}/var/log/corosync
 mkdir -p %{buildroot}%{_sysconfdir}/corosync/uidgid.d %{buildroot}%{_localstatedir}/lib/corosync \
     %{buildroot}%{_localstatedir}/log/cluster
 
+install -D -m 644 rpm/evensong.cil %{buildroot}%{_datadir}/selinux/packages/evensong.cil
+
 mv %{buildroot}%{_datadir}/doc/evensong/examples/* examples
 cp -r %{buildroot}%{_datadir}/doc/evensong/licences .
 (cd %{buildroot}%{_datadir} && rm -r doc/evensong evensong/etc evensong/installed-files)
@@ -128,16 +139,21 @@ if [ "$1" = 1 ]; then
 fi
 
 %posttrans
+if selinuxenabled 2>/dev/null; then
+    semodule -X 200 -i %{_datadir}/selinux/packages/evensong.cil && restorecon -iR /run/evensong || :
+fi
 if [ -s %{enabled_units} ]; then xargs systemctl --quiet enable <%{enabled_units} || :; fi
 rm -f %{enabled_units}
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 
 %preun
+if [ "$1" = 0 ]; then systemctl --quiet disable evensong-metrics.service 2>/dev/null || :; fi
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
     systemctl stop evensong-metrics.service corosync-notifyd.service corosync.service || :
 fi
 
 %postun
+if [ "$1" = 0 ] && selinuxenabled 2>/dev/null; then semodule -X 200 -r evensong || :; fi
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 
 %post libs -p /sbin/ldconfig
@@ -160,13 +176,14 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %{_sbindir}/corosync*
 %{_sbindir}/evensong*
 %{_unitdir}/*.service
-%{_datadir}/augeas
-%{_datadir}/bash-completion
+%{_datadir}/augeas/lenses/corosync.aug
+%{_datadir}/bash-completion/completions/*
 %{_datadir}/corosync
 %{_datadir}/dbus-1/system.d/evensong.conf
 %{_datadir}/evensong
-%{_datadir}/fish
-%{_datadir}/zsh
+%{_datadir}/fish/vendor_completions.d/*
+%{_datadir}/selinux/packages/evensong.cil
+%{_datadir}/zsh/site-functions/*
 %{_mandir}/man[578]/*
 %dir %{_localstatedir}/lib/corosync
 %dir %{_localstatedir}/log/cluster

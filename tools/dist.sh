@@ -23,6 +23,24 @@ directory = "vendor"
 [env]
 EVENSONG_COMMIT = "$(git rev-parse --short=12 HEAD)"
 EOF
+
+# provide WHAT PACKAGE...: lists the crates of these packages in the spec, as Fedora asks of bundled code
+provide() {
+	what=$1
+	shift
+	for package; do printf -- '-p\n%s\n' "$package"; done |
+		xargs "${CARGO:-cargo}" tree --locked --edges=normal --prefix=none --manifest-path "$tree/Cargo.toml" >target/dist/crates
+	sed -n '/(\//d; s/^\([^ ]*\) v\([0-9.]*\).*/Provides:       bundled(crate(\1)) = \2/p' target/dist/crates |
+		LC_ALL=C sort -u >target/dist/provides
+	sed -i "/^# make dist lists the crates of the $what here/r target/dist/provides" "$tree/rpm/evensong.spec"
+	rm target/dist/crates target/dist/provides
+}
+packages() { grep -v '^#' "$tree/$1" | cut -sf1; }
+# shellcheck disable=SC2046 # they are lists
+provide programs evensongd $(packages cmd/commands.tsv)
+# shellcheck disable=SC2046
+provide libraries $(packages ffi/abi/libraries.tsv)
+
 # The same commit gives the same bytes.
 tar -C target/dist --sort=name --mtime="@$(git log -1 --format=%ct)" --owner=0 --group=0 --numeric-owner \
 	--mode=u=rwX,go=rX --use-compress-program='gzip -n' -cf "$tree.tar.gz" "$name"

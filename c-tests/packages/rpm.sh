@@ -14,6 +14,12 @@ rpmlint --rpmlintrc rpm/evensong.rpmlintrc rpm/evensong.spec "${packages[@]}"
 rpm -qp --provides "$daemon" | grep -x 'corosync = 3.1.10'
 rpm -qp --provides "$libs" | grep -x 'corosynclib = 3.1.10'
 rpm -qp --provides "$libs" | grep -F 'libcpg.so.4(COROSYNC_CPG_1.0)'
+# Fedora's guidelines, and SELinux.
+rpm -qp --provides "$daemon" | grep '^bundled(crate(ring)) = '
+rpm -qp --provides "$libs" | grep '^bundled(crate(libc)) = '
+[ "$(rpm -qpl "$daemon" | grep -cxE '/usr/share/(augeas|bash-completion|fish|zsh)(/[^/]*)?')" = 0 ]
+rpm -qp --scripts "$daemon" | grep 'disable evensong-metrics'
+rpm -qp --scripts "$daemon" | grep 'semodule .* -i /usr/share/selinux/packages/evensong.cil'
 for package in "${packages[@]}"; do rpm -qp --licensefiles "$package" | grep '/THIRD-PARTY$'; done
 
 for package in "${packages[@]}"; do rpm2archive - <"$package" | tar -xz -C "$root"; done
