@@ -17,6 +17,8 @@ use super::{CryptoConfig, GcmKey};
 
 /// How much stack is wiped after key setup, which leaves copies of the key schedule there.
 const SETUP_STACK: usize = 32 << 10;
+/// The ciphers and hashes copy their keys into this much stack while they process a batch.
+const BATCH_STACK: usize = 8 << 10;
 
 /// Why a datagram was rejected. Displays as the likely cause and its remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -67,6 +69,7 @@ impl PacketKey for EnvelopeKey {
             Some(envelope) => {
                 let is_cbc = envelope.overhead.block > 0;
                 envelope.seal(packets, if is_cbc { mode::pooled_iv } else { mode::fresh_iv }, out);
+                zeroize::zeroize_stack::<BATCH_STACK>();
             }
             None => {
                 for (header, payload) in packets {
@@ -98,6 +101,7 @@ impl PacketKey for EnvelopeKey {
         match self.envelope() {
             Some(envelope) => {
                 datagrams.chunks(stride * LANES).for_each(|group| envelope.open(group, stride, out, &mut report));
+                zeroize::zeroize_stack::<BATCH_STACK>();
             }
             None => {
                 for datagram in datagrams.chunks(stride) {
