@@ -4,7 +4,6 @@ use std::ops::Range;
 
 use bytes::BytesMut;
 
-use super::derived::Miss;
 use super::keyring::{Keyring, Role};
 use super::session::{is_marked, Serial, Session};
 use super::PacketKey;
@@ -69,11 +68,11 @@ impl<K: PacketKey + PartialEq> Opener<K> {
                 continue;
             }
             match session.open(keys, datagram, &mut self.buffer) {
-                Ok((at, role, serial)) => self.results.push(Ok((at, role, Protection::Session(serial)))),
-                Err(miss) => {
+                Some((at, role, serial)) => self.results.push(Ok((at, role, Protection::Session(serial)))),
+                None => {
                     let index = self.results.len();
                     self.open_envelopes(keys, &[false], datagram, stride);
-                    let result = self.results.drain(index..).find(|result| result.is_ok() || miss == Miss::Forged);
+                    let result = self.results.drain(index..).find(Result::is_ok);
                     self.results.push(result.unwrap_or(Ok((0..0, Role::Active, Protection::Stale))));
                 }
             }

@@ -15,7 +15,7 @@ use std::ops::Range;
 use bytes::{BufMut, BytesMut};
 use evensong_proto::ids::{NodeId, RingId};
 
-use super::derived::{DerivedKeys, Miss};
+use super::derived::{DerivedKeys, Tries};
 use super::keyring::{Keyring, Role};
 use super::{Batch, Engine, Overhead, PacketKey, Path};
 use crate::output::{Salt, SessionStep};
@@ -97,13 +97,14 @@ pub struct Session<K: PacketKey> {
     counter: u64,
     /// The state of the keyring that the members' keys were derived from.
     generation: u64,
+    tries: Tries,
 }
 
 impl<K: PacketKey + PartialEq> Session<K> {
     /// The state of `node` before its first ring.
     pub fn new(node: NodeId) -> Session<K> {
-        let (ring, salt) = Default::default();
-        Session { node, number: 0, ring, salt, members: Vec::new(), started: false, counter: 0, generation: 0 }
+        let (ring, salt, tries) = Default::default();
+        Session { node, number: 0, ring, salt, members: Vec::new(), started: false, counter: 0, generation: 0, tries }
     }
 
     /// Takes a step of the node, before the frames that follow it are sent.
@@ -161,7 +162,13 @@ impl<K: PacketKey + PartialEq> Session<K> {
         let own = self.position(self.node)?;
         let phase = self.counter >> K::Session::PHASE_BITS;
         let derive = || keys.active().derive(&self.salt, self.node, phase);
-        self.members[own].1.with_key(Role::Active, phase, derive, |key| Some(key.clone())).ok()
+        self.members[own].1.with_key(Role::Active, phase, derive, |key| Some(key.clone()))
+    }
+
+    /// Tells the time before datagrams are opened, which limits the work that forged ones cause.
+    #[inline]
+    pub fn on_reception(&mut self, now: Instant) {
+        self.tries.refill(now);
     }
 
     /// Appends the packet of a datagram to `out`. Returns its range there, and the key that opened it.
@@ -171,28 +178,27 @@ impl<K: PacketKey + PartialEq> Session<K> {
         keys: &Keyring<K>,
         datagram: &[u8],
         out: &mut BytesMut,
-    ) -> Result<(Range<usize>, Role, Serial), Miss> {
+    ) -> Option<(Range<usize>, Role, Serial)> {
         self.follow(keys);
-        let parts = datagram.split_first_chunk::<NONCE>().filter(|(_, sealed)| sealed.len() > TAG);
-        let (&nonce, sealed) = parts.ok_or(Miss::Stale)?;
-        let fields = u64::from_be_bytes(*nonce.last_chunk().ok_or(Miss::Stale)?);
+        let (&nonce, sealed) = datagram.split_first_chunk::<NONCE>().filter(|(_, sealed)| sealed.len() > TAG)?;
+        let fields = u64::from_be_bytes(*nonce.last_chunk()?);
         let (sender, counter) = (NodeId((fields >> COUNTER_BITS) as u32), fields % (1 << COUNTER_BITS));
-        let (at, start) = (self.position(sender).ok_or(Miss::Stale)?, out.len());
-        let (phase, mut miss) = (counter >> K::Session::PHASE_BITS, Miss::Stale);
-        for role in Role::ALL {
-            let Some(key) = keys.get(role) else { continue };
+        let (at, start, phase) = (self.position(sender)?, out.len(), counter >> K::Session::PHASE_BITS);
+        let derived = &mut self.members[at].1;
+        if !derived.admits(phase, &mut self.tries) {
+            return None;
+        }
+        let role = Role::ALL.into_iter().find(|role| {
             let open = |key: &K::Session| {
                 out.extend_from_slice(sealed);
                 let is_authentic = key.open(nonce, &mut out[start..]);
                 out.truncate(if is_authentic { out.len() - TAG } else { start });
                 is_authentic.then_some(())
             };
-            match self.members[at].1.with_key(role, phase, || key.derive(&self.salt, sender, phase), open) {
-                Ok(()) => return Ok((start..out.len(), role, Serial { session: self.number, sender, counter })),
-                Err(why) => miss = why,
-            }
-        }
-        Err(miss)
+            let derive = |key: &K| key.derive(&self.salt, sender, phase);
+            keys.get(*role).and_then(|key| derived.with_key(*role, phase, || derive(key), open)).is_some()
+        })?;
+        Some((start..out.len(), role, Serial { session: self.number, sender, counter }))
     }
 
     /// Drops the derived keys when the cluster's keys have changed.

@@ -142,6 +142,7 @@ impl Receiver {
             }
         } else {
             let (start, mut opener) = (Instant::now(), std::mem::take(&mut self.opener));
+            reception.session.on_reception(reception.now);
             opener.open(reception.keys, reception.session, bytes, stride);
             let valid = opener.packets().flatten().filter(|packet| packet.protection != Protection::Stale).count();
             let (handle, valid) = (&mut reception.counters.handle, valid as u64);

@@ -168,6 +168,7 @@ impl Endpoint {
         now: Instant,
     ) -> Result<Option<Bytes>, Rejected> {
         let (link, from) = (LinkId(datagram.link() as u8), file.address(datagram.sender(), datagram.link()));
+        self.session.on_reception(now);
         self.opener.open(&self.keys, &mut self.session, datagram.sealed(), datagram.sealed().len());
         let received = self.opener.packets().next().expect("one datagram").and_then(|packet| {
             let frame = self.engine.receive_opened(link, from, packet, now)?;
