@@ -8,7 +8,7 @@ cgroup=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/evensong-packages-$
 prepare_host() {
 	mount -t tmpfs tmpfs /run
 	[ -e /sys/fs/cgroup/cgroup.controllers ] || mount -t cgroup2 cgroup2 /sys/fs/cgroup
-	mkdir -p "$cgroup" "$scratch/share"
+	mkdir -p "$cgroup" "$scratch/share" "$scratch/power"
 	ip link add cluster up type bridge
 }
 
@@ -23,9 +23,9 @@ create() {
 	tr -d - </proc/sys/kernel/random/uuid >"$dir/tree/etc/machine-id"
 	echo "$1" >"$dir/tree/etc/hostname"
 	: >"$dir/tree/etc/resolv.conf"
-	printf '%s\n' '127.0.0.1 localhost' '192.0.2.1 node1' '192.0.2.2 node2' '192.0.2.3 node3' >"$dir/tree/etc/hosts"
+	printf '%s\n' '127.0.0.1 localhost' '192.0.2.'{'1 node1','2 node2','3 node3','4 node4'} >"$dir/tree/etc/hosts"
 	echo 'APT::Get::Assume-Yes "true";' >"$dir/tree/etc/apt/apt.conf.d/assume-yes"
-	# dlm needs a kernel module, and there is no quorum device.
+	# dlm needs a kernel module, and few scenarios have a quorum device.
 	systemctl --quiet --root "$dir/tree" mask dlm.service corosync-qdevice.service timers.target
 }
 
@@ -36,7 +36,7 @@ boot() {
 		echo 0 >"$cgroup/$1/cgroup.procs"
 		exec systemd-nspawn --quiet --register=no --keep-unit --machine="$1" --directory="$scratch/$1/tree" \
 			--network-bridge=cluster --capability=CAP_IPC_LOCK --resolv-conf=off --link-journal=no \
-			--bind-ro="$scratch/share:/mnt" --console=read-only --boot "${@:2}"
+			--bind-ro="$scratch/share:/mnt" --bind="$scratch/power:/srv/power" --console=read-only --boot "${@:2}"
 	) </dev/null >"$logs/$scenario-$1.console" 2>&1 &
 	supervisor[$1]=$!
 	eventually pgrep -P $! -x systemd

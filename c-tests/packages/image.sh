@@ -3,7 +3,7 @@
 # Each is an overlay on the one before:
 #   minimal   what the README requires besides Rust: gcc, make and git
 #   base      systemd, and a local apt repository with everything that the tests install
-#   cluster   corosync and its users
+#   cluster   corosync and its users, and the tools that the scenarios need on every node
 # MIRROR selects the Debian mirror; the default is the first that apt uses.
 set -euo pipefail
 [ -n "${IN_NAMESPACE:-}" ] || IN_NAMESPACE=1 exec unshare --mount bash "$0" "$@"
@@ -12,7 +12,10 @@ mkdir -p "$2"
 cd "$2"
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C
 stack=(corosync corosync-notifyd corosync-qdevice libcpg-dev pacemaker pacemaker-cli-utils pacemaker-resource-agents
-	pcs crmsh dlm-controld)
+	pcs crmsh dlm-controld openssh-server iptables iputils-ping psmisc)
+optional=(corosync-qnetd sbd debhelper build-essential)
+# Debian 12 has no package of Pacemaker's test suite.
+[ "$release" = bookworm ] || optional+=(pacemaker-cts resource-agents)
 
 # open_layer NAME LOWER: mounts a new, empty layer on merged/
 open_layer() {
@@ -36,19 +39,21 @@ if [ ! -e minimal.done ]; then
 	touch minimal.done
 fi
 
-if [ ! -e base.done ]; then
-	rm -f cluster.done
+if [ "$(cat base.done 2>/dev/null)" != "${stack[*]} ${optional[*]}" ]; then
+	rm -f base.done cluster.done
 	open_layer base minimal
 	apt_install systemd-sysv dbus procps iproute2 sudo pkgconf man-db logrotate bash-completion
 	chroot merged apt-get clean
-	apt_install --download-only "${stack[@]}" openssh-server debhelper build-essential
+	apt_install --download-only "${stack[@]}" "${optional[@]}"
+	# It conflicts with pacemaker, so it needs a call of its own.
+	apt_install --download-only pacemaker-remote
 	mkdir merged/srv/debian
 	mv merged/var/cache/apt/archives/*.deb merged/srv/debian
 	(cd merged/srv/debian && dpkg-scanpackages . >Packages)
 	echo 'deb [trusted=yes] file:/srv/debian ./' >merged/etc/apt/sources.list
 	chroot merged apt-get update
 	umount -R merged
-	touch base.done
+	echo "${stack[*]} ${optional[*]}" >base.done
 fi
 
 if [ ! -e cluster.done ]; then

@@ -23,6 +23,7 @@ if [ -z "${IN_NAMESPACE:-}" ]; then
 fi
 
 . "$here/containers.sh"
+. "$here/power.sh"
 . "$here/steps.sh"
 mkdir -p "$logs"
 exec 3>&1

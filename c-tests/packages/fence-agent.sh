@@ -1,0 +1,25 @@
+#!/bin/sh
+# A fence agent for the containers. It asks the host to reset a node (power.sh), and ignores the parameters of real hardware.
+action='' node=''
+[ $# = 0 ] || action=metadata
+while [ -z "$*" ] && IFS='=' read -r key value; do
+	case $key in
+	action) action=$value ;;
+	# cts-lab restarts a node as a remote node, under another name.
+	nodename) node=${value#remote-} ;;
+	esac
+done
+
+case $action in
+metadata)
+	echo "<resource-agent name=\"${0##*/}\"><longdesc>Resets a container.</longdesc><parameters>"
+	for name in ip username password; do echo "<parameter name=\"$name\"><content type=\"string\"/></parameter>"; done
+	echo '</parameters><actions><action name="reboot"/><action name="off"/><action name="on"/><action name="monitor"/></actions></resource-agent>'
+	;;
+reboot | off)
+	: >"/srv/power/${node:?}"
+	while [ -e "/srv/power/$node" ]; do sleep 0.2; done
+	;;
+on | monitor | status | validate-all) ;;
+*) exit 1 ;;
+esac
