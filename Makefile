@@ -28,7 +28,7 @@ SOAK_SECONDS ?= 14400
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
 VERIFY = deny loom mutations sim-contract sim-failover sim-relay sim-large quorum-search fuzz bench-check test-lib32 test-slow \
-         lab-scenarios lab-compare lab-self-check test-without-corosync test-upgrade test-packages test-rpm test-emulated
+         lab-scenarios lab-compare lab-self-check test-without-corosync test-upgrade test-packages test-cts test-rpm test-emulated
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -76,7 +76,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
 .PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
-        stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-rpm test-emulated abi compare clean bench-publish bench-docs \
+        stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-cts test-rpm test-emulated abi compare clean bench-publish bench-docs \
         test-selected test-unit-rest test-parallel test-foreground test-system test-sim test-timed test-without-corosync bench-check \
         verify deny test-slow sim-hashes sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check
 
@@ -124,6 +124,7 @@ help:
 	@echo 'make dist          write a source archive with all crates into target/dist; the packages build from it offline'
 	@echo 'make rpm           build the RPM packages from that archive into target/rpm'
 	@echo 'make test-packages switch a pcs cluster to the packages and back, in containers; needs root (RELEASES, SCENARIOS)'
+	@echo "make test-cts      Pacemaker's cts-lab on the packages, in containers; needs root (DAEMON=corosync, CTS_ARGS)"
 	@echo 'make test-rpm      check the RPM packages with rpmlint, and their contents'
 	@echo 'make test-emulated cross-build for arm64 and s390x, and test under qemu-user; needs root (ARCHES)'
 	@echo 'make install       install (DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR)'
@@ -368,6 +369,11 @@ test-packages: deb dist target/release-0.2.0/packaged
 	@sh tools/deps.sh --containers
 	lintian --fail-on error target/deb/*.changes
 	for release in $(RELEASES); do bash c-tests/packages/run.sh $$release $(SCENARIOS) || exit; done
+
+# Debian 12 has no package of the suite.
+test-cts: deb target/release-0.2.0/packaged
+	@sh tools/deps.sh --containers
+	bash c-tests/packages/run.sh trixie cts
 
 test-rpm: rpm
 	bash c-tests/packages/rpm.sh

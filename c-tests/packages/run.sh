@@ -1,7 +1,7 @@
 #!/bin/bash
 # run.sh RELEASE [SCENARIO...] - test the packages, the source archive and make install in containers of a Debian
 # release, such as trixie. Needs root, and what `make test-packages` builds first.
-# The scenarios are the files in scenarios/; the default is all of them. IMAGES names the cache of image.sh.
+# The scenarios are the files in scenarios/, which are the default, and the long ones in suites/. IMAGES names the cache of image.sh.
 # shellcheck source-path=SCRIPTDIR
 set -euo pipefail
 [ "$(id -u)" = 0 ] || { echo 'the container tests need root' >&2; exit 1; }
@@ -14,8 +14,9 @@ umask 022
 
 mapfile -t known < <(basename -s .sh "$here"/scenarios/*.sh)
 [ $# -gt 0 ] || set -- "${known[@]}"
+script_of() { find "$here/scenarios" "$here/suites" -name "$1.sh" | grep .; }
 for scenario; do
-	[ -f "$here/scenarios/$scenario.sh" ] || { echo "unknown scenario $scenario: choose from ${known[*]}" >&2; exit 2; }
+	script_of "$scenario" >/dev/null || { echo "unknown scenario $scenario: choose from ${known[*]}, or cts" >&2; exit 2; }
 done
 if [ -z "${IN_NAMESPACE:-}" ]; then
 	bash "$here/image.sh" "$release" "$images"
@@ -56,7 +57,7 @@ mount --mkdir --bind "$(rustc --print sysroot)" "$scratch/share/rust"
 for scenario; do
 	{
 		# shellcheck source=/dev/null
-		. "$here/scenarios/$scenario.sh"
+		. "$(script_of "$scenario")"
 		destroy_all
 	} >"$logs/$scenario.log" 2>&1
 done

@@ -1,0 +1,33 @@
+# Pacemaker's own cts-lab: each of its tests once, with its resources and with fencing. It runs on node4.
+# DAEMON=corosync runs the control, and CTS_ARGS replaces the choice of tests, as in '--choose Restart'.
+
+nodes=(node1 node2 node3)
+daemon=${DAEMON:-evensong}
+
+step "three nodes on $daemon"
+ssh-keygen -q -N '' -t ed25519 -f "$scratch/share/key"
+# Four tests restart a member as a remote node. Debian does not allow both packages at once, so one is only unpacked.
+for node in "${nodes[@]}" node4; do
+	create "$node" cluster
+	install_fence_agent "$node" fence_container
+	boot "$node"
+	on "$node" 'systemctl disable --now pacemaker corosync corosync-notifyd pcsd
+		apt install --no-install-recommends pacemaker-cts resource-agents
+		dpkg-deb --fsys-tarfile /srv/debian/pacemaker-remote_*.deb | tar -x -C / --skip-old-files; systemctl daemon-reload
+		mkdir -p ~/.ssh; cp /mnt/key ~/.ssh/id_ed25519; cp /mnt/key.pub ~/.ssh/authorized_keys
+		printf "%s\n" "StrictHostKeyChecking no" "LogLevel error" "ControlMaster auto" "ControlPath /run/ssh-%h" "ControlPersist 60" >~/.ssh/config'
+done
+for node in "${nodes[@]}"; do
+	[ "$daemon" = corosync ] || on "$node" "$to_evensong"
+done
+on node1 "$(manual FIRST-CLUSTER Configure)"
+on node1 'systemctl start corosync'
+runs node1 "$daemon"
+on node1 'systemctl stop corosync'
+
+step 'cts-lab'
+limit=14400 with_power_switch on node4 "/usr/share/pacemaker/tests/cts-lab --nodes '${nodes[*]}' --yes --outputfile /var/log/cts.log \
+	--populate-resources --test-ip-base 192.0.2.100 --experimental-tests \
+	--stonith-type fence_container --stonith-args pcmk_host_list=all ${CTS_ARGS:---once}"
+# cts-lab succeeds although it has found errors in the logs, or an audit has failed.
+on node4 "fails grep -E 'node4 (BadNews:|Audit .* FAILED)' /var/log/cts.log; grep \"Overall Results.*'skipped': 0\" /var/log/cts.log"
