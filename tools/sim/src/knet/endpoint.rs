@@ -59,16 +59,16 @@ pub(crate) struct Configuration {
 impl Endpoint {
     pub(crate) fn new(config: Configuration, nonce: u64, host: usize, options: &Options, now: Instant) -> Endpoint {
         let (Configuration { settings, key, token_timeout }, node) = (config, NodeId(options.ids[host]));
+        let reverted = options.knet.as_ref().and_then(|knet| knet.reverted);
         Endpoint {
             engine: Engine::new(node, Settings { overhead: key.overhead(), ..settings }, nonce, now),
             unreadable: 0,
             unconfirmed: 0,
             keys: Keyring::new(key),
             session: Session::new(node),
-            salts: Rng::new(nonce, 24),
+            salts: Rng::new(nonce ^ u64::from(reverted.is_some_and(|reverted| reverted != host)), 24),
             salt: None,
-            fresh_salts: options.rule_off != Some(Mutation::FreshSalts)
-                && options.knet.as_ref().is_none_or(|knet| knet.reverted != Some(host)),
+            fresh_salts: options.rule_off != Some(Mutation::FreshSalts),
             reservations: Vec::new(),
             opener: Opener::default(),
             phases: VecDeque::new(),

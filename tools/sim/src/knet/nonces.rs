@@ -30,3 +30,18 @@ impl Nonces {
         self.used.keys()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use evensong_proto::ids::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn a_counter_may_repeat_only_under_another_key() {
+        let key = SimSessionKey { cluster_key: 1, salt: Default::default(), node: NodeId(1), phase: 0 };
+        let mut nonces = Nonces::default();
+        let batches = [(key, 0..5), (key, 5..9), (SimSessionKey { phase: 1, ..key }, 0..5), (key, 8..10)];
+        assert_eq!(batches.map(|(key, counters)| nonces.record(key, counters).is_ok()), [true, true, true, false]);
+    }
+}

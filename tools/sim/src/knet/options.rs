@@ -59,7 +59,7 @@ pub struct KnetOptions {
     pub fault_every: u64,
     /// Every pair of hosts keeps a working link and nothing else fails, so the membership must not change.
     pub redundant: bool,
-    /// A host whose generator is reverted to a snapshot before every ring, so that it always draws the same salt.
+    /// The one host that draws the same salts as in the run without this option. Nothing else differs between the runs.
     pub reverted: Option<usize>,
 }
 

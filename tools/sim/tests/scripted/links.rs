@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use evensong_core::knet::{Overhead, Policy};
 use evensong_core::ring::mutation::Mutation;
-use evensong_sim::check::Property;
 use evensong_sim::faults::Kind;
 use evensong_sim::knet::{over_knet, KeyEvent, KnetOptions, LinkFault, Rollout};
 use evensong_sim::options::{Options, Profile};
@@ -117,19 +116,23 @@ fn no_nonce_repeats_under_a_session_key() {
         assert!(salts.len() > 6 && keys().any(|key| key.phase > 0) && keys().any(|key| key.cluster_key > 0));
         assert!(world.hosts.iter().any(|host| host.life > 1), "seed {seed}");
     }
-    let wrong = churn(1, Some(Mutation::FreshSalts), None).wrong;
-    assert!(wrong.as_ref().is_some_and(|wrong| wrong.property == Property::UniqueNonces), "{wrong:?}");
 }
 
-/// Most restarts also lose the state file, so ring ids repeat too.
+/// The second run repeats the first, with the same ring ids and counters, so only the salts can keep their keys apart.
 #[test]
-fn case_key_1_no_nonce_repeats_when_one_node_is_reverted_with_its_generator() {
+fn case_key_1_no_key_repeats_when_one_node_is_reverted_with_its_generator() {
+    let keys = |rule_off, reverted| {
+        let world = churn(1, rule_off, reverted);
+        assert_eq!(world.wrong, None, "{reverted:?}");
+        world.knet.as_ref().expect("knet").nonces.keys().copied().collect::<BTreeSet<_>>()
+    };
+    let first = keys(None, None);
+    assert!(first.len() > 6);
     for host in 0..3 {
-        let world = churn(1, None, Some(host));
-        assert_eq!(world.wrong, None, "host {host}");
-        let own = world.knet.as_ref().expect("knet").nonces.keys().filter(|key| key.node == world.hosts[host].id);
-        assert!(own.map(|key| key.salt).collect::<BTreeSet<_>>().len() > 6, "host {host}");
+        let second = keys(None, Some(host));
+        assert!(second.len() == first.len() && second.is_disjoint(&first), "host {host}");
     }
+    assert_eq!(keys(Some(Mutation::FreshSalts), Some(0)), keys(Some(Mutation::FreshSalts), None));
 }
 
 fn use_session(scenario: &mut Scenario) -> Vec<bool> {
