@@ -23,9 +23,18 @@ use crate::ring::{notices, number};
 use crate::time::Span;
 use crate::wire::commit::{CommitEntry, CommitToken};
 
-/// corosync passes tokens to itself to form a ring of one, and ignores other nodes meanwhile. Without that time, two
-/// nodes that have marked each other would answer each other's joins with new rings forever.
-const SINGLETON_TIME: Span = Span::from_millis(1);
+/// corosync passes tokens to itself to form a ring of one, and ignores other nodes meanwhile.
+const COROSYNC_SINGLETON_TIME: Span = Span::from_millis(1);
+
+/// How long a new ring of one ignores classic nodes. It forms while the joins of its gather are still in flight. If it
+/// answered them, their failure marks would end its next gather too, and so on without end.
+fn singleton_time(env: &Env) -> Span {
+    if env.rules.on(Mutation::CalmGather) {
+        env.config.join
+    } else {
+        COROSYNC_SINGLETON_TIME
+    }
+}
 
 impl Membership {
     pub(super) fn next_ring(&self, me: NodeId) -> RingId {
@@ -161,7 +170,7 @@ impl Membership {
         let (ring, left, joined) = (self.ring, others(&self.members), others(&members));
         let has_same_members = std::mem::replace(&mut self.members, members.clone()) == members;
         (self.state, self.installed) = (State::Synchronizing, ring);
-        self.settles_by = env.now + if members.len() == 1 { SINGLETON_TIME } else { env.config.token };
+        self.settles_by = env.now + if members.len() == 1 { singleton_time(env) } else { env.config.token };
         self.round.finish();
         self.permit.stop();
         self.install_leases(env, outputs);
