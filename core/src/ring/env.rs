@@ -147,6 +147,11 @@ impl Env {
         self.config.relay && self.data_path != DataPath::Multicast
     }
 
+    /// Whether every member is known to run evensong. The leases show that before the services have synchronized.
+    pub fn is_pure(&self) -> bool {
+        self.terms.is_some() || self.features.all_evensong
+    }
+
     /// Whether every member has congestion control.
     pub fn is_adaptive(&self) -> bool {
         self.features.adaptive_window.is_some()

@@ -196,7 +196,7 @@ impl<M> Ordering<M> {
     /// Counts this visit for the frames up to `last` that are missing. A frame is lost at its second visit: at the
     /// first, the token may just have overtaken it. The rotation `took` so long, unless it is the first.
     pub fn count_missing(&mut self, last: Seq, took: Option<Span>, env: &Env) -> Loss {
-        self.request_after = request_after(took.filter(|_| env.is_adaptive()), env.config.miss_count_const);
+        self.request_after = request_after(took.filter(|_| env.is_pure()), env.config.miss_count_const);
         let (mut loss, mut burst, mut missing) = (Loss::default(), 0, Vec::new());
         let mut old = self.missing.iter().peekable();
         self.live().each_missing(last, MISSING_MAX, |seq| {
