@@ -30,7 +30,8 @@ const COROSYNC_SINGLETON_TIME: Span = Span::from_millis(1);
 /// answered them, their failure marks would end its next gather too, and so on without end.
 fn singleton_time(env: &Env) -> Span {
     if env.rules.on(Mutation::CalmGather) {
-        env.config.join
+        // A peer that gathers meanwhile must not give this node up.
+        env.config.join.min(env.config.consensus / 4)
     } else {
         COROSYNC_SINGLETON_TIME
     }

@@ -381,13 +381,23 @@ impl Monitor {
             is_guest: scene.is_guest(node),
             // During short stalls, a large ring asks only the suspects.
             is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now),
+            is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             is_spare: self.can_spare(&[node], scene),
-            is_faulty: member.responses.is_evidently_faulty() && member.responses.has_missed_within(RECENTLY, now),
+            is_faulty: is_faulty(member, now),
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
             stalled: scene.peers[node].budget.charges(now).1,
             juniority: member.since.since(eldest).0 / SAME_AGE.0,
         }
+    }
+
+    /// Whether a member has removed nodes for their stalls, and this node has seen enough to agree about all of them.
+    fn shares_verdict(&self, accuser: &Member, scene: &Scene<'_>) -> bool {
+        let (now, half) = (scene.env.now, scene.env.stall_budget() / 2);
+        let mut accused = self.leases.active().filter(|(node, _)| accuser.rejects.contains(node));
+        accuser.flags & flag::ACCUSES != 0
+            && self.can_spare(&accuser.rejects, scene)
+            && accused.all(|(node, it)| is_faulty(it, now) && scene.peers[node].budget.charges(now).1 >= half)
     }
 
     /// The next instant at which time alone changes a verdict.
@@ -397,6 +407,10 @@ impl Monitor {
         let own = [expiry, expiry.and_then(|expiry| self.hard_deadline(expiry, terms, scene))];
         silent.chain(own.into_iter().flatten()).filter(|at| *at > scene.env.now).min()
     }
+}
+
+fn is_faulty(member: &Member, now: Instant) -> bool {
+    member.responses.is_evidently_faulty() && member.responses.has_missed_within(RECENTLY, now)
 }
 
 fn silence(member: &Member, now: Instant) -> Cause {

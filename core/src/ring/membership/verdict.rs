@@ -101,6 +101,8 @@ pub fn outliers(mut measures: Vec<(Span, NodeId)>, factor: u64) -> Vec<NodeId> {
 pub struct Record {
     pub is_guest: bool,
     pub is_silent: bool,
+    /// A member has removed it, and perhaps others, for stalls that this node has seen too.
+    pub is_convicted: bool,
     /// The rest is a majority without it.
     pub is_spare: bool,
     /// It has missed many requests of this node, and one lately.
@@ -117,9 +119,10 @@ pub struct Record {
 /// Pairs of members, of which the first has given up the second.
 pub type Conflicts = BTreeSet<(NodeId, NodeId)>;
 
-/// The parties that lose whatever else is reported, each with its opponent: guests, and members that are silent here too.
+/// The parties that lose whatever else is reported, each with its opponent: guests, and members that are silent or
+/// stalling here too. The buckets differ a little, so one member is the first to remove several nodes for their stalls.
 pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
-    let evidence = |node: &NodeId| (records[node].is_guest, records[node].is_silent);
+    let evidence = |node: &NodeId| (records[node].is_guest, records[node].is_silent, records[node].is_convicted);
     let both_ways = pairs.iter().flat_map(|&(by, node)| [(node, by), (by, node)]);
     both_ways.filter(|(node, other)| evidence(node) > evidence(other)).collect()
 }
