@@ -18,7 +18,9 @@ const PATIENCE: Duration = Duration::from_secs(90);
 pub fn check(run: &Run<'_>) -> Option<String> {
     let patience = run.cluster.scaled(PATIENCE).max(PATIENCE);
     for (witness, node) in run.cluster.all().pairs().filter(|(witness, node)| witness != node) {
-        let stalls = run.stalls(witness);
+        // On a very slow ring every rotation is a stall, also while the node has no fault.
+        let mut stalls = run.stalls(witness);
+        stalls.retain(|stall| run.causes(stall).involve(node));
         let periods = stalls.iter().map(|stall| stall.start..stall.start + patience);
         for period in periods.filter(|period| period.end <= run.scenario.end()) {
             // A stall that still lasts may be a silence, which has its own timeout.

@@ -81,6 +81,16 @@ fn a_node_that_stalls_the_ring_half_of_the_time_must_go() {
 }
 
 #[test]
+fn a_node_is_not_blamed_for_the_stalls_of_a_slow_ring() {
+    let story = Story::of("nodes 3; at 5: pause 3 for 1.5; at 60: pause 3 for 2; end at 100");
+    let rotations = (0..50).map(|number| 2.0 * f64::from(number));
+    assert!(!rotations
+        .fold(story, |story, at| story.stall(at + 0.1, at + 1.9))
+        .violated()
+        .contains(&NoNeedlessRemoval));
+}
+
+#[test]
 fn a_node_is_back_in_three_seconds_or_with_an_empty_budget_in_fifteen() {
     assert_eq!(removed_after(1, 7.0, 2.9).violated(), []);
     assert_eq!(removed_after(1, 7.0, 3.1).violated(), [NoNeedlessAbsence]);
