@@ -33,8 +33,11 @@ pub fn play(scenario: &Scenario, engine: evensong_contract::Engine) -> History {
         lab.single();
         lab.pin_neighbours();
         let _cable = scenario.cluster.distant.map(|(node, delay)| lab.delay(node, delay));
-        let history = Performance::settled(&lab, scenario, engine).play();
-        match history {
+        let Some(performance) = Performance::settled(&lab, scenario, engine) else {
+            crate::note("corosync has crashed before the first step, so the scenario starts again");
+            continue;
+        };
+        match performance.play() {
             Ok(history) => return history,
             Err(late) => crate::note(&format!("the host has delayed a step by {late:?}, so the scenario starts again")),
         }
@@ -81,7 +84,8 @@ struct Performance<'a> {
 }
 
 impl<'a> Performance<'a> {
-    fn settled(lab: &'a Lab, scenario: &'a Scenario, engine: Engine) -> Performance<'a> {
+    /// Returns `None` if the reference crashes: at a cold start with a quorum device, corosync can fail an assertion.
+    fn settled(lab: &'a Lab, scenario: &'a Scenario, engine: Engine) -> Option<Performance<'a>> {
         let (cluster, all) = (&scenario.cluster, Vec::from_iter(scenario.cluster.all().iter()));
         let (state, observers) = (State::new(cluster), all.iter().map(|_| Vec::new()).collect());
         let mut it =
@@ -92,13 +96,16 @@ impl<'a> Performance<'a> {
         }
         lab.start(&all, engine);
         it.connect_clients();
+        let has_crashed = || engine == Engine::Corosync && all.iter().any(|node| !lab.node(*node).is_running());
         // Daemons that start together can miss each other's joins, which costs corosync a timeout or two.
         lab.wait_longer_until(2 * cluster.corosync_timeout(), "all nodes have one quorate ring", || {
             let mut histories = it.observers.iter_mut().flatten().map(Observer::history);
-            histories.all(|history| history.has_members(&all) && history.views.last().is_some_and(|view| view.quorate))
+            has_crashed()
+                || histories
+                    .all(|history| history.has_members(&all) && history.views.last().is_some_and(|view| view.quorate))
         });
         std::thread::sleep(WARM_UP);
-        it
+        (!has_crashed()).then_some(it)
     }
 
     fn serve(&mut self, host: usize, line: &str) {
