@@ -28,7 +28,7 @@ SOAK_SECONDS ?= 14400
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
 VERIFY = deny loom mutations sim-contract sim-failover sim-relay sim-large quorum-search fuzz bench-check test-lib32 test-slow \
-         lab-scenarios lab-compare lab-self-check test-without-corosync test-upgrade test-packages test-cts test-rpm test-emulated
+         lab-scenarios lab-compare lab-self-check test-without-corosync test-upgrade test-packages test-cts test-vm test-rpm test-emulated
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -76,7 +76,7 @@ DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbin
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
 .PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
-        stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-cts test-rpm test-emulated abi compare clean bench-publish bench-docs \
+        stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-cts test-vm test-rpm test-emulated abi compare clean bench-publish bench-docs \
         test-selected test-unit-rest test-parallel test-foreground test-system test-sim test-timed test-without-corosync bench-check \
         verify deny test-slow sim-hashes sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check
 
@@ -125,6 +125,7 @@ help:
 	@echo 'make rpm           build the RPM packages from that archive into target/rpm'
 	@echo 'make test-packages switch a pcs cluster to the packages and back, in containers; needs root (RELEASES, SCENARIOS)'
 	@echo "make test-cts      Pacemaker's cts-lab on the packages, in containers; needs root (DAEMON=corosync, CTS_ARGS)"
+	@echo 'make test-vm       pacemaker, sbd, kernel DLM and GFS2 through faults on three virtual machines; needs root'
 	@echo 'make test-rpm      check the RPM packages with rpmlint, and their contents'
 	@echo 'make test-emulated cross-build for arm64 and s390x, and test under qemu-user; needs root (ARCHES)'
 	@echo 'make install       install (DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR)'
@@ -374,6 +375,12 @@ test-packages: deb dist target/release-0.2.0/packaged
 test-cts: deb target/release-0.2.0/packaged
 	@sh tools/deps.sh --containers
 	bash c-tests/packages/run.sh trixie cts
+
+# The dlm_stonith of Debian 13 loads a library that its pacemaker no longer has, and so never confirms a fencing.
+test-vm: deb target/release-0.2.0/packaged
+	@sh tools/deps.sh --containers
+	@sh tools/machine.sh target/machine
+	bash c-tests/packages/run.sh bookworm vm
 
 test-rpm: rpm
 	bash c-tests/packages/rpm.sh

@@ -8,7 +8,7 @@
 #                request, because these packages start daemons (--original is a synonym)
 #   --deb        only what make deb needs
 #   --rpm        only what make rpm and make test-rpm need
-#   --containers only what make test-packages needs
+#   --containers only what make test-packages, test-cts and test-vm need
 #   --emulated   only what make test-emulated needs
 set -u
 
@@ -91,6 +91,8 @@ containers)
 	need systemd-container 'systemd-nspawn' have systemd-nspawn
 	need iproute2 'the network between the containers' have_admin ip
 	need procps 'pgrep' have pgrep
+	need kmod 'selects the kernel modules of the virtual machines' have_admin depmod
+	need e2fsprogs 'builds their disks' have_admin mke2fs
 	;;
 tests)
 	need g++ 'the headers must also compile as C++' have c++

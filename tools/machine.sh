@@ -1,11 +1,11 @@
 #!/bin/sh
-# machine.sh FOLDER - what a virtual machine with a watchdog needs, from Debian's packages.
+# machine.sh FOLDER - fetch Debian's kernel, busybox and QEMU for the tests in virtual machines.
 #
-# Everything is unpacked in the folder and nothing is installed: a second kernel would change how this
-# machine boots. An emulator that is installed is used as it is. A folder that is complete is left alone.
+# The packages are unpacked in the folder and not installed, because a second kernel would change how this
+# machine boots. An installed QEMU is used as it is. A complete folder is left alone.
 set -eu
 [ $# = 1 ] || { sed -n '2,5s/^# \{0,1\}//p' "$0" >&2; exit 2; }
-[ ! -e "$1/vmlinux" ] || exit 0
+[ ! -e "$1/complete" ] || exit 0
 mkdir -p "$1"
 cd "$1"
 
@@ -20,16 +20,12 @@ echo
 rm -f ./*.deb
 # shellcheck disable=SC2086
 apt-get download -q $kernel busybox-static $emulator
-for package in ./*.deb; do
-	case $package in
-	./linux-image-*) dpkg --fsys-tarfile "$package" | tar -x --wildcards './boot/vmlinuz*' '*/drivers/watchdog/*.ko' ;;
-	*) dpkg -x "$package" . ;;
-	esac
-done
+rm -rf boot lib/modules
+for package in ./*.deb; do dpkg -x "$package" .; done
 rm -f ./*.deb
 
 # The emulator starts an uncompressed kernel in half the time.
 packed=$(ls boot/vmlinuz-*)
 at=$(LC_ALL=C grep -abo -m 1 -P '\xFD7zXZ\x00' "$packed" | head -n 1 | cut -d : -f 1)
-tail -c +$((at + 1)) "$packed" | xz -dc --single-stream >vmlinux.part
-mv vmlinux.part vmlinux
+tail -c +$((at + 1)) "$packed" | xz -dc --single-stream >vmlinux
+touch complete

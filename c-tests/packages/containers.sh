@@ -92,9 +92,9 @@ on() {
 		bash -ec "PS4=+$1\\ ; set -x; fails() { ! \"\$@\"; }; $2" </dev/null
 }
 
-# eventually COMMAND...
+# eventually COMMAND...: it must succeed within $patience seconds
 eventually() {
-	local deadline=$((SECONDS + 120))
+	local deadline=$((SECONDS + ${patience:-120}))
 	until "$@" >/dev/null 2>&1; do
 		if [ $SECONDS -ge $deadline ]; then
 			"$@"

@@ -13,7 +13,7 @@ cd "$2"
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C
 stack=(corosync corosync-notifyd corosync-qdevice libcpg-dev pacemaker pacemaker-cli-utils pacemaker-resource-agents
 	pcs crmsh dlm-controld openssh-server iptables iputils-ping psmisc)
-optional=(corosync-qnetd sbd debhelper build-essential)
+optional=(corosync-qnetd sbd gfs2-utils kmod debhelper build-essential)
 # Debian 12 has no package of Pacemaker's test suite.
 [ "$release" = bookworm ] || optional+=(pacemaker-cts resource-agents)
 

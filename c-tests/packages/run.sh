@@ -16,7 +16,7 @@ mapfile -t known < <(basename -s .sh "$here"/scenarios/*.sh)
 [ $# -gt 0 ] || set -- "${known[@]}"
 script_of() { find "$here/scenarios" "$here/suites" -name "$1.sh" | grep .; }
 for scenario; do
-	script_of "$scenario" >/dev/null || { echo "unknown scenario $scenario: choose from ${known[*]}, or cts" >&2; exit 2; }
+	script_of "$scenario" >/dev/null || { echo "unknown scenario $scenario: choose from ${known[*]}, cts or vm" >&2; exit 2; }
 done
 if [ -z "${IN_NAMESPACE:-}" ]; then
 	bash "$here/image.sh" "$release" "$images"

@@ -1,0 +1,192 @@
+# Pacemaker, diskless sbd with softdog, kernel DLM and GFS2 on three virtual machines, each with a writer.
+# The cluster goes through the same faults on corosync, as a control, and on evensong, and then switches back.
+# shellcheck source-path=SCRIPTDIR/..
+
+. "$here/guests.sh"
+. "$here/guest/records.sh"
+nodes=(node1 node2 node3)
+# The token timeout is 10.65 s, and corosync needs another 12.8 s to form a ring without a silent node.
+short_pause=5 long_pause=30 complaints=0
+
+prepare() {
+	local tree=$scratch/$1/tree
+	create "$1" cluster
+	install -D "$here/guest/writer-agent.sh" "$tree/usr/lib/ocf/resource.d/test/writer"
+	# At a shutdown, systemd must leave the unmounting to pacemaker, or the node is fenced for a failed stop.
+	printf '%s\n' '[Unit]' After=srv-shared.mount | install -D -m 644 /dev/stdin "$tree/etc/systemd/system/pacemaker.service.d/shared.conf"
+	cp "$here/guest/corosync.conf" "$scratch/authkey" "$tree/etc/corosync"
+	inside "$1" root 'apt install --no-install-recommends sbd gfs2-utils kmod
+		cc -O2 -Wall -Wextra -Werror -o /usr/local/bin/writer /mnt/guest/writer.c
+		sed -i "s/^SBD_WATCHDOG_TIMEOUT=.*/SBD_WATCHDOG_TIMEOUT=15/" /etc/default/sbd
+		systemctl enable corosync pacemaker sbd
+		cp /mnt/guest/cib.xml /srv; rm /srv/debian/*.deb'
+	make_disk "$1"
+}
+
+others() { printf '%s\n' "${nodes[@]}" | grep -vx "$1"; }
+fencings() { cat "$logs/$scenario"-node?.journal | grep -ac "pacemaker-controld.*Peer $1 was terminated" || true; }
+recoveries() { cat "$logs/$scenario"-node?.console | grep -ac 'gfs2: .*Replaying journal' || true; }
+exceeds() { [ "$("${@:2}")" -gt "$1" ]; }
+
+# All nodes write again, and no node has been reset that the test did not expect.
+settle() {
+	local node
+	await_writers "${nodes[@]}"
+	on node1 'crm_resource --wait; crm_mon -1 >/run/report
+		grep -F "Online: [ node1 node2 node3 ]" /run/report; fails grep "Failed" /run/report'
+	for node in "${nodes[@]}"; do is_up "$node"; done
+}
+
+# A run is long, so a wrong report does not end it. It fails at its end.
+complain() {
+	complaints=$((complaints + 1))
+	echo "$scenario: WRONG: $1" >&3
+}
+
+# says NODE COMMAND PATTERN: what an evensong command must print, whatever its exit code
+says() {
+	[ "$daemon" = evensong ] || return 0
+	on "$1" "evensong $2 || true" | tee "$scratch/report"
+	grep -qE "$3" "$scratch/report" || complain "evensong $2 on $1 lacks: $3"
+}
+
+# remembers NODE PATTERN: its history since the beginning of the fault
+remembers() { says "$1" "history --since $((SECONDS - began + 30))s" "$2"; }
+is_healthy() { [ "$daemon" = corosync ] || eventually on "$1" 'evensong status' || complain "$1 is not healthy"; }
+
+fault() {
+	step "$daemon: $1"
+	began=$SECONDS
+}
+
+# fenced NODE REASON COMMAND...: after the fault, the node must reset before another one replays its journal. The others
+# must then write without it, and give the reason. The node stays down.
+fenced() {
+	local fencings recoveries survivors node
+	fencings=$(fencings "$1") recoveries=$(recoveries)
+	mapfile -t survivors < <(others "$1")
+	"${@:3}"
+	eventually is_down "$1"
+	[ "$(recoveries)" = "$recoveries" ]
+	echo "$1 was down after $((SECONDS - began)) s"
+	power_off "$1"
+	await_writers "${survivors[@]}"
+	echo "the others wrote again after $((SECONDS - began)) s"
+	eventually exceeds "$fencings" fencings "$1"
+	eventually exceeds "$recoveries" recoveries
+	for node in "${survivors[@]}"; do
+		says "$node" status "$1 is offline.*$2"
+		remembers "$node" "2 members; left \(.*\): $1"
+	done
+}
+
+# undisturbed COMMAND...: no node is fenced, and no journal is replayed
+undisturbed() {
+	local before
+	before="$(fencings 'node.') $(recoveries)"
+	"$@"
+	settle
+	[ "$(fencings 'node.') $(recoveries)" = "$before" ]
+}
+
+rejoin() {
+	boot "$1"
+	settle
+	is_healthy "$1"
+}
+
+kill_daemon() { send "$1" kill 'kill -KILL "$(cat /run/corosync.pid)"'; }
+cut_off() { ip link set "vb-$1" nomaster; }
+pull_plug() { kill -KILL "${supervisor[$1]}"; }
+
+reboot_cleanly() {
+	send "$1" reboot 'systemctl --no-block reboot'
+	patience=300 eventually is_down "$1"
+	power_off "$1"
+	boot "$1"
+}
+
+run_faults() {
+	fault 'a killed daemon'
+	fenced node1 'the daemon crashed or was killed' kill_daemon node1
+	rejoin node1
+	remembers node1 'The daemon crashed or was killed$'
+
+	fault 'a cut'
+	fenced node2 'contact was lost' cut_off node2
+	rejoin node2
+	remembers node2 'Quorum lost'
+
+	fault 'a power-off'
+	fenced node3 'contact was lost' pull_plug node3
+	rejoin node3
+	remembers node3 'The host was reset or lost power'
+
+	fault "a pause of $short_pause s"
+	undisturbed pause node1 $short_pause
+	set_clock node1
+	remembers node2 'stall in which node1 did not answer'
+
+	# The node may be back in the ring for a moment before it resets, so the last reason varies.
+	fault "a pause of $long_pause s"
+	fenced node2 '' pause node2 $long_pause
+	rejoin node2
+
+	fault 'a clean reboot'
+	undisturbed reboot_cleanly node3
+	is_healthy node3
+	remembers node1 'left \(stopped\): node3'
+}
+
+# switch_all HEADING: follows that section of the manual on one node after another
+switch_all() {
+	local node
+	for node in "${nodes[@]}"; do
+		step "switch $node to $daemon"
+		undisturbed on "$node" "$(manual SWITCHING "$1")"
+		runs "$node" "$daemon"
+	done
+}
+
+# Unmounts the file system everywhere, so that fsck.gfs2 may read it.
+check_storage() {
+	step "$daemon: the records and the file system"
+	on node1 'crm_resource --resource storage-clone --meta --set-parameter target-role --parameter-value Stopped; crm_resource --wait'
+	on node1 'mount -t gfs2 -o ro,lockproto=lock_nolock /dev/vdb /srv/shared
+		tr -d "\0" </srv/shared/records; umount /srv/shared' >"$scratch/records"
+	check_records "$scratch/records"
+	inside node1 root 'fsck.gfs2 -n shared-disk' || complain "fsck.gfs2 has findings after $daemon"
+	on node1 'crm_resource --resource storage-clone --meta --delete-parameter target-role'
+	settle
+}
+
+step 'build the guests'
+cp -r "$here/guest" "$scratch/share"
+(umask 077 && head -c 256 /dev/urandom >"$scratch/authkey")
+make_initrd
+for node in "${nodes[@]}"; do prepare "$node"; done
+inside node1 root 'truncate -s 512M shared-disk; mkfs.gfs2 -O -p lock_dlm -t guests:shared -j 3 -J 16 shared-disk'
+
+daemon=corosync
+step 'start on corosync'
+for node in "${nodes[@]}"; do power_on "$node"; done
+for node in "${nodes[@]}"; do await_boot "$node"; done
+patience=600 eventually on node1 'crm_mon -1 | grep -F "Online: [ node1 node2 node3 ]"'
+on node1 'cibadmin --replace --scope configuration --xml-file /srv/cib.xml'
+settle
+run_faults
+check_storage
+
+daemon=evensong
+switch_all 'Switch a node'
+run_faults
+check_storage
+
+daemon=corosync
+switch_all 'Go back'
+for node in "${nodes[@]}"; do is_back "$node"; done
+check_storage
+
+[ $complaints = 0 ]
+destroy_all
+. "$here/containers.sh"
