@@ -72,7 +72,7 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
     for count in [16, 32, 64, 128] {
         let nodes: Vec<NodeId> = (1..=count).map(NodeId).collect();
         let mut ring = started(&NodeConfig { node: NodeId(1), nodes: nodes.clone(), ..config(false) });
-        let (mut now, mut outputs) = (Instant(0), VecDeque::new());
+        let (mut now, mut outputs) = (Instant(0) + ring.env.config.join, VecDeque::new());
         for &from in &nodes[2..] {
             // Peers share a link or a CPU, and each copy of a join takes 50 µs.
             now = Instant(now.0 + 50_000 * u64::from(count));
@@ -96,14 +96,14 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
 }
 
 #[test]
-fn a_foreign_node_that_withdraws_ends_no_ring() {
+fn a_foreign_join_ends_a_ring_of_one_unless_that_is_new_or_the_sender_withdraws() {
     let peer = NodeId(9);
-    for (failed, ends) in [(vec![peer], false), (Vec::new(), true)] {
+    for (failed, ms, ends) in [(vec![peer], 50, false), (Vec::new(), 49, false), (Vec::new(), 50, true)] {
         let mut ring = started(&NodeConfig { nodes: vec![config(false).node, peer], ..config(false) });
         let mut frame = Vec::new();
         Join { from: peer, leaves: false, proc: vec![peer], failed, ring_seq: 5 }
             .encode(evensong_proto::cursor::Order::NATIVE, &mut frame);
-        ring.packets(&Bytes::from(frame).into(), Instant(2_000_000), &mut VecDeque::new());
+        ring.packets(&Bytes::from(frame).into(), Instant(ms * 1_000_000), &mut VecDeque::new());
         assert_eq!(ring.membership.is_operational(), !ends);
     }
 }
