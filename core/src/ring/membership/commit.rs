@@ -100,12 +100,11 @@ impl Membership {
         permit: Permit,
         call: &mut Call<'_>,
     ) -> Option<Transition> {
-        let at = token.memb_index as usize;
-        token.addrs.get(at).filter(|node| **node == call.env.me && !call.installing)?;
-        self.origin(call).sign(&mut token, at);
+        token.addrs.get(token.memb_index as usize).filter(|node| **node == call.env.me && !call.installing)?;
         self.adopt(token.ring, &token.addrs, permit, call);
         let extends_quorum = self.rule.extends_quorum(&token.addrs);
-        self.negotiation.sign(&mut token, at, call.env.own_terms(), self.exchange.incarnation, extends_quorum);
+        self.negotiation.sign(&mut token, call.env.own_terms(), self.exchange.incarnation, extends_quorum);
+        self.origin(call).sign(&mut token);
         self.monitor.leases.reinstate(&token.addrs, call.env.now);
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
@@ -220,9 +219,8 @@ impl Membership {
         }
         self.state = State::Settled;
         self.monitor.suspension.on_synchronized();
-        self.monitor.leases.forget_borrowed();
+        let former = self.monitor.leases.on_synchronized();
         if let Some(terms) = self.monitor.leases.terms {
-            let former = self.monitor.leases.take_rejected();
             self.dismiss(former, terms, env);
         }
         // Former members may be waiting for the confirmation.

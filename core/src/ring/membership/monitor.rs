@@ -279,7 +279,7 @@ impl Monitor {
 
     fn review_trust(&mut self, peers: &Peers, now: Instant) {
         let (worst, is_explained) = (self.leases.worst_wait(now), self.leases.has_rejected());
-        self.suspects = self.leases.all().filter(|(_, it)| verdict::has_suspect(it.responses.waited(now))).count();
+        self.suspects = self.leases.all().filter(|(_, it)| it.responses.waited(now) >= verdict::SUSPECT_AFTER).count();
         // A member with several bad paths explains why their other ends wait.
         let has_many = self.leases.active().any(|(_, member)| member.flags & flag::WAITING_FOR_MANY != 0);
         let waits = if has_many { flag::WAITING_FOR_MANY } else { flag::WAITING };

@@ -54,17 +54,10 @@ pub struct Negotiation {
 }
 
 impl Negotiation {
-    /// Adds this node, the member at index `at`, to the offer of a commit token's first rotation.
-    pub fn sign(
-        &mut self,
-        token: &mut CommitToken,
-        at: usize,
-        own: Option<Terms>,
-        run: Incarnation,
-        extends_quorum: bool,
-    ) {
+    /// Adds this node, whose turn it is, to the offer of a commit token's first rotation.
+    pub fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, extends_quorum: bool) {
         (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
-        if at == 0 {
+        if token.memb_index == 0 {
             let incarnations = vec![Incarnation::default(); token.addrs.len()];
             token.lease = Some(LeaseOffer { incarnations, ..LeaseOffer::default() });
         }
@@ -74,7 +67,7 @@ impl Negotiation {
             offer.stall_limit_ms = offer.stall_limit_ms.max(ms(own.stall_limit));
             offer.owed_ms = offer.owed_ms.max(ms(self.owed));
             offer.extends_quorum |= extends_quorum;
-            offer.incarnations[at] = run;
+            offer.incarnations[token.memb_index as usize] = run;
             offer
         });
     }

@@ -23,8 +23,9 @@ impl Origin<'_> {
         token.compact && !self.members.iter().any(|node| *node != self.me && token.addrs.binary_search(node).is_ok())
     }
 
-    /// Fills in the entry at index `at` of a token in its first rotation.
-    pub fn sign(&self, token: &mut CommitToken, at: usize) {
+    /// Fills in the next entry of a token in its first rotation, and makes it the successor's turn.
+    pub fn sign(&self, token: &mut CommitToken) {
+        let at = token.memb_index as usize;
         token.memb_index += 1;
         if self.needs_no_entry(token) {
             return;

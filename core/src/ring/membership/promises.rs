@@ -5,8 +5,8 @@
 //! and issues the [`Permit`] without which no ring is adopted. A wrong decision elsewhere costs only availability.
 //!
 //! A promise ends early only if its holder is known not to rely on it: its daemon has ended, it has confirmed a later
-//! ring, or a quorate ring has formed without it. A ring waits for the promises of its members, unless it has no quorum to keep: a merge of a node without quorum,
-//! and the rings of a restarted daemon. Those form at once, and
+//! ring, or a quorate ring has formed without it. A ring waits for the promises of its members, unless it has no quorum
+//! to keep: a merge of a node without quorum, and the rings of a restarted daemon. Those form at once, and
 //! [owe](Permit::owed) the rest of the time.
 
 use std::collections::{BTreeMap, BTreeSet};

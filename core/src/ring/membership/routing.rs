@@ -200,10 +200,7 @@ impl Membership {
         if !is_gathering && (!self.is_operational() || self.is_settling(call)) {
             return None;
         }
-        (self.round.open(&self.members, call.env.me).add(&[node]) || !is_gathering).then(|| {
-            self.shift_to_gather(call);
-            self.announce(call)
-        })
+        (self.round.open(&self.members, call.env.me).add(&[node]) || !is_gathering).then(|| self.enter_gather(call))
     }
 
     pub(super) fn send_merge_detect(&mut self, call: &mut Call<'_>) {

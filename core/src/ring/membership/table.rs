@@ -109,8 +109,10 @@ impl Leases {
         std::mem::take(&mut self.members)
     }
 
-    /// Removes and returns the rejected members.
-    pub fn take_rejected(&mut self) -> BTreeMap<NodeId, Member> {
+    /// A new ring has its quorum verdict. Removes and returns the rejected members.
+    pub fn on_synchronized(&mut self) -> BTreeMap<NodeId, Member> {
+        // A candidate that has been a member meanwhile regards its promise as released.
+        self.borrowed.clear();
         let (taken, kept) =
             std::mem::take(&mut self.members).into_iter().partition(|(_, member)| member.rejected.is_some());
         self.members = kept;
@@ -201,10 +203,10 @@ impl Leases {
 
     /// The members that do not answer, or whose promise this node waits out.
     pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
-        let mut nodes = self.late(STALL, now);
-        nodes.extend(self.nodes(|member| member.rejected.is_some() && !member.released));
-        nodes.sort_unstable();
-        nodes
+        self.nodes(|member| match member.rejected {
+            None => now.since(self.renewed()) > STALL && self.is_late(member, STALL, now),
+            Some(_) => !member.released,
+        })
     }
 
     /// The selected members.
@@ -216,12 +218,6 @@ impl Leases {
     pub fn is_late(&self, member: &Member, time: Span, now: Instant) -> bool {
         now.since(member.responses.answered())
             > time + if member.responses.is_missing() { Span::ZERO } else { self.slack() }
-    }
-
-    /// The active members that are late by `time`.
-    pub fn late(&self, time: Span, now: Instant) -> Vec<NodeId> {
-        let is_late = |member: &Member| now.since(self.renewed()) > time && self.is_late(member, time, now);
-        self.nodes(|member| member.rejected.is_none() && is_late(member))
     }
 
     /// The running members to ask for their status now. Unless `all` are wanted, a short tick does not hurry a member
@@ -313,11 +309,6 @@ impl Leases {
         self.borrowed.retain(|_, until| *until > sent);
         let until = self.borrowed.entry(node).or_default();
         *until = (*until).max(sent + terms.lease_of(time));
-    }
-
-    /// A new ring has synchronized. A candidate that has been a member meanwhile takes that for a release.
-    pub fn forget_borrowed(&mut self) {
-        self.borrowed.clear();
     }
 
     /// Takes a sentinel's report of a stalled daemon. It postpones the removal up to the stall limit, and promises nothing.

@@ -14,7 +14,7 @@ use crate::time::{Instant, Span};
 /// The promise to a suspect. It spans several status requests, and fits into the 2 s that a removal may take.
 const SHORT_PROMISE: Span = Span::from_millis(1150);
 /// A member that has kept this node waiting for less is no suspect.
-const SUSPECT_AFTER: Span = Span::from_millis(300);
+pub const SUSPECT_AFTER: Span = Span::from_millis(300);
 
 /// What a member has to do with the current stall.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,14 +41,9 @@ pub struct Evidence {
     pub is_explained: bool,
 }
 
-/// Whether the longest wait for any member makes that one a suspect.
-pub fn has_suspect(worst: Span) -> bool {
-    worst >= SUSPECT_AFTER
-}
-
 pub fn trust(evidence: Evidence) -> Trust {
     let Evidence { waited, worst, has_missed_lately, is_waiting, is_explained } = evidence;
-    match has_suspect(worst) {
+    match worst >= SUSPECT_AFTER {
         // The fault is between two other members, and either can be the cause.
         false if is_waiting => Trust::Doubted,
         true if waited >= worst * 3 / 4 && has_missed_lately && !is_explained => Trust::Failing,
