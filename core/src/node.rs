@@ -474,7 +474,7 @@ impl Node {
         self.multicast.cpg.on_config(change);
         self.multicast.evs.on_config(change, &mut self.shared.outputs);
         if change.transitional {
-            self.sync.abort();
+            self.sync.abort(&mut self.shared);
         } else {
             self.shared.negotiation.start(change.ring, &change.members);
             self.shared.outputs.extend(self.shared.config.data_path.is_knet().then(|| SessionStep::End.into()));

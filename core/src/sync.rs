@@ -51,6 +51,13 @@ impl Sync {
         self.round.is_some()
     }
 
+    /// Whether it is the turn of the last service.
+    pub fn is_at_last_service(&self) -> bool {
+        self.round
+            .as_ref()
+            .is_some_and(|round| round.current.is_some() && round.current.as_ref() == round.services.last())
+    }
+
     /// Members that the round waits for.
     pub fn missing(&self) -> Vec<NodeId> {
         let Some(round) = &self.round else { return Vec::new() };

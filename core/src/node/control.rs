@@ -94,9 +94,10 @@ impl Control {
         self.call(shared, |registry, context| registry.iter_mut().for_each(|service| work(service, context)));
     }
 
-    /// During service synchronization, a service's message is part of it.
+    /// During service synchronization, a service's message is part of it, up to this node's last barrier. Receivers
+    /// reassemble what follows that barrier as client messages, so it must not overtake one that is partly sent.
     fn send(&mut self, message: Outgoing, shared: &mut Shared) {
-        if !shared.ring.is_changing() {
+        if !shared.ring.is_changing() || shared.is_past_last_barrier {
             Control::queue(message, shared);
         } else if shared.ring.members().len() == 1 && !shared.ring.is_installing() {
             // A single node synchronizes without sending.

@@ -60,7 +60,8 @@ pub struct ServiceSync {
 
 impl ServiceSync {
     /// A transitional configuration aborts the synchronization.
-    pub fn abort(&mut self) {
+    pub fn abort(&mut self, shared: &mut Shared) {
+        shared.is_past_last_barrier = false;
         self.barriers.abort();
         self.steps.clear();
         (self.current, self.deadline) = (None, None);
@@ -104,7 +105,10 @@ impl ServiceSync {
             let Some(step) = self.steps.pop_front() else { break };
             progress = Progress::Advanced;
             match step {
-                Step::Send(message) => send(shared, |out| message.encode(out)),
+                Step::Send(message) => {
+                    send(shared, |out| message.encode(out));
+                    shared.is_past_last_barrier = self.barriers.is_at_last_service();
+                }
                 Step::Process(service) => {
                     self.current = Some(service);
                     process(service, cpg, control, shared);
@@ -243,6 +247,7 @@ fn apply_features(flow: &mut Flow, shared: &mut Shared) {
 }
 
 fn complete(control: &mut Control, shared: &mut Shared) {
+    shared.is_past_last_barrier = false;
     shared.ring.sync_done();
     let mut members = shared.negotiation.flags();
     if members.is_empty() {

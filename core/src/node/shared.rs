@@ -34,6 +34,8 @@ pub struct Shared {
     pub config: NodeConfig,
     pub ring: Ring<Message>,
     pub negotiation: Negotiation,
+    /// This node has queued the last barrier of the running synchronization.
+    pub is_past_last_barrier: bool,
     pub outputs: VecDeque<Output>,
     pub budget: DeliveryBudget,
     /// The time of the current call.
@@ -47,6 +49,7 @@ impl Shared {
         Shared {
             ring: Ring::new(&config),
             negotiation: Negotiation::default(),
+            is_past_last_barrier: false,
             outputs: VecDeque::new(),
             budget: DeliveryBudget::default(),
             now: Instant(0),

@@ -792,6 +792,7 @@ impl<M> Ring<M> {
         self.policy.check(&self.env);
         self.hold.check(regular_token);
         assert!(!view.operational || self.sender.has_sent() == regular_token);
+        assert!(self.outbox.syncing || self.outbox.sync.is_empty(), "a message has followed the last barrier");
     }
 }
 

@@ -82,12 +82,10 @@ impl Outbox {
 
     /// Takes up to `most` frames, and whether they are safe. `first` is the header of the first.
     pub fn pop(&mut self, first: Mcast, most: usize, env: &Env) -> Option<(Run, bool)> {
-        // What synchronization has left behind passes for a client message, and would end a continued one.
-        let must_continue = !self.sync.is_empty() && !self.syncing && self.regular.has_begun();
-        let (mut waiting, regular) = match if must_continue { None } else { self.sync.pop(most) } {
+        let (mut waiting, regular) = match self.sync.pop(most) {
             Some(waiting) => (waiting, false),
             None if self.syncing && env.rules.on(Mutation::HoldBack) => return None,
-            None => (self.regular.pop(if must_continue { 1 } else { most })?, true),
+            None => (self.regular.pop(most)?, true),
         };
         let header = Mcast { guarantee: if waiting.safe { SAFE } else { 0 }, ..first };
         header.write_run(waiting.batch.stride, &mut waiting.batch.bytes);

@@ -246,11 +246,6 @@ impl Queue {
         Some((packed.fragmented, packed.continuation == 0 || packed.count() > 1))
     }
 
-    /// Whether a message has been sent only in part.
-    pub fn has_begun(&self) -> bool {
-        !self.begun.is_empty()
-    }
-
     /// A message of which the beginning went out is begun anew.
     pub fn restart(&mut self) {
         let begun = std::mem::take(&mut self.begun);
