@@ -28,21 +28,21 @@ pub fn play(scenario: &Scenario, engine: evensong_contract::Engine) -> History {
         evensong_contract::Engine::Evensong => Engine::Evensong,
         evensong_contract::Engine::Corosync => Engine::Corosync,
     };
+    let mut reasons = Vec::new();
     for _ in 0..ATTEMPTS {
         let lab = Lab::build(scenario.cluster.hosts(), 1500).unwrap_or_else(|why| panic!("{why}"));
         lab.single();
         lab.pin_neighbours();
         let _cable = scenario.cluster.distant.map(|(node, delay)| lab.delay(node, delay));
-        let Some(performance) = Performance::settled(&lab, scenario, engine) else {
-            crate::note("corosync has crashed before the first step, so the scenario starts again");
-            continue;
+        let reason = match Performance::settled(&lab, scenario, engine).map(Performance::play) {
+            Some(Ok(history)) => return history,
+            Some(Err(late)) => format!("the host has delayed a step by {late:?}"),
+            None => "corosync has crashed before the first step".to_owned(),
         };
-        match performance.play() {
-            Ok(history) => return history,
-            Err(late) => crate::note(&format!("the host has delayed a step by {late:?}, so the scenario starts again")),
-        }
+        crate::note(&format!("{reason}, so the scenario starts again"));
+        reasons.push(reason);
     }
-    panic!("the host is too busy to keep the times of this scenario:\n{scenario}")
+    panic!("no attempt has kept to this scenario ({}):\n{scenario}", reasons.join("; "))
 }
 
 /// The configuration of a cluster, with the nodes that are `listed`.
