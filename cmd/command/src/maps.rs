@@ -75,7 +75,12 @@ impl Maps {
     /// Looks for [`BULK_KEY`]. A connection with trackers cannot change its map, and then does without.
     fn probe_bulk(&self) -> bool {
         let select = |map| self.map == STATISTICS || self.session.ask(Request::UseMap { map }).is_ok();
-        select(STATISTICS) && self.get(BULK_KEY).is_ok_and(|value| value.is_some()) & select(self.map)
+        if !select(STATISTICS) {
+            return false;
+        }
+        let has_key = self.get(BULK_KEY).is_ok_and(|value| value.is_some());
+        let is_restored = select(self.map);
+        has_key && is_restored
     }
 
     /// All keys that begin so, in their order. Those that vanish meanwhile may be missing.

@@ -65,7 +65,10 @@ pub fn run(Options { mut paths, since, config, json }: Options) -> Result<u8, Fa
     }
     for (node, ms) in skewed {
         let skew = duration(ms);
-        complain(&format!("The clock of node {node} was off by up to {skew}, as after a pause of its virtual machine; its events are placed by the rings"));
+        complain(&format!(
+            "The clock of node {node} was off by up to {skew}, as after a pause of its virtual machine. Its events are \
+             sorted by the times at which the other nodes recorded the same changes of membership"
+        ));
     }
     if records.is_empty() {
         let hint = if is_default { "; if the daemon uses another file, name it with -c" } else { "" };
