@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use evensong_proto::Status;
 use evensong_shm::{futex_wait, signal};
 
-use crate::channel::Channel;
+use crate::channel::{Channel, Deadline};
 use crate::mutex::CheckedMutex;
 use crate::requests::{Request, RequestQueue, LIVENESS_INTERVAL};
 
@@ -24,6 +24,7 @@ impl Calls {
         requests: &RequestQueue,
         mut request: Request<'_>,
     ) -> Result<(Status, Vec<u8>), Status> {
+        let deadline = channel.deadline();
         let guard = self.0.lock(&channel.creator);
         // A signal handler that has interrupted a call proceeds without the lock. Its reply may overwrite that of the
         // interrupted call, which then fails; most such handlers exit.
@@ -39,8 +40,8 @@ impl Calls {
         // makes the daemon queue those in its backlog.
         let waits = channel.control().call_waits();
         waits.store(1, Ordering::Relaxed);
-        let reply = requests.send_blocking(channel, request).and_then(|()| {
-            wait_for_reply(channel, number)?;
+        let reply = requests.send_blocking(channel, request, deadline).and_then(|()| {
+            wait_for_reply(channel, number, deadline)?;
             read_reply(channel, number)
         });
         waits.store(u32::from(nested), Ordering::Relaxed);
@@ -48,7 +49,7 @@ impl Calls {
     }
 }
 
-fn wait_for_reply(channel: &Channel, number: u32) -> Result<(), Status> {
+fn wait_for_reply(channel: &Channel, number: u32, deadline: Deadline) -> Result<(), Status> {
     let control = channel.control();
     let seq = control.reply_seq();
     for _ in 0..REPLY_SPINS {
@@ -64,8 +65,10 @@ fn wait_for_reply(channel: &Channel, number: u32) -> Result<(), Status> {
             return Ok(());
         }
         futex_wait(seq, now, LIVENESS_INTERVAL);
-        if !is_answered(seq.load(Ordering::Acquire), number) && !channel.check_alive() {
-            return Err(Status::Library);
+        if !is_answered(seq.load(Ordering::Acquire), number) {
+            channel.check_alive().then_some(()).ok_or(Status::Library)?;
+            // A late reply has this number, so the next call does not take it for its own.
+            deadline.check()?;
         }
     }
 }

@@ -3,7 +3,9 @@
 use std::io::ErrorKind;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
+use evensong_proto::Status;
 use evensong_shm::{Control, Memory};
 
 use crate::activity::Activity;
@@ -26,7 +28,20 @@ pub struct Channel {
     pub memory: Memory,
     pub creator: Creator,
     pub activity: Activity,
+    /// How long a call waits for the daemon. The C libraries have no limit, as in corosync.
+    pub timeout: Option<Duration>,
     disconnected: AtomicBool,
+}
+
+/// The end of a call's wait for the daemon.
+#[derive(Clone, Copy)]
+pub struct Deadline(Option<Instant>);
+
+impl Deadline {
+    /// [`Status::Timeout`] once it has passed.
+    pub fn check(self) -> Result<(), Status> {
+        self.0.is_none_or(|end| Instant::now() < end).then_some(()).ok_or(Status::Timeout)
+    }
 }
 
 // SAFETY: only `memory` is not `Sync`, and this crate orders all access to its areas, which are disjoint. Requests are
@@ -41,8 +56,14 @@ impl Channel {
             memory,
             creator: Creator::current(),
             activity: Activity::default(),
+            timeout: None,
             disconnected: AtomicBool::new(false),
         }
+    }
+
+    /// The deadline of a call that starts now.
+    pub fn deadline(&self) -> Deadline {
+        Deadline(self.timeout.and_then(|timeout| Instant::now().checked_add(timeout)))
     }
 
     #[inline]

@@ -10,9 +10,12 @@ use std::time::{Duration, Instant};
 use evensong_proto::{Hello, Service, Status, Welcome, DEFAULT_RUN_DIR, SOCKET_NAME, VERSION, WELCOME_SIZE};
 use evensong_shm::Memory;
 use nix::errno::Errno;
+use nix::sys::socket::sockopt::SendTimeout;
 use nix::sys::socket::{
-    connect, recvmsg, send, socket, AddressFamily, ControlMessageOwned, MsgFlags, SockFlag, SockType, UnixAddr,
+    connect, recvmsg, send, setsockopt, socket, AddressFamily, ControlMessageOwned, MsgFlags, SockFlag, SockType,
+    UnixAddr,
 };
+use nix::sys::time::{TimeVal, TimeValLike};
 
 use crate::sys;
 
@@ -26,7 +29,15 @@ pub fn run_dir() -> PathBuf {
 pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
     let address = UnixAddr::new(&run_dir.join(SOCKET_NAME)).map_err(|_| Status::Library)?;
     let fd = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).map_err(error_code)?;
-    retry(|| connect(fd.as_raw_fd(), &address)).map_err(error_code)?;
+    // A daemon that does not run leaves its backlog full, and `connect` then waits for as long as a send may.
+    if let Some(timeout) = timeout {
+        let milliseconds = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX).max(1);
+        setsockopt(&fd, SendTimeout, &TimeVal::milliseconds(milliseconds.into())).map_err(error_code)?;
+    }
+    retry(|| connect(fd.as_raw_fd(), &address)).map_err(|error| match error {
+        Errno::EAGAIN if timeout.is_some() => Status::Timeout,
+        _ => error_code(error),
+    })?;
     let hello = Hello { version_min: VERSION, version_max: VERSION, service: service as u32, pid: std::process::id() };
     match retry(|| send(fd.as_raw_fd(), &hello.to_bytes(), MsgFlags::MSG_NOSIGNAL)) {
         // A daemon that is out of descriptors reports that without reading the request.

@@ -47,6 +47,12 @@ impl Connection {
         connect::establish(run_dir, service, timeout).map(|(socket, memory)| Connection::new(socket, memory))
     }
 
+    /// Makes calls return [`Status::Timeout`] if the daemon does not answer in time. It may still execute them.
+    pub fn with_timeout(mut self, timeout: Duration) -> Connection {
+        self.channel.timeout = Some(timeout);
+        self
+    }
+
     pub(crate) fn new(socket: OwnedFd, memory: Memory) -> Connection {
         Connection {
             requests: RequestQueue::new(memory.requests()),

@@ -85,7 +85,13 @@ impl EventQueue {
             let Ok(record) = self.consumer.peek(&channel.memory, channel.control().event_tail()) else {
                 return Err(corrupt(channel));
             };
-            let Some(record) = record else { return self.check_liveness(channel).map(|()| None) };
+            let Some(record) = record else {
+                match self.check_liveness(channel) {
+                    // The daemon has published more between that look and its hangup.
+                    Err(_) if !self.is_empty(channel) => continue,
+                    liveness => return liveness.map(|()| None),
+                }
+            };
             let mut header = record.header;
             let (body, block) = if header.kind == kind::LOAN_BACK || event::is_lent(&header) {
                 let block = block_of(channel, &record).ok_or_else(|| corrupt(channel))?;

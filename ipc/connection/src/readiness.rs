@@ -34,6 +34,8 @@ enum Drained {
     Byte,
     /// The daemon found no event to notify of, and has armed the socket again.
     Rearmed,
+    /// The daemon does not run. Its byte will make the socket readable when it continues.
+    Late,
     /// An event has arrived, or the connection has ended.
     Interrupted,
 }
@@ -85,7 +87,7 @@ impl Readiness {
             match drain(channel, consumer) {
                 Drained::Byte => {}
                 // Arming twice could cause two bytes: the daemon may have disarmed the socket again by now.
-                Drained::Rearmed => return consumer.is_empty(tail),
+                Drained::Rearmed | Drained::Late => return consumer.is_empty(tail),
                 Drained::Interrupted => return false,
             }
         }
@@ -146,7 +148,10 @@ fn drain(channel: &Channel, consumer: &mut Consumer) -> Drained {
                     return Drained::Interrupted;
                 }
                 attempts += 1;
-                if attempts > BYTE_ATTEMPTS {
+                // A C program may block in a dispatch call when its socket is readable, so that waits here.
+                if attempts > BYTE_ATTEMPTS + 1 && channel.timeout.is_some() {
+                    return Drained::Late;
+                } else if attempts > BYTE_ATTEMPTS {
                     // Rearming does not make the socket readable, hence the timeout.
                     sys::poll_in(channel.fd(), BYTE_TIMEOUT);
                 } else {

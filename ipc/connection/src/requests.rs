@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use evensong_proto::{RecordHeader, Status, MAX_BODY};
 use evensong_shm::{futex_wait, signal, Area, Producer, Reach, Return};
 
-use crate::channel::{Channel, Wakeup};
+use crate::channel::{Channel, Deadline, Wakeup};
 use crate::mutex::CheckedMutex;
 use crate::sys;
 
@@ -132,8 +132,8 @@ impl RequestQueue {
         }
     }
 
-    /// Sends the request of a synchronous call, waiting for space as long as the daemon is alive.
-    pub fn send_blocking(&self, channel: &Channel, request: Request<'_>) -> Result<(), Status> {
+    /// Sends the request of a synchronous call, waiting for space while the daemon is alive.
+    pub fn send_blocking(&self, channel: &Channel, request: Request<'_>, deadline: Deadline) -> Result<(), Status> {
         let result = loop {
             match self.try_send(channel, request) {
                 Ok(false) => self.call_waiting.store(true, Ordering::Relaxed),
@@ -142,6 +142,9 @@ impl RequestQueue {
             wait_for_space(channel, LIVENESS_INTERVAL);
             if !channel.check_alive() {
                 break Err(Status::Library);
+            }
+            if let Err(status) = deadline.check() {
+                break Err(status);
             }
         };
         if self.call_waiting.load(Ordering::Relaxed) {

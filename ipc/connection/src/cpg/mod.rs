@@ -43,12 +43,15 @@ fn leave_arguments(pid: u32, group: &GroupName) -> [u8; NAME_OFFSET + GROUP_NAME
 
 /// The daemon answers `CS_ERR_BUSY` until the ring has delivered the previous join or leave.
 fn call_until_accepted(connection: &Connection, kind: u16, arguments: &[u8]) -> Result<(), Status> {
+    let deadline = connection.channel.deadline();
     loop {
         match connection.call(kind, arguments)?.0 {
             Status::Ok => return Ok(()),
             Status::Busy => std::thread::sleep(BUSY_PAUSE),
             error => return Err(error),
         }
+        // Each answer shows that the daemon runs, and a change of the ring may last longer than one call.
+        deadline.check().map_err(|_| Status::TryAgain)?;
     }
 }
 
