@@ -610,6 +610,13 @@ impl Node {
         }
     }
 
+    /// For a cpg join, the client through which the same process is in that group already.
+    #[inline]
+    pub fn earlier_join(&self, request: &Request) -> Option<ClientId> {
+        let Request::CpgJoin { pid, group, .. } = request else { return None };
+        self.multicast.cpg.client_in(group, *pid)
+    }
+
     /// Whether a client tracks the creation of statistics keys, which the caller must then report at once.
     pub fn tracks_figures(&self) -> bool {
         self.control.registry.cmap().tracks_figures()

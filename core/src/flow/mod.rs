@@ -52,6 +52,9 @@ const UNCONTROLLED_FOR: Span = Span::from_millis(5000);
 /// Least time between two log lines about blocked senders.
 const LOG_EVERY: Span = Span::from_millis(1000);
 
+/// How long a reader whose group can do without it may block senders without reading.
+const EXPENDABLE_TIMEOUT: Span = Span::from_millis(1000);
+
 /// What the caller must do about a reader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReaderState {
@@ -422,11 +425,13 @@ impl Flow {
 
     fn demand(&mut self, id: ClientId, node: &mut Environment<'_>) {
         let stalled = self.clients.get_mut(id).map(|client| client.reader.demand(node.now));
-        if let Some(stalled) = stalled.filter(|stalled| *stalled >= self.limits.timeout) {
+        let (timeout, source) = match node.cpg.is_expendable(id) {
+            true => (EXPENDABLE_TIMEOUT.min(self.limits.timeout), "a replica must not stop the others"),
+            false => (self.limits.timeout, "evensong.reader_timeout_ms"),
+        };
+        if let Some(stalled) = stalled.filter(|stalled| *stalled >= timeout) {
             let ms = stalled.0 / 1_000_000;
-            let reason = format!(
-                "it has not read its events for {ms} ms while senders were blocked (evensong.reader_timeout_ms)"
-            );
+            let reason = format!("it has not read its events for {ms} ms while senders were blocked ({source})");
             self.disconnect(id, reason, node);
         }
     }

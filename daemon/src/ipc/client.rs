@@ -3,6 +3,7 @@
 use evensong_core::submit::Wait;
 use evensong_core::time::Instant;
 use evensong_proto::Service;
+use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
 use super::backlog::Backlog;
 use super::chunk::Pool;
@@ -66,6 +67,14 @@ impl Client {
     /// Whether its messages are under backpressure. If it must read, the library refuses them and none may be waiting.
     pub(super) fn is_blocked(&self) -> bool {
         self.must_read || self.wait == Some(Wait::Blocked)
+    }
+
+    /// Whether it has closed its connection, even if the event loop has yet to notice.
+    #[cold]
+    pub(super) fn has_hung_up(&self) -> bool {
+        // A hangup is reported without being asked for.
+        let mut socket = [PollFd::new(self.connection.fd(), PollFlags::empty())];
+        self.gone || poll(&mut socket, PollTimeout::ZERO) == Ok(1)
     }
 
     /// Its statistics.

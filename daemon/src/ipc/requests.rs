@@ -173,6 +173,10 @@ impl Requests {
             let update = router.refresh_stats(prefix, node, server, now);
             node.handle(update, now);
         }
+        // A process that has closed its earlier connection stays a member until the messages of that one are sent.
+        if node.earlier_join(request).and_then(|other| server.clients.get(other)).is_some_and(|it| it.has_hung_up()) {
+            return refuse(id, server).map(|()| None);
+        }
         let (payload, origin) = (request.payload(), node.id());
         let body = payload.map_or(Body::of_slice(&[]), |payload| buffer.body(*at, payload.len()));
         let part = if let Request::CpgPartialMcast { part, total, .. } = *request { Some((part, total)) } else { None };
@@ -191,12 +195,19 @@ impl Requests {
                 if wait == Wait::Blocked {
                     client.refused_until = Some(now.after(REFUSED_FOR));
                 }
-                client.connection.begin(false)?;
-                server.reply(id, &Reply::from(Err(Status::TryAgain)));
+                refuse(id, server)?;
             }
         }
         Ok(None)
     }
+}
+
+/// Answers a client's current request with `CS_ERR_TRY_AGAIN`.
+#[cold]
+fn refuse(id: ClientId, server: &mut Server) -> Result<(), Fault> {
+    server.clients.get(id).map_or(Ok(()), |client| client.connection.begin(false))?;
+    server.reply(id, &Reply::from(Err(Status::TryAgain)));
+    Ok(())
 }
 
 /// A client's side of one submitted request.

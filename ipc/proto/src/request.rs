@@ -66,6 +66,10 @@ pub const EVS_MCAST_GROUPS_MAX: usize = EVS_BYTES_MAX as usize / EVS_GROUP_SIZE;
 /// Most bytes of arguments that any request has.
 pub const ARGS_MAX: u32 = super::layout::MAX_BODY;
 
+/// Flag of a `CPG_JOIN`: the group can do without this client, so one that stops reading is disconnected early instead
+/// of blocking the senders. Only native clients can set it, and daemons up to 0.3.0 ignore it.
+pub const JOIN_EXPENDABLE: u32 = 1 << 16;
+
 /// Flag of a `CPG_MCAST` whose message lies in the memory that the client lends.
 pub const LENT: u16 = 0x100;
 /// With [`LENT`]: the client keeps the buffer, and waits until the daemon has copied the message.

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{ClientId, GroupName, NodeId, RingId};
+use evensong_proto::request::JOIN_EXPENDABLE;
 use evensong_proto::{CpgMember, IterationKind, Part, Status, TotemConfchg};
 
 pub use self::deliver::Piece;
@@ -62,6 +63,8 @@ struct Client {
     joined: Option<Joined>,
     /// The client finalized: it hears and asks no more.
     finalized: bool,
+    /// It has joined with [`JOIN_EXPENDABLE`].
+    is_expendable: bool,
     /// What is to be said when its connection closes, since it finalized.
     farewell: Option<Message>,
     /// The initial totem configuration was asked for and not delivered yet.
@@ -121,6 +124,18 @@ impl Cpg {
         self.clients.insert(client, Client::default());
     }
 
+    /// The client through which a local process has joined a group.
+    pub fn client_in(&self, group: &GroupName, pid: u32) -> Option<ClientId> {
+        let is_same = |other: &Client| other.joined.is_some_and(|joined| joined.pid == pid);
+        let attached = &self.groups.get(self.groups.find(group.bytes())?).attached;
+        attached.iter().copied().find(|other| self.clients.get(*other).is_some_and(is_same))
+    }
+
+    /// Whether a client prefers to be disconnected to blocking its group.
+    pub fn is_expendable(&self, client: ClientId) -> bool {
+        self.clients.get(client).is_some_and(|state| state.is_expendable)
+    }
+
     /// A client is gone: what it leaves behind. Where the original leaves a process in its
     /// group for ever (the name is empty), it leaves here.
     pub fn disconnect(&mut self, client: ClientId) -> Option<Message> {
@@ -152,15 +167,11 @@ impl Cpg {
     /// cpg_join.
     pub fn join(&mut self, client: ClientId, pid: u32, group: &GroupName, flags: u32) -> Result<Message, Status> {
         let state = self.client(client)?.joined.map(|joined| joined.state);
-        if let Some(index) = self.groups.find(group.bytes()) {
-            let group = self.groups.get(index);
-            let is_same = |other: &Client| other.joined.is_some_and(|joined| joined.pid == pid);
-            if group.attached.iter().any(|other| self.clients.get(*other).is_some_and(is_same)) {
-                return Err(Status::Exist);
-            }
-            if group.has(self.me, pid) {
-                return Err(Status::TryAgain);
-            }
+        if self.client_in(group, pid).is_some() {
+            return Err(Status::Exist);
+        }
+        if self.groups.find(group.bytes()).is_some_and(|index| self.groups.get(index).has(self.me, pid)) {
+            return Err(Status::TryAgain);
         }
         // Else that join would be taken for this one, and the leave behind it, too.
         if self.leaving.contains(&(*group, pid)) {
@@ -177,6 +188,7 @@ impl Cpg {
         self.initial_due += usize::from(wants_initial);
         let state = self.client(client)?;
         state.initial_due = wants_initial;
+        state.is_expendable = flags & JOIN_EXPENDABLE != 0;
         state.joined = Some(Joined { group: index, pid, state: State::JoinStarted });
         Ok(Message::CpgJoin(Box::new(Membership { group: *group, pid, reason: REASON_JOIN })))
     }

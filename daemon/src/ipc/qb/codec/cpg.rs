@@ -2,6 +2,7 @@
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX};
+use evensong_proto::request::JOIN_EXPENDABLE;
 use evensong_proto::{
     request, CpgConfchg, CpgMember, Guarantee, IterationKind, Part, Payload, ReplyBody, Request, Status, TotemConfchg,
     MAX_ATOMIC,
@@ -30,7 +31,7 @@ pub(super) fn decode(id: u32, fields: Fields<'_>, len: u32, joined: bool) -> Res
     Ok(match id {
         MCAST => (Action::Node { request: mcast(fields, len)?, payload_at: MCAST_PAYLOAD }, None),
         JOIN => {
-            let (pid, flags) = (fields.u32(152)?, fields.u32(160)?);
+            let (pid, flags) = (fields.u32(152)?, fields.u32(160)? & !JOIN_EXPENDABLE);
             with_group(fields, |group| Request::CpgJoin { pid, group, flags })?.answered(JOIN, STATUS)
         }
         LEAVE => {
