@@ -20,6 +20,8 @@ pub const RELOADING: &str = "config.totemconfig_reload_in_progress";
 pub const RELOAD_STATUS: &str = "config.reload_status";
 /// Key that holds the cluster's secret. Only privileged clients can see it.
 pub const SECRET_KEY: &str = "totem.key";
+/// Key with the loopback addresses whose packets knet drops. The sandbox splits its cluster with it.
+pub const DROP_FROM_KEY: &str = "runtime.sandbox.drop_from";
 /// Most bytes that names and values take together; each entry counts a little more.
 const BYTES_MAX: usize = 64 << 20;
 /// What an entry costs besides its name and value, roughly.

@@ -8,7 +8,8 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use evensong_client::Daemon;
+use evensong_client::{Daemon, Map, Value};
+use evensong_core::map::DROP_FROM_KEY;
 use nix::sys::signal::{killpg, Signal};
 use nix::unistd::Pid;
 
@@ -50,6 +51,8 @@ pub struct Cluster<'a> {
     /// The nodes' addresses differ from this in the last byte.
     network: [u8; 3],
     processes: Vec<Option<Process>>,
+    /// The nodes that are split from the others.
+    apart: Vec<u32>,
 }
 
 impl<'a> Cluster<'a> {
@@ -62,10 +65,11 @@ impl<'a> Cluster<'a> {
     ) -> Result<Cluster<'a>, String> {
         let [.., high, low] = std::process::id().to_be_bytes();
         let processes = (0..nodes).map(|_| None).collect();
-        let mut cluster = Cluster { directory, installation, interrupt, network: [127, high | 0x80, low], processes };
+        let network = [127, high | 0x80, low];
+        let mut cluster = Cluster { directory, installation, interrupt, network, processes, apart: Vec::new() };
         cluster.configure().map_err(|error| format!("Cannot set up {}: {error}", directory.path().display()))?;
         (1..=nodes).try_for_each(|node| cluster.launch(node))?;
-        cluster.wait_for_ring().map(|_| cluster)
+        cluster.settle().map(|_| cluster)
     }
 
     fn numbers(&self) -> std::ops::RangeInclusive<u32> {
@@ -134,7 +138,8 @@ impl<'a> Cluster<'a> {
         };
         format!(
             "The sandbox is ready. Each node's directory has its corosync.conf and log.\n{}\nIn another terminal:\n  \
-             evensong sandbox run 1 evensong status\n  evensong sandbox kill|restart|pause|resume NODE\n",
+             evensong sandbox run 1 evensong status\n  evensong sandbox kill|restart|pause|resume NODE\n  \
+             evensong sandbox split NODE...\n  evensong sandbox heal\n",
             String::from_iter(self.numbers().map(line))
         )
     }
@@ -173,7 +178,8 @@ impl<'a> Cluster<'a> {
 
     pub fn pause(&mut self, node: u32) -> Result<String, String> {
         let (start, process) = (Instant::now(), self.process(node)?);
-        // The sentinel goes on, so it can still end when the daemon does.
+        // The sentinel goes on, so it can still end when the daemon does. The others drop its reports, which would make
+        // them wait longer than the failure timeout.
         let _ =
             i32::try_from(process.child.id()).map(|pid| nix::sys::signal::kill(Pid::from_raw(pid), Signal::SIGSTOP));
         process.is_paused = true;
@@ -195,39 +201,88 @@ impl<'a> Cluster<'a> {
         self.wait_for_join(node)
     }
 
+    pub fn split(&mut self, nodes: Vec<u32>) -> Result<String, String> {
+        nodes.iter().try_for_each(|node| self.check(*node))?;
+        if self.numbers().all(|node| nodes.contains(&node)) {
+            return Err("That leaves no node for the other side: name only the nodes of one side".to_owned());
+        }
+        self.apart = nodes;
+        self.settle().map(|rings| describe_rings(&rings))
+    }
+
+    pub fn heal(&mut self) -> Result<String, String> {
+        self.apart.clear();
+        self.settle().map(|rings| describe_rings(&rings))
+    }
+
     fn wait_for_removal(&mut self, node: u32, what: &str, start: Instant) -> Result<String, String> {
-        Ok(match self.wait_for_ring()?.as_slice() {
+        Ok(match self.settle()?.as_slice() {
             [] => format!("Node {node} is {what}, and no node is left.\n"),
             _ => format!("Node {node} is {what}, and was out of the ring after {} ms.\n", start.elapsed().as_millis()),
         })
     }
 
     fn wait_for_join(&mut self, node: u32) -> Result<String, String> {
-        self.wait_for_ring().map(|nodes| format!("Node {node} is in the ring of {nodes:?}.\n"))
+        let ring = self.settle()?.into_iter().find(|ring| ring.contains(&node)).unwrap_or_default();
+        Ok(format!("Node {node} is in the ring of {ring:?}.\n"))
     }
 
-    /// Waits until exactly the active nodes share a ring, and returns them.
-    fn wait_for_ring(&mut self) -> Result<Vec<u32>, String> {
+    /// Cuts the links that are to be down, waits until the active nodes of each side share a ring, and returns the rings.
+    fn settle(&mut self) -> Result<Vec<Vec<u32>>, String> {
         let (start, active) = (Instant::now(), self.active());
-        for &node in &active {
-            let (daemon, mut watch) = (Daemon::at(self.directory.node(node)), None);
-            loop {
-                if self.interrupt.signal().is_some() {
-                    return Err("Interrupted".to_owned());
-                } else if self.process(node).is_err() {
-                    return Err(self.failure(node, "has exited"));
-                } else if start.elapsed() > TIMEOUT {
-                    return Err(self.failure(node, &format!("has no ring of {active:?} after {} s", TIMEOUT.as_secs())));
-                }
-                watch = watch.or_else(|| daemon.watch_quorum().ok());
-                match watch.as_mut().map(|watch| watch.recv_timeout(POLL)) {
-                    Some(Ok(Some(quorum))) if quorum.ring.nodes == active => break,
-                    Some(Ok(_)) => {}
-                    _ => std::thread::sleep(POLL),
-                }
+        let (one, other) = active.into_iter().partition(|node| !self.apart.contains(node));
+        let rings = Vec::from_iter([one, other].into_iter().filter(|ring: &Vec<u32>| !ring.is_empty()));
+        let members = || rings.iter().flat_map(|ring| ring.iter().map(move |node| (*node, ring)));
+        for (node, _) in members() {
+            let cut_off = Value::Text(self.cut_off(node));
+            self.poll(node, "does not answer", start, |daemon| {
+                Map::configuration(daemon).and_then(|map| map.set(DROP_FROM_KEY, cut_off.clone())).ok()
+            })?;
+        }
+        for (node, ring) in members() {
+            let mut watch = None;
+            self.poll(node, &format!("has no ring of {ring:?}"), start, |daemon| {
+                watch = watch.take().or_else(|| daemon.watch_quorum().ok());
+                let watch = watch.as_mut()?;
+                let mut verdicts = std::iter::from_fn(|| watch.recv_timeout(POLL).ok().flatten());
+                verdicts.find(|quorum| quorum.ring.nodes == *ring).map(drop)
+            })?;
+        }
+        Ok(rings)
+    }
+
+    /// The addresses that a node must not hear: those of the other side, and those of paused nodes.
+    fn cut_off(&mut self, node: u32) -> String {
+        let mut addresses = Vec::new();
+        for other in self.numbers() {
+            let is_paused = self.process(other).is_ok_and(|process| process.is_paused);
+            if is_paused || self.apart.contains(&other) != self.apart.contains(&node) {
+                addresses.push(self.address(other).to_string());
             }
         }
-        Ok(active)
+        addresses.join(" ")
+    }
+
+    /// Repeats an attempt on a node's daemon until it succeeds.
+    fn poll(
+        &mut self,
+        node: u32,
+        complaint: &str,
+        start: Instant,
+        mut attempt: impl FnMut(&Daemon) -> Option<()>,
+    ) -> Result<(), String> {
+        let daemon = Daemon::at(self.directory.node(node));
+        while attempt(&daemon).is_none() {
+            if self.interrupt.signal().is_some() {
+                return Err("Interrupted".to_owned());
+            } else if self.process(node).is_err() {
+                return Err(self.failure(node, "has exited"));
+            } else if start.elapsed() > TIMEOUT {
+                return Err(self.failure(node, &format!("{complaint} after {} s", TIMEOUT.as_secs())));
+            }
+            std::thread::sleep(POLL);
+        }
+        Ok(())
     }
 
     fn failure(&self, node: u32, what: &str) -> String {
@@ -235,5 +290,12 @@ impl<'a> Cluster<'a> {
         let log = String::from_utf8_lossy(&log);
         let lines = Vec::from_iter(log.lines());
         format!("Node {node} {what}. Its log ends with:\n{}", lines[lines.len().saturating_sub(LOG_LINES)..].join("\n"))
+    }
+}
+
+fn describe_rings(rings: &[Vec<u32>]) -> String {
+    match rings {
+        [] => "No node is running.\n".to_owned(),
+        _ => String::from_iter(rings.iter().map(|ring| format!("Nodes {ring:?} share a ring.\n"))),
     }
 }

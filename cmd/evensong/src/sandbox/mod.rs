@@ -7,6 +7,7 @@ mod cluster;
 mod directory;
 mod installation;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -27,7 +28,7 @@ use self::installation::Installation;
 
 const POLL: Duration = Duration::from_millis(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-const REQUEST_MAX: u64 = 64;
+const REQUEST_MAX: u64 = 1024;
 /// What a shell adds to the number of a signal for the exit status.
 const SIGNALLED: u8 = 128;
 
@@ -74,6 +75,14 @@ enum Action {
         /// The node's number
         node: u32,
     },
+    /// Cut some nodes off from the others, and wait until each side has its ring
+    Split {
+        /// The nodes of one side
+        #[arg(required = true)]
+        nodes: Vec<u32>,
+    },
+    /// End a split, and wait until the sides have merged
+    Heal,
     /// Stop the sandbox and remove its files
     Stop,
 }
@@ -86,6 +95,10 @@ pub fn run(options: Options) -> Result<u8, Failure> {
         Some(Action::Restart { node }) => ask(&format!("restart {node}")),
         Some(Action::Pause { node }) => ask(&format!("pause {node}")),
         Some(Action::Resume { node }) => ask(&format!("resume {node}")),
+        Some(Action::Split { nodes }) => {
+            ask(&format!("split {}", Vec::from_iter(BTreeSet::from_iter(nodes).iter().map(u32::to_string)).join(" ")))
+        }
+        Some(Action::Heal) => ask("heal"),
         Some(Action::Stop) => ask("stop"),
     };
     outcome.map_err(Failure::new)
@@ -164,13 +177,16 @@ fn answer(mut stream: &UnixStream, cluster: &mut Cluster<'_>) -> bool {
     let mut line = String::new();
     let _ = stream.set_read_timeout(Some(REQUEST_TIMEOUT));
     let _ = BufReader::new(stream.take(REQUEST_MAX)).read_line(&mut line);
-    let (verb, node) = line.trim().split_once(' ').unwrap_or((line.trim(), ""));
-    let node = node.parse().unwrap_or(0);
+    let (verb, nodes) = line.trim().split_once(' ').unwrap_or((line.trim(), ""));
+    let nodes = Vec::from_iter(nodes.split_whitespace().map(|node| node.parse().unwrap_or(0)));
+    let node = nodes.first().copied().unwrap_or(0);
     let outcome = match verb {
         "kill" => cluster.kill(node),
         "restart" => cluster.restart(node),
         "pause" => cluster.pause(node),
         "resume" => cluster.resume(node),
+        "split" => cluster.split(nodes),
+        "heal" => cluster.heal(),
         "check" => cluster.check(node).map(|()| String::new()),
         "stop" => Ok(String::new()),
         _ => Err(format!("The sandbox does not know the request {verb:?}")),
@@ -203,5 +219,7 @@ fn client(directory: &Directory, installation: &Installation, node: u32, command
     let mut program = Command::new(name);
     program.args(arguments).envs(installation.search_paths());
     program.env(evensong_proto::RUN_DIR_ENV, directory.node(node)).env(directory::VARIABLE, directory.path());
+    // `history` and `config` find the node's files through it.
+    program.env(evensong_daemon::CONFIG_FILE_ENV, directory.node(node).join("corosync.conf"));
     Some(program)
 }

@@ -28,7 +28,7 @@ use self::trackers::{Trackers, ADD, DELETE, MODIFY};
 use self::wire::{ConfigVersion, Reason};
 use super::clients::Clients;
 use super::context::{Context, ControlService, Outcome, Outgoing};
-use crate::map::Change;
+use crate::map::{Change, DROP_FROM_KEY};
 use crate::output::{Follower, LogLevel, Output};
 use crate::time::{Instant, Span};
 use crate::wire::service::Incoming;
@@ -249,7 +249,7 @@ impl ControlService for Cmap {
         let key = change.key.as_str();
         self.changed[0] |= settings::concerns(key);
         self.changed[1] |= key.starts_with("logging.");
-        self.changed[2] |= key.starts_with("totem.");
+        self.changed[2] |= key.starts_with("totem.") || key == DROP_FROM_KEY;
         self.changed[3] |= key.starts_with("quorum.");
         if key == FORM_ANEW && change.new.as_ref().and_then(Value::as_text) != Some("no") {
             // Fails only when the map is full.

@@ -1,9 +1,10 @@
 //! From the configuration file and the cmap to the engine's settings.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use evensong_core::knet::{LinkSettings, Overhead, PeerSettings, Settings};
-use evensong_core::map::Map;
+use evensong_core::map::{Map, DROP_FROM_KEY};
 use evensong_core::time::Span;
 use evensong_proto::ids::LinkId;
 use evensong_proto::Value;
@@ -56,5 +57,23 @@ pub fn apply_map(config: &mut NetConfig, map: &Map) {
         let threshold = number("knet_compression_threshold").unwrap_or(0) as u32;
         let level = if let Some(&Value::I32(level)) = value("knet_compression_level") { level } else { 0 };
         knet.compression = Model::from_name(name).map(|model| Compression { model, threshold, level });
+    }
+}
+
+/// The addresses whose packets are dropped. Only loopback addresses count, so the key cannot split a real cluster.
+pub fn cut_off(map: &Map) -> Vec<IpAddr> {
+    let words = map.get(DROP_FROM_KEY).and_then(Value::as_text).unwrap_or_default().split_whitespace();
+    words.filter_map(|word| word.parse().ok()).filter(IpAddr::is_loopback).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_on_this_host_can_be_cut_off() {
+        let mut map = Map::default();
+        map.set(DROP_FROM_KEY, Value::text("192.0.2.1 127.1.2.3 node2")).expect("there is room");
+        assert_eq!(cut_off(&map), [IpAddr::from([127, 1, 2, 3])]);
     }
 }

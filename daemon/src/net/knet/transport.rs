@@ -65,6 +65,8 @@ pub struct Knet {
     paths: Vec<Path>,
     buffers: Buffers,
     receiver: Receiver,
+    /// The nodes on this host from which the sandbox has cut this one off.
+    cut_off: Vec<IpAddr>,
     counters: Counters,
     epoll: Epoll,
     interfaces: Interfaces,
@@ -114,6 +116,7 @@ impl Knet {
             paths: Vec::new(),
             buffers: Buffers::new(),
             receiver: Receiver::new(node),
+            cut_off: Vec::new(),
             counters: Counters::default(),
             epoll,
             interfaces,
@@ -262,6 +265,9 @@ impl Knet {
         let behind = self.receiver.has_backlog();
         for (link, port) in sockets.ports().filter(|_| !behind) {
             let read = port.read(&mut self.buffers, |from, bytes, stride| {
+                if self.cut_off.contains(&from.ip()) {
+                    return;
+                }
                 any = true;
                 reception.counters.stats.merged += u64::from(bytes.len() > stride);
                 self.receiver.process(Origin { link, from }, bytes, stride, &mut reception);
@@ -412,6 +418,7 @@ impl Transport for Knet {
 
     fn apply_map(&mut self, map: &Map) {
         settings::apply_map(&mut self.config, map);
+        self.cut_off = settings::cut_off(map);
         self.compressor = self.config.knet.compression.map(Compressor::new);
         self.configure_engine(Instant::now());
     }
