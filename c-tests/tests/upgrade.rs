@@ -8,11 +8,13 @@ use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use c_tests::compile::{compile_as, Against};
 use c_tests::expected::{self, Kind};
 use c_tests::lab::{Config, Engine, Group, Lab};
-use c_tests::{stage, Setup};
+use c_tests::{stage, Running, Setup};
+use nix::sys::signal::Signal;
 
 use Build::{Current, Release};
 
@@ -294,4 +296,64 @@ fn a_checkpoint_is_replicated_in_a_mixed_ring() {
     traffic.exchange(&[0, 1, 2]);
     traffic.check();
     assert!(lab.node(1).log().lines().count() < 200, "{}", lab.log_tails());
+}
+
+/// Builds the release's example of a replicated counter, unchanged, with the crate of this build.
+fn counter(client: Build) -> PathBuf {
+    let tree = if matches!(client, Release) { release_tree() } else { stage::root() };
+    let project = stage::scratch().join(format!("upgrade/counter-{client:?}"));
+    let manifest = format!(
+        "[workspace]\n[package]\nname = \"counter\"\nedition = \"2021\"\n\
+         [[bin]]\nname = \"counter\"\npath = {:?}\n[dependencies]\nevensong-client.path = {:?}\n",
+        release_tree().join("ipc/client/examples/counter.rs"),
+        tree.join("ipc/client")
+    );
+    fs::create_dir_all(&project).and_then(|()| fs::write(project.join("Cargo.toml"), manifest)).expect("a directory");
+    fs::copy(tree.join("Cargo.lock"), project.join("Cargo.lock")).expect("a lock file");
+    let mut cargo = std::process::Command::new(env!("CARGO"));
+    cargo.args(["build", "-q", "--offline", "--target-dir", "target"]).current_dir(&project);
+    c_tests::compile::run(cargo, &project);
+    project.join("target/debug/counter")
+}
+
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn replicas_of_the_crate_are_upgraded_and_downgraded_one_by_one() {
+    // The crate was added in 0.3.0.
+    let has_crate = release_tree().join("ipc/client/examples/counter.rs").exists();
+    let Some(lab) = has_crate.then(|| Lab::new(3)).flatten() else { return };
+    lab.configure(config());
+    (1..).zip([Release, Current, Current]).for_each(|(number, daemon)| start(&lab, number, daemon));
+    lab.wait_for_ring(&[1, 2, 3]);
+    let programs = [Release, Current].map(counter);
+    let run = |node: usize, client: Build| {
+        let mut counter = lab.node(node).client(&programs[client as usize]).timeout(Duration::from_secs(600)).spawn();
+        assert!(counter.line().is_some(), "{}", counter.complaints());
+        counter
+    };
+    let ask = |counter: &mut Running, line: &str| {
+        counter.say(line);
+        counter.line().unwrap_or_else(|| panic!("no answer: {}", counter.complaints()))
+    };
+    let (mut counters, mut sum) = (Vec::from([1, 2, 3].map(|node| run(node, Release))), 0);
+    let steps = [Current, Release].into_iter().flat_map(|client| [0, 1, 2].map(|index| (index, client)));
+    for (index, client) in steps {
+        counters[index].kill();
+        counters[index] = run(index + 1, client);
+        for counter in &mut counters {
+            lab.wait_until("the sum", || ask(counter, "") == format!("counter: {sum}"));
+            sum += 1;
+            assert_eq!(ask(counter, "1"), format!("counter: {sum}"));
+        }
+        // A stopped replica of the release does not hold up two upgraded ones, and catches up.
+        if matches!((index, client), (1, Current)) {
+            assert!(counters[2].signal(Signal::SIGSTOP));
+            lab.node(2).tool("corosync-cmapctl -s runtime.force_gather str yes");
+            std::thread::sleep(Duration::from_millis(500));
+            sum += 1;
+            assert_eq!(ask(&mut counters[0], "1"), format!("counter: {sum}"));
+            assert!(counters[2].signal(Signal::SIGCONT));
+            lab.wait_until("it catches up", || ask(&mut counters[2], "") == format!("counter: {sum}"));
+        }
+    }
 }

@@ -2,9 +2,13 @@
 
 use std::future::{poll_fn, Future};
 use std::pin::Pin;
+use std::task::Poll;
 use std::time::Duration;
 
-use evensong_client::{AsyncGroup, AsyncWatch, Error, Event, Replica};
+use evensong_client::{
+    AsyncDaemon, AsyncGroup, AsyncMap, AsyncReplica, AsyncWatch, Error, Event, OnLoss, Replica, ReplicaOptions,
+    StateMachine, Update, Value, Wait,
+};
 use futures_core::Stream;
 use tokio::time::timeout;
 
@@ -52,9 +56,102 @@ fn a_cancelled_send_sends_nothing_and_the_stream_ends_with_the_daemon() {
     });
 }
 
+fn options() -> ReplicaOptions {
+    ReplicaOptions::new(|_| OnLoss::Continue)
+}
+
 #[test]
 fn an_update_can_be_awaited() {
     let (_running, daemon) = single();
-    let replica = Replica::join(&daemon, "j", Journal::default()).expect("a replica");
+    let replica = Replica::join_with(&daemon, "j", Journal::default(), options()).expect("a replica");
     block_on(async { assert_eq!(replica.submit(b"abc").expect("space").await, Ok(3)) });
+}
+
+#[test]
+fn every_call_has_an_async_form() {
+    let (_running, daemon) = single();
+    block_on(async {
+        let (asked, map) = (AsyncDaemon::from(daemon.clone()), AsyncMap::configuration(&daemon).await.expect("a map"));
+        assert_eq!((asked.node_id().await, asked.ring().await), (Ok(1), daemon.ring()));
+        assert_eq!(asked.watch_quorum().await.expect("a watch").recv().await, asked.quorum().await);
+        let mut changes = map.watch("test.").await.expect("a watch");
+        assert_eq!((map.set("test.a", Value::U8(1)).await, map.get("test.a").await), (Ok(()), Ok(Some(Value::U8(1)))));
+        assert_eq!((map.entries("test.").await.map(|all| all.len()), map.remove("test.a").await), (Ok(1), Ok(true)));
+        assert_eq!(changes.recv().await.map(|change| change.key), Ok("test.a".into()));
+        assert_eq!(AsyncGroup::join(&daemon, "g").await.expect("a group").leave().await, Ok(()));
+
+        let replica = AsyncReplica::join(&daemon, "j", Journal::default(), options()).await.expect("a replica");
+        assert_eq!(replica.wait_until_ready(TIMEOUT).await, Ok(()));
+        let seen = replica.status();
+        assert_eq!((replica.update(b"abc").await, replica.read(|journal| journal.bytes.len()).await), (Ok(3), Ok(3)));
+        let changed = replica.changed(&seen).await.expect("a daemon").version;
+        let version = replica.read_with_version(|_, version| version.clone()).await.expect("a free state");
+        assert!(seen.version.stamp() < changed.stamp() && changed.stamp() <= version.stamp());
+        assert_eq!(
+            asked.groups().await.map(Vec::from_iter).map(|groups| groups[0].0.clone()),
+            Ok(b"replica:j".to_vec())
+        );
+    });
+}
+
+/// A state whose updates wait for a word from the test.
+struct Gate(std::sync::mpsc::Receiver<()>);
+
+impl StateMachine for Gate {
+    type Output = ();
+
+    fn execute(&mut self, _: Update<'_>) {
+        let _ = self.0.recv();
+    }
+
+    fn save(&self) -> std::io::Result<Vec<u8>> {
+        Ok(Vec::new())
+    }
+
+    fn load(&mut self, _: Vec<u8>) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Any call that blocked would hang this test, because only the test can let the state return.
+#[test]
+fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
+    let (_running, daemon) = single();
+    let ((_key, gate), short) = (std::sync::mpsc::channel(), Duration::from_millis(100));
+    block_on(async {
+        let replica = AsyncReplica::join(&daemon, "j", Gate(gate), options()).await.expect("a replica");
+        assert!(timeout(short, replica.update(b"")).await.is_err());
+        while replica.status().waiting != Some(Wait::State) {
+            tokio::time::sleep(short).await;
+        }
+        assert!(timeout(short, replica.read(|_| ())).await.is_err());
+        assert!(timeout(short, replica.read_local(|_| ())).await.is_err());
+        while timeout(short, replica.submit(b"")).await.is_ok() {}
+        drop(replica);
+        let again = AsyncReplica::join(&daemon, "j", Journal::default(), options()).await.expect("the first has left");
+        assert_eq!(again.update(b"a").await, Ok(1));
+    });
+}
+
+#[test]
+fn case_api_9_a_join_succeeds_after_a_cancelled_one() {
+    let (_running, daemon) = single();
+    block_on(async {
+        // A join takes three polls, so this cancels it before each of its steps ends.
+        for polls in [1, 2].repeat(20) {
+            let (mut join, mut left) = (Box::pin(AsyncGroup::join(&daemon, "g")), polls);
+            poll_fn(|context| {
+                left -= 1;
+                let is_ready = join.as_mut().poll(context).is_ready();
+                if is_ready || left == 0 {
+                    Poll::Ready(())
+                } else {
+                    Poll::Pending
+                }
+            })
+            .await;
+            drop(join);
+            assert_eq!(AsyncGroup::join(&daemon, "g").await.err(), None);
+        }
+    });
 }

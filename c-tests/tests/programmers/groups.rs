@@ -152,3 +152,33 @@ fn a_partition_shows_in_the_group_the_ring_and_the_quorum() {
     third.send(b"alone").expect("a daemon");
     assert_eq!(message(&mut third), b"alone");
 }
+
+/// Fills the send queue, and returns the number of messages in it.
+fn fill(group: &Group) -> usize {
+    let mut sends = std::iter::repeat_with(|| group.send_now(&[0; 1000])).enumerate();
+    let (count, refusal) = sends.find(|(_, sent)| sent.is_err()).expect("it has no end");
+    assert_eq!(refusal, Err(Error::Full));
+    count
+}
+
+#[test]
+fn case_api_8_a_full_queue_is_an_error_and_the_old_call_still_works() {
+    let (mut running, daemon) = tight();
+    let mut group = Group::join(&daemon, "g").expect("a group");
+    running.signal(nix::sys::signal::Signal::SIGSTOP);
+    let count = fill(&group);
+    #[expect(deprecated, reason = "programs of release 0.3.0 must keep working")]
+    let is_sent = group.try_send(&[0; 1000]);
+    running.signal(nix::sys::signal::Signal::SIGCONT);
+    assert!(is_sent == Ok(false) && (0..count).all(|_| message(&mut group).len() == 1000));
+}
+
+#[test]
+fn case_api_9_a_join_waits_for_the_queued_messages_of_a_dropped_handle() {
+    let Some(lab) = cluster() else { return };
+    let group = Group::join(&on(&lab, 1), "g").expect("a group");
+    lab.uplink(1).shape(20, c_tests::lab::DEEP_QUEUE);
+    assert!(fill(&group) > 0);
+    drop(group);
+    assert_eq!(Group::join(&on(&lab, 1), "g").err(), None);
+}

@@ -1,4 +1,4 @@
-//! Histories of replicated registers through partitions, kills and joins, judged by the Wing-Gong-Lowe checker.
+//! Histories of replicated registers through partitions, kills, stops and joins, judged by the Wing-Gong-Lowe checker.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use c_tests::dice::{seed, Dice};
 use c_tests::lab::Lab;
-use evensong_client::{Error, Replica, State};
+use evensong_client::{Error, OnLoss, Replica, ReplicaOptions, State};
 use todc_utils::linearizability::history::{Action, History};
 use todc_utils::linearizability::WGLChecker;
 use todc_utils::specifications::Specification;
@@ -77,7 +77,9 @@ impl<const BROKEN: bool> Run<BROKEN> {
     }
 
     fn join(&self, lab: &Lab, node: usize) {
-        let replica = Replica::join(&on(lab, node), "registers", Registers::default()).expect("a replica");
+        let options = ReplicaOptions::new(|_| OnLoss::Continue);
+        let replica =
+            Replica::join_with(&on(lab, node), "registers", Registers::default(), options).expect("a replica");
         *self.replicas[node - 1].lock().expect("no panic") = Some(Arc::new(replica));
     }
 
@@ -125,10 +127,10 @@ impl<const BROKEN: bool> Run<BROKEN> {
     fn faults(&self, lab: &Lab, dice: &mut Dice, rounds: usize) {
         let first = dice.below(3);
         for round in 0..rounds {
-            let node = 1 + (first + round + round / 3) % 3;
+            let node = 1 + (first + round) % 3;
             println!("round {round}, node {node}");
             let others = Vec::from_iter((1..=3).filter(|other| *other != node));
-            match round % 3 {
+            match round % 4 {
                 0 => {
                     self.leave(lab, node);
                     self.serve(lab, &others);
@@ -140,6 +142,13 @@ impl<const BROKEN: bool> Run<BROKEN> {
                     self.serve(lab, &others);
                     lab.heal();
                 }
+                // The replica's thread needs this lock, so it is as good as stopped.
+                2 => self.replica(node).expect("a replica").read_local(|_| {
+                    lab.node(node).tool("corosync-cmapctl -s runtime.force_gather str yes");
+                    let members = || self.replica(others[0]).map(|replica| replica.status().members.len());
+                    lab.wait_until("a view without it", || members() == Some(2));
+                    self.serve(lab, &others);
+                }),
                 _ => {
                     lab.node(node).kill();
                     self.leave(lab, node);
@@ -154,7 +163,7 @@ impl<const BROKEN: bool> Run<BROKEN> {
 }
 
 /// Stops the clients, also after a panic.
-struct End<'a>(&'a AtomicBool);
+pub struct End<'a>(pub &'a AtomicBool);
 
 impl Drop for End<'_> {
     fn drop(&mut self) {
@@ -194,9 +203,9 @@ fn violations<const BROKEN: bool>(lab: &Lab, rounds: usize) -> Vec<u8> {
 }
 
 #[test]
-fn registers_stay_linearizable_through_partitions_kills_and_joins() {
+fn registers_stay_linearizable_through_partitions_kills_stops_and_joins() {
     let Some(lab) = cluster() else { return };
-    assert_eq!(violations::<false>(&lab, 9), [0u8; 0]);
+    assert_eq!(violations::<false>(&lab, 12), [0u8; 0]);
 }
 
 #[test]

@@ -1,12 +1,16 @@
 //! What programmers use: the crate `evensong-client`, the sandbox, the tutorial and the manual's examples.
 
 mod asynchronous;
+mod election;
 mod groups;
 mod linearizability;
+mod losses;
+mod machine;
 mod manual;
 mod replicas;
 mod sandbox;
 mod tutorial;
+mod waits;
 
 use std::time::Duration;
 

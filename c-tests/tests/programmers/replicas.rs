@@ -1,5 +1,7 @@
 //! Replicated state on real daemons, with failing users' code and donors.
 
+#![expect(deprecated, reason = "these tests are programs of release 0.3.0, which must keep working")]
+
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
@@ -20,8 +22,14 @@ pub struct Script {
 
 #[derive(Default)]
 pub struct Journal {
-    bytes: Vec<u8>,
+    pub bytes: Vec<u8>,
     script: Arc<Script>,
+}
+
+impl Journal {
+    pub fn with(bytes: Vec<u8>) -> Journal {
+        Journal { bytes, ..Journal::default() }
+    }
 }
 
 impl State for Journal {
@@ -117,14 +125,18 @@ fn a_change_of_membership_under_load_fails_no_update_and_needs_one_snapshot() {
 }
 
 #[test]
-fn a_silent_member_makes_calls_time_out() {
+fn a_silent_member_on_a_node_that_is_needed_makes_calls_time_out() {
     let Some(lab) = cluster() else { return };
-    let (mut first, _second, _) = pair(&lab, Vec::new());
+    let (mut first, second, _) = pair(&lab, Vec::new());
+    drop(second);
+    lab.wait_until("a refusal", || first.wait_until_ready(Duration::ZERO) == Err(Error::NoQuorum));
     let silent = Group::join(&on(&lab, 3), "replica:journal").expect("a group");
-    lab.wait_until("a new view", || first.wait_until_ready(Duration::ZERO).is_err());
+    lab.wait_until("a new view", || first.wait_until_ready(Duration::ZERO) == Err(Error::Timeout));
     first.set_timeout(Duration::from_millis(200));
     assert_eq!(first.update(b"lost"), Err(Error::Timeout));
     drop(silent);
+    let _others = [2, 3].map(|node| join(&lab, node, Journal::default()));
+    assert_eq!(first.wait_until_ready(TIMEOUT), Ok(()));
     first.set_timeout(Duration::MAX);
     assert_eq!(first.update(b"kept"), Ok(4));
 }

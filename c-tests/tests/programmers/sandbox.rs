@@ -85,6 +85,62 @@ fn an_ordinary_user_runs_kills_restarts_and_pauses_nodes() {
 }
 
 #[test]
+fn case_api_14_running_nodes_are_split_and_healed_again_and_again() {
+    let host = Host::new();
+    let mut sandbox = host.sandbox("").spawn();
+    sandbox.expect_line("Ctrl-C");
+    host.expect("split 4", 1, "nodes 1 to 3");
+    host.expect("split 3 2 1", 1, "no node for the other side");
+    for _ in 0..3 {
+        host.expect("split 3", 0, "Nodes [1, 2] share a ring.\nNodes [3] share a ring.");
+        host.expect("heal", 0, "Nodes [1, 2, 3] share a ring.");
+        host.expect("pause 3", 0, "was out of the ring after");
+        host.expect("resume 3", 0, "[1, 2, 3]");
+    }
+    host.expect("split 1 3", 0, "Nodes [2] share a ring.");
+    host.expect("run 2 evensong status", 2, "1 of 3 nodes online");
+    host.expect("restart 3", 0, "the ring of [1, 3]");
+    host.expect("heal", 0, "[1, 2, 3]");
+}
+
+#[test]
+fn timed_case_api_14_a_pause_takes_the_failure_timeout() {
+    c_tests::stall::timed(Duration::from_secs(1), || {
+        let (_, text) = Host::new().output("-- evensong sandbox pause 3");
+        let milliseconds = text.split(' ').nth_back(1).and_then(|word| word.parse::<u32>().ok());
+        assert!(milliseconds.is_some_and(|ms| ms < 5000), "{text}");
+    });
+}
+
+#[test]
+fn case_api_14_every_command_finds_its_node() {
+    let lines = [
+        "evensong history | grep -F '3 members'",
+        "evensong report | grep -F 'matches the active configuration'",
+        "evensong metrics | grep -x 'evensong_up 1'",
+        "evensongd -t",
+        "corosync-cfgtool -s",
+        "corosync-cfgtool -R",
+        "corosync-cmapctl -g totem.cluster_name | grep -F sandbox",
+        "corosync-cpgtool",
+        "corosync-quorumtool -s",
+        "corosync-blackbox | grep -F TOTEM",
+    ];
+    let sandbox = Program::new(stage::usr().join("bin/evensong")).args(["sandbox", "--", "sh", "-exc"]);
+    sandbox.arg(lines.join("\n")).timeout(2 * TIMEOUT).run().expect_success();
+}
+
+#[test]
+fn case_api_13_one_replica_is_enough_in_the_sandbox_that_the_crate_suggests() {
+    let command = "evensong sandbox --nodes 1 --";
+    let front_page = fs::read_to_string(stage::root().join("ipc/client/src/lib.rs")).expect("a file");
+    assert!(front_page.contains(&format!("{command} cargo run")));
+    let sandbox = Program::new(stage::usr().join("bin/evensong")).args(command.split(' ').skip(1));
+    let mut sandbox = sandbox.arg(env!("CARGO_BIN_EXE_example-election")).timeout(2 * TIMEOUT).spawn();
+    sandbox.expect_line("I lead");
+}
+
+#[test]
 fn nothing_is_left_after_a_command_or_any_signal() {
     let host = Host::new();
     host.expect("--nodes 1 -- evensong sandbox kill 2", 1, "nodes 1 to 1");

@@ -23,7 +23,7 @@ fn reaches(lab: &Lab, counter: &mut Running, answer: &str) {
     lab.wait_until(answer, || ask(counter, "").starts_with(answer));
 }
 
-fn survives(program: &Path, exits_at_next_line: bool) {
+fn survives(program: &Path, refusal: &str, exits_at_next_line: bool) {
     let Some(lab) = cluster() else { return };
     let start = |node: usize| {
         let mut counter = lab.node(node).client(program).timeout(4 * crate::TIMEOUT).spawn();
@@ -31,7 +31,7 @@ fn survives(program: &Path, exits_at_next_line: bool) {
         counter
     };
     let mut first = start(1);
-    assert!(ask(&mut first, "1").starts_with("no quorum"));
+    assert!(ask(&mut first, "1").starts_with(refusal));
     let mut second = start(2);
     [&mut first, &mut second].into_iter().for_each(|counter| reaches(&lab, counter, "counter: 0"));
     assert_eq!([ask(&mut first, "5"), ask(&mut second, "-2")], ["counter: 5", "counter: 3"]);
@@ -40,9 +40,9 @@ fn survives(program: &Path, exits_at_next_line: bool) {
 
     lab.split(&[&[1], &[2, 3]]);
     [&[1][..], &[2, 3]].into_iter().for_each(|ring| _ = lab.wait_for_ring(ring));
-    reaches(&lab, &mut first, "no quorum");
+    reaches(&lab, &mut first, refusal);
     reaches(&lab, &mut third, "counter: 3");
-    assert!(ask(&mut first, "1000").starts_with("no quorum"));
+    assert!(ask(&mut first, "1000").starts_with(refusal));
     assert_eq!(ask(&mut third, "10"), "counter: 13");
 
     lab.heal();
@@ -58,12 +58,12 @@ fn survives(program: &Path, exits_at_next_line: bool) {
 
 #[test]
 fn in_rust() {
-    survives(Path::new(env!("CARGO_BIN_EXE_tutorial-counter")), true);
+    survives(Path::new(env!("CARGO_BIN_EXE_tutorial-counter")), "the replica waits for", true);
 }
 
 #[test]
 fn in_c() {
-    survives(&compile(&source("../../examples/counter.c"), Against::Staged), false);
+    survives(&compile(&source("../../examples/counter.c"), Against::Staged), "no quorum", false);
 }
 
 #[test]

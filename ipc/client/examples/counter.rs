@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use evensong_client::{Daemon, Error, Replica, State};
+use evensong_client::{Daemon, Error, OnLoss, Replica, ReplicaOptions, State};
 
 struct Counter(i64);
 
@@ -27,7 +27,12 @@ impl State for Counter {
 }
 
 fn run() -> Result<(), Box<dyn std::error::Error>> {
-    let counter = Replica::join(&Daemon::from_env(), "counter", Counter(0))?;
+    // The counter is only in memory. This is called at the first start, and whenever additions may have been lost.
+    let options = ReplicaOptions::new(|loss| {
+        eprintln!("note: {loss}");
+        OnLoss::Continue
+    });
+    let counter = Replica::join_with(&Daemon::from_env(), "counter", Counter(0), options)?;
     match counter.wait_until_ready(Duration::from_secs(1)) {
         Ok(()) => println!("counter: {}", counter.read_local(|counter| counter.0)),
         Err(_) => println!("waiting: start a counter on more than half of the nodes"),
@@ -46,7 +51,7 @@ fn run() -> Result<(), Box<dyn std::error::Error>> {
         match result {
             Ok(value) => println!("counter: {value}"),
             // These pass when the cluster recovers. After the last, the number may have been added.
-            Err(error @ (Error::NoQuorum | Error::Timeout | Error::UnknownOutcome)) => println!("{error}"),
+            Err(error @ (Error::Unavailable(_) | Error::UnknownOutcome)) => println!("{error}"),
             Err(error) => return Err(error.into()),
         }
     }

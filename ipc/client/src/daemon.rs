@@ -13,8 +13,9 @@ use evensong_proto::{quorum, reply, IterationKind, Status, SOCKET_NAME};
 use crate::error::from_status;
 use crate::{event, Error, Member, Quorum, Result, Ring, Watch};
 
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a call is repeated while the ring changes.
+/// How long the daemon may take to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a call is repeated while the ring changes, or a message while the group is blocked.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 const RETRY_PAUSE: Duration = Duration::from_millis(2);
 /// `CS_TRACK_CURRENT | CS_TRACK_CHANGES`.
@@ -22,8 +23,9 @@ const TRACK_CURRENT_AND_CHANGES: u32 = 3;
 
 /// The address of a local daemon. Each handle that is made from it has its own connection.
 ///
-/// Connecting fails with [`Error::NoDaemon`], [`Error::PermissionDenied`], [`Error::Incompatible`] or, after 10 s
-/// without an answer, [`Error::Timeout`].
+/// Connecting fails with [`Error::NoDaemon`], [`Error::PermissionDenied`] or [`Error::Incompatible`]. Every call of every
+/// handle returns [`Error::Timeout`] if the daemon does not answer for 10 s, or if a change of the ring or backpressure
+/// holds it up for two minutes. [`Daemon::with_timeout`] changes both.
 ///
 /// ```
 /// # let _daemon = evensong_lab::Daemon::for_example();
@@ -35,6 +37,8 @@ const TRACK_CURRENT_AND_CHANGES: u32 = 3;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Daemon {
     run_dir: PathBuf,
+    answer_timeout: Duration,
+    pub(crate) retry_timeout: Duration,
 }
 
 impl Daemon {
@@ -45,17 +49,23 @@ impl Daemon {
 
     /// The daemon with this run directory.
     pub fn at(run_dir: impl Into<PathBuf>) -> Daemon {
-        Daemon { run_dir: run_dir.into() }
+        Daemon { run_dir: run_dir.into(), answer_timeout: ANSWER_TIMEOUT, retry_timeout: RETRY_TIMEOUT }
+    }
+
+    /// The same daemon, with another limit for each wait of the handles that are made from it.
+    #[must_use]
+    pub fn with_timeout(self, timeout: Duration) -> Daemon {
+        Daemon { answer_timeout: timeout, retry_timeout: timeout, ..self }
     }
 
     /// The id of its node.
     pub fn node_id(&self) -> Result<u32> {
-        node_id(&self.connect(Service::Cpg)?)
+        self.ask_node_id(&self.connect(Service::Cpg)?)
     }
 
     /// The current ring.
     pub fn ring(&self) -> Result<Ring> {
-        self.watch_ring()?.recv()
+        self.first(&mut self.watch_ring()?)
     }
 
     /// The current ring, and then each new one.
@@ -68,7 +78,7 @@ impl Daemon {
 
     /// The current quorum.
     pub fn quorum(&self) -> Result<Quorum> {
-        self.watch_quorum()?.recv()
+        self.first(&mut self.watch_quorum()?)
     }
 
     /// The current quorum, and then each new verdict. A partition keeps its verdict until it has noticed a failure.
@@ -85,11 +95,11 @@ impl Daemon {
     pub fn groups(&self) -> Result<BTreeMap<Vec<u8>, Vec<Member>>> {
         let connection = self.connect(Service::Cpg)?;
         let start = request::cpg_iteration_start(IterationKind::All, &group_name(b"")?);
-        let started = call(&connection, kind::CPG_ITERATION_START, &start).map_err(from_status)?;
+        let started = self.call(&connection, kind::CPG_ITERATION_START, &start).map_err(from_status)?;
         let next = request::cpg_iteration(reply::decode_iteration(&started).map_err(|_| Error::Incompatible)?);
         let mut groups: BTreeMap<Vec<u8>, Vec<Member>> = BTreeMap::new();
         loop {
-            let item = match call(&connection, kind::CPG_ITERATION_NEXT, &next) {
+            let item = match self.call(&connection, kind::CPG_ITERATION_NEXT, &next) {
                 Err(Status::NoSections) => return Ok(groups),
                 item => item.map_err(from_status)?,
             };
@@ -104,16 +114,34 @@ impl Daemon {
             [quorum::Request::Model { model: 1 }, quorum::Request::TrackStart { flags: TRACK_CURRENT_AND_CHANGES }]
         {
             let request = request.into();
-            retry(|| connection.ask(Service::Quorum, &request)).map_err(from_status)?;
+            retry(self.retry_timeout, || connection.ask(Service::Quorum, &request)).map_err(from_status)?;
         }
         Ok(Watch::new(connection, select))
     }
 
+    /// The current value, with which a watch of the ring or the quorum begins.
+    pub(crate) fn first<T>(&self, watch: &mut Watch<T>) -> Result<T> {
+        watch.recv_timeout(self.retry_timeout)?.ok_or(Error::Timeout)
+    }
+
     pub(crate) fn connect(&self, service: Service) -> Result<Connection> {
-        retry(|| Connection::connect_to(&self.run_dir, service, Some(HANDSHAKE_TIMEOUT))).map_err(|status| match status
-        {
-            Status::Library => Error::NoDaemon(self.run_dir.join(SOCKET_NAME)),
-            _ => from_status(status),
+        let connect = || Connection::connect_to(&self.run_dir, service, Some(self.answer_timeout));
+        match retry(self.retry_timeout, connect) {
+            Ok(connection) => Ok(connection.with_timeout(self.answer_timeout)),
+            Err(Status::Library) => Err(Error::NoDaemon(self.run_dir.join(SOCKET_NAME))),
+            Err(status) => Err(from_status(status)),
+        }
+    }
+
+    pub(crate) fn ask_node_id(&self, connection: &Connection) -> Result<u32> {
+        let body = self.call(connection, kind::CPG_LOCAL_GET, &[]).map_err(from_status)?;
+        reply::decode_node(&body).map(|node| node.0).map_err(|_| Error::Incompatible)
+    }
+
+    fn call(&self, connection: &Connection, kind: u16, arguments: &[u8]) -> std::result::Result<Vec<u8>, Status> {
+        retry(self.retry_timeout, || match connection.call(kind, arguments)? {
+            (Status::Ok, body) => Ok(body),
+            (status, _) => Err(status),
         })
     }
 }
@@ -122,24 +150,15 @@ pub(crate) fn group_name(name: &[u8]) -> Result<GroupName> {
     GroupName::new(name).ok_or(Error::Invalid("a group name has at most 128 bytes"))
 }
 
-pub(crate) fn node_id(connection: &Connection) -> Result<u32> {
-    let body = call(connection, kind::CPG_LOCAL_GET, &[]).map_err(from_status)?;
-    reply::decode_node(&body).map(|node| node.0).map_err(|_| Error::Incompatible)
-}
-
-fn call(connection: &Connection, kind: u16, arguments: &[u8]) -> std::result::Result<Vec<u8>, Status> {
-    retry(|| match connection.call(kind, arguments)? {
-        (Status::Ok, body) => Ok(body),
-        (status, _) => Err(status),
-    })
-}
-
 /// Repeats a call while the daemon answers `CS_ERR_TRY_AGAIN`.
-pub(crate) fn retry<T>(mut call: impl FnMut() -> std::result::Result<T, Status>) -> std::result::Result<T, Status> {
+pub(crate) fn retry<T>(
+    timeout: Duration,
+    mut call: impl FnMut() -> std::result::Result<T, Status>,
+) -> std::result::Result<T, Status> {
     let start = Instant::now();
     loop {
         match call() {
-            Err(Status::TryAgain) if start.elapsed() < RETRY_TIMEOUT => std::thread::sleep(RETRY_PAUSE),
+            Err(Status::TryAgain) if start.elapsed() < timeout => std::thread::sleep(RETRY_PAUSE),
             result => return result,
         }
     }

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use evensong_proto::Status;
 
+use crate::{Loss, Wait};
+
 /// The result of this crate's calls.
 pub type Result<T> = std::result::Result<T, Error>;
 
@@ -23,8 +25,12 @@ pub enum Error {
     /// The daemon has stopped or restarted, or has dropped a client that did not receive.
     #[error("the connection to the daemon has ended: see its log, and connect again")]
     Disconnected,
-    /// The daemon or the other replicas did not answer in time. The call had no effect.
-    #[error("timed out: check the cluster with `evensong status`, and that no replica is stopped")]
+    /// The local daemon has not answered or taken a message in time. Nothing was sent, but a daemon that was frozen may
+    /// still change a key. A replica from [`Replica::join`](crate::Replica::join) also returns it for any [`Wait`].
+    #[error(
+        "timed out waiting for the local daemon or its ring: check `evensong status`; \
+         for a replica, Replica::status names what it waits for"
+    )]
     Timeout,
     /// A name, key or value is not valid, for this reason.
     #[error("invalid argument: {0}")]
@@ -46,9 +52,24 @@ pub enum Error {
     /// [`Group::send`](crate::Group::send) would wait for ever, because the group's own unread events block it.
     #[error("too many unread events: receive before sending more, or send from another thread")]
     Unread,
-    /// The partition has no quorum or too few replicas. The update was not applied, and never will be.
-    #[error("no quorum: the partition must be quorate and have replicas on more than half of all nodes")]
+    /// The message was not sent, because the group is under backpressure.
+    #[error("the send queue is full: receive, and try again in a millisecond")]
+    Full,
+    /// The replica cannot serve the call, because it waits for this. An update was not applied, and never will be.
+    #[error("the replica waits for {0}")]
+    Unavailable(Wait),
+    /// As [`Error::Unavailable`], for a replica from [`Replica::join`](crate::Replica::join) that lacks a majority.
+    #[error(
+        "no quorum: the replica waits for a quorate partition, for replicas on more than half of all nodes, or for a \
+         node that may have newer updates; Replica::status says which. Do not restart the running replicas"
+    )]
     NoQuorum,
+    /// The application has refused this loss, and the replica has left its group. Its state is unchanged.
+    #[error("the replica has stopped, because {0}")]
+    Lost(Box<Loss>),
+    /// The configuration does not say how many nodes there are, so a replica cannot recognize a majority.
+    #[error("the number of nodes is unknown: set quorum.expected_votes to it in corosync.conf, or add a nodelist")]
+    UnknownSize,
     /// The update was sent, but this replica cannot tell whether it takes effect. It does so at most once.
     #[error("the outcome of the update is unknown: read the state before repeating it")]
     UnknownOutcome,
@@ -61,6 +82,17 @@ pub enum Error {
     /// The daemon or the operating system has refused the call, as when it has reached a limit.
     #[error("the call was refused: {0}")]
     Refused(String),
+}
+
+impl Error {
+    /// The error that the programs of [`Replica::join`](crate::Replica::join) expect in its place.
+    pub(crate) fn without_details(self) -> Error {
+        match self {
+            Error::Unavailable(Wait::Quorum | Wait::MoreReplicas { .. } | Wait::AbsentNodes(_)) => Error::NoQuorum,
+            Error::Unavailable(_) => Error::Timeout,
+            error => error,
+        }
+    }
 }
 
 /// The error for a status that the caller has no better meaning for.

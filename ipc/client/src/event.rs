@@ -1,6 +1,7 @@
 //! What groups and watches deliver.
 
 use std::borrow::Cow;
+use std::fmt;
 
 use evensong_connection::cpg;
 use evensong_proto::ids::{self, NodeId};
@@ -13,6 +14,12 @@ pub struct Member {
     pub node: u32,
     /// Its process id, in its own PID namespace.
     pub pid: u32,
+}
+
+impl fmt::Display for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "process {} on node {}", self.pid, self.node)
+    }
 }
 
 /// An event of a [`Group`](crate::Group). It borrows the group's buffer until the next one is received.

@@ -9,7 +9,7 @@ use evensong_proto::event::kind;
 use evensong_proto::ids::GroupName;
 use evensong_proto::Status;
 
-use crate::daemon::{group_name, node_id, retry};
+use crate::daemon::{group_name, retry};
 use crate::error::from_status;
 use crate::watch::{wait, LONGEST_WAIT};
 use crate::{event, Daemon, Error, Event, Member, Result, Sender};
@@ -57,17 +57,29 @@ pub struct Group {
 impl Group {
     /// Joins the group with this name of up to 128 bytes, which exists while it has members.
     ///
-    /// Waits while the ring changes, and returns [`Error::Timeout`] after two minutes of that.
+    /// Waits while the ring changes, and until the messages of an earlier handle that was dropped have been sent.
     pub fn join(daemon: &Daemon, name: impl AsRef<[u8]>) -> Result<Group> {
-        let name = group_name(name.as_ref())?;
+        Group::connect(daemon, name.as_ref())?.enter(0)
+    }
+
+    /// The first half of a join, which the other members do not see.
+    pub(crate) fn connect(daemon: &Daemon, name: &[u8]) -> Result<Group> {
+        let name = group_name(name)?;
         let connection = daemon.connect(Service::Cpg)?;
-        let member = Member { node: node_id(&connection)?, pid: std::process::id() };
-        retry(|| cpg::join(&connection, &name, DELIVER_INITIAL_RING)).map_err(|status| match status {
-            Status::Exist => Error::AlreadyJoined,
-            _ => from_status(status),
-        })?;
+        let member = Member { node: daemon.ask_node_id(&connection)?, pid: std::process::id() };
         let receiver = Receiver::new(connection);
-        Ok(Group { sender: Sender::new(Arc::clone(receiver.connection())), receiver, name, member, has_joined: false })
+        let sender = Sender::new(Arc::clone(receiver.connection()), daemon.retry_timeout);
+        Ok(Group { sender, receiver, name, member, has_joined: false })
+    }
+
+    /// The second half, with further `flags` for the daemon.
+    pub(crate) fn enter(self, flags: u32) -> Result<Group> {
+        let join = || cpg::join(self.receiver.connection(), &self.name, DELIVER_INITIAL_RING | flags);
+        match retry(self.sender.timeout, join) {
+            Ok(()) => Ok(self),
+            Err(Status::Exist) => Err(Error::AlreadyJoined),
+            Err(status) => Err(from_status(status)),
+        }
     }
 
     /// This process, as the other members see it.
@@ -84,17 +96,24 @@ impl Group {
     /// by default after 256 MiB of unread events.
     #[inline]
     pub fn send(&self, message: &[u8]) -> Result<()> {
-        if self.try_send(message)? {
+        if self.sender.offer(message)? {
             return Ok(());
         }
         self.sender.wait_and_send(message, false)
     }
 
-    /// As [`Sender::try_send`].
+    /// As [`Sender::send_now`].
+    #[inline]
+    pub fn send_now(&self, message: &[u8]) -> Result<()> {
+        self.sender.send_now(message)
+    }
+
+    /// As [`Group::send_now`], but returns `false` if the queue is full.
     #[inline]
     #[must_use = "`false` means that the message was not sent"]
+    #[deprecated(note = "`try_send(message)?;` drops the message if the queue is full: use `send_now`")]
     pub fn try_send(&self, message: &[u8]) -> Result<bool> {
-        self.sender.try_send(message)
+        self.sender.offer(message)
     }
 
     /// Waits for the next event.
@@ -126,7 +145,7 @@ impl Group {
 
     /// Leaves the group, and returns once the daemon has taken all queued messages. Unread events are dropped.
     pub fn leave(self) -> Result<()> {
-        retry(|| cpg::leave(self.receiver.connection(), &self.name)).map_err(from_status)
+        retry(self.sender.timeout, || cpg::leave(self.receiver.connection(), &self.name)).map_err(from_status)
     }
 
     #[inline(always)]
@@ -152,7 +171,7 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         // A remaining `Sender` would otherwise keep a member in the group that never receives.
-        self.receiver.connection().shut_down();
+        self.sender.shut_down();
     }
 }
 

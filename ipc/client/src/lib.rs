@@ -5,6 +5,7 @@
 //! |---|---|
 //! | send messages that all members receive in the same order | [`Group`] |
 //! | keep a value identical on several nodes, through joins, partitions and merges | [`Replica`] |
+//! | build locks, sessions or an election, as `examples/election.rs` does | [`StateMachine`] |
 //! | list or follow the nodes and the quorum | [`Daemon`] |
 //! | read, set or follow configuration keys and statistics | [`Map`] |
 //!
@@ -23,13 +24,15 @@
 //! # Ok::<(), evensong_client::Error>(())
 //! ```
 //!
-//! To try it without a cluster and without root, run `evensong sandbox -- cargo run`. On a real node, the user must be root or
+//! To try it without a cluster and without root, run `evensong sandbox --nodes 1 -- cargo run`. For several nodes, start
+//! `evensong sandbox`, and then `evensong sandbox run NODE cargo run` for each. On a real node, the user must be root or
 //! be listed in `uidgid` of `corosync.conf`.
 //!
 //! # Blocking, polling and async
 //!
 //! Calls block by default, and a send waits during backpressure. For an event loop, [`Group`] and [`Watch`] have a descriptor to poll,
-//! with `try_recv` and `try_send`. The feature `tokio` adds `AsyncGroup` and `AsyncWatch`, which are streams, and cancel-safe sends.
+//! with `try_recv` and `send_now`. The feature `tokio` adds `AsyncDaemon`, `AsyncGroup`, `AsyncMap`, `AsyncReplica` and
+//! `AsyncWatch`, whose calls never block the runtime. Only a call that waits for the next event has no [timeout](Daemon).
 //!
 //! # When the daemon goes away
 //!
@@ -51,12 +54,15 @@ mod sender;
 mod watch;
 
 #[cfg(feature = "tokio")]
-pub use asynchronous::{AsyncGroup, AsyncWatch};
+pub use asynchronous::{AsyncDaemon, AsyncGroup, AsyncMap, AsyncReplica, AsyncWatch};
 pub use daemon::Daemon;
 pub use error::{Error, Result};
 pub use event::{Event, Member, Membership, Message, Quorum, Ring, RingId};
 pub use group::Group;
 pub use map::{Change, Map, Value};
-pub use replica::{Pending, Replica, State};
+pub use replica::{
+    Loss, OnLoss, Pending, Replica, ReplicaId, ReplicaOptions, Stamp, State, StateMachine, Status, Update, Version,
+    Wait,
+};
 pub use sender::{Sender, MAX_MESSAGE_SIZE};
 pub use watch::Watch;

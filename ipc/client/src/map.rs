@@ -140,7 +140,7 @@ impl Map {
 
     fn ask(&self, request: Request) -> Result<Reply> {
         let request = request.into();
-        match retry(|| self.connection.ask(Service::Cmap, &request)) {
+        match retry(self.daemon.retry_timeout, || self.connection.ask(Service::Cmap, &request)) {
             Ok(Some(ControlAnswer::Cmap(answer))) => Ok(Reply::Answer(answer)),
             Ok(_) => Ok(Reply::Done),
             Err(Status::NotExist | Status::NoSections) => Ok(Reply::Absent),

@@ -2,7 +2,7 @@
 
 use std::io::IoSlice;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use evensong_connection::{cpg, Connection};
 use evensong_proto::{Guarantee, Status, MAX_ATOMIC};
@@ -37,29 +37,52 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(10);
 #[derive(Clone)]
 pub struct Sender {
     connection: Arc<Connection>,
+    /// How long a send waits during backpressure.
+    pub(crate) timeout: Duration,
 }
 
 impl Sender {
-    pub(crate) fn new(connection: Arc<Connection>) -> Sender {
-        Sender { connection }
+    pub(crate) fn new(connection: Arc<Connection>, timeout: Duration) -> Sender {
+        Sender { connection, timeout }
     }
 
-    /// Queues a message for all members, and waits during backpressure.
+    /// Closes the connection, so that the process leaves the group after its queued messages.
+    pub(crate) fn shut_down(&self) {
+        self.connection.shut_down();
+    }
+
+    /// Queues a message for all members, and waits during backpressure, up to the [timeout](crate::Daemon).
     ///
     /// Success means that the message is queued on this node. It has been ordered once the group delivers it back.
     #[inline]
     pub fn send(&self, message: &[u8]) -> Result<()> {
-        if self.try_send(message)? {
+        if self.offer(message)? {
             return Ok(());
         }
         self.wait_and_send(message, true)
     }
 
-    /// Queues a message if that needs no waiting. After `false`, receive and try again in about a millisecond; the
-    /// descriptor does not signal free space.
+    /// Queues a message if that needs no waiting. After [`Error::Full`], receive and try again in about a millisecond;
+    /// the descriptor does not signal free space.
+    #[inline]
+    pub fn send_now(&self, message: &[u8]) -> Result<()> {
+        match self.offer(message)? {
+            true => Ok(()),
+            false => Err(Error::Full),
+        }
+    }
+
+    /// As [`Sender::send_now`], but returns `false` if the queue is full.
     #[inline]
     #[must_use = "`false` means that the message was not sent"]
+    #[deprecated(note = "`try_send(message)?;` drops the message if the queue is full: use `send_now`")]
     pub fn try_send(&self, message: &[u8]) -> Result<bool> {
+        self.offer(message)
+    }
+
+    /// Returns whether the message was queued.
+    #[inline]
+    pub(crate) fn offer(&self, message: &[u8]) -> Result<bool> {
         match cpg::try_send(&self.connection, Guarantee::Agreed, &[IoSlice::new(message)]) {
             Ok(()) => Ok(true),
             Err(Status::TryAgain) => Ok(false),
@@ -80,11 +103,11 @@ impl Sender {
     /// `has_reader`: events can be received meanwhile.
     #[cold]
     pub(crate) fn wait_and_send(&self, message: &[u8], has_reader: bool) -> Result<()> {
-        let mut pause = FIRST_PAUSE;
+        let (start, mut pause) = (Instant::now(), FIRST_PAUSE);
         loop {
-            self.check_progress(has_reader)?;
+            self.check_progress(has_reader, start)?;
             self.connection.wait_for_space(pause);
-            if self.try_send(message)? {
+            if self.offer(message)? {
                 return Ok(());
             }
             pause = LONGEST_PAUSE.min(2 * pause);
@@ -94,17 +117,18 @@ impl Sender {
     #[cfg(feature = "tokio")]
     pub(crate) async fn sleep_and_send(&self, message: &[u8], has_reader: bool) -> Result<()> {
         tokio::task::coop::consume_budget().await;
-        let mut pause = FIRST_PAUSE;
-        while !self.try_send(message)? {
-            self.check_progress(has_reader)?;
+        let (mut start, mut pause) = (None, FIRST_PAUSE);
+        while !self.offer(message)? {
+            self.check_progress(has_reader, *start.get_or_insert_with(Instant::now))?;
             tokio::time::sleep(pause).await;
             pause = LONGEST_PAUSE.min(2 * pause);
         }
         Ok(())
     }
 
-    fn check_progress(&self, has_reader: bool) -> Result<()> {
-        (has_reader || !self.connection.must_read()).then_some(()).ok_or(Error::Unread)
+    fn check_progress(&self, has_reader: bool, start: Instant) -> Result<()> {
+        (has_reader || !self.connection.must_read()).then_some(()).ok_or(Error::Unread)?;
+        (start.elapsed() < self.timeout).then_some(()).ok_or(Error::Timeout)
     }
 }
 

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::io::{self, Read};
 use std::time::{Duration, Instant};
 
-use evensong_client::{Daemon, Event, Group, Replica, State};
+use evensong_client::{Daemon, Event, Group, OnLoss, Replica, ReplicaOptions, State};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
@@ -78,7 +78,8 @@ fn main() -> Result<()> {
 }
 
 fn ready(name: &str, bytes: usize) -> Result<Replica<Value>> {
-    let replica = Replica::join(&Daemon::from_env(), name, Value(vec![1; bytes]))?;
+    let options = ReplicaOptions::new(|_| OnLoss::Continue);
+    let replica = Replica::join_with(&Daemon::from_env(), name, Value(vec![1; bytes]), options)?;
     replica.wait_until_ready(TIMEOUT)?;
     Ok(replica)
 }

@@ -1,59 +1,84 @@
-//! The updates that are ordered and not applied yet.
+//! The entries that are ordered and not applied yet.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
+
+use super::version::{Epoch, Position, Version};
+use super::ReplicaId;
 
 /// What an entry costs in memory beside its update.
 const ENTRY_OVERHEAD: usize = 64;
 
-/// A point in a history. Equal positions mean equal histories.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Position {
-    /// The number of entries so far.
-    pub index: u64,
-    /// A hash of their ids, and of the replica whose initial state came first.
-    pub digest: u64,
+/// The first entry of a view. It is not sent: every member derives it from the reports.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Roster {
+    pub history: u64,
+    pub epoch: Epoch,
+    pub members: Vec<ReplicaId>,
 }
 
-impl Position {
-    fn after(self, id: u64) -> Position {
-        let mixed = (self.digest.rotate_left(23) ^ id).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        Position { index: self.index.wrapping_add(1), digest: mixed ^ mixed >> 29 }
-    }
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Content {
+    Update {
+        sender: ReplicaId,
+        data: Vec<u8>,
+    },
+    /// Marks the place of a read.
+    Barrier,
+    Roster(Arc<Roster>),
 }
 
-/// An update, or a barrier for a read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// Unique among all replicas, each of which counts from a random number.
     pub id: u64,
-    pub update: Option<Vec<u8>>,
+    pub content: Content,
 }
 
 impl Entry {
-    pub fn len(&self) -> usize {
-        self.update.as_ref().map_or(0, Vec::len)
+    /// An update or, without one, a barrier.
+    pub fn new(id: u64, sender: ReplicaId, update: Option<&[u8]>) -> Entry {
+        Entry { id, content: update.map_or(Content::Barrier, |data| Content::Update { sender, data: data.to_vec() }) }
+    }
+
+    pub fn update(&self) -> Option<&[u8]> {
+        let Content::Update { data, .. } = &self.content else { return None };
+        Some(data)
+    }
+
+    fn size(&self) -> usize {
+        self.update().map_or(0, <[u8]>::len) + ENTRY_OVERHEAD
+    }
+
+    fn advance(&self, version: &mut Version) {
+        version.position = version.position.after(self.id);
+        match &self.content {
+            Content::Update { .. } => version.mark_written(),
+            Content::Barrier => {}
+            Content::Roster(roster) => version.enter(roster.history, roster.epoch),
+        }
     }
 }
 
 /// The entries after `start`.
 #[derive(Debug)]
 pub struct Log {
-    start: Position,
+    start: Version,
     entries: VecDeque<(Position, Entry)>,
     bytes: usize,
 }
 
 impl Log {
-    pub fn new(start: Position) -> Log {
+    pub fn new(start: Version) -> Log {
         Log { start, entries: VecDeque::new(), bytes: 0 }
     }
 
-    pub fn start(&self) -> Position {
-        self.start
+    pub fn start(&self) -> &Version {
+        &self.start
     }
 
     pub fn end(&self) -> Position {
-        self.entries.back().map_or(self.start, |(position, _)| *position)
+        self.entries.back().map_or(self.start.position, |(position, _)| *position)
     }
 
     /// Its size in memory.
@@ -62,10 +87,17 @@ impl Log {
     }
 
     pub fn position(&self, index: u64) -> Option<Position> {
-        match usize::try_from(index.checked_sub(self.start.index)?).ok()? {
-            0 => Some(self.start),
+        match usize::try_from(index.checked_sub(self.start.position.index)?).ok()? {
+            0 => Some(self.start.position),
             count => self.entries.get(count - 1).map(|(position, _)| *position),
         }
+    }
+
+    /// The version that the entries up to `index` lead to.
+    pub fn version(&self, index: u64) -> Version {
+        let mut version = self.start.clone();
+        self.until(index).for_each(|entry| entry.advance(&mut version));
+        version
     }
 
     pub fn contains(&self, position: Position) -> bool {
@@ -78,21 +110,22 @@ impl Log {
     }
 
     pub fn push(&mut self, entry: Entry) {
-        self.bytes += entry.len() + ENTRY_OVERHEAD;
+        self.bytes += entry.size();
         self.entries.push_back((self.end().after(entry.id), entry));
     }
 
     /// Takes the first entry, unless it is after `index`.
     pub fn pop_until(&mut self, index: u64) -> Option<Entry> {
-        let (position, entry) = (self.start.index < index).then(|| self.entries.pop_front())??;
-        (self.start, self.bytes) = (position, self.bytes - entry.len() - ENTRY_OVERHEAD);
+        let (_, entry) = (self.start.position.index < index).then(|| self.entries.pop_front())??;
+        entry.advance(&mut self.start);
+        self.bytes -= entry.size();
         Some(entry)
     }
 
     /// Drops the entries after `index`.
     pub fn truncate(&mut self, index: u64) {
         while let Some((_, entry)) = (self.end().index > index).then(|| self.entries.pop_back()).flatten() {
-            self.bytes -= entry.len() + ENTRY_OVERHEAD;
+            self.bytes -= entry.size();
         }
     }
 

@@ -1,49 +1,56 @@
-//! Replicated state. This module uses only the crate's public interface.
+//! Replicated state.
+//!
+//! [`Replica`] is a handle to a thread (`worker`), with which it shares the state and its requests (`shared`). The thread
+//! feeds the group's events to `protocol`, which explains the algorithm. `version` explains how losses are recognized.
 
-pub(crate) mod log;
+mod forming;
+mod image;
+mod log;
+mod machine;
+mod options;
 mod pending;
-pub(crate) mod protocol;
-pub(crate) mod queue;
-pub(crate) mod transfer;
-pub(crate) mod view;
+mod protocol;
+mod queue;
+mod report;
+mod shared;
+mod status;
+mod surroundings;
+#[cfg(test)]
+mod tests;
+mod transfer;
+mod version;
+mod view;
 mod wire;
 mod worker;
 
-use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use evensong_proto::request::JOIN_EXPENDABLE;
+
+pub use self::machine::{ReplicaId, Stamp, State, StateMachine, Update};
+pub use self::options::{Loss, OnLoss, ReplicaOptions};
 pub use self::pending::Pending;
-use self::worker::{Shared, Worker};
-use crate::{Daemon, Error, Result, MAX_MESSAGE_SIZE};
+pub(crate) use self::shared::{Request, Shared};
+pub use self::status::{Status, Wait};
+pub(crate) use self::surroundings::Surroundings;
+pub use self::version::Version;
+pub(crate) use self::worker::Worker;
+#[cfg(feature = "tokio")]
+pub(crate) use self::{protocol::Current, shared::Inbox};
+use crate::{Daemon, Error, Result};
 
-/// Longer than the removal of a silent node takes with default settings.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// A value that a [`Replica`] keeps identical on several nodes. Its methods run on the replica's thread.
-pub trait State: Sized + Send + 'static {
-    /// The result of an update, for the caller that made it.
-    type Output: Send + 'static;
-
-    /// Applies an update. Every replica gets the same updates in the same order, so the effect must depend on nothing
-    /// else: no clock, randomness or local file. Reject a bad update through the output, not by panicking.
-    fn apply(&mut self, update: &[u8]) -> Self::Output;
-
-    /// Encodes the whole state for a replica that lacks it.
-    fn snapshot(&self) -> io::Result<Vec<u8>>;
-
-    /// Decodes a snapshot. The result replaces the state; after an error the state is kept and the transfer repeated.
-    fn restore(snapshot: Vec<u8>) -> io::Result<Self>;
-}
-
-/// One copy of a [`State`], with a thread that keeps it current. Run one on every node. Dropping it leaves the group.
+/// One copy of a [`State`] or [`StateMachine`], with a thread that keeps it current. Run one on every node. Dropping it
+/// leaves the group.
+///
+/// This example needs a cluster of one node, such as that of `evensong sandbox --nodes 1 -- cargo run`:
 ///
 /// ```
 /// # let _daemon = evensong_lab::Daemon::for_example();
 /// use std::{io, time::Duration};
 ///
-/// use evensong_client::{Daemon, Replica, State};
+/// use evensong_client::{Daemon, OnLoss, Replica, ReplicaOptions, State};
 ///
 /// struct Journal(Vec<u8>);
 ///
@@ -64,59 +71,94 @@ pub trait State: Sized + Send + 'static {
 ///     }
 /// }
 ///
-/// let journal = Replica::join(&Daemon::from_env(), "journal", Journal(Vec::new()))?;
+/// let options = || {
+///     ReplicaOptions::new(|loss| {
+///         eprintln!("journal: {loss}");
+///         OnLoss::Continue
+///     })
+/// };
+/// let journal = Replica::join_with(&Daemon::from_env(), "journal", Journal(Vec::new()), options())?;
 /// journal.wait_until_ready(Duration::from_secs(10))?;
 /// let first = journal.submit(b"pipe")?;
 /// assert_eq!((journal.update(b"lined")?, first.wait()?), (9, 4));
+///
+/// // A real program writes both to one file, and reads them at its next start.
+/// let (bytes, version) = journal.read_with_version(|journal, version| (journal.0.clone(), version.to_string()));
+/// drop(journal);
+/// let journal = Replica::join_with(&Daemon::from_env(), "journal", Journal(bytes), options().resume(version.parse()?))?;
 /// assert_eq!(journal.read(|journal| journal.0.clone())?, b"pipelined");
 /// # Ok::<(), evensong_client::Error>(())
 /// ```
 ///
 /// # Guarantee
 ///
-/// *Nodes* are all nodes of the nodelist, or `expected_votes` without one. Votes and quorum devices do not count, so
-/// a cluster of two needs both. Add or remove one node at a time, and let an update succeed in between.
+/// *Nodes* are those of the nodelist, or of the `member` list, or else `quorum.expected_votes`. Votes and quorum devices
+/// do not count, so a cluster of two needs both. Add or remove one node at a time, and let an update succeed in between.
 ///
 /// - An update **succeeds** once replicas on more than half of the nodes hold it in memory. Successful updates and
 ///   [`Replica::read`] are linearizable, and one replica's updates keep their order.
 /// - It **survives while fewer than half of the nodes have lost their state** or are unreachable. A node has lost it
-///   from the end of its replicas until a new one has received the state.
+///   from the end of its replicas until a new one is ready.
 /// - After [`Error::UnknownOutcome`], the update takes effect once or never. After any other error, it never does.
-/// - A partition without quorum, or with replicas on at most half of the nodes, returns [`Error::NoQuorum`] and keeps
-///   its state. After a merge it adopts the state of the side that went on. So if **no replica is on the quorate
-///   side**, no side makes progress, and all continue after the merge.
-/// - A majority also returns [`Error::NoQuorum`] while an absent node may have updates that it lacks: when the replicas
-///   that have just started are on fewer than half of the nodes, and so are the others. One more replica can end that.
-/// - With new replicas on at least half of the nodes, the guarantee has ended. A majority then continues from the
-///   latest state among its members, and absent replicas adopt that when they return.
-/// - Nothing is stored, so **after all replicas have stopped** the state is gone. The first majority starts from the
-///   `initial` value of its lowest member.
+/// - A partition without quorum, or with replicas on at most half of the nodes, returns [`Error::Unavailable`] and keeps
+///   its state. After a merge it adopts the state of the side that went on.
+/// - A majority also waits while an absent node may have updates that it lacks: when the replicas that have just
+///   started are on fewer than half of the nodes, and so are the others. [`Wait::AbsentNodes`] names the nodes.
+/// - Replicas that are stopped or hang on a minority of the nodes hold up the others for about a second at each change
+///   of the group, and for 5 s if one was to send a snapshot. The daemon disconnects one that falls 160 MiB behind.
+///
+/// # When the guarantee ends
+///
+/// **The crate keeps no log on disk.** Once half of the nodes have new replicas, updates can be lost, and the
+/// application is told of each such [`Loss`] before it happens. It can accept it, or stop the replica.
+///
+/// - The replicas continue from the newest copy that any of them has: in memory, or [saved](ReplicaOptions::resume) by
+///   the application. If there is none, they start from the `initial` value of the lowest member.
+/// - A replica that returns with a newer copy passes it on, unless the others have made an update meanwhile. In that
+///   case it has to discard its own. [`ReplicaOptions::wait_for_all`] prevents that.
+///
+/// A group with a replica of release 0.3.0 follows that release's rules: it waits for every member, and may not notice
+/// a loss.
+///
+/// # Rolling restart
+///
+/// To restart or upgrade the replicas or their daemons without a loss, take one node at a time:
+///
+/// 1. Check that [`Status::members`] has a replica on every node, and that none of them is [waiting](Status::waiting).
+/// 2. Restart the node's replica, with or without its daemon.
+/// 3. Wait until [`Replica::wait_until_ready`] has succeeded in the new process. Only then does it hold the state.
+///
+/// If the new replica waits for another node, repair that node. Restarting more replicas would lose the state.
 ///
 /// # Limits
 ///
-/// - A change of membership waits for every replica, so one that is stopped or hangs in [`State`] makes the others'
-///   calls time out. Its own calls wait until [`State`] returns.
 /// - A snapshot is held in memory on both sides. Updates continue during its transfer; if the donor leaves or the
-///   membership changes, it starts again.
+///   membership changes, it starts again. A replica that has missed a change of the group needs one.
 /// - A replica ends with [`Error::Stopped`] if 256 MiB of updates wait for its snapshot, if it is not among the 128
-///   lowest members, or if its [`State`] panics.
-pub struct Replica<S: State> {
+///   lowest members, or if its state panics.
+pub struct Replica<S: StateMachine> {
     shared: Arc<Shared<S>>,
     timeout: Duration,
     thread: Option<JoinHandle<()>>,
 }
 
-impl<S: State> Replica<S> {
+impl<S: StateMachine> Replica<S> {
     /// The largest update, in bytes.
-    pub const MAX_UPDATE_SIZE: usize = MAX_MESSAGE_SIZE - wire::UPDATE_HEADER;
+    pub const MAX_UPDATE_SIZE: usize = shared::MAX_UPDATE_SIZE;
 
     /// Joins the replicas with this name of up to 120 bytes, in the group `replica:NAME`. It does not wait for them.
+    pub fn join_with(daemon: &Daemon, name: &str, initial: S, options: ReplicaOptions) -> Result<Replica<S>> {
+        let ((surroundings, group), timeout) = (Surroundings::connect(daemon, name)?, options.timeout);
+        let (shared, thread) = Worker::spawn(surroundings, group.enter(JOIN_EXPENDABLE)?, initial, options)?;
+        Ok(Replica { shared, timeout, thread: Some(thread) })
+    }
+
+    /// As [`Replica::join_with`], but accepts every [`Loss`], which only [`Status::loss`] then shows. In place of
+    /// [`Error::Unavailable`], its calls return [`Error::NoQuorum`] or [`Error::Timeout`].
+    #[deprecated(note = "it accepts the loss of updates without telling the application: use `join_with`")]
     pub fn join(daemon: &Daemon, name: &str, initial: S) -> Result<Replica<S>> {
-        let worker = Worker::new(daemon, name, initial)?;
-        let shared = worker.shared();
-        let thread = std::thread::Builder::new().name("replica".to_owned()).spawn(move || worker.run());
-        let thread = thread.map_err(|error| Error::Refused(format!("cannot start a thread: {error}")))?;
-        Ok(Replica { shared, timeout: DEFAULT_TIMEOUT, thread: Some(thread) })
+        let options = ReplicaOptions { has_details: false, ..ReplicaOptions::new(|_| OnLoss::Continue) };
+        Replica::join_with(daemon, name, initial, options)
     }
 
     /// Sets how long an update or read waits for its result. The default is 60 s.
@@ -124,9 +166,21 @@ impl<S: State> Replica<S> {
         self.timeout = timeout;
     }
 
+    /// The members, the version of the state, and what the replica waits for.
+    pub fn status(&self) -> Status {
+        self.shared.status()
+    }
+
+    /// Waits until the state or the status has changed since `seen`, and returns the new status. `None` after `timeout`.
+    ///
+    /// Several changes may be reported as one. A [`StateMachine`] that holds a channel can report each.
+    pub fn wait_for_change(&self, seen: &Status, timeout: Duration) -> Result<Option<Status>> {
+        self.shared.wait(timeout, |inbox| inbox.status_after(seen)).transpose()
+    }
+
     /// Waits until this replica is current and accepts updates. After `timeout`, returns what prevents that.
     pub fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
-        self.shared.wait_until_ready(timeout)
+        self.shared.wait(timeout, |inbox| inbox.readiness()).unwrap_or_else(|| Err(self.shared.obstacle()))
     }
 
     /// Applies an update on all replicas, and returns its output here. Waits during a change of membership.
@@ -136,10 +190,8 @@ impl<S: State> Replica<S> {
 
     /// Starts an update. Blocks only while 4096 updates or 16 MiB of this replica are pending.
     pub fn submit(&self, update: &[u8]) -> Result<Pending<S::Output>> {
-        if update.len() > Self::MAX_UPDATE_SIZE {
-            return Err(Error::TooBig { len: update.len(), max: Self::MAX_UPDATE_SIZE });
-        }
-        self.shared.submit_update(update, self.timeout)
+        let (request, pending) = self.shared.prepare_update(update, self.timeout)?;
+        self.push(request).map(|()| pending)
     }
 
     /// Reads a state that includes every update that has succeeded on any replica. It costs as much as an update.
@@ -147,24 +199,37 @@ impl<S: State> Replica<S> {
     /// Updates wait while `read` runs, so it must not call this replica.
     pub fn read<R>(&self, read: impl FnOnce(&S) -> R) -> Result<R> {
         loop {
-            let restores = self.shared.submit_barrier(self.timeout)?.wait()?;
-            // A restored state can be older than the barrier, until the updates after it are applied again.
-            let current = self.shared.current.lock();
-            if current.restores == restores {
-                return Ok(read(&current.state));
+            let (request, pending) = self.shared.prepare_barrier(self.timeout);
+            self.push(request)?;
+            let restores = pending.wait()?;
+            let current = self.shared.current.try_lock_for(self.timeout);
+            let current = current.ok_or_else(|| self.shared.public(Error::Unavailable(Wait::State)))?;
+            if let Some(state) = current.state_after(restores) {
+                return Ok(read(state));
             }
         }
     }
 
-    /// Reads this replica's state at once, also without quorum. It may be out of date, or still `initial`.
+    /// Reads this replica's state without asking the others, also without quorum. It may be out of date, or still `initial`.
     ///
-    /// Updates wait while `read` runs, so it must not call this replica.
+    /// It waits while a method of the state runs. Updates wait while `read` runs, so it must not call this replica.
     pub fn read_local<R>(&self, read: impl FnOnce(&S) -> R) -> R {
         read(&self.shared.current.lock().state)
     }
+
+    /// As [`Replica::read_local`], with the version of the state, so that the application can save both.
+    pub fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> R {
+        let current = self.shared.current.lock();
+        read(&current.state, &current.version)
+    }
+
+    fn push(&self, request: Request<S::Output>) -> Result<()> {
+        let mut request = Some(request);
+        self.shared.wait(self.timeout, |inbox| inbox.push(&mut request)).unwrap_or_else(|| Err(self.shared.obstacle()))
+    }
 }
 
-impl<S: State> Drop for Replica<S> {
+impl<S: StateMachine> Drop for Replica<S> {
     fn drop(&mut self) {
         self.shared.close(Error::Stopped("it was dropped"));
         // A panic of the thread has been reported to the callers.
@@ -173,7 +238,7 @@ impl<S: State> Drop for Replica<S> {
     }
 }
 
-impl<S: State> std::fmt::Debug for Replica<S> {
+impl<S: StateMachine> std::fmt::Debug for Replica<S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Replica").field("timeout", &self.timeout).finish_non_exhaustive()
     }

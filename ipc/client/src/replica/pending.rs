@@ -4,28 +4,40 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
 use crate::{Error, Result};
 
-/// An update from [`Replica::submit`](super::Replica::submit). Wait for it, or await it on any executor.
+/// The replica's thread fails a call at its deadline, and says why. If it has not done so this much later, it is held up
+/// by the state.
+const GRACE: Duration = Duration::from_millis(500);
+
+/// An update from [`Replica::submit`](super::Replica::submit). Wait for it, or await it on any executor. As a future it
+/// has no timer of its own, so it outlasts its timeout while a method of the local state does not return.
 ///
 /// Dropping it does not cancel the update.
 #[must_use = "the update may fail"]
-pub struct Pending<T>(Arc<Slot<T>>);
+pub struct Pending<T> {
+    slot: Arc<Slot<T>>,
+    /// When the caller gives up on the thread, and with which error.
+    limit: Option<Instant>,
+    overdue: Error,
+}
 
 /// The replica's end. Dropping it without a result reports an unknown outcome.
-pub(super) struct Promise<T>(Option<Arc<Slot<T>>>);
+pub struct Promise<T>(Option<Arc<Slot<T>>>);
 
 struct Slot<T> {
     content: Mutex<(Option<Result<T>>, Option<Waker>)>,
     filled: Condvar,
 }
 
-pub(super) fn pair<T>() -> (Promise<T>, Pending<T>) {
+pub fn pair<T>(deadline: Option<Instant>, overdue: Error) -> (Promise<T>, Pending<T>) {
     let slot = Arc::new(Slot { content: Mutex::new((None, None)), filled: Condvar::new() });
-    (Promise(Some(Arc::clone(&slot))), Pending(slot))
+    let limit = deadline.and_then(|deadline| deadline.checked_add(GRACE));
+    (Promise(Some(Arc::clone(&slot))), Pending { slot, limit, overdue })
 }
 
 impl<T> Promise<T> {
@@ -46,13 +58,21 @@ impl<T> Drop for Promise<T> {
 impl<T> Pending<T> {
     /// Blocks until the update has succeeded, failed or timed out.
     pub fn wait(self) -> Result<T> {
-        let mut content = self.0.content.lock();
-        loop {
-            match content.0.take() {
-                Some(result) => return result,
-                None => self.0.filled.wait(&mut content),
-            }
+        let mut content = self.slot.content.lock();
+        let is_open = |content: &mut (Option<Result<T>>, _)| content.0.is_none();
+        match self.limit {
+            Some(limit) => _ = self.slot.filled.wait_while_until(&mut content, is_open, limit),
+            None => self.slot.filled.wait_while(&mut content, is_open),
         }
+        content.0.take().unwrap_or(Err(self.overdue))
+    }
+
+    /// As [`Pending::wait`], with tokio's timer.
+    #[cfg(feature = "tokio")]
+    pub(crate) async fn finish(self) -> Result<T> {
+        let Some(limit) = self.limit else { return self.await };
+        let overdue = self.overdue.clone();
+        tokio::time::timeout_at(limit.into(), self).await.unwrap_or(Err(overdue))
     }
 }
 
@@ -60,7 +80,7 @@ impl<T> Future for Pending<T> {
     type Output = Result<T>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<T>> {
-        let mut content = self.0.content.lock();
+        let mut content = self.slot.content.lock();
         let (result, _) = std::mem::replace(&mut *content, (None, Some(context.waker().clone())));
         result.map_or(Poll::Pending, Poll::Ready)
     }

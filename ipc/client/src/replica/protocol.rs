@@ -5,21 +5,27 @@
 //! those that lack it get a snapshot (`transfer`). Members acknowledge the entries that they hold, and apply those
 //! that a majority has acknowledged. Two properties of the group make that safe:
 //!
-//! - A member's messages keep their order, and a view forms only from the reports of all. So whatever a member sent in
-//!   an earlier view arrives before this one has formed, and is ignored. Messages need no view number.
+//! - A member's messages keep their order, and it takes part in a view only with its report. So whatever it sent in an
+//!   earlier view arrives before it takes part in this one, and is ignored. Messages need no view number.
 //! - When a ring breaks, members may miss different messages just before they are told. But a message that is sent
 //!   after such a gap arrives only in the next view. So a rank covers only what some member has acknowledged in the
 //!   same view: that prefix has no gap anywhere.
+//!
+//! A member that is stopped does not report. The others then close the view without it (`forming`), and its late report
+//! starts the next one.
 
-use std::collections::BTreeMap;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use super::log::{Entry, Log, Position};
+use super::forming::Forming;
+use super::log::{Content, Entry, Log};
+use super::options::LossHandler;
 use super::queue::{Call, Queue};
+use super::report::{Extension, Rank, Report};
 use super::transfer::{Donation, Reception};
-use super::view::{Epoch, Rank, Report, View};
+use super::version::{Epoch, Position, Version};
+use super::view::{Cluster, View};
 use super::wire::Frame;
-use super::State;
+use super::{Loss, OnLoss, ReplicaId, ReplicaOptions, StateMachine, Update, Wait};
 use crate::{Error, Member, Result};
 
 /// What a replica collects while it waits for a snapshot.
@@ -28,22 +34,25 @@ const RECEPTION_MAX: usize = 256 << 20;
 const UNCOMMITTED_MAX: usize = 64 << 20;
 /// The updates that all members together have sent and not received back.
 const IN_FLIGHT_MAX: usize = 128 << 20;
+/// How long a recipient waits for a silent donor before it starts a view, which leaves a stopped donor out. The time
+/// doubles with each attempt, because the donor may just need long for its snapshot.
+const DONOR_PATIENCE: Duration = Duration::from_secs(5);
 
-/// What a replica knows of the others.
-#[derive(Clone, Debug, Default)]
-pub struct Cluster {
-    /// The group, sorted.
-    pub members: Vec<Member>,
-    /// The ring's number.
-    pub ring: u64,
-    /// How many nodes are configured.
-    pub nodes: u64,
-}
-
-/// A state, and how often it was replaced by a snapshot.
+/// A state, and what has happened to it.
 pub struct Current<S> {
     pub state: S,
+    pub version: Version,
+    /// How often it was replaced by a snapshot, and how often it was changed in any way.
     pub restores: u64,
+    pub changes: u64,
+}
+
+impl<S> Current<S> {
+    /// The state for a read whose barrier has passed after this many `restores`. One that was restored since can be
+    /// older than the barrier, until the entries after its snapshot are applied again.
+    pub fn state_after(&self, restores: u64) -> Option<&S> {
+        (self.restores == restores).then_some(&self.state)
+    }
 }
 
 /// How a call has ended.
@@ -55,10 +64,11 @@ pub enum Outcome<O> {
 }
 
 enum Phase {
-    /// Collecting the members' reports.
-    Forming(BTreeMap<Member, Report>),
+    Forming(Forming),
     /// The members are too few.
-    Blocked,
+    Blocked(Wait),
+    /// The others have closed the view before this replica's report.
+    Outside,
     Active(Box<Active>),
 }
 
@@ -77,38 +87,80 @@ pub struct Protocol<T> {
     cluster: Cluster,
     quorate: bool,
     phase: Phase,
-    /// A report counts in the view that delivers it: its sender's rank cannot change until then.
-    report_in_flight: bool,
-    /// The size of the cluster has changed, and the others are to be told.
-    restart_is_due: bool,
-    /// Bytes of its own updates.
-    in_flight: usize,
+    /// What this replica reports, except that the version is taken from the log each time.
     rank: Rank,
     witnessed: Option<Rank>,
+    extension: Extension,
+    /// A report counts in the view that delivers it: its sender's rank cannot change until then.
+    report_in_flight: bool,
+    restart_is_due: bool,
+    donor_patience: Duration,
+    /// Bytes of its own updates.
+    in_flight: usize,
     /// Starts at the applied state, and includes `rank.position`.
     log: Log,
     queue: Queue<T>,
+    on_loss: LossHandler,
+    loss: Option<Loss>,
     frame: Vec<u8>,
 }
 
 impl<T> Protocol<T> {
-    /// `seed` must be random.
-    pub fn new(me: Member, seed: u64) -> Protocol<T> {
-        let position = Position { index: 0, digest: seed };
+    /// `seed` must be random, and `clock` is the time in nanoseconds since 1970.
+    pub fn new(me: Member, seed: u64, clock: u64, options: ReplicaOptions) -> Protocol<T> {
+        let waits_for_all = options.waits_for_all.unwrap_or(options.saved.is_some());
+        let version = options.saved.unwrap_or_else(|| Version::at(Position { index: 0, digest: seed }));
         Protocol {
             me,
             cluster: Cluster::default(),
             quorate: true,
-            phase: Phase::Forming(BTreeMap::new()),
+            phase: Phase::Forming(Forming::default()),
+            // A saved state may lack what its node has acknowledged since, so it ranks like an initial one.
+            rank: Rank { epoch: Epoch::default(), position: version.position },
+            witnessed: None,
+            log: Log::new(version.clone()),
+            extension: Extension {
+                incarnation: seed,
+                started: clock,
+                waits_for_all,
+                last_epoch: Epoch::default(),
+                last_history: 0,
+                version,
+            },
             report_in_flight: false,
             restart_is_due: false,
+            donor_patience: DONOR_PATIENCE,
             in_flight: 0,
-            rank: Rank { epoch: Epoch::default(), position },
-            witnessed: None,
-            log: Log::new(position),
             queue: Queue::new(seed),
+            on_loss: options.on_loss,
+            loss: None,
             frame: Vec::new(),
         }
+    }
+
+    /// Wraps the state with which this replica starts.
+    pub fn adopt<S>(&self, state: S) -> Current<S> {
+        Current { state, version: self.version().clone(), restores: 0, changes: 0 }
+    }
+
+    pub fn id(&self) -> ReplicaId {
+        ReplicaId { node: self.me.node, pid: self.me.pid, incarnation: self.extension.incarnation }
+    }
+
+    /// The version of the applied state.
+    pub fn version(&self) -> &Version {
+        self.log.start()
+    }
+
+    /// The participants of its view.
+    pub fn members(&self) -> impl Iterator<Item = ReplicaId> + Clone + '_ {
+        let view = if let Phase::Active(active) = &self.phase { Some(&active.view) } else { None };
+        view.into_iter().flat_map(|view| view.participants.values().copied())
+    }
+
+    /// The last loss since the previous call.
+    pub fn take_loss(&mut self) -> Option<Loss> {
+        self.loss.take()
     }
 
     /// Queues an update or, without one, a barrier.
@@ -121,38 +173,38 @@ impl<T> Protocol<T> {
     }
 
     /// Takes the size of the cluster after a reload. A new one needs a new view, at the same point for all members.
-    pub fn set_nodes(&mut self, nodes: u64) {
+    pub fn set_nodes(&mut self, nodes: u64, listed: &[u32]) {
         self.restart_is_due |= std::mem::replace(&mut self.cluster.nodes, nodes) != nodes;
+        listed.clone_into(&mut self.cluster.listed);
     }
 
     /// Starts a view. After an error, here or from a message, the replica must stop.
     pub fn on_change(&mut self, change: impl FnOnce(&mut Cluster)) -> Result<()> {
         change(&mut self.cluster);
-        self.phase = Phase::Forming(BTreeMap::new());
+        self.phase = Phase::Forming(Forming::default());
         self.cluster.members.contains(&self.me).then_some(()).ok_or(Error::Stopped("the group has too many members"))
     }
 
     pub fn on_message(&mut self, sender: Member, bytes: &[u8], now: Instant) -> Result<()> {
         let is_member = self.cluster.members.binary_search(&sender).is_ok();
         let Some(frame) = Frame::decode(bytes).filter(|_| is_member) else { return Ok(()) };
-        if let (Frame::Entry { update: Some(update), .. }, true) = (frame, sender == self.me) {
+        if let (Frame::Entry { update: Some(update), .. }, true) = (&frame, sender == self.me) {
             self.in_flight = self.in_flight.saturating_sub(update.len());
         }
-        let active = match (&mut self.phase, frame) {
+        let (active, frame) = match (&mut self.phase, frame) {
             (_, Frame::Restart) => return self.on_change(|_| {}),
-            (_, Frame::Report(report)) => {
-                self.on_report(sender, report, now);
-                return Ok(());
-            }
-            (Phase::Active(active), _) => &mut **active,
+            (_, Frame::Close) => return self.on_close(now),
+            (_, Frame::Report(report)) => return self.on_report(sender, *report, now),
+            (Phase::Active(active), frame) => (&mut **active, frame),
             _ => return Ok(()),
         };
         let Active { view, reception, donation, .. } = active;
+        let Some(&author) = view.participants.get(&sender) else { return Ok(()) };
         let is_overrun = reception.as_ref().is_some_and(|reception| reception.log.bytes() > RECEPTION_MAX);
         let log = reception.as_mut().map_or(&mut self.log, |reception| &mut reception.log);
         match frame {
             Frame::Entry { .. } if is_overrun => return Err(Error::Stopped("too many updates wait for its snapshot")),
-            Frame::Entry { id, update } => log.push(Entry { id, update: update.map(<[u8]>::to_vec) }),
+            Frame::Entry { id, update } => log.push(Entry::new(id, author, update)),
             Frame::Ack(index) if index > log.end().index => return Err(Error::Stopped("it has missed an update")),
             Frame::Ack(index) => {
                 view.on_ack(sender, index);
@@ -164,29 +216,69 @@ impl<T> Protocol<T> {
                 reception.iter_mut().for_each(|it| it.on_chunk(total, offset, data, now))
             }
             Frame::Failure(reason) => reception.iter_mut().for_each(|it| it.on_failure(reason, now)),
-            Frame::Request | Frame::Report(_) | Frame::Restart => {}
+            Frame::Request | Frame::Report(_) | Frame::Restart | Frame::Close => {}
         }
         Ok(())
     }
 
-    fn on_report(&mut self, sender: Member, report: Report, now: Instant) {
+    fn on_report(&mut self, sender: Member, report: Report, now: Instant) -> Result<()> {
         self.report_in_flight &= sender != self.me;
-        let Phase::Forming(reports) = &mut self.phase else { return };
-        reports.insert(sender, report);
-        if reports.len() < self.cluster.members.len() {
-            return;
+        if matches!(&self.phase, Phase::Outside) || matches!(&self.phase, Phase::Active(it) if it.view.is_partial()) {
+            self.phase = Phase::Forming(Forming::default());
         }
-        let Some(view) = View::form(reports, self.cluster.ring) else { return self.phase = Phase::Blocked };
-        let base = self.witnessed.insert(view.base).position;
-        let reception = (!self.log.contains(base)).then(|| Reception::new(base, now));
-        if reception.is_some() {
-            self.queue.give_up_sent_updates();
-        } else {
+        let Phase::Forming(forming) = &mut self.phase else { return Ok(()) };
+        forming.add(sender, report, now);
+        if forming.reports().len() == self.cluster.members.len() {
+            match View::form(forming.reports(), &self.cluster) {
+                Ok(view) => self.enter(view, now)?,
+                Err(wait) => self.phase = Phase::Blocked(wait),
+            }
+        }
+        Ok(())
+    }
+
+    /// Several members may close the same view, and their messages may arrive in a later one. A replica of release 0.3.0
+    /// restarts its view for each, so the others must too, unless they have a view without any such replica.
+    fn on_close(&mut self, now: Instant) -> Result<()> {
+        let view = match &self.phase {
+            Phase::Forming(forming) => View::form(forming.reports(), &self.cluster).ok(),
+            Phase::Outside => return Ok(()),
+            Phase::Active(active) if active.view.roster.is_some() => return Ok(()),
+            Phase::Active(_) | Phase::Blocked(_) => None,
+        };
+        match view {
+            Some(view) if view.participants.contains_key(&self.me) => return self.enter(view, now),
+            Some(_) => self.phase = Phase::Outside,
+            None => self.phase = Phase::Forming(Forming::default()),
+        }
+        Ok(())
+    }
+
+    fn enter(&mut self, view: View, now: Instant) -> Result<()> {
+        let base = view.base.position;
+        let has_base = self.log.contains(base);
+        for loss in view.shared_loss().into_iter().chain(view.loss_of(self.log.start()).filter(|_| !has_base)) {
+            if (self.on_loss)(&loss) == OnLoss::Stop {
+                return Err(Error::Lost(Box::new(loss)));
+            }
+            self.loss = Some(loss);
+        }
+        self.witnessed = Some(view.base);
+        self.extension.last_epoch = self.extension.last_epoch.max(view.epoch);
+        self.extension.last_history = view.roster.as_ref().map_or(self.extension.last_history, |it| it.history);
+        let mut reception = (!has_base).then(|| Reception::new(base, view.format(), now));
+        if has_base {
             self.log.truncate(base.index);
             self.queue.resend_missing(&self.log);
+        } else {
+            self.queue.give_up_sent_updates();
+        }
+        if let Some(entry) = view.first_entry() {
+            reception.as_mut().map_or(&mut self.log, |reception| &mut reception.log).push(entry);
         }
         self.phase = Phase::Active(Box::new(Active { view, reception, donation: Donation::Idle, sent_ack: None }));
         self.raise_rank();
+        Ok(())
     }
 
     /// A replica that holds the view's log ranks with the view's latest acknowledgement, or else with its base.
@@ -198,32 +290,45 @@ impl<T> Protocol<T> {
     }
 
     /// Does all that needs the state: restores it, applies committed entries, and takes a requested snapshot.
-    pub fn advance<S: State>(
+    pub fn advance<S: StateMachine>(
         &mut self,
         current: &mut Current<S>,
         now: Instant,
         mut finish: impl FnMut(Call<T>, Outcome<S::Output>),
     ) {
         if let Phase::Active(active) = &mut self.phase {
-            if let Some((state, log)) = active.reception.as_mut().and_then(|reception| reception.restore(now)) {
-                (*current, self.log, active.reception) = (Current { state, restores: current.restores + 1 }, log, None);
+            if let Some(log) = active.reception.as_mut().and_then(|it| it.restore(&mut current.state, now)) {
+                (self.log, active.reception, self.donor_patience) = (log, None, DONOR_PATIENCE);
+                (current.restores, current.changes) = (current.restores + 1, current.changes + 1);
                 self.raise_rank();
             }
         }
         let Phase::Active(active) = &mut self.phase else { return };
         let Active { view, reception: None, donation, .. } = &mut **active else { return };
-        while let Some(entry) = self.log.pop_until(view.committed.unwrap_or(0)) {
-            let output = entry.update.map(|update| current.state.apply(&update));
-            if let Some(call) = self.queue.take(entry.id) {
-                finish(call, output.map_or(Outcome::Passed(current.restores), Outcome::Applied));
+        while let Some(Entry { id, content }) = self.log.pop_until(view.committed.unwrap_or(0)) {
+            let stamp = self.log.start().stamp();
+            current.changes += u64::from(!matches!(content, Content::Barrier));
+            let outcome = match content {
+                Content::Update { sender, data } => {
+                    Outcome::Applied(current.state.execute(Update::new(&data, sender, stamp)))
+                }
+                Content::Barrier => Outcome::Passed(current.restores),
+                Content::Roster(roster) => {
+                    current.state.set_members(&roster.members, stamp);
+                    continue;
+                }
+            };
+            if let Some(call) = self.queue.take(id) {
+                finish(call, outcome);
             }
         }
-        donation.prepare(&current.state, &self.log, view.base.position.index);
+        current.version.clone_from(self.log.start());
+        donation.prepare(&current.state, &self.log, view.base.position.index, view.format());
     }
 
     /// Fails the calls whose time is up.
     pub fn expire(&mut self, now: Instant) {
-        self.queue.expire(now);
+        self.queue.expire(now, &Error::Unavailable(self.obstacle()));
     }
 
     /// Fails all calls, because the replica stops.
@@ -234,23 +339,41 @@ impl<T> Protocol<T> {
     /// The calls that have failed or cannot be served.
     pub fn take_failed(&mut self) -> Vec<(Call<T>, Error)> {
         match self.readiness() {
-            Err(error) if matches!(self.phase, Phase::Blocked) => self.queue.fail_all(&error),
-            Err(error @ (Error::NoQuorum | Error::Transfer(_))) => self.queue.fail_unsent(&error),
+            Err(error) if matches!(self.phase, Phase::Blocked(_)) => self.queue.fail_all(&error),
+            Err(error @ (Error::Unavailable(Wait::Quorum) | Error::Transfer(_))) => self.queue.fail_unsent(&error),
             _ => {}
         }
         std::mem::take(&mut self.queue.failed)
     }
 
-    /// Whether the replica is current. [`Error::Timeout`] while it is becoming so.
+    /// Whether the replica is current.
     pub fn readiness(&self) -> Result<()> {
-        match &self.phase {
-            _ if !self.quorate => Err(Error::NoQuorum),
-            Phase::Blocked => Err(Error::NoQuorum),
-            Phase::Forming(_) => Err(Error::Timeout),
-            Phase::Active(active) => match &active.reception {
-                Some(reception) => Err(reception.failure.clone().map_or(Error::Timeout, Error::Transfer)),
-                None => active.view.committed.map(drop).ok_or(Error::Timeout),
-            },
+        if let (Phase::Active(active), true) = (&self.phase, self.quorate) {
+            match &active.reception {
+                Some(Reception { failure: Some(reason), .. }) => return Err(Error::Transfer(reason.clone())),
+                None if active.view.committed.is_some() => return Ok(()),
+                _ => {}
+            }
+        }
+        Err(Error::Unavailable(self.obstacle()))
+    }
+
+    /// What a call without a result waits for.
+    pub fn obstacle(&self) -> Wait {
+        let members = match &self.phase {
+            _ if !self.quorate => return Wait::Quorum,
+            Phase::Blocked(wait) => return wait.clone(),
+            Phase::Outside => return Wait::Daemon,
+            Phase::Forming(forming) => self.cluster.silent(forming.reports()),
+            Phase::Active(active) if active.reception.is_some() => return Wait::Snapshot(active.view.donor),
+            Phase::Active(active) if active.view.committed >= Some(self.log.end().index) => return Wait::Daemon,
+            Phase::Active(active) => active.view.behind(self.log.end().index),
+        };
+        // If this replica's own message has not come back, the others cannot be blamed.
+        if members.is_empty() || members.contains(&self.me) {
+            Wait::Daemon
+        } else {
+            Wait::Replicas(members)
         }
     }
 
@@ -265,18 +388,26 @@ impl<T> Protocol<T> {
         };
         self.restart_is_due = self.restart_is_due && !offer(Frame::Restart)?;
         match &mut self.phase {
-            Phase::Forming(reports) => {
-                // Before the first ring event, the number of nodes is not known.
-                if !self.report_in_flight && !reports.contains_key(&self.me) && self.cluster.nodes > 0 {
-                    let report = Report { rank: self.rank, witnessed: self.witnessed, nodes: self.cluster.nodes };
-                    self.report_in_flight = offer(Frame::Report(report))?;
+            Phase::Forming(forming) if forming.reports().contains_key(&self.me) => {
+                if forming.must_close(&self.cluster, now) && offer(Frame::Close)? {
+                    forming.mark_closed();
                 }
             }
-            Phase::Blocked => {}
+            // Before the first ring event, the number of nodes is not known.
+            Phase::Forming(_) | Phase::Outside if !self.report_in_flight && self.cluster.nodes > 0 => {
+                let version = self.log.version(self.rank.position.index);
+                let extension = Some(Extension { version, ..self.extension.clone() });
+                let report =
+                    Report { rank: self.rank, witnessed: self.witnessed, nodes: self.cluster.nodes, extension };
+                self.report_in_flight = offer(Frame::Report(Box::new(report)))?;
+            }
+            Phase::Forming(_) | Phase::Outside | Phase::Blocked(_) => {}
             Phase::Active(active) => match &mut **active {
                 Active { reception: Some(reception), .. } => {
                     if reception.must_request(now) && offer(Frame::Request)? {
-                        reception.mark_requested();
+                        reception.mark_requested(now);
+                    } else if reception.silence(now) >= self.donor_patience && offer(Frame::Restart)? {
+                        self.donor_patience = self.donor_patience.saturating_mul(2);
                     }
                 }
                 Active { view, donation, sent_ack, .. } => {
@@ -286,11 +417,11 @@ impl<T> Protocol<T> {
                     }
                     let may_send = self.quorate && self.log.bytes() < UNCOMMITTED_MAX;
                     let share = IN_FLIGHT_MAX / self.cluster.members.len().max(1);
-                    while let Some(entry) = self.queue.next_unsent().filter(|_| may_send && self.in_flight < share) {
-                        if !offer(Frame::Entry { id: entry.id, update: entry.update.as_deref() })? {
+                    while let Some(call) = self.queue.next_unsent().filter(|_| may_send && self.in_flight < share) {
+                        if !offer(Frame::Entry { id: call.id, update: call.update.as_deref() })? {
                             break;
                         }
-                        self.in_flight += entry.len();
+                        self.in_flight += call.len();
                         self.queue.mark_sent();
                     }
                     while donation.next_frame().map_or(Ok(false), &mut offer)? {

@@ -3,16 +3,24 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Instant;
 
-use super::log::{Entry, Log};
+use super::log::Log;
 use crate::Error;
 
 /// An update or read. `T` is how its caller is told.
 pub struct Call<T> {
-    pub entry: Entry,
+    pub id: u64,
+    /// `None` for the barrier of a read.
+    pub update: Option<Vec<u8>>,
     deadline: Option<Instant>,
     pub caller: T,
     /// Some replica may have it in its log.
     was_sent: bool,
+}
+
+impl<T> Call<T> {
+    pub fn len(&self) -> usize {
+        self.update.as_ref().map_or(0, Vec::len)
+    }
 }
 
 /// The calls, in the order of their submission.
@@ -31,11 +39,11 @@ impl<T> Queue<T> {
 
     pub fn push(&mut self, update: Option<Vec<u8>>, deadline: Option<Instant>, caller: T) {
         self.next_id = self.next_id.wrapping_add(1);
-        self.unsent.push_back(Call { entry: Entry { id: self.next_id, update }, deadline, caller, was_sent: false });
+        self.unsent.push_back(Call { id: self.next_id, update, deadline, caller, was_sent: false });
     }
 
-    pub fn next_unsent(&self) -> Option<&Entry> {
-        self.unsent.front().map(|call| &call.entry)
+    pub fn next_unsent(&self) -> Option<&Call<T>> {
+        self.unsent.front()
     }
 
     pub fn mark_sent(&mut self) {
@@ -44,20 +52,20 @@ impl<T> Queue<T> {
 
     /// The call of an entry that is being applied, if it is one of these.
     pub fn take(&mut self, id: u64) -> Option<Call<T>> {
-        (self.sent.front()?.entry.id == id).then(|| self.sent.pop_front())?
+        (self.sent.front()?.id == id).then(|| self.sent.pop_front())?
     }
 
     /// A new view continues `log`. What that lacks was dropped by all its members, and is sent again.
     pub fn resend_missing(&mut self, log: &Log) {
         let kept = BTreeSet::from_iter(log.until(u64::MAX).map(|entry| entry.id));
-        let missing = self.sent.iter().position(|call| !kept.contains(&call.entry.id)).unwrap_or(self.sent.len());
+        let missing = self.sent.iter().position(|call| !kept.contains(&call.id)).unwrap_or(self.sent.len());
         self.sent.drain(missing..).rev().for_each(|call| self.unsent.push_front(call));
     }
 
     /// A snapshot will hide which updates it includes. Reads can be repeated.
     pub fn give_up_sent_updates(&mut self) {
         self.sent.drain(..).rev().for_each(|call| self.unsent.push_front(call));
-        self.fail(&Error::UnknownOutcome, |call| call.was_sent && call.entry.update.is_some());
+        self.fail(&Error::UnknownOutcome, |call| call.was_sent && call.update.is_some());
     }
 
     pub fn fail_unsent(&mut self, error: &Error) {
@@ -69,8 +77,8 @@ impl<T> Queue<T> {
         self.fail(error, |_| true);
     }
 
-    pub fn expire(&mut self, now: Instant) {
-        self.fail(&Error::Timeout, |call| call.deadline.is_some_and(|deadline| deadline <= now));
+    pub fn expire(&mut self, now: Instant, error: &Error) {
+        self.fail(error, |call| call.deadline.is_some_and(|deadline| deadline <= now));
     }
 
     fn fail(&mut self, error: &Error, selected: impl Fn(&Call<T>) -> bool) {
@@ -83,6 +91,6 @@ impl<T> Queue<T> {
 }
 
 fn failure<T>(call: Call<T>, error: &Error) -> (Call<T>, Error) {
-    let error = if call.was_sent && call.entry.update.is_some() { Error::UnknownOutcome } else { error.clone() };
+    let error = if call.was_sent && call.update.is_some() { Error::UnknownOutcome } else { error.clone() };
     (call, error)
 }

@@ -1,14 +1,12 @@
-//! State transfer within one view.
-//!
-//! The donor multicasts an *image*: the snapshot of its applied state, that state's position, the entries from there
-//! to the start of the view (each a length and a frame), and the snapshot's length. A recipient has collected the
-//! later entries itself.
+//! State transfer within one view: the donor multicasts an `image` in chunks.
 
 use std::time::{Duration, Instant};
 
-use super::log::{Entry, Log, Position};
-use super::wire::{take_u64, Frame};
-use super::State;
+use super::image::{self, Format};
+use super::log::Log;
+use super::version::{Position, Version};
+use super::wire::Frame;
+use super::StateMachine;
 
 const CHUNK: usize = 256 * 1024;
 /// The donor's own updates and acknowledgements queue behind at most this much.
@@ -40,23 +38,15 @@ impl Donation {
     }
 
     /// Takes the snapshot, if one was requested. `log` starts at `state`, and the view at `base`.
-    pub fn prepare(&mut self, state: &impl State, log: &Log, base: u64) {
-        if !matches!(self, Donation::Requested) {
-            return;
+    pub fn prepare(&mut self, state: &impl StateMachine, log: &Log, base: u64, format: Format) {
+        if matches!(self, Donation::Requested) {
+            *self = match state.save() {
+                Ok(snapshot) => {
+                    Donation::Sending { image: image::build(snapshot, log, base, format), sent: 0, delivered: 0 }
+                }
+                Err(error) => Donation::Failed(error.to_string().chars().take(REASON_MAX).collect()),
+            };
         }
-        let mut image = match state.snapshot() {
-            Ok(snapshot) => snapshot,
-            Err(error) => return *self = Donation::Failed(error.to_string().chars().take(REASON_MAX).collect()),
-        };
-        let (len, mut frame) = (image.len() as u64, Vec::new());
-        image.extend([log.start().index, log.start().digest].into_iter().flat_map(u64::to_le_bytes));
-        for entry in log.until(base) {
-            Frame::Entry { id: entry.id, update: entry.update.as_deref() }.encode(&mut frame);
-            image.extend((frame.len() as u64).to_le_bytes());
-            image.append(&mut frame);
-        }
-        image.extend(len.to_le_bytes());
-        *self = Donation::Sending { image, sent: 0, delivered: 0 };
     }
 
     pub fn next_frame(&self) -> Option<Frame<'_>> {
@@ -92,7 +82,10 @@ pub struct Reception {
     /// The entries of this view.
     pub log: Log,
     image: Vec<u8>,
+    format: Format,
     is_complete: bool,
+    /// The time of the last request or chunk.
+    progressed: Instant,
     /// When a request is to be sent.
     request_at: Option<Instant>,
     backoff: Duration,
@@ -101,21 +94,39 @@ pub struct Reception {
 }
 
 impl Reception {
-    pub fn new(base: Position, now: Instant) -> Reception {
-        let (log, request_at) = (Log::new(base), Some(now));
-        Reception { log, image: Vec::new(), is_complete: false, request_at, backoff: FIRST_RETRY, failure: None }
+    pub fn new(base: Position, format: Format, now: Instant) -> Reception {
+        Reception {
+            log: Log::new(Version::at(base)),
+            image: Vec::new(),
+            format,
+            is_complete: false,
+            progressed: now,
+            request_at: Some(now),
+            backoff: FIRST_RETRY,
+            failure: None,
+        }
     }
 
     pub fn must_request(&self, now: Instant) -> bool {
         self.request_at.is_some_and(|at| at <= now)
     }
 
-    pub fn mark_requested(&mut self) {
-        self.request_at = None;
+    pub fn mark_requested(&mut self, now: Instant) {
+        (self.request_at, self.progressed) = (None, now);
+    }
+
+    /// For how long the donor has owed a chunk.
+    pub fn silence(&self, now: Instant) -> Duration {
+        if self.request_at.is_none() && !self.is_complete {
+            now.duration_since(self.progressed)
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Takes a chunk of any transfer whose start it has seen, also one that another member has requested.
     pub fn on_chunk(&mut self, total: u64, offset: u64, data: &[u8], now: Instant) {
+        self.progressed = now;
         if self.is_complete || offset != self.image.len() as u64 {
             // The donor has taken a request during this transfer for served.
             if !self.is_complete && offset.saturating_add(data.len() as u64) >= total {
@@ -137,36 +148,23 @@ impl Reception {
         }
     }
 
-    /// The state and its log, once the image is complete and valid.
-    pub fn restore<S: State>(&mut self, now: Instant) -> Option<(S, Log)> {
+    /// Loads the state and returns its log, once the image is complete and valid.
+    pub fn restore(&mut self, state: &mut impl StateMachine, now: Instant) -> Option<Log> {
         let mut image = self.is_complete.then(|| std::mem::take(&mut self.image))?;
-        let restored = match parse(&image).filter(|(_, log)| self.log.contains(log.end())) {
+        let restored = match image::parse(&image, self.format).filter(|(_, log)| self.log.contains(log.end())) {
             Some((len, log)) => {
                 image.truncate(len);
-                S::restore(image).map(|state| (state, log)).map_err(|error| format!("restore: {error}"))
+                state.load(image).map(|()| log).map_err(|error| format!("restore: {error}"))
             }
             None => Err("the donor's log does not match".to_owned()),
         };
-        let (state, mut log) = restored.map_err(|reason| self.fail(reason, now)).ok()?;
+        let mut log = restored.map_err(|reason| self.fail(reason, now)).ok()?;
         log.append(&mut self.log);
-        Some((state, log))
+        Some(log)
     }
 
     fn fail(&mut self, reason: String, now: Instant) {
         (self.image, self.is_complete, self.failure) = (Vec::new(), false, Some(reason));
         (self.request_at, self.backoff) = (Some(now + self.backoff), LAST_RETRY.min(2 * self.backoff));
     }
-}
-
-/// The length of the snapshot, and the log after it.
-fn parse(image: &[u8]) -> Option<(usize, Log)> {
-    let (body, len) = image.split_last_chunk()?;
-    let (snapshot, mut rest) = body.split_at_checked(usize::try_from(u64::from_le_bytes(*len)).ok()?)?;
-    let mut log = Log::new(Position { index: take_u64(&mut rest)?, digest: take_u64(&mut rest)? });
-    while let Some(len) = take_u64(&mut rest) {
-        let frame = rest.split_off(..usize::try_from(len).ok()?)?;
-        let Frame::Entry { id, update } = Frame::decode(frame)? else { return None };
-        log.push(Entry { id, update: update.map(<[u8]>::to_vec) });
-    }
-    Some((snapshot.len(), log))
 }

@@ -1,48 +1,53 @@
 //! One membership of the replicas: whether it may go on, from whose log, and how much of that is committed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::log::Position;
+use super::image::Format;
+use super::log::{Content, Entry, Roster};
+use super::report::{self, Extension, Rank, Report, Reports};
+use super::version::{Epoch, Position, Version};
+use super::{Loss, ReplicaId, Wait};
 use crate::Member;
 
-/// Orders the views that have had a majority. Two of them share a node, whose ring numbers only rise.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Epoch {
+/// If the clocks are behind, a new history's id is up to this much above the last one, so that it is still unique.
+const HISTORY_SPREAD: u64 = 1_000_000;
+
+/// What a replica knows of the others.
+#[derive(Clone, Debug, Default)]
+pub struct Cluster {
+    /// The group, sorted.
+    pub members: Vec<Member>,
+    /// The ring's number.
     pub ring: u64,
-    pub count: u64,
-}
-
-/// How recent a replica's log is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rank {
-    /// The default for a replica that has only its initial state.
-    pub epoch: Epoch,
-    pub position: Position,
-}
-
-impl Rank {
-    fn key(self) -> (Epoch, u64) {
-        (self.epoch, self.position.index)
-    }
-}
-
-/// What each member sends at the start of a view.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Report {
-    pub rank: Rank,
-    /// The base of its last view. That includes all that earlier replicas on its node have acknowledged.
-    pub witnessed: Option<Rank>,
-    /// The size of the cluster.
+    /// How many nodes are configured, and their ids if those are known.
     pub nodes: u64,
+    pub listed: Vec<u32>,
+}
+
+impl Cluster {
+    /// The members that have not reported.
+    pub fn silent(&self, reports: &Reports) -> Vec<Member> {
+        self.members.iter().copied().filter(|member| !reports.contains_key(member)).collect()
+    }
 }
 
 /// A view that may accept updates.
 #[derive(Debug)]
 pub struct View {
     pub epoch: Epoch,
+    /// The members that have reported. Messages of any other are ignored.
+    pub participants: BTreeMap<Member, ReplicaId>,
     /// The member with the latest log, which this view continues.
     pub donor: Member,
     pub base: Rank,
+    base_version: Version,
+    /// `None` beside a replica of release 0.3.0.
+    pub roster: Option<Arc<Roster>>,
+    /// Whether the base is certain to have every committed entry.
+    is_guaranteed: bool,
+    /// The number of nodes without a replica.
+    absent: u64,
     /// The highest index that any member has acknowledged.
     pub acknowledged: Option<u64>,
     /// The highest index that a majority has.
@@ -52,38 +57,112 @@ pub struct View {
 }
 
 impl View {
-    /// Decides from the reports of all members. `None`: they must wait for more.
-    pub fn form(reports: &BTreeMap<Member, Report>, ring: u64) -> Option<View> {
-        let nodes = usize::try_from(reports.values().map(|report| report.nodes).max()?).ok()?;
-        let (donor, report) = reports.iter().rev().max_by_key(|(_, report)| report.rank.key())?;
+    /// Decides from the reports, which some members may lack.
+    pub fn form(reports: &Reports, cluster: &Cluster) -> Result<View, Wait> {
+        let silent = cluster.silent(reports);
+        let (donor, best) = report::latest(reports).ok_or(Wait::Daemon)?;
+        let nodes = reports.values().map(|report| report.nodes).max().unwrap_or(0);
+        let extensions: Option<Vec<&Extension>> = reports.values().map(|report| report.extension.as_ref()).collect();
+        let base_version = best.version();
+        // A silent member may speak for its node in the next view, so that node does not count.
         let count = |selected: &dyn Fn(&Report) -> bool| {
-            BTreeSet::from_iter(reports.iter().filter(|(_, report)| selected(report)).map(|(member, _)| member.node))
-                .len()
+            let found = reports.iter().filter(|(_, report)| selected(report)).map(|(member, _)| member.node);
+            BTreeSet::from_iter(found.filter(|node| silent.iter().all(|it| it.node != *node))).len() as u64
         };
         // Whether the donor's log has every committed entry that this member's node has acknowledged.
         let vouches = |other: &Report| {
-            other.rank.epoch != Epoch::default() || other.witnessed.is_some_and(|base| base.key() <= report.rank.key())
+            let last_history =
+                other.extension.as_ref().filter(|_| extensions.is_some()).map_or(0, |it| it.last_history);
+            let is_covered = |base: Rank| base.key() <= best.rank.key() && last_history <= base_version.history();
+            other.rank.is_live() || other.witnessed.is_some_and(is_covered)
         };
         let (present, vouching) = (count(&|_| true), count(&vouches));
-        // Half of the nodes include one of every majority. If half have lost their state, waiting guarantees nothing.
-        if 2 * present <= nodes || 2 * vouching.max(present - vouching) < nodes {
-            return None;
+        // Half of the nodes include one of every majority.
+        let (is_majority, is_guaranteed) = (present > nodes / 2, 2 * vouching >= nodes);
+        let waits_for_all = present < nodes && extensions.iter().flatten().any(|it| it.waits_for_all);
+        // A silent member may hold the only copy, and a replica of release 0.3.0 waits for every report.
+        let can_close = is_majority && is_guaranteed && extensions.is_some();
+        if !silent.is_empty() && !can_close {
+            return Err(Wait::Replicas(silent));
+        } else if !is_majority {
+            return Err(Wait::MoreReplicas { present, nodes });
+        } else if !is_guaranteed && (waits_for_all || 2 * (present - vouching) < nodes) {
+            // Once half of the nodes have lost their state, waiting guarantees nothing.
+            let absent = cluster.listed.iter().copied().filter(|node| reports.keys().all(|it| it.node != *node));
+            return Err(Wait::AbsentNodes(absent.collect()));
         }
-        let latest = report.rank.epoch.max(Epoch { ring, count: 0 });
-        Some(View {
-            epoch: Epoch { count: latest.count.saturating_add(1), ..latest },
-            donor: *donor,
-            base: report.rank,
+        // A silent member may have a rank from the last view, which the participants only took part in.
+        let epochs = extensions.iter().flatten().map(|it| it.last_epoch);
+        let last = epochs.chain([best.rank.epoch]).fold(Epoch { ring: cluster.ring, count: 0 }, Epoch::max);
+        let epoch = Epoch { count: last.count.saturating_add(1), ..last };
+        let participants = BTreeMap::from_iter(reports.iter().map(|(member, report)| (*member, report.id(*member))));
+        let roster = extensions.map(|extensions| {
+            let history = history(&extensions, Some(base_version.history()).filter(|_| is_guaranteed));
+            Arc::new(Roster { history, epoch, members: participants.values().copied().collect() })
+        });
+        Ok(View {
+            epoch,
+            participants,
+            donor,
+            base: best.rank,
+            base_version,
+            roster,
+            is_guaranteed,
+            absent: nodes.saturating_sub(present),
             acknowledged: None,
             committed: None,
-            acks: reports.keys().map(|member| (*member, None)).collect(),
-            majority: nodes / 2 + 1,
+            acks: cluster.members.iter().map(|member| (*member, None)).collect(),
+            majority: usize::try_from(nodes / 2 + 1).unwrap_or(usize::MAX),
         })
+    }
+
+    /// Whether it has formed without some members.
+    pub fn is_partial(&self) -> bool {
+        self.participants.len() < self.acks.len()
+    }
+
+    /// The format of its snapshots.
+    pub fn format(&self) -> Format {
+        if self.roster.is_some() {
+            Format::Extended
+        } else {
+            Format::Plain
+        }
+    }
+
+    pub fn first_entry(&self) -> Option<Entry> {
+        let roster = self.roster.clone()?;
+        let id =
+            [roster.history, self.epoch.ring, self.epoch.count].into_iter().fold(self.base.position, Position::after);
+        Some(Entry { id: id.digest, content: Content::Roster(roster) })
+    }
+
+    /// The loss that all participants share.
+    pub fn shared_loss(&self) -> Option<Loss> {
+        (!self.is_guaranteed).then(|| match self.base_version.has_updates() {
+            true => Loss::Restarts { from: self.base_version.clone(), absent: self.absent },
+            false => Loss::StartsEmpty { absent: self.absent },
+        })
+    }
+
+    /// The loss of a participant that replaces its `own` state by a snapshot.
+    pub fn loss_of(&self, own: &Version) -> Option<Loss> {
+        let histories = [own.history(), self.base_version.history()];
+        let is_included = match self.is_guaranteed && (histories[0] == histories[1] || histories.contains(&0)) {
+            true => !own.has_updates() || own.position.index <= self.base.position.index,
+            false => self.base_version.includes(own),
+        };
+        (!is_included).then(|| Loss::Discards { own: own.clone(), adopted: self.base_version.clone() })
     }
 
     /// The highest index that this member has acknowledged.
     pub fn ack_of(&self, member: Member) -> Option<u64> {
         *self.acks.get(&member)?
+    }
+
+    /// The members that have not acknowledged this index.
+    pub fn behind(&self, index: u64) -> Vec<Member> {
+        self.acks.iter().filter(|(_, ack)| **ack < Some(index)).map(|(member, _)| *member).collect()
     }
 
     pub fn on_ack(&mut self, member: Member, index: u64) {
@@ -98,4 +177,15 @@ impl View {
         held.sort_unstable();
         self.committed = self.committed.max(held.into_iter().nth_back(self.majority - 1).flatten());
     }
+}
+
+/// The history of a view: the one that it `continues` with a guarantee, unless a member knows a later one.
+///
+/// Ring numbers start again if the daemons lose their state directories, so only clocks can order two histories that
+/// have never met. Wrong clocks decide which side has to discard its updates, and that side is told in any case.
+fn history(members: &[&Extension], continues: Option<u64>) -> u64 {
+    let highest = |field: fn(&Extension) -> u64| members.iter().copied().map(field).max().unwrap_or(0);
+    let last = highest(|it| it.last_history.max(it.version.history()));
+    let next = last.saturating_add(1 + highest(|it| it.incarnation) % HISTORY_SPREAD);
+    continues.filter(|history| *history == last && last != 0).unwrap_or(next.max(highest(|it| it.started)))
 }

@@ -1,17 +1,22 @@
 //! The messages between replicas: a version byte, a type byte, and little-endian 64-bit fields.
+//!
+//! Replicas of release 0.3.0 ignore what follows the fields that they know, so extensions are appended.
 
-use super::log::Position;
-use super::view::{Epoch, Rank, Report};
+use super::report::{Extension, Rank, Report};
+use super::version::{Epoch, Position, Version};
 
 const VERSION: u8 = 1;
 /// Bytes in front of an update.
 pub const UPDATE_HEADER: usize = 10;
+/// Takes the place of a missing witnessed rank before an extension. It is later than any log, so it vouches for none.
+const NOT_WITNESSED: Rank =
+    Rank { epoch: Epoch { ring: u64::MAX, count: u64::MAX }, position: Position { index: u64::MAX, digest: 0 } };
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
-    /// Type 1: the number of nodes, the rank, and the witnessed rank, if any. A rank is the ring number and count of
-    /// its epoch, its index and its digest.
-    Report(Report),
+    /// Type 1: the number of nodes, the rank, the witnessed rank, and the extension in the order of its fields. A rank is
+    /// the ring number and count of its epoch, its index and its digest.
+    Report(Box<Report>),
     /// Type 2: the id and the update. Type 3, a barrier: the id.
     Entry { id: u64, update: Option<&'a [u8]> },
     /// Type 4: the sender holds the view's log up to this index.
@@ -24,21 +29,20 @@ pub enum Frame<'a> {
     Failure(&'a [u8]),
     /// Type 8: starts a view.
     Restart,
+    /// Type 8 with the field 1: forms the view from the reports so far. A silent replica of release 0.3.0 takes it for a
+    /// restart, and so does not form a view of its own when it continues.
+    Close,
 }
 
 impl<'a> Frame<'a> {
-    pub fn encode(self, out: &mut Vec<u8>) {
+    pub fn encode(&self, out: &mut Vec<u8>) {
         let mut put = |kind: u8, fields: &[u64], rest: &[u8]| {
             out.extend([VERSION, kind]);
-            fields.iter().for_each(|field| out.extend(field.to_le_bytes()));
+            put_u64s(out, fields.iter().copied());
             out.extend_from_slice(rest);
         };
-        match self {
-            Frame::Report(Report { rank, witnessed, nodes }) => {
-                let fields = |Rank { epoch, position }| [epoch.ring, epoch.count, position.index, position.digest];
-                let ranks = [rank].into_iter().chain(witnessed).flat_map(fields);
-                put(1, &Vec::from_iter([nodes].into_iter().chain(ranks)), &[]);
-            }
+        match *self {
+            Frame::Report(ref report) => put(1, &report_fields(report), &[]),
             Frame::Entry { id, update: Some(update) } => put(2, &[id], update),
             Frame::Entry { id, update: None } => put(3, &[id], &[]),
             Frame::Ack(index) => put(4, &[index], &[]),
@@ -46,6 +50,7 @@ impl<'a> Frame<'a> {
             Frame::Chunk { total, offset, data } => put(6, &[total, offset], data),
             Frame::Failure(text) => put(7, &[], text),
             Frame::Restart => put(8, &[], &[]),
+            Frame::Close => put(8, &[1], &[]),
         }
     }
 
@@ -54,28 +59,67 @@ impl<'a> Frame<'a> {
         let ([VERSION, kind], mut rest) = bytes.split_first_chunk()? else { return None };
         let mut field = || take_u64(&mut rest);
         Some(match kind {
-            1 => {
-                Frame::Report(Report { nodes: field()?, rank: take_rank(&mut rest)?, witnessed: take_rank(&mut rest) })
-            }
+            1 => Frame::Report(Box::new(take_report(&mut rest)?)),
             2 => Frame::Entry { id: field()?, update: Some(rest) },
             3 => Frame::Entry { id: field()?, update: None },
             4 => Frame::Ack(field()?),
             5 => Frame::Request,
             6 => Frame::Chunk { total: field()?, offset: field()?, data: rest },
             7 => Frame::Failure(rest),
+            8 if field() == Some(1) => Frame::Close,
             8 => Frame::Restart,
             _ => return None,
         })
     }
 }
 
+fn report_fields(report: &Report) -> Vec<u64> {
+    let ranks = [report.rank, report.witnessed.unwrap_or(NOT_WITNESSED)];
+    let mut fields = vec![report.nodes];
+    fields.extend(ranks.iter().flat_map(|it| [it.epoch.ring, it.epoch.count, it.position.index, it.position.digest]));
+    if let Some(it) = &report.extension {
+        fields.extend([it.incarnation, it.started, it.waits_for_all.into()]);
+        fields.extend([it.last_epoch.ring, it.last_epoch.count, it.last_history]);
+        fields.extend(it.version.fields());
+    }
+    fields
+}
+
+fn take_report(bytes: &mut &[u8]) -> Option<Report> {
+    let (nodes, rank) = (take_u64(bytes)?, take_rank(bytes)?);
+    let witnessed = take_rank(bytes).filter(|rank| *rank != NOT_WITNESSED);
+    Some(Report { nodes, rank, witnessed, extension: take_extension(bytes) })
+}
+
+fn take_extension(bytes: &mut &[u8]) -> Option<Extension> {
+    Some(Extension {
+        incarnation: take_u64(bytes)?,
+        started: take_u64(bytes)?,
+        waits_for_all: take_u64(bytes)? != 0,
+        last_epoch: take_epoch(bytes)?,
+        last_history: take_u64(bytes)?,
+        version: Version::take(bytes)?,
+    })
+}
+
 fn take_rank(bytes: &mut &[u8]) -> Option<Rank> {
-    let epoch = Epoch { ring: take_u64(bytes)?, count: take_u64(bytes)? };
-    Some(Rank { epoch, position: Position { index: take_u64(bytes)?, digest: take_u64(bytes)? } })
+    Some(Rank { epoch: take_epoch(bytes)?, position: take_position(bytes)? })
+}
+
+pub fn take_epoch(bytes: &mut &[u8]) -> Option<Epoch> {
+    Some(Epoch { ring: take_u64(bytes)?, count: take_u64(bytes)? })
+}
+
+pub fn take_position(bytes: &mut &[u8]) -> Option<Position> {
+    Some(Position { index: take_u64(bytes)?, digest: take_u64(bytes)? })
 }
 
 pub fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
     let (field, rest) = bytes.split_first_chunk()?;
     *bytes = rest;
     Some(u64::from_le_bytes(*field))
+}
+
+pub fn put_u64s(out: &mut Vec<u8>, fields: impl IntoIterator<Item = u64>) {
+    fields.into_iter().for_each(|field| out.extend(field.to_le_bytes()));
 }

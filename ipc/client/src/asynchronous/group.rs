@@ -10,6 +10,7 @@ use futures_core::Stream;
 use tokio::io::Interest;
 use tokio::net::UnixStream;
 
+use super::{enter, refused, unblock, Closer};
 use crate::{Daemon, Error, Event, Group, Member, Result, Sender, Watch};
 
 /// A [`Group`] for a tokio runtime with I/O and time enabled. All its futures are cancel-safe.
@@ -34,10 +35,10 @@ pub struct AsyncGroup(Source<Group>);
 ///
 /// ```
 /// # let _daemon = evensong_lab::Daemon::for_example();
-/// use evensong_client::{AsyncWatch, Daemon};
+/// use evensong_client::{AsyncDaemon, Daemon};
 ///
 /// # tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
-/// let mut rings = AsyncWatch::new(Daemon::from_env().watch_ring()?)?;
+/// let mut rings = AsyncDaemon::from(Daemon::from_env()).watch_ring().await?;
 /// println!("nodes: {:?}", rings.recv().await?.nodes);
 /// # Ok::<(), evensong_client::Error>(())
 /// # }).unwrap();
@@ -46,11 +47,18 @@ pub struct AsyncGroup(Source<Group>);
 pub struct AsyncWatch<T>(Source<Watch<T>>);
 
 impl AsyncGroup {
-    /// As [`Group::join`]. If it is cancelled, the others may see this process join and leave.
+    /// As [`Group::join`]. If it is cancelled, the others may see this process join and leave, and it can join again at once.
     pub async fn join(daemon: &Daemon, name: impl AsRef<[u8]>) -> Result<AsyncGroup> {
         let (daemon, name) = (daemon.clone(), name.as_ref().to_vec());
-        let group = tokio::task::spawn_blocking(move || Group::join(&daemon, name)).await.map_err(refused)??;
-        Source::new(group).map(AsyncGroup)
+        let group = unblock(move || Group::connect(&daemon, &name)).await?;
+        Source::new(enter(group, 0).await?).map(AsyncGroup)
+    }
+
+    /// As [`Group::leave`]. If it is cancelled, the process leaves all the same, and can join again at once.
+    pub async fn leave(self) -> Result<()> {
+        let group = self.0.handle;
+        let _closer = Closer(Some(group.sender()));
+        unblock(move || group.leave()).await
     }
 
     /// As [`Group::member`].
@@ -66,6 +74,11 @@ impl AsyncGroup {
     /// As [`Group::send`]. If the future is dropped before it completes, nothing has been sent.
     pub async fn send(&self, message: &[u8]) -> Result<()> {
         self.0.handle.sender.sleep_and_send(message, false).await
+    }
+
+    /// As [`Group::send_now`].
+    pub fn send_now(&self, message: &[u8]) -> Result<()> {
+        self.0.handle.send_now(message)
     }
 
     /// Waits for the next event, which borrows the group's buffer.
@@ -144,8 +157,4 @@ impl<H: AsFd> Source<H> {
         self.has_ended = matches!(item, Err(Error::Disconnected));
         Poll::Ready(Some(item))
     }
-}
-
-fn refused(error: impl std::fmt::Display) -> Error {
-    Error::Refused(error.to_string())
 }

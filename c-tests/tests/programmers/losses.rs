@@ -1,0 +1,331 @@
+//! Restarts of most or all replicas on real daemons: an acknowledged update survives, or the application is told.
+
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{mpsc, Arc, Mutex};
+use std::time::Duration;
+
+use c_tests::lab::{Config, Engine, Lab};
+use evensong_client::{Daemon, Error, Loss, OnLoss, Replica, ReplicaOptions, Version, Wait};
+
+use crate::linearizability::End;
+use crate::replicas::Journal;
+use crate::{cluster, on, TIMEOUT};
+
+const ALL: [usize; 3] = [1, 2, 3];
+
+type Saved = (Vec<u8>, Version);
+
+/// A replica, and the losses of which it is told.
+struct Service {
+    replica: Replica<Journal>,
+    losses: mpsc::Receiver<Loss>,
+}
+
+impl Service {
+    fn start(lab: &Lab, node: usize, saved: Option<Saved>, rule: fn(&Loss) -> OnLoss) -> Service {
+        let (teller, losses) = mpsc::channel();
+        let options = ReplicaOptions::new(move |loss| teller.send(loss.clone()).map_or(OnLoss::Stop, |()| rule(loss)));
+        Service { replica: resume(&on(lab, node), saved, options), losses }
+    }
+
+    fn fresh(lab: &Lab, node: usize) -> Service {
+        Service::start(lab, node, None, |_| OnLoss::Continue)
+    }
+
+    fn contents(&self) -> Vec<u8> {
+        assert_eq!(self.replica.wait_until_ready(TIMEOUT), Ok(()));
+        self.replica.read(|journal| journal.bytes.clone()).expect("a majority")
+    }
+
+    fn write(&self, bytes: &[u8]) {
+        assert_eq!(self.replica.wait_until_ready(TIMEOUT), Ok(()));
+        self.replica.update(bytes).expect("a majority");
+    }
+
+    fn told(&self) -> Vec<Loss> {
+        self.losses.try_iter().collect()
+    }
+
+    fn awaits(&self, lab: &Lab, wait: &Wait) {
+        lab.wait_until(&wait.to_string(), || self.replica.status().waiting.as_ref() == Some(wait));
+    }
+}
+
+fn resume(daemon: &Daemon, saved: Option<Saved>, options: ReplicaOptions) -> Replica<Journal> {
+    let (initial, options) = match saved {
+        Some((bytes, version)) => (Journal::with(bytes), options.resume(version)),
+        None => (Journal::default(), options),
+    };
+    Replica::join_with(daemon, "journal", initial, options).expect("a replica")
+}
+
+fn save(replica: &Replica<Journal>) -> Saved {
+    let (bytes, version) = replica.read_with_version(|journal, version| (journal.bytes.clone(), version.to_string()));
+    (bytes, version.parse().expect("a version"))
+}
+
+/// Three replicas that hold one update.
+fn written(lab: &Lab, rule: fn(&Loss) -> OnLoss) -> [Service; 3] {
+    let services = ALL.map(|node| Service::start(lab, node, None, rule));
+    services[0].write(b"first");
+    assert_eq!(services.each_ref().map(Service::contents), [b"first"; 3]);
+    services.iter().for_each(|service| drop(service.told()));
+    services
+}
+
+fn isolate(lab: &Lab, node: usize) -> Vec<usize> {
+    let others = Vec::from_iter(ALL.into_iter().filter(|other| *other != node));
+    lab.split(&[&[node], &others]);
+    [&[node][..], &others].into_iter().for_each(|ring| _ = lab.wait_for_ring(ring));
+    others
+}
+
+/// Restarts daemons as a container without a volume does, so that their ring numbers start again.
+fn wipe(lab: &Lab, nodes: &[usize]) {
+    nodes.iter().for_each(|node| lab.node(*node).kill());
+    for node in nodes {
+        lab.node(*node).shell("rm -f /var/lib/corosync/ringid_* /var/lib/evensong/ringid_*");
+        lab.node(*node).restart();
+    }
+    lab.wait_for_ring(nodes);
+}
+
+/// A file of corosync 1, without a nodelist and without a quorum provider. `;` separates lines.
+fn old_file(node: usize, totem: &str, interface: &str, rest: &str) -> String {
+    format!(
+        "totem {{;version: 2;token: 1000;secauth: off;nodeid: {node};{totem};\
+         interface {{;ringnumber: 0;bindnetaddr: 10.88.0.0;mcastport: 5405;{interface};}};}};{rest};\
+         logging {{;to_stderr: yes;to_syslog: no;}};system {{;sched_rr: no;}};evensong {{;failure_timeout_ms: 1000;}};"
+    )
+    .replace(';', "\n")
+}
+
+fn cluster_with_members() -> Option<Lab> {
+    let lab = Lab::new(3)?;
+    lab.configure(Config::default());
+    let members = ALL.map(|number| format!("member {{;memberaddr: 10.88.0.{number};}}")).join(";");
+    for node in ALL {
+        lab.node(node).write("/etc/corosync/corosync.conf", old_file(node, "transport: udpu", &members, ""));
+    }
+    lab.form(&[Engine::Evensong; 3]);
+    Some(lab)
+}
+
+#[test]
+fn case_api_2_a_member_list_counts_as_the_cluster() {
+    let Some(lab) = cluster_with_members() else { return };
+    let [first, second, _third] = written(&lab, |_| OnLoss::Continue);
+    isolate(&lab, 1);
+    let too_few = Wait::MoreReplicas { present: 1, nodes: 3 };
+    first.awaits(&lab, &too_few);
+    assert_eq!(first.replica.update(b" minority"), Err(Error::Unavailable(too_few)));
+    second.write(b" majority");
+    lab.heal();
+    assert_eq!((first.contents(), first.told()), (b"first majority".to_vec(), vec![]));
+}
+
+#[test]
+fn case_api_2_a_multicast_file_must_give_the_size() {
+    let Some(lab) = Lab::new(1) else { return };
+    let join = |rest: &str| {
+        lab.node(1).write("/etc/corosync/corosync.conf", old_file(1, "", "mcastaddr: 226.94.1.1", rest));
+        lab.node(1).start(Engine::Evensong);
+        Replica::join_with(&on(&lab, 1), "journal", Journal::default(), ReplicaOptions::new(|_| OnLoss::Continue))
+    };
+    let error = join("").expect_err("the size is unknown");
+    assert!(error == Error::UnknownSize && error.to_string().contains("quorum.expected_votes"));
+    let replica = join("quorum {;expected_votes: 3;}").expect("a replica");
+    assert_eq!(replica.update(b"alone"), Err(Error::Unavailable(Wait::MoreReplicas { present: 1, nodes: 3 })));
+}
+
+#[test]
+fn case_api_3_starting_over_is_told_can_be_refused_and_replaces_no_update() {
+    let Some(lab) = cluster() else { return };
+    let [first, second, third] = written(&lab, |_| OnLoss::Continue);
+    lab.node(3).pause();
+    lab.wait_for_ring(&[1, 2]);
+    drop(first);
+    let first = Service::start(&lab, 1, None, |_| OnLoss::Stop);
+    let error = first.replica.update(b"early").expect_err("node 3 may know more");
+    assert_eq!(error, Error::Unavailable(Wait::AbsentNodes(vec![3])));
+    assert!(["node 3", "do not restart"].iter().all(|words| error.to_string().contains(words)), "{error}");
+
+    drop(second);
+    let second = Service::fresh(&lab, 2);
+    let empty = Loss::StartsEmpty { absent: 1 };
+    assert_eq!(first.replica.wait_until_ready(TIMEOUT), Err(Error::Lost(Box::new(empty.clone()))));
+    let first = Service::fresh(&lab, 1);
+    assert_eq!((first.contents(), first.replica.status().loss), (vec![], Some(empty)));
+    lab.node(3).resume();
+    lab.wait_until("the old state", || second.replica.read(|journal| journal.bytes == b"first") == Ok(true));
+    assert_eq!((third.contents(), third.told()), (b"first".to_vec(), vec![]));
+}
+
+#[test]
+fn case_api_4_the_newest_saved_copy_wins() {
+    let Some(lab) = cluster() else { return };
+    let services = written(&lab, |_| OnLoss::Continue);
+    let [oldest, middle, newest] = services.each_ref().map(|service| {
+        service.write(b"+");
+        save(&service.replica)
+    });
+    let from = newest.1.clone();
+    drop(services);
+    wipe(&lab, &ALL);
+    let start = |node, saved| Service::start(&lab, node, Some(saved), |_| OnLoss::Continue);
+    let (first, _second) = (start(1, oldest), start(2, middle));
+    first.awaits(&lab, &Wait::AbsentNodes(vec![3]));
+    let _third = start(3, newest);
+    assert_eq!((first.contents(), first.told()), (b"first+++".to_vec(), vec![Loss::Restarts { from, absent: 0 }]));
+}
+
+#[test]
+fn case_api_6_the_later_history_wins_and_the_other_side_can_keep_its_state() {
+    let Some(lab) = cluster() else { return };
+    let keeps = |loss: &Loss| if matches!(loss, Loss::Discards { .. }) { OnLoss::Stop } else { OnLoss::Continue };
+    let [first, second, third] = written(&lab, keeps);
+    for _ in 0..3 {
+        let ring = on(&lab, 1).ring().expect("a ring");
+        lab.node(1).tool("corosync-cmapctl -s runtime.force_gather str yes");
+        lab.wait_until("a later ring", || on(&lab, 3).ring().is_ok_and(|now| now.id > ring.id));
+    }
+    third.write(b" old");
+    let others = isolate(&lab, 3);
+    drop((first, second));
+    wipe(&lab, &others);
+    let (first, _second) = (Service::fresh(&lab, 1), Service::fresh(&lab, 2));
+    first.write(b"new");
+    lab.heal();
+    let error = third.replica.wait_until_ready(TIMEOUT);
+    assert!(matches!(&error, Err(Error::Lost(loss)) if matches!(**loss, Loss::Discards { .. })), "{error:?}");
+    assert_eq!((first.contents(), save(&third.replica).0), (b"new".to_vec(), b"first old".to_vec()));
+}
+
+/// Replicas that are written to throughout, and all that their application was told.
+#[derive(Default)]
+struct History {
+    replicas: [Mutex<Option<Arc<Replica<Journal>>>>; 3],
+    losses: Arc<AtomicU32>,
+    counter: AtomicU32,
+    /// Each update that has succeeded, with the number of losses before its call.
+    acknowledged: Mutex<Vec<(u32, u32)>>,
+    is_over: AtomicBool,
+}
+
+impl History {
+    fn replica(&self, node: usize) -> Option<Arc<Replica<Journal>>> {
+        self.replicas[node - 1].lock().expect("no panic").clone()
+    }
+
+    fn start(&self, lab: &Lab, node: usize, saved: Option<Saved>) {
+        let losses = Arc::clone(&self.losses);
+        let options = ReplicaOptions::new(move |_| {
+            losses.fetch_add(1, Ordering::SeqCst);
+            OnLoss::Continue
+        });
+        let replica = resume(&on(lab, node), saved, options.timeout(Duration::from_secs(2)));
+        *self.replicas[node - 1].lock().expect("no panic") = Some(Arc::new(replica));
+    }
+
+    fn end(&self, lab: &Lab, node: usize) -> Saved {
+        let replica = self.replicas[node - 1].lock().expect("no panic").take().expect("a replica");
+        lab.wait_until("its calls end", || Arc::strong_count(&replica) == 1);
+        save(&replica)
+    }
+
+    fn write(&self, node: usize) -> bool {
+        let (value, losses) = (self.counter.fetch_add(1, Ordering::SeqCst), self.losses.load(Ordering::SeqCst));
+        let has_succeeded = self.replica(node).is_some_and(|replica| replica.update(&value.to_le_bytes()).is_ok());
+        self.acknowledged.lock().expect("no panic").extend(has_succeeded.then_some((value, losses)));
+        has_succeeded
+    }
+
+    /// Waits until these nodes serve, and returns how many acknowledged updates are lost since the last call.
+    fn lost(&self, lab: &Lab, nodes: &[usize]) -> usize {
+        nodes.iter().for_each(|node| lab.wait_until("an update", || self.write(*node)));
+        let mut lost = self.acknowledged.lock().expect("no panic").clone();
+        let mut read = Err(Error::Timeout);
+        lab.wait_until("a read", || {
+            read = self.replica(nodes[0]).expect("a replica").read(|journal| journal.bytes.clone());
+            read.is_ok()
+        });
+        let values = Vec::from_iter(read.expect("it is").as_chunks().0.iter().copied().map(u32::from_le_bytes));
+        lost.retain(|(value, _)| !values.contains(value));
+        assert!(lost.iter().all(|(_, losses)| self.losses.load(Ordering::SeqCst) > *losses), "silently lost: {lost:?}");
+        self.acknowledged.lock().expect("no panic").retain(|update| !lost.contains(update));
+        lost.len()
+    }
+
+    fn faults(&self, lab: &Lab) {
+        println!("a rolling restart");
+        for node in ALL {
+            self.end(lab, node);
+            lab.node(node).restart();
+            self.start(lab, node, None);
+            assert_eq!(self.lost(lab, &ALL), 0);
+        }
+        let losses = self.losses.load(Ordering::SeqCst);
+        println!("a stopped replica");
+        let stopped = self.replica(1).expect("a replica");
+        stopped.read_local(|_| {
+            lab.node(2).tool("corosync-cmapctl -s runtime.force_gather str yes");
+            lab.wait_until("a view without it", || self.replica(2).is_some_and(|it| it.status().members.len() == 2));
+            assert_eq!(self.lost(lab, &[2, 3]), 0);
+        });
+        drop(stopped);
+        assert_eq!((self.lost(lab, &ALL), self.losses.load(Ordering::SeqCst)), (0, losses));
+
+        println!("a majority restarts beside a survivor");
+        [1, 2].into_iter().for_each(|node| drop(self.end(lab, node)));
+        [1, 2].into_iter().for_each(|node| self.start(lab, node, None));
+        assert_eq!(self.lost(lab, &ALL), 0);
+        println!("all restart from their saved states, without their state directories");
+        let saved = ALL.map(|node| self.end(lab, node));
+        wipe(lab, &ALL);
+        ALL.into_iter().zip(saved).for_each(|(node, saved)| self.start(lab, node, Some(saved)));
+        assert_eq!(self.lost(lab, &ALL), 0);
+
+        println!("a majority loses everything while the third node is cut off");
+        let others = isolate(lab, 3);
+        others.iter().for_each(|node| drop(self.end(lab, *node)));
+        wipe(lab, &others);
+        others.iter().for_each(|node| self.start(lab, *node, None));
+        assert!(self.lost(lab, &others) > 0);
+        lab.heal();
+        assert_eq!(self.lost(lab, &ALL), 0);
+        println!("all restart with nothing");
+        ALL.into_iter().for_each(|node| drop(self.end(lab, node)));
+        ALL.into_iter().for_each(|node| self.start(lab, node, None));
+        assert!(self.lost(lab, &ALL) > 0);
+    }
+}
+
+fn survives_or_is_told(lab: &Lab) {
+    let history = &History::default();
+    ALL.into_iter().for_each(|node| history.start(lab, node, None));
+    assert_eq!(history.lost(lab, &ALL), 0);
+    std::thread::scope(|scope| {
+        let _end = End(&history.is_over);
+        for node in ALL {
+            scope.spawn(move || {
+                while !history.is_over.load(Ordering::Relaxed) {
+                    history.write(node);
+                    std::thread::sleep(Duration::from_millis(20));
+                }
+            });
+        }
+        history.faults(lab);
+    });
+}
+
+#[test]
+fn an_acknowledged_update_survives_or_the_application_is_told() {
+    let Some(lab) = cluster() else { return };
+    survives_or_is_told(&lab);
+}
+
+#[test]
+fn the_same_holds_without_a_nodelist() {
+    let Some(lab) = cluster_with_members() else { return };
+    survives_or_is_told(&lab);
+}

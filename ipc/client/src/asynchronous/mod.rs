@@ -1,0 +1,37 @@
+//! The handles for tokio.
+//!
+//! Messages, events and updates never leave the task. The rare calls that wait for the daemon's answer run on tokio's
+//! threads for blocking work.
+
+mod group;
+mod queries;
+mod replica;
+
+pub use self::group::{AsyncGroup, AsyncWatch};
+pub use self::queries::{AsyncDaemon, AsyncMap};
+pub use self::replica::AsyncReplica;
+use crate::{Error, Group, Result, Sender};
+
+async fn unblock<T: Send + 'static>(call: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    tokio::task::spawn_blocking(call).await.map_err(refused)?
+}
+
+/// Closes a group's connection when it is dropped. A blocking call outlives its cancelled future, and would otherwise
+/// keep the process in the group.
+struct Closer(Option<Sender>);
+
+impl Drop for Closer {
+    fn drop(&mut self) {
+        self.0.iter().for_each(Sender::shut_down);
+    }
+}
+
+/// As [`Group::enter`].
+async fn enter(group: Group, flags: u32) -> Result<Group> {
+    let mut closer = Closer(Some(group.sender()));
+    unblock(move || group.enter(flags)).await.inspect(|_| closer.0 = None)
+}
+
+fn refused(error: impl std::fmt::Display) -> Error {
+    Error::Refused(error.to_string())
+}

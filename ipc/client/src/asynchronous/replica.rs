@@ -1,0 +1,165 @@
+//! Replicated state for tokio.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use evensong_proto::request::JOIN_EXPENDABLE;
+
+use super::{enter, unblock};
+use crate::replica::{Current, Inbox, Request, Shared, Surroundings, Worker};
+use crate::{Daemon, Error, Pending, ReplicaOptions, Result, Sender, StateMachine, Status, Version, Wait};
+
+/// The pause before a read tries again to lock a state that is being changed.
+const LOCK_PAUSE: Duration = Duration::from_millis(1);
+
+/// A [`Replica`](crate::Replica) for a tokio runtime with time enabled. Share it between tasks with an `Arc`.
+///
+/// The state still changes on the replica's own thread, and neither a call nor the drop waits for that thread on the
+/// runtime. All futures are cancel-safe, but an update that has been submitted takes its course.
+///
+/// ```
+/// # let _daemon = evensong_lab::Daemon::for_example();
+/// # use std::io;
+/// # struct Counter(u8);
+/// # impl evensong_client::State for Counter {
+/// #     type Output = ();
+/// #     fn apply(&mut self, _: &[u8]) { self.0 += 1 }
+/// #     fn snapshot(&self) -> io::Result<Vec<u8>> { Ok(vec![self.0]) }
+/// #     fn restore(snapshot: Vec<u8>) -> io::Result<Counter> { Ok(Counter(snapshot[0])) }
+/// # }
+/// use evensong_client::{AsyncReplica, Daemon, OnLoss, ReplicaOptions};
+///
+/// # tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+/// let options = ReplicaOptions::new(|_| OnLoss::Continue);
+/// let counter = AsyncReplica::join(&Daemon::from_env(), "counter", Counter(0), options).await?;
+/// counter.update(b"count").await?;
+/// let mut status = counter.status();
+/// while counter.read_local(|counter| counter.0).await? < 1 {
+///     status = counter.changed(&status).await?;
+/// }
+/// # Ok::<(), evensong_client::Error>(())
+/// # }).unwrap();
+/// ```
+pub struct AsyncReplica<S: StateMachine> {
+    shared: Arc<Shared<S>>,
+    connection: Sender,
+    timeout: Duration,
+}
+
+impl<S: StateMachine> AsyncReplica<S> {
+    /// As [`Replica::join_with`](crate::Replica::join_with).
+    pub async fn join(daemon: &Daemon, name: &str, initial: S, options: ReplicaOptions) -> Result<AsyncReplica<S>> {
+        let (daemon, name, timeout) = (daemon.clone(), name.to_owned(), options.timeout);
+        let (surroundings, group) = unblock(move || Surroundings::connect(&daemon, &name)).await?;
+        let group = enter(group, JOIN_EXPENDABLE).await?;
+        let connection = group.sender();
+        let (shared, _thread) = Worker::spawn(surroundings, group, initial, options)?;
+        Ok(AsyncReplica { shared, connection, timeout })
+    }
+
+    /// As [`Replica::status`](crate::Replica::status).
+    pub fn status(&self) -> Status {
+        self.shared.status()
+    }
+
+    /// As [`Replica::wait_for_change`](crate::Replica::wait_for_change), without a timeout.
+    pub async fn changed(&self, seen: &Status) -> Result<Status> {
+        self.wait(|inbox| inbox.status_after(seen)).await
+    }
+
+    /// As [`Replica::wait_until_ready`](crate::Replica::wait_until_ready).
+    pub async fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
+        self.wait_for(timeout, |inbox| inbox.readiness()).await
+    }
+
+    /// As [`Replica::update`](crate::Replica::update).
+    pub async fn update(&self, update: &[u8]) -> Result<S::Output> {
+        self.submit(update).await?.finish().await
+    }
+
+    /// As [`Replica::submit`](crate::Replica::submit). If the future is dropped before it completes, nothing is submitted.
+    pub async fn submit(&self, update: &[u8]) -> Result<Pending<S::Output>> {
+        let (request, pending) = self.shared.prepare_update(update, self.timeout)?;
+        self.push(request).await.map(|()| pending)
+    }
+
+    /// As [`Replica::read`](crate::Replica::read).
+    pub async fn read<R>(&self, read: impl FnOnce(&S) -> R) -> Result<R> {
+        let mut read = Some(read);
+        loop {
+            let (request, pending) = self.shared.prepare_barrier(self.timeout);
+            self.push(request).await?;
+            let restores = pending.finish().await?;
+            let attempt = |current: &Current<S>| {
+                let state = current.state_after(restores)?;
+                read.take().map(|read| read(state))
+            };
+            if let Some(result) = self.inspect(attempt).await? {
+                return Ok(result);
+            }
+        }
+    }
+
+    /// As [`Replica::read_local`](crate::Replica::read_local). It fails only if the state is locked for the whole timeout.
+    pub async fn read_local<R>(&self, read: impl FnOnce(&S) -> R) -> Result<R> {
+        self.inspect(|current| read(&current.state)).await
+    }
+
+    /// As [`Replica::read_with_version`](crate::Replica::read_with_version), and fails as [`AsyncReplica::read_local`].
+    pub async fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
+        self.inspect(|current| read(&current.state, &current.version)).await
+    }
+
+    async fn push(&self, request: Request<S::Output>) -> Result<()> {
+        let mut request = Some(request);
+        self.wait_for(self.timeout, |inbox| inbox.push(&mut request)).await
+    }
+
+    async fn inspect<R>(&self, read: impl FnOnce(&Current<S>) -> R) -> Result<R> {
+        let start = Instant::now();
+        loop {
+            if let Some(current) = self.shared.current.try_lock() {
+                return Ok(read(&current));
+            }
+            if start.elapsed() >= self.timeout {
+                return Err(Error::Unavailable(Wait::State));
+            }
+            tokio::time::sleep(LOCK_PAUSE).await;
+        }
+    }
+
+    async fn wait_for<T>(
+        &self,
+        timeout: Duration,
+        attempt: impl FnMut(&mut Inbox<S::Output>) -> Option<Result<T>>,
+    ) -> Result<T> {
+        tokio::time::timeout(timeout, self.wait(attempt)).await.unwrap_or_else(|_| Err(self.shared.obstacle()))
+    }
+
+    /// Repeats `attempt` after each change, until it has a result.
+    async fn wait<T>(&self, mut attempt: impl FnMut(&mut Inbox<S::Output>) -> Option<Result<T>>) -> Result<T> {
+        tokio::task::coop::consume_budget().await;
+        loop {
+            // It gets every notification from its creation on.
+            let changed = self.shared.tasks.notified();
+            if let Some(result) = self.shared.attempt(&mut attempt) {
+                return result;
+            }
+            changed.await;
+        }
+    }
+}
+
+impl<S: StateMachine> Drop for AsyncReplica<S> {
+    fn drop(&mut self) {
+        self.shared.close(Error::Stopped("it was dropped"));
+        // The thread may be busy with the state, and must not keep this process in the group meanwhile.
+        self.connection.shut_down();
+    }
+}
+
+impl<S: StateMachine> std::fmt::Debug for AsyncReplica<S> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AsyncReplica").field("timeout", &self.timeout).finish_non_exhaustive()
+    }
+}

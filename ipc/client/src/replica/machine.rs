@@ -1,0 +1,120 @@
+//! What an application implements to have its state replicated.
+
+use std::{fmt, io};
+
+use crate::Member;
+
+/// A value that a [`Replica`](crate::Replica) keeps identical on several nodes. Its methods run on the replica's thread.
+///
+/// Implement [`StateMachine`] instead if the value has local parts, or depends on which replicas there are.
+pub trait State: Sized + Send + 'static {
+    /// The result of an update, for the caller that made it.
+    type Output: Send + 'static;
+
+    /// Applies an update. Every replica gets the same updates in the same order, so the effect must depend on nothing
+    /// else: no clock, randomness or local file. Reject a bad update through the output, not by panicking.
+    fn apply(&mut self, update: &[u8]) -> Self::Output;
+
+    /// Encodes the whole state for a replica that lacks it.
+    fn snapshot(&self) -> io::Result<Vec<u8>>;
+
+    /// Decodes a snapshot. The result replaces the state; after an error the state is kept and the transfer repeated.
+    fn restore(snapshot: Vec<u8>) -> io::Result<Self>;
+}
+
+/// The general form of [`State`], for services such as locks, sessions and elections.
+///
+/// It learns who has sent each update and which replicas have departed, in the same order on all replicas. It also loads
+/// a snapshot in place, so it can keep local parts, such as a channel that tells the program about changes.
+///
+/// A replica of release 0.3.0 knows nothing of this. While one is in the group, [`StateMachine::set_members`] is not
+/// called, and senders and stamps may differ between replicas. Rely on them only after all replicas are upgraded.
+pub trait StateMachine: Send + 'static {
+    /// The result of an update, for the caller that made it.
+    type Output: Send + 'static;
+
+    /// As [`State::apply`].
+    fn execute(&mut self, update: Update<'_>) -> Self::Output;
+
+    /// The group now consists of these `members`, which are sorted. Any other replica has departed: release what it holds.
+    ///
+    /// A replica departs when it ends, when it is cut off from the majority, or when it does not answer for a second
+    /// during a change of the group. In the last two cases it may return with the same id.
+    fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
+        let _ = (members, stamp);
+    }
+
+    /// As [`State::snapshot`].
+    fn save(&self) -> io::Result<Vec<u8>>;
+
+    /// Replaces the replicated parts by a snapshot. After an error they must be unchanged, and the transfer is repeated.
+    fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()>;
+}
+
+impl<S: State> StateMachine for S {
+    type Output = S::Output;
+
+    fn execute(&mut self, update: Update<'_>) -> S::Output {
+        self.apply(update.data)
+    }
+
+    fn save(&self) -> io::Result<Vec<u8>> {
+        self.snapshot()
+    }
+
+    fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()> {
+        S::restore(snapshot).map(|state| *self = state)
+    }
+}
+
+/// An update in its place in the order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Update<'a> {
+    /// Its bytes.
+    pub data: &'a [u8],
+    /// The replica that has submitted it.
+    pub sender: ReplicaId,
+    /// Its place.
+    pub stamp: Stamp,
+}
+
+impl<'a> Update<'a> {
+    /// An update for a test of a [`StateMachine`].
+    pub fn new(data: &'a [u8], sender: ReplicaId, stamp: Stamp) -> Update<'a> {
+        Update { data, sender, stamp }
+    }
+}
+
+/// Identifies a replica from its join to its end, even if a later process has the same pid.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ReplicaId {
+    /// The `nodeid` of its node.
+    pub node: u32,
+    /// Its process id.
+    pub pid: u32,
+    /// A random number; 0 for a replica of release 0.3.0.
+    pub incarnation: u64,
+}
+
+impl fmt::Display for ReplicaId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Member { node: self.node, pid: self.pid }.fmt(f)
+    }
+}
+
+/// A place in the order of updates and changes of the group. Later places are greater, so it can be a fencing token.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Stamp {
+    /// Grows whenever the replicas may have [lost updates](crate::Loss). It comes from the system clocks, so that it
+    /// also grows after all replicas have stopped, unless the clocks were set back to before the previous start.
+    pub history: u64,
+    /// Grows with each update, read and change of the group.
+    pub position: u64,
+}
+
+impl fmt::Display for Stamp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.history, self.position)
+    }
+}

@@ -1,0 +1,115 @@
+//! How a replica starts, and what it does when updates are lost.
+
+use std::fmt;
+use std::time::Duration;
+
+use super::Version;
+
+/// Longer than the removal of a silent node takes with default settings.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Why acknowledged updates are gone, or may be.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Loss {
+    /// No replica has any update, so the group starts from an initial state. That is expected only at its first start.
+    StartsEmpty {
+        /// How many nodes have no replica. Their state is adopted if they return before the first update.
+        absent: u64,
+    },
+    /// Most nodes have lost their state or come with a saved one, so the newest copy may lack the latest updates.
+    Restarts {
+        /// The copy from which the group continues.
+        from: Version,
+        /// How many nodes have no replica. One of them may have a newer copy.
+        absent: u64,
+    },
+    /// This replica has applied updates that the group lacks, and is about to discard them.
+    Discards {
+        /// The state of this replica.
+        own: Version,
+        /// The state that replaces it.
+        adopted: Version,
+    },
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Loss::StartsEmpty { absent } => {
+                write!(f, "the replicas start from their initial state, with {absent} node(s) absent")
+            }
+            Loss::Restarts { from, absent } => write!(
+                f,
+                "most replicas have restarted, and continue from position {}, which may lack the latest updates, with \
+                 {absent} node(s) absent",
+                from.stamp().position
+            ),
+            Loss::Discards { own, .. } => write!(
+                f,
+                "the other replicas have continued without updates that this one has applied up to position {}",
+                own.stamp().position
+            ),
+        }
+    }
+}
+
+/// The application's answer to a [`Loss`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnLoss {
+    /// Accept it.
+    Continue,
+    /// Leave the group with the state unchanged, and fail all calls with [`Error::Lost`](crate::Error::Lost).
+    Stop,
+}
+
+pub type LossHandler = Box<dyn FnMut(&Loss) -> OnLoss + Send>;
+
+/// The options of [`Replica::join_with`](crate::Replica::join_with).
+#[must_use]
+pub struct ReplicaOptions {
+    pub(super) on_loss: LossHandler,
+    pub(super) saved: Option<Version>,
+    pub(super) waits_for_all: Option<bool>,
+    pub(crate) timeout: Duration,
+    /// Errors say what the replica waits for.
+    pub(super) has_details: bool,
+}
+
+impl ReplicaOptions {
+    /// `on_loss` is called on the replica's thread before the replica takes part in any [`Loss`], and may be called again
+    /// for the same one if the group changes meanwhile. Each replica decides for itself, so give all the same rule.
+    pub fn new(on_loss: impl FnMut(&Loss) -> OnLoss + Send + 'static) -> ReplicaOptions {
+        let on_loss = Box::new(on_loss);
+        ReplicaOptions { on_loss, saved: None, waits_for_all: None, timeout: DEFAULT_TIMEOUT, has_details: true }
+    }
+
+    /// Says that the initial state was saved with this version, by
+    /// [`Replica::read_with_version`](crate::Replica::read_with_version). It must be exactly that state: replicas with
+    /// equal versions exchange no snapshot.
+    pub fn resume(self, version: Version) -> ReplicaOptions {
+        ReplicaOptions { saved: Some(version), ..self }
+    }
+
+    /// Whether a group that has lost most of its state waits for a replica on every node, and not just for a majority.
+    /// Only then is it certain to find the newest copy. It waits if any replica asks for that.
+    ///
+    /// The default is to wait after [`ReplicaOptions::resume`]. If a node is gone for good, start the others with `false`.
+    pub fn wait_for_all(self, wait: bool) -> ReplicaOptions {
+        ReplicaOptions { waits_for_all: Some(wait), ..self }
+    }
+
+    /// How long an update or read waits for its result. The default is 60 s.
+    pub fn timeout(self, timeout: Duration) -> ReplicaOptions {
+        ReplicaOptions { timeout, ..self }
+    }
+}
+
+impl fmt::Debug for ReplicaOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ReplicaOptions")
+            .field("saved", &self.saved)
+            .field("timeout", &self.timeout)
+            .finish_non_exhaustive()
+    }
+}

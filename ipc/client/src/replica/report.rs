@@ -1,0 +1,84 @@
+//! What each member sends at the start of a view, and whose log the view continues.
+
+use std::collections::BTreeMap;
+
+use super::version::{Epoch, Position, Version};
+use super::ReplicaId;
+use crate::Member;
+
+/// How recent a replica's log is within its history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Rank {
+    /// The default for a replica that has only its initial or saved state.
+    pub epoch: Epoch,
+    pub position: Position,
+}
+
+impl Rank {
+    pub fn key(self) -> (Epoch, u64) {
+        (self.epoch, self.position.index)
+    }
+
+    /// Whether the replica has had its log in memory since a view that had a majority.
+    pub fn is_live(self) -> bool {
+        self.epoch != Epoch::default()
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    pub rank: Rank,
+    /// The base of its last view. That includes all that earlier replicas on its node have acknowledged.
+    pub witnessed: Option<Rank>,
+    /// The size of the cluster.
+    pub nodes: u64,
+    /// `None` from a replica of release 0.3.0. A view with one follows that release's rules.
+    pub extension: Option<Extension>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Extension {
+    pub incarnation: u64,
+    /// When the replica started, in nanoseconds since 1970.
+    pub started: u64,
+    pub waits_for_all: bool,
+    /// The highest epoch and history of the views in which it has taken part, even without getting their logs.
+    pub last_epoch: Epoch,
+    pub last_history: u64,
+    /// The version at its rank.
+    pub version: Version,
+}
+
+pub type Reports = BTreeMap<Member, Report>;
+
+impl Report {
+    pub fn id(&self, Member { node, pid }: Member) -> ReplicaId {
+        ReplicaId { node, pid, incarnation: self.extension.as_ref().map_or(0, |it| it.incarnation) }
+    }
+
+    pub fn version(&self) -> Version {
+        self.extension.as_ref().map_or_else(|| Version::at(self.rank.position), |it| it.version.clone())
+    }
+
+    /// Its version, if that can be compared with those of other histories.
+    fn known_version(&self) -> Option<&Version> {
+        Some(&self.extension.as_ref()?.version).filter(|it| it.history() != 0 || it.position.index == 0)
+    }
+}
+
+/// The member with the latest log; of equal ones, the lowest.
+pub fn latest(reports: &Reports) -> Option<(Member, &Report)> {
+    // `max_by_key` takes the last of equal items.
+    let all = || reports.iter().rev().map(|(member, report)| (*member, report));
+    let Some(versions) = all().map(|it| Some((it, it.1.known_version()?))).collect::<Option<Vec<_>>>() else {
+        return all().max_by_key(|(_, report)| report.rank.key());
+    };
+    // Within a history, only the order of the views guarantees that committed entries are kept.
+    let best_of = |history: u64| {
+        versions.iter().filter(|(_, version)| version.history() == history).max_by_key(|((_, report), version)| {
+            (report.rank.epoch.max(version.epoch()), version.position.index, report.rank.is_live())
+        })
+    };
+    let best = versions.iter().filter_map(|(_, version)| best_of(version.history()));
+    best.max_by_key(|(_, version)| version.recency()).map(|(member, _)| *member)
+}

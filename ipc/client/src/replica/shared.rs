@@ -1,0 +1,287 @@
+//! What the replica's thread shares with the callers: the state, their requests, and its status.
+//!
+//! Every wait of a caller is an *attempt* on the [`Inbox`] that is repeated after each change, so threads and tasks
+//! share the same code.
+
+use std::os::fd::{AsFd, BorrowedFd};
+use std::time::{Duration, Instant};
+
+use nix::sys::eventfd::{EfdFlags, EventFd};
+use parking_lot::{Condvar, Mutex};
+
+use super::pending::{self, Pending, Promise};
+use super::protocol::{Current, Protocol};
+use super::{wire, StateMachine, Status, Wait};
+use crate::{Error, Result, MAX_MESSAGE_SIZE};
+
+pub const MAX_UPDATE_SIZE: usize = MAX_MESSAGE_SIZE - wire::UPDATE_HEADER;
+const PENDING_MAX: usize = 4096;
+const PENDING_BYTES_MAX: usize = 16 << 20;
+/// Calls that have had no result for this long show in the status, and so does a thread that has not come back.
+const STALLED_AFTER: Duration = Duration::from_secs(1);
+
+pub enum Caller<O> {
+    Update(Promise<O>),
+    Barrier(Promise<u64>),
+}
+
+pub struct Request<O> {
+    update: Option<Vec<u8>>,
+    deadline: Option<Instant>,
+    caller: Caller<O>,
+}
+
+/// A request that is not submitted yet, and its result.
+type Prepared<O, T> = (Request<O>, Pending<T>);
+
+/// A number of calls, and the bytes of their updates.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Load {
+    pub calls: usize,
+    pub bytes: usize,
+}
+
+pub struct Inbox<O> {
+    requests: Vec<Request<O>>,
+    /// The calls without a result, and since when none has had one.
+    pending: Load,
+    progressed: Instant,
+    readiness: Result<()>,
+    status: Status,
+    /// [`Current::changes`] and the time at the thread's last visit.
+    state_changes: u64,
+    visited: Instant,
+    is_closed: bool,
+    /// The thread needs a wake-up for the next request.
+    is_asleep: bool,
+}
+
+impl<O> Inbox<O> {
+    /// Takes the request, unless too many are pending.
+    pub fn push(&mut self, request: &mut Option<Request<O>>) -> Option<Result<()>> {
+        if self.is_closed {
+            return Some(self.readiness.clone());
+        }
+        let request =
+            request.take_if(|_| self.pending.calls < PENDING_MAX && self.pending.bytes < PENDING_BYTES_MAX)?;
+        self.pending.calls += 1;
+        self.pending.bytes += request.update.as_ref().map_or(0, Vec::len);
+        self.requests.push(request);
+        Some(Ok(()))
+    }
+
+    /// A result once the replica is ready or has stopped.
+    pub fn readiness(&self) -> Option<Result<()>> {
+        (self.readiness.is_ok() || self.is_closed).then(|| self.readiness.clone())
+    }
+
+    /// A result once anything has changed since the status that was `seen`.
+    pub fn status_after(&self, seen: &Status) -> Option<Result<Status>> {
+        match &self.readiness {
+            _ if self.status.changes != seen.changes => Some(Ok(self.status.clone())),
+            Err(error) if self.is_closed => Some(Err(error.clone())),
+            _ => None,
+        }
+    }
+
+    fn is_held_up(&self) -> bool {
+        !self.is_closed && self.visited.elapsed() >= STALLED_AFTER
+    }
+
+    /// Returns whether anything has changed.
+    fn update_status<T>(&mut self, protocol: &mut Protocol<T>, state_changes: u64, now: Instant) -> bool {
+        let is_stalled = self.readiness.is_err() || now.duration_since(self.progressed) >= STALLED_AFTER;
+        let (waiting, loss, status) = (is_stalled.then(|| protocol.obstacle()), protocol.take_loss(), &mut self.status);
+        let has_other_members = !protocol.members().eq(status.members.iter().copied());
+        let has_changed =
+            has_other_members || loss.is_some() || waiting != status.waiting || state_changes != self.state_changes;
+        if has_other_members {
+            status.members = protocol.members().collect();
+        }
+        status.version.clone_from(protocol.version());
+        status.waiting = waiting;
+        status.loss = loss.or(status.loss.take());
+        status.changes += u64::from(has_changed);
+        self.state_changes = state_changes;
+        has_changed
+    }
+}
+
+pub struct Shared<S: StateMachine> {
+    pub current: Mutex<Current<S>>,
+    inbox: Mutex<Inbox<S::Output>>,
+    /// These two signal changes of the inbox.
+    threads: Condvar,
+    #[cfg(feature = "tokio")]
+    pub tasks: tokio::sync::Notify,
+    wakeup: EventFd,
+    has_details: bool,
+}
+
+impl<S: StateMachine> Shared<S> {
+    pub fn new<T>(protocol: &Protocol<T>, state: S, has_details: bool) -> Result<Shared<S>> {
+        let wakeup = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
+        let status = Status {
+            id: protocol.id(),
+            members: Vec::new(),
+            version: protocol.version().clone(),
+            waiting: Some(protocol.obstacle()),
+            loss: None,
+            changes: 0,
+        };
+        let inbox = Inbox {
+            requests: Vec::new(),
+            pending: Load::default(),
+            progressed: Instant::now(),
+            readiness: protocol.readiness(),
+            status,
+            state_changes: 0,
+            visited: Instant::now(),
+            is_closed: false,
+            is_asleep: false,
+        };
+        Ok(Shared {
+            current: Mutex::new(protocol.adopt(state)),
+            inbox: Mutex::new(inbox),
+            threads: Condvar::new(),
+            #[cfg(feature = "tokio")]
+            tasks: tokio::sync::Notify::new(),
+            wakeup: wakeup.map_err(|error| Error::Refused(format!("cannot create an eventfd: {error}")))?,
+            has_details,
+        })
+    }
+
+    /// An error in the form that the application expects.
+    pub fn public(&self, error: Error) -> Error {
+        if self.has_details {
+            error
+        } else {
+            error.without_details()
+        }
+    }
+
+    pub fn prepare_update(&self, update: &[u8], timeout: Duration) -> Result<Prepared<S::Output, S::Output>> {
+        if update.len() > MAX_UPDATE_SIZE {
+            return Err(Error::TooBig { len: update.len(), max: MAX_UPDATE_SIZE });
+        }
+        let deadline = Instant::now().checked_add(timeout);
+        let (promise, pending) = pending::pair(deadline, Error::UnknownOutcome);
+        Ok((Request { update: Some(update.to_vec()), deadline, caller: Caller::Update(promise) }, pending))
+    }
+
+    pub fn prepare_barrier(&self, timeout: Duration) -> Prepared<S::Output, u64> {
+        let deadline = Instant::now().checked_add(timeout);
+        let (promise, pending) = pending::pair(deadline, self.public(Error::Unavailable(Wait::State)));
+        (Request { update: None, deadline, caller: Caller::Barrier(promise) }, pending)
+    }
+
+    /// Makes one attempt, and wakes the thread if that has left it a request.
+    pub fn attempt<R>(&self, attempt: impl FnOnce(&mut Inbox<S::Output>) -> Option<R>) -> Option<R> {
+        let mut inbox = self.inbox.lock();
+        let result = attempt(&mut inbox);
+        let must_wake = !inbox.requests.is_empty() && std::mem::take(&mut inbox.is_asleep);
+        drop(inbox);
+        if must_wake {
+            self.wake();
+        }
+        result
+    }
+
+    /// Repeats an attempt until it has a result. `None` after `timeout`.
+    pub fn wait<R>(&self, timeout: Duration, mut attempt: impl FnMut(&mut Inbox<S::Output>) -> Option<R>) -> Option<R> {
+        self.attempt(&mut attempt).or_else(|| {
+            let mut result = None;
+            let is_open = |inbox: &mut Inbox<_>| {
+                result = attempt(inbox);
+                result.is_none()
+            };
+            self.threads.wait_while_for(&mut self.inbox.lock(), is_open, timeout);
+            self.attempt(|_| result)
+        })
+    }
+
+    pub fn status(&self) -> Status {
+        let inbox = self.inbox.lock();
+        let waiting = if inbox.is_held_up() { Some(Wait::State) } else { inbox.status.waiting.clone() };
+        Status { waiting, ..inbox.status.clone() }
+    }
+
+    /// The error for a wait that has timed out.
+    pub fn obstacle(&self) -> Error {
+        let inbox = self.inbox.lock();
+        self.public(match &inbox.readiness {
+            _ if inbox.is_held_up() => Error::Unavailable(Wait::State),
+            Err(error) => error.clone(),
+            Ok(()) => Error::Unavailable(inbox.status.waiting.clone().unwrap_or(Wait::Daemon)),
+        })
+    }
+
+    /// Ends the thread, and refuses all further calls with the first such error.
+    pub fn close(&self, error: Error) {
+        let mut inbox = self.inbox.lock();
+        if !std::mem::replace(&mut inbox.is_closed, true) {
+            inbox.readiness = Err(self.public(error));
+            inbox.status.members.clear();
+            inbox.status.waiting = None;
+        }
+        self.notify();
+        self.wake();
+    }
+
+    /// The thread's visit: it takes the requests, and tells the callers what has changed. Fails once the replica is closed.
+    pub fn exchange(
+        &self,
+        protocol: &mut Protocol<Caller<S::Output>>,
+        finished: Load,
+        state_changes: u64,
+    ) -> Result<()> {
+        let (readiness, now) = (protocol.readiness(), Instant::now());
+        let mut inbox = self.inbox.lock();
+        inbox.pending =
+            Load { calls: inbox.pending.calls - finished.calls, bytes: inbox.pending.bytes - finished.bytes };
+        if finished.calls > 0 || inbox.pending.calls == inbox.requests.len() {
+            inbox.progressed = now;
+        }
+        inbox.visited = now;
+        for Request { update, deadline, caller } in inbox.requests.drain(..) {
+            protocol.submit(update, deadline, caller);
+        }
+        if inbox.is_closed {
+            return inbox.readiness.clone();
+        }
+        inbox.readiness = readiness;
+        let has_changed = inbox.update_status(protocol, state_changes, now);
+        drop(inbox);
+        if has_changed || finished.calls > 0 {
+            self.notify();
+        }
+        Ok(())
+    }
+
+    /// Lets the thread `sleep` until the descriptor is readable, unless it has a request. `sleep` says whether it was.
+    pub fn rest(&self, sleep: impl FnOnce(BorrowedFd<'_>) -> bool) {
+        let mut inbox = self.inbox.lock();
+        if !inbox.requests.is_empty() {
+            return;
+        }
+        inbox.is_asleep = true;
+        drop(inbox);
+        let is_woken = sleep(self.wakeup.as_fd());
+        self.inbox.lock().is_asleep = false;
+        if is_woken {
+            // An empty counter is what the read was for.
+            let _ = self.wakeup.read();
+        }
+    }
+
+    fn notify(&self) {
+        self.threads.notify_all();
+        #[cfg(feature = "tokio")]
+        self.tasks.notify_waiters();
+    }
+
+    fn wake(&self) {
+        // Only a counter that is about to overflow refuses, and that is readable anyway.
+        let _ = self.wakeup.write(1);
+    }
+}

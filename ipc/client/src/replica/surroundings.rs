@@ -1,0 +1,95 @@
+//! What a replica asks its daemon beside the group: the quorum, and the size of the cluster.
+
+use std::collections::BTreeSet;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::time::{Duration, Instant};
+
+use crate::{Change, Daemon, Error, Group, Map, Quorum, Result, Value, Watch};
+
+/// The replica's thread also fails the calls whose time is up, so it must not wait long for a frozen daemon.
+const REFRESH_TIMEOUT: Duration = Duration::from_millis(200);
+const REFRESH_RETRY: Duration = Duration::from_secs(1);
+
+/// The nodes of the configuration.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Size {
+    pub nodes: u64,
+    /// Their ids, if there is a nodelist.
+    pub listed: Vec<u32>,
+}
+
+pub struct Surroundings {
+    daemon: Daemon,
+    quorum: Watch<Quorum>,
+    is_quorate: bool,
+    reloads: Watch<Change>,
+    size: Size,
+    /// When the size is to be read again.
+    refresh_at: Option<Instant>,
+}
+
+impl Surroundings {
+    /// Also returns the connection for the group of the replicas with this `name`, which has not joined yet.
+    pub fn connect(daemon: &Daemon, name: &str) -> Result<(Surroundings, Group)> {
+        let (mut quorum, configuration) = (daemon.watch_quorum()?, Map::configuration(daemon)?);
+        let (is_quorate, reloads) = (daemon.first(&mut quorum)?.quorate, configuration.watch("config.")?);
+        let (size, group) = (read_size(&configuration)?, Group::connect(daemon, format!("replica:{name}").as_bytes())?);
+        let daemon = daemon.clone().with_timeout(REFRESH_TIMEOUT);
+        Ok((Surroundings { daemon, quorum, is_quorate, reloads, size, refresh_at: None }, group))
+    }
+
+    /// Becomes readable when there may be a new verdict.
+    pub fn quorum_fd(&self) -> BorrowedFd<'_> {
+        self.quorum.as_fd()
+    }
+
+    /// The latest verdict.
+    pub fn is_quorate(&mut self) -> Result<bool> {
+        while let Some(quorum) = self.quorum.try_recv()? {
+            self.is_quorate = quorum.quorate;
+        }
+        Ok(self.is_quorate)
+    }
+
+    pub fn size(&self) -> &Size {
+        &self.size
+    }
+
+    /// Reads the size again after a reload. Returns whether it has.
+    pub fn refresh(&mut self, now: Instant) -> Result<bool> {
+        while self.reloads.try_recv()?.is_some() {
+            self.refresh_at.get_or_insert(now);
+        }
+        if self.refresh_at.take_if(|at| *at <= now).is_none() {
+            return Ok(false);
+        }
+        match Map::configuration(&self.daemon).and_then(|map| read_size(&map)) {
+            Ok(size) => self.size = size,
+            Err(Error::UnknownSize) => return Err(Error::UnknownSize),
+            // The group's connection shows whether the daemon is gone.
+            Err(_) => self.refresh_at = Some(now + REFRESH_RETRY),
+        }
+        Ok(self.refresh_at.is_none())
+    }
+
+    /// Has the next refresh read the size, which can also be set in the map without a reload.
+    pub fn outdate(&mut self, now: Instant) {
+        self.refresh_at.get_or_insert(now);
+    }
+}
+
+/// The size of the ring is no substitute: each side of a partition would take itself for the whole cluster.
+fn read_size(configuration: &Map) -> Result<Size> {
+    let nodelist = configuration.entries("nodelist.node.")?;
+    let ids = nodelist.iter().filter(|(key, _)| key.ends_with(".nodeid")).filter_map(|(_, id)| id.as_u64());
+    let listed = Vec::from_iter(ids.filter_map(|id| u32::try_from(id).ok()));
+    if !listed.is_empty() {
+        return Ok(Size { nodes: listed.len() as u64, listed });
+    }
+    let members = configuration.entries("totem.interface.0.member.")?;
+    let members = BTreeSet::from_iter(members.values().filter_map(Value::as_str)).len() as u64;
+    let votes = configuration.get("quorum.expected_votes")?.and_then(|votes| votes.as_u64()).unwrap_or(0);
+    let is_single = configuration.get("evensong.single_node")?.is_some_and(|value| value.as_str() == Some("yes"));
+    let nodes = [members, votes, is_single.into()].into_iter().find(|count| *count > 0);
+    nodes.map(|nodes| Size { nodes, listed }).ok_or(Error::UnknownSize)
+}

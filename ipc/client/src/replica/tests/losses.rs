@@ -1,0 +1,108 @@
+//! What happens when most replicas restart or stop: the cases of `docs/CASES.md`.
+
+use std::collections::BTreeSet;
+
+use super::world::World;
+use crate::{Error, Loss, Wait};
+
+/// Three replicas with some updates, for which the guarantee may end.
+fn written() -> (World, Vec<u8>) {
+    let mut world = World::new(1, 3);
+    assert!(world.update(0));
+    world.has_disasters = true;
+    let written = world.applied.clone();
+    (world, written)
+}
+
+/// The nodes that were told of a selected loss.
+fn told(world: &World, selected: fn(&Loss) -> bool) -> BTreeSet<u32> {
+    world.losses.iter().filter(|(_, loss)| selected(loss)).map(|(member, _)| member.node).collect()
+}
+
+fn discarders(world: &World) -> BTreeSet<u32> {
+    told(world, |loss| matches!(loss, Loss::Discards { .. }))
+}
+
+#[test]
+fn case_api_3_an_empty_history_gives_way_to_one_with_updates() {
+    let (mut world, written) = written();
+    world.split(&[1, 1, 2]);
+    world.restart(0);
+    world.settle();
+    assert_eq!(world.readiness()[0], Err(Error::Unavailable(Wait::AbsentNodes(vec![2]))));
+    world.restart(1);
+    world.settle();
+    assert_eq!(told(&world, |loss| *loss == Loss::StartsEmpty { absent: 1 }), [0, 1].into());
+    world.split(&[1; 3]);
+    assert_eq!((world.histories(), discarders(&world)), ([&written[..]].into(), [].into()));
+}
+
+#[test]
+fn case_api_4_the_newest_saved_copy_wins_in_any_order() {
+    for order in [[0, 1, 2], [2, 1, 0], [1, 2, 0]] {
+        let (mut world, _) = written();
+        for node in 0..3 {
+            assert!(world.update(0));
+            world.save(world.on(node));
+        }
+        let newest = world.processes[&world.on(2)].current.state.bytes.clone();
+        (0..3).for_each(|node| world.end(node));
+        for node in order {
+            world.start(node);
+            world.settle();
+        }
+        assert_eq!((world.histories(), discarders(&world)), ([&newest[..]].into(), [].into()));
+        assert!(!told(&world, |loss| matches!(loss, Loss::Restarts { .. })).is_empty());
+    }
+}
+
+#[test]
+fn case_api_5_a_stopped_minority_holds_up_nobody_and_catches_up() {
+    let mut world = World::new(1, 5);
+    let stopped = world.on(0);
+    world.process(stopped).is_stopped = true;
+    world.restart(4);
+    world.pump();
+    assert_eq!(world.readiness()[1], Err(Error::Unavailable(Wait::Replicas(vec![stopped]))));
+    assert!(world.update(4));
+    world.process(stopped).is_stopped = false;
+    assert!(world.update(1) && world.update(0) && world.histories().len() == 1);
+}
+
+#[test]
+fn replicas_do_not_start_over_beside_a_stopped_one_that_has_the_state() {
+    let (mut world, written) = written();
+    let stopped = world.on(2);
+    world.process(stopped).is_stopped = true;
+    [0, 1].into_iter().for_each(|node| world.restart(node));
+    world.settle();
+    assert_eq!(world.readiness()[0], Err(Error::Unavailable(Wait::Replicas(vec![stopped]))));
+    world.process(stopped).is_stopped = false;
+    world.settle();
+    assert_eq!(world.histories(), [&written[..]].into());
+}
+
+#[test]
+fn case_api_6_the_later_history_wins_whatever_its_ring_numbers_and_the_other_side_is_told() {
+    let (mut world, written) = written();
+    (0..10).for_each(|_| world.split(&[1; 3]));
+    world.split(&[2, 1, 1]);
+    world.wipe(&[1, 2]);
+    assert!(world.update(1));
+    let later = world.processes[&world.on(1)].current.state.bytes.clone();
+    world.split(&[1; 3]);
+    assert!(!later.starts_with(&written));
+    assert_eq!((world.histories(), discarders(&world)), ([&later[..]].into(), [0].into()));
+}
+
+#[test]
+fn a_survivor_that_is_only_behind_is_not_alarmed() {
+    let (mut world, _) = written();
+    world.split(&[1, 1, 2]);
+    assert!(world.update(0));
+    world.save(world.on(0));
+    [0, 1].into_iter().for_each(|node| world.restart(node));
+    assert!(world.update(0));
+    world.split(&[1; 3]);
+    assert!(world.histories().len() == 1 && discarders(&world).is_empty());
+}

@@ -1,0 +1,194 @@
+//! The replication protocol on a simulated group.
+
+mod losses;
+mod world;
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use self::world::{Delivery, World};
+use super::image::Format;
+use super::report::{Rank, Report, Reports};
+use super::transfer::Reception;
+use super::version::{Epoch, Position};
+use super::view::{Cluster, View};
+use crate::{Error, Loss, Member, Result, Wait};
+
+fn seeds() -> u64 {
+    std::env::var("EVENSONG_REPLICA_SEEDS").map_or(300, |count| count.parse().expect("a number"))
+}
+
+/// Plays random faults, and heals the partitions.
+fn play(seed: u64, has_disasters: bool) -> World {
+    println!("seed {seed}");
+    let mut world = World::new(seed, 2 + seed as usize % 4);
+    world.has_disasters = has_disasters;
+    (0..2000).for_each(|_| world.step());
+    // One process misses the last change of the ring.
+    let sleeper = world.any();
+    world.processes.iter_mut().for_each(|(member, process)| process.is_stopped = *member == sleeper);
+    world.repartition(1);
+    world.settle();
+    world
+}
+
+/// Lets the stopped processes continue, and checks that all agree. Returns the updates.
+fn finish(world: &mut World) -> BTreeSet<u32> {
+    world.processes.values_mut().for_each(|process| process.is_stopped = false);
+    world.settle();
+    assert!(world.readiness().iter().all(Result::is_ok), "{:?}", world.readiness());
+    assert!(world.processes.keys().all(|member| world.open_calls[member] == 0), "a call has no result");
+    let [history] = Vec::from_iter(world.histories())[..] else { panic!("the replicas differ") };
+    world.check_survival(history, world.succeeded.len());
+    let values = BTreeSet::from_iter(history.as_chunks().0.iter().map(|bytes| u32::from_le_bytes(*bytes)));
+    assert!(4 * values.len() == history.len() && values.is_disjoint(&world.refused));
+    values
+}
+
+#[test]
+fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest() {
+    let (mut updates, mut unknown, mut refused, mut beside_stopped) = (0, 0, 0, 0);
+    for seed in 1..=seeds() {
+        let mut world = play(seed, false);
+        let stopped =
+            BTreeSet::from_iter(world.processes.iter().filter(|(_, it)| it.is_stopped).map(|(it, _)| it.node));
+        let healthy = world.processes.iter().filter(|(member, it)| it.has_recovered && !stopped.contains(&member.node));
+        let healthy = BTreeSet::from_iter(healthy.map(|(member, _)| member.node));
+        if 2 * healthy.len() > world.nodes() {
+            assert!(healthy.first().is_some_and(|node| world.update(*node)), "{:?}", world.readiness());
+            beside_stopped += usize::from(!stopped.is_empty());
+        }
+        updates += finish(&mut world).len();
+        assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
+        (unknown, refused) = (unknown + world.unknown, refused + world.refused.len());
+    }
+    let counts = [updates, unknown, refused, 5 * beside_stopped];
+    assert!(counts.iter().all(|count| *count > seeds() as usize), "{counts:?}");
+}
+
+#[test]
+fn after_any_restart_an_update_survives_or_the_application_is_told() {
+    let mut counts = [0; 3];
+    for seed in 1..=seeds() {
+        let mut world = play(seed, true);
+        let vacant = (0..world.nodes() as u32).filter(|node| world.processes.keys().all(|it| it.node != *node));
+        Vec::from_iter(vacant).into_iter().for_each(|node| world.start(node));
+        finish(&mut world);
+        for (_, loss) in &world.losses {
+            counts[match loss {
+                Loss::StartsEmpty { .. } => 0,
+                Loss::Restarts { .. } => 1,
+                Loss::Discards { .. } => 2,
+            }] += 1;
+        }
+    }
+    assert!(counts.iter().all(|count| 30 * count > seeds()), "{counts:?}");
+}
+
+#[test]
+fn a_majority_waits_for_the_only_node_that_has_the_latest_updates() {
+    let mut world = World::new(1, 3);
+    world.split(&[1, 1, 2]);
+    assert!(world.update(0));
+    world.split(&[1, 2, 3]);
+    world.restart(1);
+    world.split(&[1, 2, 2]);
+    let waits = [Wait::MoreReplicas { present: 1, nodes: 3 }, Wait::AbsentNodes(vec![0]), Wait::AbsentNodes(vec![0])];
+    assert_eq!(world.readiness(), waits.map(|wait| Err(Error::Unavailable(wait))));
+    world.split(&[1; 3]);
+    assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
+}
+
+#[test]
+fn malformed_messages_are_ignored() {
+    let mut world = World::new(1, 3);
+    let sender = world.any();
+    for bytes in [&[][..], &[1], &[2, 2, 0, 0, 0, 0, 0, 0, 0, 0], &[1, 2, 0], &[1, 4], &[1, 1, 9], &[1, 99]] {
+        world.process(sender).sent.push_back(bytes.to_vec());
+    }
+    assert!(world.update(0) && world.histories().len() == 1);
+}
+
+#[test]
+fn entries_after_a_gap_do_not_outrank_a_committed_update() {
+    let mut world = World::new(1, 3);
+    let [first, second, third] = [0, 1, 2].map(|node| world.on(node));
+    let submit = |world: &mut World, member, value: u32| {
+        world.submit(member, value.to_le_bytes().to_vec(), value, None);
+        world.run(member, usize::MAX, usize::MAX);
+    };
+    let order = |world: &mut World, sender, members: &[Member]| {
+        for message in std::mem::take(&mut world.process(sender).sent) {
+            world.deliver(members, &Delivery::Message(sender, message));
+        }
+        members.iter().for_each(|member| world.run(*member, usize::MAX, usize::MAX));
+    };
+    (1..=3).for_each(|value| submit(&mut world, second, value));
+    submit(&mut world, third, 4);
+    order(&mut world, third, &[first, second, third]);
+    // The second misses this update, and then gets its own three and its acknowledgement of the one before.
+    submit(&mut world, third, 5);
+    [third, first].repeat(3).into_iter().for_each(|sender| order(&mut world, sender, &[first, third]));
+    order(&mut world, second, &[second]);
+    assert_eq!(world.succeeded.len(), 2);
+    world.split(&[1, 1, 2]);
+    assert!(world.process(second).current.state.bytes.starts_with(&[4, 0, 0, 0, 5, 0, 0, 0]));
+}
+
+fn rank(ring: u64, index: u64) -> Rank {
+    Rank { epoch: Epoch { ring, count: ring.min(1) }, position: Position { index, digest: 0 } }
+}
+
+/// Forms a view of three nodes from reports of release 0.3.0.
+fn form(reports: &[(Member, Rank, Option<Rank>)]) -> Option<View> {
+    let report = |&(member, rank, witnessed)| (member, Report { rank, witnessed, nodes: 3, extension: None });
+    let reports = Reports::from_iter(reports.iter().map(report));
+    View::form(&reports, &Cluster { members: reports.keys().copied().collect(), ring: 12, ..Cluster::default() }).ok()
+}
+
+#[test]
+fn a_node_holds_only_what_all_its_replicas_hold() {
+    let members = [(1, 1), (2, 1), (2, 2)].map(|(node, pid)| Member { node, pid });
+    let mut view = form(&members.map(|member| (member, rank(4, 0), None))).expect("a majority");
+    let committed = [(0, 5), (1, 5), (2, 3)].map(|(at, index)| {
+        view.on_ack(members[at], index);
+        view.committed
+    });
+    assert_eq!(committed, [None, None, Some(3)]);
+}
+
+#[test]
+fn a_replica_without_state_vouches_only_for_a_log_as_late_as_its_last_view() {
+    let [first, second] = [1, 2].map(|node| Member { node, pid: 1 });
+    let forms = [None, Some(rank(4, 7)), Some(rank(4, 8)), Some(rank(8, 0))]
+        .map(|witnessed| form(&[(first, rank(4, 7), None), (second, rank(0, 0), witnessed)]).is_some());
+    assert_eq!(forms, [false, true, false, false]);
+}
+
+#[test]
+fn a_request_during_a_transfer_whose_start_was_missed_is_repeated() {
+    let now = Instant::now();
+    let mut reception = Reception::new(rank(0, 0).position, Format::Extended, now);
+    reception.mark_requested(now);
+    let asks = [2, 4].map(|offset| {
+        reception.on_chunk(6, offset, &[0; 2], now);
+        reception.must_request(now)
+    });
+    assert_eq!(asks, [false, true]);
+}
+
+#[test]
+fn updates_that_time_out_do_not_fill_the_log() {
+    let mut world = World::new(1, 2);
+    let (member, mut sent) = (world.on(0), 0);
+    for value in 0..100 {
+        world.submit(member, vec![0; 1 << 20], value, Some(world.now));
+        // The other replica does not run, so nothing is committed.
+        world.run(member, usize::MAX, usize::MAX);
+        for message in std::mem::take(&mut world.process(member).sent) {
+            sent += message.len() >> 20;
+            world.deliver(&[member], &Delivery::Message(member, message));
+        }
+    }
+    assert_eq!((sent, world.unknown, world.refused.len()), (64, 64, 36));
+}

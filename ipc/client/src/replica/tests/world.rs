@@ -1,0 +1,459 @@
+//! A simulated group with partitions, gaps, crashes, stopped processes, backpressure and failing snapshots.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::io;
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+use evensong_lab::dice::Dice;
+
+use crate::replica::protocol::{Current, Outcome, Protocol};
+use crate::{Error, Loss, Member, OnLoss, ReplicaId, ReplicaOptions, Result, Stamp, StateMachine, Update, Version};
+
+thread_local!(static TRANSFERS_FAIL: Cell<bool> = const { Cell::new(false) });
+
+/// The updates so far, and a hash of all that the machine was told.
+#[derive(Clone, Default)]
+pub struct History {
+    pub bytes: Vec<u8>,
+    digest: u64,
+}
+
+impl History {
+    fn mix(&mut self, value: impl Hash) {
+        self.digest = BuildHasherDefault::<DefaultHasher>::default().hash_one((self.digest, value));
+    }
+}
+
+impl StateMachine for History {
+    type Output = usize;
+
+    fn execute(&mut self, update: Update<'_>) -> usize {
+        self.mix((update.sender, update.stamp));
+        self.bytes.extend_from_slice(update.data);
+        self.bytes.len()
+    }
+
+    fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
+        self.mix((members, stamp));
+    }
+
+    fn save(&self) -> io::Result<Vec<u8>> {
+        let snapshot = [&self.bytes[..], &self.digest.to_le_bytes()].concat();
+        (!TRANSFERS_FAIL.get()).then_some(snapshot).ok_or(io::ErrorKind::Other.into())
+    }
+
+    fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()> {
+        let (bytes, digest) =
+            snapshot.split_last_chunk().filter(|_| !TRANSFERS_FAIL.get()).ok_or(io::ErrorKind::Other)?;
+        *self = History { bytes: bytes.to_vec(), digest: u64::from_le_bytes(*digest) };
+        Ok(())
+    }
+}
+
+#[derive(Clone)]
+pub enum Delivery {
+    Message(Member, Vec<u8>),
+    Left(Member),
+    Members(Vec<Member>),
+    Ring(u64),
+}
+
+pub enum Call {
+    /// With the number of losses that were reported before.
+    Update(u32, usize),
+    /// With the number of updates that had succeeded before.
+    Read(usize),
+}
+
+pub struct Process {
+    pub protocol: Protocol<Call>,
+    pub current: Current<History>,
+    events: VecDeque<Delivery>,
+    pub sent: VecDeque<Vec<u8>>,
+    losses: mpsc::Receiver<Loss>,
+    /// The updates that it has applied and may not lose without being told.
+    held: Vec<u8>,
+    is_warned: bool,
+    pub has_recovered: bool,
+    pub is_stopped: bool,
+}
+
+pub struct World {
+    pub dice: Dice,
+    pub now: Instant,
+    /// Whether the guarantee may end: any process may crash, and daemons may lose their ring numbers.
+    pub has_disasters: bool,
+    /// What the next process with a saved state asks for.
+    waits_for_all: bool,
+    /// Each node's partition, and its ring number.
+    parts: Vec<u64>,
+    numbers: Vec<u64>,
+    pub processes: BTreeMap<Member, Process>,
+    /// What the application on each node has saved.
+    saved: BTreeMap<u32, (History, Version)>,
+    counter: u32,
+    /// The longest history, while there is only one.
+    pub applied: Vec<u8>,
+    /// The digest of the state at each position.
+    digests: BTreeMap<(u64, u64), u64>,
+    /// The updates that have succeeded: each as the history up to it, and the number of losses before its call.
+    pub succeeded: Vec<(Vec<u8>, usize)>,
+    pub losses: Vec<(Member, Loss)>,
+    pub refused: BTreeSet<u32>,
+    pub unknown: usize,
+    pub open_calls: BTreeMap<Member, usize>,
+}
+
+impl World {
+    pub fn new(seed: u64, nodes: usize) -> World {
+        let mut world = World {
+            dice: Dice(seed),
+            now: Instant::now(),
+            has_disasters: false,
+            waits_for_all: false,
+            parts: vec![4; nodes],
+            numbers: vec![4; nodes],
+            processes: BTreeMap::new(),
+            saved: BTreeMap::new(),
+            counter: 0,
+            applied: Vec::new(),
+            digests: BTreeMap::new(),
+            succeeded: Vec::new(),
+            losses: Vec::new(),
+            refused: BTreeSet::new(),
+            unknown: 0,
+            open_calls: BTreeMap::new(),
+        };
+        (0..nodes).for_each(|node| world.start(node as u32));
+        // The first start is the only loss that is expected.
+        world.has_disasters = true;
+        world.settle();
+        world.has_disasters = false;
+        world.losses.clear();
+        world
+    }
+
+    pub fn nodes(&self) -> usize {
+        self.parts.len()
+    }
+
+    fn part(&self, member: Member) -> u64 {
+        self.parts[member.node as usize]
+    }
+
+    fn members(&self, part: u64) -> Vec<Member> {
+        self.processes.keys().copied().filter(|member| self.part(*member) == part).collect()
+    }
+
+    pub fn any(&mut self) -> Member {
+        *self.dice.of(&Vec::from_iter(self.processes.keys().copied()))
+    }
+
+    /// The first process of a node.
+    pub fn on(&self, node: u32) -> Member {
+        self.processes.keys().copied().find(|member| member.node == node).expect("a process")
+    }
+
+    pub fn process(&mut self, member: Member) -> &mut Process {
+        self.processes.get_mut(&member).expect("a process")
+    }
+
+    pub fn deliver(&mut self, members: &[Member], delivery: &Delivery) {
+        members.iter().for_each(|member| self.process(*member).events.push_back(delivery.clone()));
+    }
+
+    fn announce(&mut self, part: u64) {
+        self.deliver(&self.members(part), &Delivery::Members(self.members(part)));
+    }
+
+    /// Starts a process, from the state that its node has saved if there is one.
+    pub fn start(&mut self, node: u32) {
+        self.counter += 1;
+        let (member, (teller, losses)) = (Member { node, pid: self.counter }, mpsc::channel());
+        let options =
+            ReplicaOptions::new(move |loss| teller.send(loss.clone()).map_or(OnLoss::Stop, |()| OnLoss::Continue));
+        let (state, options) = match self.saved.get(&node).cloned() {
+            Some((state, version)) => (state, options.resume(version).wait_for_all(self.waits_for_all)),
+            None => (History::default(), options),
+        };
+        // The clocks of the nodes are far apart.
+        let clock = (u64::from(self.counter) + 100 * u64::from(node)) << 32;
+        let protocol = Protocol::new(member, u64::from(self.counter) << 32, clock, options);
+        let (held, current) = (state.bytes.clone(), protocol.adopt(state));
+        let process = Process {
+            protocol,
+            current,
+            events: VecDeque::new(),
+            sent: VecDeque::new(),
+            losses,
+            held,
+            is_warned: false,
+            has_recovered: false,
+            is_stopped: false,
+        };
+        self.processes.insert(member, process);
+        self.open_calls.insert(member, 0);
+        self.announce(self.part(member));
+        self.deliver(&[member], &Delivery::Ring(self.numbers[node as usize]));
+    }
+
+    pub fn save(&mut self, member: Member) {
+        let Current { state, version, .. } = &self.processes[&member].current;
+        self.saved.insert(member.node, (state.clone(), version.to_string().parse().expect("a version")));
+    }
+
+    /// Ends a process, unless half of the nodes would then have lost their state.
+    fn crash(&mut self, member: Member) -> bool {
+        let others = self.processes.iter().filter(|(other, process)| **other != member && process.has_recovered);
+        let keeps_guarantee = 2 * BTreeSet::from_iter(others.map(|(other, _)| other.node)).len() > self.nodes();
+        (keeps_guarantee || self.has_disasters && self.processes.len() > 1) && self.processes.remove(&member).is_some()
+    }
+
+    pub fn end(&mut self, node: u32) {
+        self.processes.retain(|member, _| member.node != node);
+        self.announce(self.parts[node as usize]);
+    }
+
+    pub fn restart(&mut self, node: u32) {
+        self.end(node);
+        self.start(node);
+    }
+
+    /// Restarts these nodes without their state directories. They form a ring of their own.
+    pub fn wipe(&mut self, nodes: &[u32]) {
+        let part = self.parts.iter().max().expect("nodes") + 1;
+        for node in nodes {
+            self.end(*node);
+            (self.parts[*node as usize], self.numbers[*node as usize]) = (part, 4);
+            self.start(*node);
+        }
+    }
+
+    fn order(&mut self, sender: Member) {
+        if let Some(message) = self.process(sender).sent.pop_front() {
+            self.deliver(&self.members(self.part(sender)), &Delivery::Message(sender, message));
+        }
+    }
+
+    /// Breaks all rings. Nodes that stay together get the same last events: after a gap, only their own.
+    pub fn repartition(&mut self, count: usize) {
+        let mut last = Vec::new();
+        for _ in 0..self.dice.below(12) {
+            let sender = self.any();
+            match self.dice.below(12) == 0 && self.crash(sender) {
+                true => last.push((sender, Delivery::Left(sender))),
+                false => {
+                    last.extend(self.process(sender).sent.pop_front().map(|it| (sender, Delivery::Message(sender, it))))
+                }
+            }
+        }
+        let next = Vec::from_iter(self.parts.iter().map(|_| self.dice.below(count) as u64));
+        for (old, new) in BTreeSet::from_iter(self.parts.iter().copied().zip(next.iter().copied())) {
+            let stays = |member: &Member| next[member.node as usize] == new;
+            let together = Vec::from_iter(self.members(old).into_iter().filter(stays));
+            let mut has_gap = false;
+            for (sender, delivery) in Vec::from_iter(last.iter().filter(|(sender, _)| self.part(*sender) == old)) {
+                has_gap |= !stays(sender) && self.dice.below(2) == 0;
+                if stays(sender) || !has_gap {
+                    self.deliver(&together, delivery);
+                }
+            }
+        }
+        self.form_rings(next);
+    }
+
+    fn form_rings(&mut self, parts: Vec<u64>) {
+        self.parts = parts;
+        for part in BTreeSet::from_iter(self.parts.clone()) {
+            let nodes = Vec::from_iter((0..self.nodes()).filter(|node| self.parts[*node] == part));
+            let number = nodes.iter().map(|node| self.numbers[*node]).max().expect("a node") + 4;
+            nodes.iter().for_each(|node| self.numbers[*node] = number);
+            self.announce(part);
+            self.deliver(&self.members(part), &Delivery::Ring(number));
+        }
+    }
+
+    /// Moves the nodes to these new partitions, with nothing in flight.
+    pub fn split(&mut self, parts: &[u64]) {
+        self.form_rings(parts.to_vec());
+        self.settle();
+    }
+
+    pub fn submit(&mut self, member: Member, update: Vec<u8>, value: u32, deadline: Option<Instant>) {
+        *self.open_calls.entry(member).or_default() += 1;
+        let call = Call::Update(value, self.losses.len());
+        self.process(member).protocol.submit(Some(update), deadline, call);
+    }
+
+    fn call(&mut self, member: Member) {
+        self.counter += 1;
+        let deadline = self.now.checked_add(Duration::from_secs(5)).filter(|_| self.dice.below(4) == 0);
+        if self.dice.below(5) > 0 {
+            return self.submit(member, self.counter.to_le_bytes().to_vec(), self.counter, deadline);
+        }
+        *self.open_calls.entry(member).or_default() += 1;
+        let call = Call::Read(self.succeeded.len());
+        self.process(member).protocol.submit(None, deadline, call);
+    }
+
+    /// Makes some updates on the first process of a node, and returns whether all have succeeded.
+    pub fn update(&mut self, node: u32) -> bool {
+        let before = self.succeeded.len();
+        for _ in 0..4 {
+            self.counter += 1;
+            self.submit(self.on(node), self.counter.to_le_bytes().to_vec(), self.counter, None);
+        }
+        self.settle();
+        self.succeeded.len() >= before + 4
+    }
+
+    /// Lets a process take some events, and send at most `space` messages.
+    pub fn run(&mut self, member: Member, events: usize, mut space: usize) {
+        let (now, nodes) = (self.now, self.nodes() as u64);
+        let Process { protocol, current, events: queue, sent, is_stopped: false, .. } = self.process(member) else {
+            return;
+        };
+        for delivery in queue.drain(..events.min(queue.len())) {
+            let handled = match delivery {
+                Delivery::Message(sender, bytes) => protocol.on_message(sender, &bytes, now),
+                Delivery::Left(left) => protocol.on_change(|cluster| cluster.members.retain(|member| *member != left)),
+                Delivery::Members(members) => protocol.on_change(|cluster| cluster.members = members),
+                Delivery::Ring(ring) => protocol.on_change(|cluster| {
+                    (cluster.ring, cluster.nodes, cluster.listed) = (ring, nodes, Vec::from_iter(0..nodes as u32));
+                }),
+            };
+            assert_eq!(handled, Ok(()));
+        }
+        let mut ended = Vec::new();
+        protocol.advance(current, now, |call, outcome| ended.push((call.caller, outcome)));
+        let send = |frame: &[u8]| {
+            Ok(space.checked_sub(1).map(|left| (space = left, sent.push_back(frame.to_vec()))).is_some())
+        };
+        protocol.flush(now, send).expect("sending does not fail");
+        protocol.expire(now);
+        ended.extend(protocol.take_failed().into_iter().map(|(call, error)| (call.caller, Outcome::Failed(error))));
+        self.check_state(member);
+        ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
+    }
+
+    fn check_state(&mut self, member: Member) {
+        let process = self.processes.get_mut(&member).expect("a process");
+        for loss in process.losses.try_iter() {
+            assert!(self.has_disasters, "a false alarm: {loss}");
+            process.is_warned |= matches!(loss, Loss::Discards { .. });
+            self.losses.push((member, loss));
+        }
+        let Current { state: History { bytes, digest }, version, .. } = &process.current;
+        let known = self.digests.entry((version.position.index, version.position.digest)).or_insert(*digest);
+        assert_eq!(known, digest, "the machines were told different things");
+        if process.protocol.readiness().is_ok() {
+            assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
+            (process.held, process.is_warned, process.has_recovered) = (bytes.clone(), false, true);
+        }
+        if !self.has_disasters {
+            assert!(bytes.starts_with(&self.applied) || self.applied.starts_with(bytes), "the replicas diverge");
+            self.applied.extend(bytes.get(self.applied.len()..).unwrap_or_default());
+        }
+    }
+
+    fn check_call(&mut self, member: Member, call: Call, outcome: Outcome<usize>) {
+        *self.open_calls.entry(member).or_default() -= 1;
+        let bytes = &self.processes[&member].current.state.bytes;
+        match (call, outcome) {
+            (Call::Update(value, losses), Outcome::Applied(len)) => {
+                assert!(bytes[..len].ends_with(&value.to_le_bytes()));
+                self.succeeded.push((bytes[..len].to_vec(), losses));
+            }
+            (Call::Update(..), Outcome::Failed(Error::UnknownOutcome)) => self.unknown += 1,
+            (Call::Update(value, _), Outcome::Failed(_)) => _ = self.refused.insert(value),
+            (Call::Read(before), Outcome::Passed(_)) => self.check_survival(bytes, before),
+            (Call::Read(_), Outcome::Failed(error)) => assert_ne!(error, Error::UnknownOutcome),
+            _ => panic!("the outcome of another call"),
+        }
+    }
+
+    /// Each of the first updates that have succeeded is in this history, or an application was told since its call.
+    pub fn check_survival(&self, history: &[u8], count: usize) {
+        for (prefix, losses) in &self.succeeded[..count] {
+            assert!(history.starts_with(prefix) || self.losses.len() > *losses, "an update was lost silently");
+        }
+    }
+
+    /// Runs all processes until nothing is in flight, without letting time pass.
+    pub fn pump(&mut self) {
+        let mut is_busy = true;
+        while std::mem::take(&mut is_busy) {
+            for member in Vec::from_iter(self.processes.keys().copied()) {
+                self.run(member, usize::MAX, usize::MAX);
+                is_busy |= !self.process(member).sent.is_empty();
+                (0..self.process(member).sent.len()).for_each(|_| self.order(member));
+            }
+        }
+    }
+
+    /// The same until a failed transfer, a silent donor and a silent member have all been waited for.
+    pub fn settle(&mut self) {
+        TRANSFERS_FAIL.set(false);
+        for _ in 0..5 {
+            self.pump();
+            self.now += Duration::from_secs(10_000);
+        }
+        self.pump();
+    }
+
+    pub fn step(&mut self) {
+        let (member, node) = (self.any(), self.dice.below(self.parts.len()) as u32);
+        self.now += Duration::from_millis(20);
+        match self.dice.below(800) {
+            0..=3 => self.repartition(1),
+            4..=6 => self.repartition(2),
+            7 => self.repartition(3),
+            8..=10 if self.crash(member) => self.announce(self.part(member)),
+            11..=16 if self.processes.len() <= self.nodes() => self.start(node),
+            17 => {
+                let (nodes, protocol) = (self.nodes() as u64, &mut self.process(member).protocol);
+                // A reload, which starts a view.
+                if protocol.readiness().is_ok() {
+                    protocol.set_nodes(nodes + 1, &[]);
+                    protocol.set_nodes(nodes, &[]);
+                }
+            }
+            18..=32 => TRANSFERS_FAIL.set(self.dice.below(8) == 0),
+            33..=45 => self.process(member).is_stopped = self.dice.below(4) == 0,
+            46..=49 => self.save(member),
+            50 => {
+                self.saved.remove(&node);
+                self.waits_for_all = self.dice.below(3) == 0;
+            }
+            51 | 52 if self.has_disasters => self.disaster(),
+            53..=55 => self.pump(),
+            56..=160 => self.call(member),
+            161..=500 => self.order(member),
+            _ => {
+                let (events, space) = (self.dice.below(12), self.dice.below(5));
+                self.run(member, events, space);
+            }
+        }
+    }
+
+    /// Restarts most or all nodes, with or without their state directories.
+    fn disaster(&mut self) {
+        let spared = self.dice.below(self.nodes() + 1) as u32;
+        let nodes = Vec::from_iter((0..self.nodes() as u32).filter(|node| *node != spared));
+        match self.dice.below(2) {
+            0 => self.wipe(&nodes),
+            _ => nodes.into_iter().for_each(|node| self.restart(node)),
+        }
+    }
+
+    pub fn histories(&self) -> BTreeSet<&[u8]> {
+        self.processes.values().map(|process| &process.current.state.bytes[..]).collect()
+    }
+
+    pub fn readiness(&self) -> Vec<Result<()>> {
+        self.processes.values().map(|process| process.protocol.readiness()).collect()
+    }
+}

@@ -1,0 +1,254 @@
+//! Versions of the state: which of two is newer, and whether one includes the updates of the other.
+//!
+//! While most nodes keep their state, all updates form one *history*, in which a position says everything. When that
+//! guarantee has ended, the replicas found a new history, with a higher id. It branches off the best copy that they have,
+//! and a version remembers where its last branches were.
+//!
+//! ```text
+//! history 1   a - b - c - d        a copy with c or d must discard them to follow history 2
+//!                  \
+//! history 2         x - y
+//! ```
+//!
+//! A history without an update of its own counts as its parent. So it gives way to a copy with `c` that turns up late.
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use super::wire::take_u64;
+use super::Stamp;
+use crate::Error;
+
+/// The branches that a version remembers. A copy from before them is taken to have updates that were lost.
+const ANCESTORS_MAX: usize = 8;
+/// The first word of the text form, which names its format.
+const FORMAT: &str = "v1";
+
+/// Orders the views of one history that have had a majority. Two of them share a node, whose ring numbers only rise.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Epoch {
+    pub ring: u64,
+    pub count: u64,
+}
+
+/// A point in a log. Equal positions mean equal logs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    /// The number of entries so far.
+    pub index: u64,
+    /// A hash of their ids, and of the replica whose initial state came first.
+    pub digest: u64,
+}
+
+impl Position {
+    pub fn after(self, id: u64) -> Position {
+        let mixed = (self.digest.rotate_left(23) ^ id).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        Position { index: self.index.wrapping_add(1), digest: mixed ^ mixed >> 29 }
+    }
+}
+
+/// How far a version follows one history.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Tip {
+    /// 0 if it is unknown: replicas of release 0.3.0 have no histories.
+    history: u64,
+    epoch: Epoch,
+    /// The last update, or the default if there was none.
+    written: Position,
+}
+
+/// Identifies a replica's state. Save it with the state, and hand both back through
+/// [`ReplicaOptions::resume`](crate::ReplicaOptions::resume).
+///
+/// `to_string` gives one line of at most 800 ASCII characters, which `parse` reads in this and all later releases.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Version {
+    pub(super) position: Position,
+    tip: Tip,
+    /// Where it has left earlier histories that had updates, oldest first.
+    ancestors: Arc<[Tip]>,
+}
+
+impl Version {
+    /// The place of the last update, read or change of the group that the state has seen.
+    pub fn stamp(&self) -> Stamp {
+        Stamp { history: self.tip.history, position: self.position.index }
+    }
+
+    /// A version of which only the position is known. Its last entry may be an update.
+    pub(super) fn at(position: Position) -> Version {
+        let written = if position.index > 0 { position } else { Position::default() };
+        Version { position, tip: Tip { written, ..Tip::default() }, ancestors: Arc::default() }
+    }
+
+    pub(super) fn history(&self) -> u64 {
+        self.tip.history
+    }
+
+    /// The last view whose first entry it has.
+    pub(super) fn epoch(&self) -> Epoch {
+        self.tip.epoch
+    }
+
+    pub(super) fn has_updates(&self) -> bool {
+        self.tip.written.index > 0
+    }
+
+    /// The entry at its position is an update.
+    pub(super) fn mark_written(&mut self) {
+        self.tip.written = self.position;
+    }
+
+    /// The entry at its position begins a view.
+    pub(super) fn enter(&mut self, history: u64, epoch: Epoch) {
+        if history != self.tip.history && self.has_own_updates() {
+            let kept = &self.ancestors[self.ancestors.len().saturating_sub(ANCESTORS_MAX - 1)..];
+            self.ancestors = kept.iter().copied().chain([self.tip]).collect();
+        }
+        self.tip = Tip { history, epoch, ..self.tip };
+    }
+
+    fn has_own_updates(&self) -> bool {
+        self.tip.written != self.parent().written
+    }
+
+    fn parent(&self) -> Tip {
+        self.ancestors.last().copied().unwrap_or_default()
+    }
+
+    /// The history of its last update.
+    fn last_written(&self) -> Tip {
+        if self.has_own_updates() {
+            self.tip
+        } else {
+            self.parent()
+        }
+    }
+
+    /// Orders the versions of different histories: by their last updates, and then by the histories' ids.
+    pub(super) fn recency(&self) -> impl Ord {
+        let Tip { history, epoch, written } = self.last_written();
+        (history, epoch, written.index, self.tip.history)
+    }
+
+    /// Whether it is known to have all updates of an `applied` state.
+    pub(super) fn includes(&self, applied: &Version) -> bool {
+        let last = applied.last_written();
+        // A longer log of an earlier view may end in entries that a later view has replaced.
+        let extends = |tip: &Tip| {
+            tip.history == last.history && tip.epoch >= last.epoch && tip.written.index > last.written.index
+        };
+        let mut tips = self.ancestors.iter().chain([&self.tip]);
+        !applied.has_updates() || tips.any(|tip| tip.written == last.written || extends(tip))
+    }
+
+    /// The position, the number of ancestors, and five fields for the tip and for each ancestor.
+    pub(super) fn fields(&self) -> impl Iterator<Item = u64> + '_ {
+        let tips = [&self.tip].into_iter().chain(self.ancestors.iter());
+        let tips = tips.flat_map(|it| [it.history, it.epoch.ring, it.epoch.count, it.written.index, it.written.digest]);
+        [self.position.index, self.position.digest, self.ancestors.len() as u64].into_iter().chain(tips)
+    }
+
+    /// Reads those fields.
+    pub(super) fn take(bytes: &mut &[u8]) -> Option<Version> {
+        let mut field = || take_u64(bytes);
+        let position = Position { index: field()?, digest: field()? };
+        let count = field().filter(|count| *count <= ANCESTORS_MAX as u64)?;
+        let mut tip = || {
+            let (history, epoch) = (field()?, Epoch { ring: field()?, count: field()? });
+            Some(Tip { history, epoch, written: Position { index: field()?, digest: field()? } })
+        };
+        Some(Version { position, tip: tip()?, ancestors: (0..count).map(|_| tip()).collect::<Option<_>>()? })
+    }
+
+    /// A damaged version could outrank the newest copy.
+    fn checksum(&self) -> u64 {
+        self.fields().fold(Position::default(), Position::after).digest
+    }
+}
+
+/// The format's name, the fields and a checksum, in hexadecimal and separated by dots.
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(FORMAT)?;
+        self.fields().chain([self.checksum()]).try_for_each(|field| write!(f, ".{field:x}"))
+    }
+}
+
+impl FromStr for Version {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Version, Error> {
+        let text = text.trim();
+        let fields = text.split('.').skip(1).map_while(|field| u64::from_str_radix(field, 16).ok());
+        let version = Version::take(&mut &Vec::from_iter(fields.flat_map(u64::to_le_bytes))[..]);
+        let version = version.filter(|version| version.to_string() == text);
+        version.ok_or(Error::Invalid("the version is damaged: start without the saved state, or use another copy"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Continues a version with a view of this history and ring, and with updates that have these ids.
+    fn view(from: &Version, history: u64, ring: u64, updates: &[u64]) -> Version {
+        let mut version = Version { position: from.position.after(history ^ ring), ..from.clone() };
+        version.enter(history, Epoch { ring, count: 1 });
+        for id in updates {
+            version.position = version.position.after(*id);
+            version.mark_written();
+        }
+        version
+    }
+
+    fn initial() -> Version {
+        Version::at(Position { index: 0, digest: 7 })
+    }
+
+    #[test]
+    fn a_branch_includes_only_what_precedes_it() {
+        let (early, fork) = (view(&initial(), 1, 4, &[1]), view(&initial(), 1, 4, &[1, 2]));
+        let (late, branch) = (view(&fork, 1, 8, &[3]), view(&fork, 2, 4, &[4, 5, 6]));
+        let idle = view(&fork, 1, 8, &[]);
+        assert_eq!(
+            [&initial(), &early, &fork, &idle, &late].map(|it| branch.includes(it)),
+            [true, true, true, true, false]
+        );
+    }
+
+    #[test]
+    fn a_longer_log_of_an_earlier_view_does_not_include_what_has_replaced_its_end() {
+        let committed = view(&view(&initial(), 1, 4, &[1]), 1, 8, &[9]);
+        assert!(!view(&view(&initial(), 1, 4, &[1, 2, 3, 4]), 2, 12, &[]).includes(&committed));
+    }
+
+    #[test]
+    fn a_later_history_is_more_recent_only_after_its_first_update() {
+        let old = view(&initial(), 1, 100, &[1, 2]);
+        assert!(view(&initial(), 2, 4, &[]).recency() < old.recency());
+        assert!(view(&view(&initial(), 1, 100, &[1]), 2, 4, &[]).recency() < old.recency());
+        assert!(view(&initial(), 2, 4, &[3]).recency() > old.recency());
+    }
+
+    #[test]
+    fn the_text_is_bounded_and_any_damage_is_an_error() {
+        let version =
+            (1..20).fold(initial(), |from, history| view(&from, u64::MAX - 20 + history, u64::MAX, &[history]));
+        let text = version.to_string();
+        assert!(text.len() <= 800 && format!("{text}\n").parse() == Ok(version));
+        for at in 0..text.len() {
+            let other = if &text[at..=at] == "1" { "2" } else { "1" };
+            assert!([&text[..at], other, &text[at + 1..]].concat().parse::<Version>().is_err(), "{at}");
+            assert!(text[..at].parse::<Version>().is_err(), "{at}");
+        }
+    }
+
+    #[test]
+    fn the_first_format_stays_readable() {
+        let version = view(&view(&initial(), 1, 4, &[1]), 2, 8, &[2]);
+        let text = "v1.4.803451de8c1eac27.1.2.8.1.4.803451de8c1eac27.1.4.1.2.1246f9b9c512d7a5.6fc1d63b6200acdd";
+        assert_eq!(text.parse(), Ok(version));
+    }
+}
