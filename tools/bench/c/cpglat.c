@@ -1,9 +1,10 @@
 /*
- * cpglat -m poll|spin [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-j] - round trips of one cpg member
+ * cpglat -m poll|spin [-a] [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-j] - round trips of one cpg member
  * with one message outstanding: from the call that sends it to the callback that delivers it.
  *
  * poll: waits in poll() on the descriptor and dispatches, as event loops do. spin: dispatches
  * without ever sleeping. Times go into a histogram whose steps are a thousandth of the value.
+ * -a sends safe messages, which are delivered only when all nodes have them.
  * -p MICROSECONDS pauses for a random time up to this before each message, so that sending is not
  * synchronized with the token.
  * Without options: 100 bytes, ten seconds, poll.
@@ -23,6 +24,7 @@ static uint64_t count, longest;
 static uint32_t own_node, own_pid;
 static int joined, arrived, spin;
 static long longest_pause;
+static cpg_guarantee_t guarantee = CPG_TYPE_AGREED;
 
 static unsigned int bucket_of(uint64_t value)
 {
@@ -150,7 +152,7 @@ static void run(const struct bench_options *options, cpg_handle_t handle, int fd
 			bench_nap(rand() % longest_pause);
 		arrived = 0;
 		before = nanoseconds();
-		while ((code = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1)) == CS_ERR_TRY_AGAIN) {
+		while ((code = cpg_mcast_joined(handle, guarantee, &iov, 1)) == CS_ERR_TRY_AGAIN) {
 			again++;
 			bench_check(options, "cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ALL));
 		}
@@ -175,6 +177,10 @@ static void run(const struct bench_options *options, cpg_handle_t handle, int fd
 
 static int own_option(const struct bench_options *options, int option, const char *value)
 {
+	if (option == 'a') {
+		guarantee = CPG_TYPE_SAFE;
+		return 1;
+	}
 	if (option == 'p') {
 		longest_pause = (long)bench_number(options, option, value, 0, 999999);
 		return 1;
@@ -197,7 +203,7 @@ int main(int argc, char **argv)
 	char *data;
 	int fd, i;
 
-	bench_options(&options, argc, argv, "", "m:p:", own_option);
+	bench_options(&options, argc, argv, "", "am:p:", own_option);
 	/* twice with a warm-up */
 	for (i = options.size_count > 0 ? 0 : 1 + (bench_warm_up > 0); i > 0; i--)
 		bench_add_size(&options, 100);

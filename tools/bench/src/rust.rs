@@ -16,7 +16,7 @@ use crate::target::{Build, Target};
 pub const SPEC: Spec = Spec {
     key: "crate",
     title: "The Rust crate, and replicated state on three encrypted nodes",
-    programs: &["ringbench"],
+    programs: &["ringbench", "cpglat"],
     needs: &[Need::Namespaces],
     paces: [Pace(1, 0.3, 20.0), Pace(1, 1.0, 30.0), Pace(5, 2.0, 200.0), Pace(5, 3.0, 260.0)],
     all_cases_by_default: true,
@@ -98,6 +98,7 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
     const FIELDS: [&str; 2] = ["p50_us", "per_second"];
     let row = |(name, unit)| Row { reference_optional: true, ..Row::new(SPEC.key, name, unit, "etcd") };
     let mut rows = [("one update of 100 B, p50", "us"), ("512 pipelined updates of 100 B", "msg/s")].map(row);
+    let mut latency = [Row::new(SPEC.key, "one update of 100 B beside a safe message, p50", "us", "safe round trip")];
     let has_etcd = Path::new(ETCD).exists();
     if !has_etcd {
         report.notes.push("no comparison with etcd: install etcd-server".to_owned());
@@ -107,6 +108,11 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
             let (_holders, name) = holders(session, target, 0)?;
             figures(target, &format!("update {name} {}", extent.seconds), &FIELDS)
         })?;
+        session.sample(&mut latency, Column::Reference, report, || {
+            let line = format!("cpglat -m poll -a -s 100 -J {}", crate::target::duration(extent.seconds));
+            let values = target.run("libcpg", &line, extent.seconds)?;
+            Ok(vec![values.last().and_then(|value| value[FIELDS[0]].as_f64()).ok_or("no round trip")?])
+        })?;
         if has_etcd {
             session.sample(&mut rows, Column::Reference, report, || {
                 let (_members, leader) = etcd(target.lab().ok_or("no lab")?, &session.new_group())?;
@@ -114,6 +120,9 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
             })?;
         }
     }
+    let [mut latency] = latency;
+    latency.ours = rows[0].ours.clone();
+    session.add(latency, Goal::RatioAtMost { must: 4.0, aim: 2.0 }, report);
     rows.into_iter().for_each(|row| session.add(row, Goal::None, report));
     Ok(())
 }
