@@ -57,7 +57,8 @@ fn leader(election: &Replica<Election>) -> Result<(ReplicaId, Stamp), Error> {
 }
 
 fn run() -> Result<(), Error> {
-    // If the state is lost, the replicas simply elect again, with a greater token.
+    // If the state is lost, the replicas simply elect again, with a greater token. If all have stopped, that needs
+    // synchronized clocks.
     let options = ReplicaOptions::new(|_| OnLoss::Continue).timeout(Duration::from_secs(2));
     let election = Replica::join_with(&Daemon::from_env(), "election", Election::default(), options)?;
     let mut shown = String::new();

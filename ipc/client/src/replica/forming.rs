@@ -6,9 +6,9 @@ use super::report::{Report, Reports};
 use super::view::{Cluster, View};
 use crate::Member;
 
-/// How long the members wait for another report if they have enough. A member that is left out has departed for the
-/// state machine and needs a snapshot, so this must be much longer than a busy host delays a thread.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// How long the members wait for another report if they have enough, at first. A member that is left out has departed
+/// for the state machine and needs a snapshot, so this must be much longer than a busy host delays a thread.
+pub const PATIENCE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub struct Forming {
@@ -22,9 +22,9 @@ impl Forming {
         &self.reports
     }
 
-    pub fn add(&mut self, sender: Member, report: Report, now: Instant) {
+    pub fn add(&mut self, sender: Member, report: Report, patience: Duration, now: Instant) {
         self.reports.insert(sender, report);
-        self.close_at = Some(now + PATIENCE);
+        self.close_at = now.checked_add(patience);
     }
 
     /// Whether a member that has reported is to propose that now.

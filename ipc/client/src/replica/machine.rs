@@ -38,7 +38,7 @@ pub trait StateMachine: Send + 'static {
 
     /// The group now consists of these `members`, which are sorted. Any other replica has departed: release what it holds.
     ///
-    /// A replica departs when it ends, when it is cut off from the majority, or when it does not answer for a second
+    /// A replica departs when it ends, when it is cut off from the majority, or when it does not answer for a second or more
     /// during a change of the group. In the last two cases it may return with the same id.
     fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
         let _ = (members, stamp);
@@ -106,8 +106,8 @@ impl fmt::Display for ReplicaId {
 /// A place in the order of updates and changes of the group. Later places are greater, so it can be a fencing token.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Stamp {
-    /// Grows whenever the replicas may have [lost updates](crate::Loss). It comes from the system clocks, so that it
-    /// also grows after all replicas have stopped, unless the clocks were set back to before the previous start.
+    /// Grows whenever the replicas may have [lost updates](crate::Loss). If no replica remembers the last
+    /// one, that depends on the system clocks: they must differ by less than the time since the previous start.
     pub history: u64,
     /// Grows with each update, read and change of the group.
     pub position: u64,

@@ -105,7 +105,8 @@ use crate::{Daemon, Error, Result};
 /// - A majority also waits while an absent node may have updates that it lacks: when the replicas that have just
 ///   started are on fewer than half of the nodes, and so are the others. [`Wait::AbsentNodes`] names the nodes.
 /// - Replicas that are stopped or hang on a minority of the nodes hold up the others for about a second at each change
-///   of the group, and for 5 s if one was to send a snapshot. The daemon disconnects one that falls 160 MiB behind.
+///   of the group, and a new replica for a minute if one stops while it sends the snapshot. The daemon disconnects
+///   one that falls 160 MiB behind.
 ///
 /// # When the guarantee ends
 ///
@@ -118,7 +119,7 @@ use crate::{Daemon, Error, Result};
 ///   case it has to discard its own. [`ReplicaOptions::wait_for_all`] prevents that.
 ///
 /// A group with a replica of release 0.3.0 follows that release's rules: it waits for every member, and may not notice
-/// a loss.
+/// a loss. The second holds until the first update after the last such replica has left.
 ///
 /// # Rolling restart
 ///

@@ -16,7 +16,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::forming::Forming;
+use super::forming::{self, Forming};
 use super::log::{Content, Entry, Log};
 use super::options::LossHandler;
 use super::queue::{Call, Queue};
@@ -36,7 +36,7 @@ const UNCOMMITTED_MAX: usize = 64 << 20;
 const IN_FLIGHT_MAX: usize = 128 << 20;
 /// How long a recipient waits for a silent donor before it starts a view, which leaves a stopped donor out. The time
 /// doubles with each attempt, because the donor may just need long for its snapshot.
-const DONOR_PATIENCE: Duration = Duration::from_secs(5);
+const DONOR_PATIENCE: Duration = Duration::from_secs(60);
 
 /// A state, and what has happened to it.
 pub struct Current<S> {
@@ -94,6 +94,8 @@ pub struct Protocol<T> {
     /// A report counts in the view that delivers it: its sender's rank cannot change until then.
     report_in_flight: bool,
     restart_is_due: bool,
+    /// How long it waits for a silent member's report, and for a silent donor.
+    report_patience: Duration,
     donor_patience: Duration,
     /// Bytes of its own updates.
     in_flight: usize,
@@ -129,6 +131,7 @@ impl<T> Protocol<T> {
             },
             report_in_flight: false,
             restart_is_due: false,
+            report_patience: forming::PATIENCE,
             donor_patience: DONOR_PATIENCE,
             in_flight: 0,
             queue: Queue::new(seed),
@@ -208,6 +211,9 @@ impl<T> Protocol<T> {
             Frame::Ack(index) if index > log.end().index => return Err(Error::Stopped("it has missed an update")),
             Frame::Ack(index) => {
                 view.on_ack(sender, index);
+                if view.is_held_by_all() {
+                    self.report_patience = forming::PATIENCE;
+                }
                 self.raise_rank();
             }
             Frame::Request if view.donor == self.me => donation.request(),
@@ -224,10 +230,13 @@ impl<T> Protocol<T> {
     fn on_report(&mut self, sender: Member, report: Report, now: Instant) -> Result<()> {
         self.report_in_flight &= sender != self.me;
         if matches!(&self.phase, Phase::Outside) || matches!(&self.phase, Phase::Active(it) if it.view.is_partial()) {
+            // The member was only slow. If donors need long for their snapshots, each would otherwise be left out in
+            // turn, and abort the next one's transfer when it returns.
+            self.report_patience = self.report_patience.saturating_mul(2);
             self.phase = Phase::Forming(Forming::default());
         }
         let Phase::Forming(forming) = &mut self.phase else { return Ok(()) };
-        forming.add(sender, report, now);
+        forming.add(sender, report, self.report_patience, now);
         if forming.reports().len() == self.cluster.members.len() {
             match View::form(forming.reports(), &self.cluster) {
                 Ok(view) => self.enter(view, now)?,

@@ -62,11 +62,11 @@ impl Report {
 
     /// Its version, if that can be compared with those of other histories.
     fn known_version(&self) -> Option<&Version> {
-        Some(&self.extension.as_ref()?.version).filter(|it| it.history() != 0 || it.position.index == 0)
+        Some(&self.extension.as_ref()?.version).filter(|it| it.is_placed())
     }
 }
 
-/// The member with the latest log; of equal ones, the lowest.
+/// The member with the latest log; of equal ones, the lowest. If the history of any log is unknown, the ranks decide.
 pub fn latest(reports: &Reports) -> Option<(Member, &Report)> {
     // `max_by_key` takes the last of equal items.
     let all = || reports.iter().rev().map(|(member, report)| (*member, report));

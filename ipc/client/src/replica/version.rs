@@ -92,7 +92,22 @@ impl Version {
     }
 
     pub(super) fn has_updates(&self) -> bool {
-        self.tip.written.index > 0
+        self.last_update() > 0
+    }
+
+    /// The index of its last update, or 0.
+    pub(super) fn last_update(&self) -> u64 {
+        self.tip.written.index
+    }
+
+    /// Whether the history of its last update is known. It is not if that came through a replica of release 0.3.0.
+    pub(super) fn is_placed(&self) -> bool {
+        !self.has_updates() || self.last_written().history != 0
+    }
+
+    /// The index of the last update whose history is unknown, or 0.
+    pub(super) fn unplaced_until(&self) -> u64 {
+        self.ancestors.iter().chain([&self.tip]).rfind(|tip| tip.history == 0).map_or(0, |tip| tip.written.index)
     }
 
     /// The entry at its position is an update.

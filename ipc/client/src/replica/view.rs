@@ -10,7 +10,7 @@ use super::version::{Epoch, Position, Version};
 use super::{Loss, ReplicaId, Wait};
 use crate::Member;
 
-/// If the clocks are behind, a new history's id is up to this much above the last one, so that it is still unique.
+/// A history's id has a random part of up to this many nanoseconds, which makes it unique.
 const HISTORY_SPREAD: u64 = 1_000_000;
 
 /// What a replica knows of the others.
@@ -97,7 +97,7 @@ impl View {
         let epoch = Epoch { count: last.count.saturating_add(1), ..last };
         let participants = BTreeMap::from_iter(reports.iter().map(|(member, report)| (*member, report.id(*member))));
         let roster = extensions.map(|extensions| {
-            let history = history(&extensions, Some(base_version.history()).filter(|_| is_guaranteed));
+            let history = history(&extensions, Some(base_version.history()).filter(|_| is_guaranteed), epoch);
             Arc::new(Roster { history, epoch, members: participants.values().copied().collect() })
         });
         Ok(View {
@@ -119,6 +119,11 @@ impl View {
     /// Whether it has formed without some members.
     pub fn is_partial(&self) -> bool {
         self.participants.len() < self.acks.len()
+    }
+
+    /// Whether all participants hold its log.
+    pub fn is_held_by_all(&self) -> bool {
+        self.participants.keys().all(|member| self.ack_of(*member).is_some())
     }
 
     /// The format of its snapshots.
@@ -147,11 +152,11 @@ impl View {
 
     /// The loss of a participant that replaces its `own` state by a snapshot.
     pub fn loss_of(&self, own: &Version) -> Option<Loss> {
-        let histories = [own.history(), self.base_version.history()];
-        let is_included = match self.is_guaranteed && (histories[0] == histories[1] || histories.contains(&0)) {
-            true => !own.has_updates() || own.position.index <= self.base.position.index,
-            false => self.base_version.includes(own),
-        };
+        // With the guarantee, the base has all committed entries of its history. Updates that came through release 0.3.0
+        // may belong to any history.
+        let is_same_history = own.history() == self.base_version.history() || !own.is_placed();
+        let covered = if is_same_history { self.base.position.index } else { self.base_version.unplaced_until() };
+        let is_included = self.base_version.includes(own) || self.is_guaranteed && own.last_update() <= covered;
         (!is_included).then(|| Loss::Discards { own: own.clone(), adopted: self.base_version.clone() })
     }
 
@@ -179,13 +184,19 @@ impl View {
     }
 }
 
-/// The history of a view: the one that it `continues` with a guarantee, unless a member knows a later one.
+/// The history of a view: the one that it `continues` with a guarantee, unless a member has been in another. That one may
+/// have used the same positions.
 ///
 /// Ring numbers start again if the daemons lose their state directories, so only clocks can order two histories that
 /// have never met. Wrong clocks decide which side has to discard its updates, and that side is told in any case.
-fn history(members: &[&Extension], continues: Option<u64>) -> u64 {
+fn history(members: &[&Extension], continues: Option<u64>, epoch: Epoch) -> u64 {
     let highest = |field: fn(&Extension) -> u64| members.iter().copied().map(field).max().unwrap_or(0);
     let last = highest(|it| it.last_history.max(it.version.history()));
-    let next = last.saturating_add(1 + highest(|it| it.incarnation) % HISTORY_SPREAD);
-    continues.filter(|history| *history == last && last != 0).unwrap_or(next.max(highest(|it| it.started)))
+    if last != 0 && continues == Some(last) && members.iter().all(|it| [0, last].contains(&it.last_history)) {
+        return last;
+    }
+    // A member that has missed the last report of a view offers the same time to the next one.
+    let incarnations = members.iter().map(|it| it.incarnation);
+    let salt = incarnations.chain([epoch.ring, epoch.count]).fold(Position::default(), Position::after).digest;
+    last.max(highest(|it| it.started)).saturating_add(1 + salt % HISTORY_SPREAD)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::world::World;
+use super::world::{Delivery, World};
 use crate::{Error, Loss, Wait};
 
 /// Three replicas with some updates, for which the guarantee may end.
@@ -105,4 +105,36 @@ fn a_survivor_that_is_only_behind_is_not_alarmed() {
     assert!(world.update(0));
     world.split(&[1; 3]);
     assert!(world.histories().len() == 1 && discarders(&world).is_empty());
+}
+
+#[test]
+fn a_history_that_only_one_replica_has_seen_founded_is_not_founded_again() {
+    let (mut world, written) = written();
+    [1, 2].into_iter().for_each(|node| world.restart(node));
+    let all = [0, 1, 2].map(|node| world.on(node));
+    all.iter().for_each(|member| world.run(*member, usize::MAX, usize::MAX));
+    all[1..].iter().for_each(|member| world.order(*member));
+    // The ring breaks, and only the survivor gets its own report and acknowledgement.
+    for _ in 0..3 {
+        for message in std::mem::take(&mut world.process(all[0]).sent) {
+            world.deliver(&all[..1], &Delivery::Message(all[0], message));
+        }
+        world.run(all[0], usize::MAX, usize::MAX);
+    }
+    world.split(&[1, 2, 2]);
+    world.split(&[1; 3]);
+    assert_eq!(world.histories(), [&written[..]].into());
+}
+
+#[test]
+fn stamps_grow_when_a_stale_copy_from_a_fast_clock_is_adopted() {
+    let (mut world, _) = written();
+    let stamp = |world: &World, node| world.processes[&world.on(node)].current.version.stamp();
+    world.split(&[1, 1, 2]);
+    assert!(world.update(0));
+    let before = stamp(&world, 0);
+    [0, 1].into_iter().for_each(|node| world.restart(node));
+    world.settle();
+    world.split(&[1; 3]);
+    assert!(world.update(2) && stamp(&world, 2) > before);
 }

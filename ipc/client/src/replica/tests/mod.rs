@@ -3,14 +3,14 @@
 mod losses;
 mod world;
 
-use std::collections::BTreeSet;
-use std::time::Instant;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
-use self::world::{Delivery, World};
+use self::world::{Delivery, World, SNAPSHOTS};
 use super::image::Format;
-use super::report::{Rank, Report, Reports};
+use super::report::{Extension, Rank, Report, Reports};
 use super::transfer::Reception;
-use super::version::{Epoch, Position};
+use super::version::{Epoch, Position, Version};
 use super::view::{Cluster, View};
 use crate::{Error, Loss, Member, Result, Wait};
 
@@ -100,6 +100,33 @@ fn a_majority_waits_for_the_only_node_that_has_the_latest_updates() {
 }
 
 #[test]
+fn donors_whose_snapshots_outlast_a_change_of_the_group_do_not_abort_each_other_for_ever() {
+    for (nodes, seconds) in [(3, 2), (3, 30), (5, 7), (3, 100)] {
+        let mut world = World::new(1, nodes);
+        world.restart(nodes as u32 - 1);
+        let (start, mut busy_until) = (world.now, BTreeMap::new());
+        for tick in 0.. {
+            for member in Vec::from_iter(world.processes.keys().copied()).repeat(4) {
+                if busy_until.get(&member).is_none_or(|until| *until <= world.now) {
+                    (0..world.process(member).sent.len()).for_each(|_| world.order(member));
+                    let before = SNAPSHOTS.get();
+                    world.run(member, usize::MAX, usize::MAX);
+                    busy_until
+                        .insert(member, world.now + Duration::from_secs(seconds) * (SNAPSHOTS.get() - before) as u32);
+                }
+            }
+            if tick == 2 {
+                world.form_rings(vec![1; nodes]);
+            } else if tick > 2 && world.readiness().iter().all(Result::is_ok) {
+                break;
+            }
+            assert!(world.now - start < Duration::from_secs(20 * seconds), "{nodes} nodes, snapshots of {seconds} s");
+            world.now += Duration::from_millis(250);
+        }
+    }
+}
+
+#[test]
 fn malformed_messages_are_ignored() {
     let mut world = World::new(1, 3);
     let sender = world.any();
@@ -163,6 +190,31 @@ fn a_replica_without_state_vouches_only_for_a_log_as_late_as_its_last_view() {
     let forms = [None, Some(rank(4, 7)), Some(rank(4, 8)), Some(rank(8, 0))]
         .map(|witnessed| form(&[(first, rank(4, 7), None), (second, rank(0, 0), witnessed)]).is_some());
     assert_eq!(forms, [false, true, false, false]);
+}
+
+#[test]
+fn a_stale_replica_neither_outranks_nor_is_alarmed_by_a_state_that_came_through_release_0_3_0() {
+    // A state of that release at `from`, a view of this history and ring, and so many updates.
+    let report = |from: u64, history: u64, ring: u64, updates: u64| {
+        let (mut version, epoch) = (Version::at(rank(0, from).position), Epoch { ring, count: 1 });
+        version.position = version.position.after(history);
+        version.enter(history, epoch);
+        for id in 0..updates {
+            version.position = version.position.after(id);
+            version.mark_written();
+        }
+        let (rank, last_epoch, last_history) = (Rank { epoch, position: version.position }, epoch, history);
+        let extension =
+            Extension { incarnation: 1, started: 0, waits_for_all: false, last_epoch, last_history, version };
+        Report { rank, witnessed: None, nodes: 3, extension: Some(extension) }
+    };
+    for updates in [0, 1] {
+        let ([first, second], stale) = ([1, 2].map(|node| Member { node, pid: 1 }), report(5, 100, 8, 2));
+        let reports = Reports::from([(first, stale.clone()), (second, report(20, 200, 16, updates))]);
+        let cluster = Cluster { members: vec![first, second], ring: 20, ..Cluster::default() };
+        let view = View::form(&reports, &cluster).expect("a majority");
+        assert_eq!((view.donor, view.loss_of(&stale.version())), (second, None));
+    }
 }
 
 #[test]

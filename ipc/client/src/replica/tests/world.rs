@@ -13,6 +13,7 @@ use crate::replica::protocol::{Current, Outcome, Protocol};
 use crate::{Error, Loss, Member, OnLoss, ReplicaId, ReplicaOptions, Result, Stamp, StateMachine, Update, Version};
 
 thread_local!(static TRANSFERS_FAIL: Cell<bool> = const { Cell::new(false) });
+thread_local!(pub static SNAPSHOTS: Cell<usize> = const { Cell::new(0) });
 
 /// The updates so far, and a hash of all that the machine was told.
 #[derive(Clone, Default)]
@@ -41,6 +42,7 @@ impl StateMachine for History {
     }
 
     fn save(&self) -> io::Result<Vec<u8>> {
+        SNAPSHOTS.set(SNAPSHOTS.get() + 1);
         let snapshot = [&self.bytes[..], &self.digest.to_le_bytes()].concat();
         (!TRANSFERS_FAIL.get()).then_some(snapshot).ok_or(io::ErrorKind::Other.into())
     }
@@ -97,8 +99,8 @@ pub struct World {
     counter: u32,
     /// The longest history, while there is only one.
     pub applied: Vec<u8>,
-    /// The digest of the state at each position.
-    digests: BTreeMap<(u64, u64), u64>,
+    /// The digest of the state at each stamp.
+    digests: BTreeMap<Stamp, u64>,
     /// The updates that have succeeded: each as the history up to it, and the number of losses before its call.
     pub succeeded: Vec<(Vec<u8>, usize)>,
     pub losses: Vec<(Member, Loss)>,
@@ -232,7 +234,7 @@ impl World {
         }
     }
 
-    fn order(&mut self, sender: Member) {
+    pub fn order(&mut self, sender: Member) {
         if let Some(message) = self.process(sender).sent.pop_front() {
             self.deliver(&self.members(self.part(sender)), &Delivery::Message(sender, message));
         }
@@ -265,7 +267,7 @@ impl World {
         self.form_rings(next);
     }
 
-    fn form_rings(&mut self, parts: Vec<u64>) {
+    pub fn form_rings(&mut self, parts: Vec<u64>) {
         self.parts = parts;
         for part in BTreeSet::from_iter(self.parts.clone()) {
             let nodes = Vec::from_iter((0..self.nodes()).filter(|node| self.parts[*node] == part));
@@ -347,8 +349,8 @@ impl World {
             self.losses.push((member, loss));
         }
         let Current { state: History { bytes, digest }, version, .. } = &process.current;
-        let known = self.digests.entry((version.position.index, version.position.digest)).or_insert(*digest);
-        assert_eq!(known, digest, "the machines were told different things");
+        let known = self.digests.entry(version.stamp()).or_insert(*digest);
+        assert_eq!(known, digest, "the machines were told different things under one stamp");
         if process.protocol.readiness().is_ok() {
             assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
             (process.held, process.is_warned, process.has_recovered) = (bytes.clone(), false, true);
