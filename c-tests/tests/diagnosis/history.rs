@@ -1,12 +1,14 @@
 //! The history of real daemons.
 
 use std::fs;
+use std::os::fd::AsRawFd;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use c_tests::lab::Engine::Evensong;
 use c_tests::lab::{Config, Group, Lab};
 use c_tests::{stage, Program};
+use nix::libc;
 use nix::sys::signal::Signal;
 use serde_json::{json, Value};
 
@@ -152,4 +154,19 @@ fn case_vm_2_the_sentinel_records_a_crash_and_no_orderly_stop() {
     scene.lab.node(3).restart();
     scene.lab.node(3).stop();
     assert_eq!([1, 2, 3].map(crashes), [0, 1, 1]);
+}
+
+#[test]
+fn case_vm_2_the_sentinel_waits_for_a_slow_disk() {
+    const F_SETSIG: i32 = 10;
+    let Some(scene) = Scene::form(knet()) else { return };
+    // A lease on the file keeps the sentinel from opening it. Its holder gets a signal that is ignored.
+    let file = fs::File::open(scene.lab.node(3).path(&format!("{STATE}/history_3"))).expect("a history");
+    // SAFETY: both commands take an integer.
+    let set = |command: i32, value: i32| unsafe { libc::fcntl(file.as_raw_fd(), command, value) } == 0;
+    scene.lab.wait_until("a lease", || set(F_SETSIG, libc::SIGURG) && set(libc::F_SETLEASE, libc::F_RDLCK));
+    scene.lab.node(3).signal(Signal::SIGKILL);
+    std::thread::sleep(Duration::from_millis(1500));
+    drop(file);
+    await_event(&scene, 3, &json!({ "event": "crash", "text": "The daemon crashed or was killed" }));
 }

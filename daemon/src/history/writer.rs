@@ -23,7 +23,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 /// A record, after the number of those before it that found the queue full.
 type Queued = (u64, Box<Record>);
 
-/// The history of the running daemon. No method but `drop` waits.
+/// The history of the running daemon. No method but `close` and `drop` waits.
 #[derive(Debug)]
 pub struct History {
     node: u32,
@@ -56,12 +56,22 @@ impl History {
         let is_queued = queue.try_send((self.lost, Box::new(Record { node, ..record }))).is_ok();
         self.lost = if is_queued { 0 } else { self.lost + 1 };
     }
+
+    /// Waits until all records are on the disk, for at most `patience`.
+    pub fn close(mut self, patience: Duration) {
+        self.wait(patience);
+    }
+
+    fn wait(&mut self, patience: Duration) {
+        if self.queue.take().is_some() {
+            let _late = self.ended.recv_timeout(patience);
+        }
+    }
 }
 
 impl Drop for History {
     fn drop(&mut self) {
-        self.queue = None;
-        let _late = self.ended.recv_timeout(PATIENCE);
+        self.wait(PATIENCE);
     }
 }
 

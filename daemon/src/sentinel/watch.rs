@@ -32,6 +32,9 @@ use crate::sys::resident::lock_program;
 const STALL_TICKS: u32 = 8;
 /// The pauses before the further copies of "ended". systemd starts the next daemon only after the last.
 const ENDED_PAUSES_MS: [u64; 3] = [2, 6, 12];
+/// How long the record of a crash may take. A crash keeps the host busy, and the fence that follows erases what is not on
+/// the disk. A disk that hangs delays the next daemon by this much.
+const RECORD_PATIENCE: Duration = Duration::from_secs(5);
 /// Without a pidfd: how often, and how long after the hangup, the daemon's exit is polled for.
 const EXIT_POLL: Duration = Duration::from_millis(2);
 const EXIT_PATIENCE: Duration = Duration::from_secs(10);
@@ -85,12 +88,13 @@ impl Watch {
             }
             if exited {
                 send(&self.briefing.ended, &self.briefing.routes, &mut self.senders);
-                // Its thread writes while the copies are sent, and gets some more time when it is dropped.
-                let _history = (!self.heartbeat.has_farewell()).then(record_crash);
+                // Its thread writes while the copies are sent.
+                let history = (!self.heartbeat.has_farewell()).then(record_crash).flatten();
                 for pause in ENDED_PAUSES_MS {
                     std::thread::sleep(Duration::from_millis(pause));
                     send(&self.briefing.ended, &self.briefing.routes, &mut self.senders);
                 }
+                history.into_iter().for_each(|history| history.close(RECORD_PATIENCE));
                 return Ok(());
             }
             if watching && check_at <= now {
