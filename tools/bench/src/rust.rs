@@ -109,9 +109,10 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
             figures(target, &format!("update {name} {}", extent.seconds), &FIELDS)
         })?;
         session.sample(&mut latency, Column::Reference, report, || {
-            let line = format!("cpglat -m poll -a -s 100 -J {}", crate::target::duration(extent.seconds));
-            let values = target.run("libcpg", &line, extent.seconds)?;
-            Ok(vec![values.last().and_then(|value| value[FIELDS[0]].as_f64()).ok_or("no round trip")?])
+            let line = format!("cpglat -m poll -a -s 100 -j {}", crate::target::duration(extent.seconds));
+            let mut trips = target.run("libcpg", &line, extent.seconds)?.pop().unwrap_or_default();
+            crate::latency::summarize(&mut trips)?;
+            Ok(vec![trips[FIELDS[0]].as_f64().ok_or("no round trip")?])
         })?;
         if has_etcd {
             session.sample(&mut rows, Column::Reference, report, || {
