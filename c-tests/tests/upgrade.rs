@@ -13,7 +13,7 @@ use std::time::Duration;
 use c_tests::compile::{compile_as, Against};
 use c_tests::expected::{self, Kind};
 use c_tests::lab::{Config, Engine, Group, Lab};
-use c_tests::{stage, Running, Setup};
+use c_tests::{stage, Program, Running, Setup};
 use nix::sys::signal::Signal;
 
 use Build::{Current, Release};
@@ -310,7 +310,7 @@ fn counter(client: Build) -> PathBuf {
     );
     fs::create_dir_all(&project).and_then(|()| fs::write(project.join("Cargo.toml"), manifest)).expect("a directory");
     fs::copy(tree.join("Cargo.lock"), project.join("Cargo.lock")).expect("a lock file");
-    let mut cargo = std::process::Command::new(env!("CARGO"));
+    let mut cargo = Program::new(env!("CARGO")).command();
     cargo.args(["build", "-q", "--offline", "--target-dir", "target"]).current_dir(&project);
     c_tests::compile::run(cargo, &project);
     project.join("target/debug/counter")
