@@ -12,7 +12,7 @@ use todc_utils::linearizability::history::{Action, History};
 use todc_utils::linearizability::WGLChecker;
 use todc_utils::specifications::Specification;
 
-use crate::{cluster, on, TIMEOUT};
+use crate::{cluster, on, while_stopped, TIMEOUT};
 
 /// The first register is written only once, so that any loss of state shows in it.
 const REGISTERS: usize = 16;
@@ -142,8 +142,7 @@ impl<const BROKEN: bool> Run<BROKEN> {
                     self.serve(lab, &others);
                     lab.heal();
                 }
-                // The replica's thread needs this lock, so it is as good as stopped.
-                2 => self.replica(node).expect("a replica").read_local(|_| {
+                2 => while_stopped(lab, &self.replica(node).expect("a replica"), || {
                     lab.node(node).tool("corosync-cmapctl -s runtime.force_gather str yes");
                     let members = || self.replica(others[0]).map(|replica| replica.status().members.len());
                     lab.wait_until("a view without it", || members() == Some(2));

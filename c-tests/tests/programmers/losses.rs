@@ -9,7 +9,7 @@ use evensong_client::{Daemon, Error, Loss, OnLoss, Replica, ReplicaOptions, Vers
 
 use crate::linearizability::End;
 use crate::replicas::Journal;
-use crate::{cluster, on, TIMEOUT};
+use crate::{cluster, on, while_stopped, TIMEOUT};
 
 const ALL: [usize; 3] = [1, 2, 3];
 
@@ -267,7 +267,7 @@ impl History {
         let losses = self.losses.load(Ordering::SeqCst);
         println!("a stopped replica");
         let stopped = self.replica(1).expect("a replica");
-        stopped.read_local(|_| {
+        while_stopped(lab, &stopped, || {
             lab.node(2).tool("corosync-cmapctl -s runtime.force_gather str yes");
             lab.wait_until("a view without it", || self.replica(2).is_some_and(|it| it.status().members.len() == 2));
             assert_eq!(self.lost(lab, &[2, 3]), 0);

@@ -15,7 +15,7 @@ mod waits;
 use std::time::Duration;
 
 use c_tests::lab::{Config, Engine, Lab};
-use evensong_client::Daemon;
+use evensong_client::{Daemon, Replica, State, Wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -34,6 +34,15 @@ fn cluster() -> Option<Lab> {
 
 fn on(lab: &Lab, node: usize) -> Daemon {
     Daemon::at(lab.node(node).path("/run/evensong"))
+}
+
+/// Stops a replica's thread at the lock of its state while `test` runs. Until the thread has reached that lock, it can
+/// still take part in a new view.
+fn while_stopped<S: State>(lab: &Lab, replica: &Replica<S>, test: impl FnOnce()) {
+    replica.read_local(|_| {
+        lab.wait_until("the replica's thread stops", || replica.status().waiting == Some(Wait::State));
+        test();
+    });
 }
 
 fn single() -> (c_tests::Daemon, Daemon) {

@@ -12,7 +12,7 @@ use nix::sys::socket::{bind, listen, socket, AddressFamily, Backlog, SockFlag, S
 
 use crate::groups::tight;
 use crate::replicas::Journal;
-use crate::{config, on, single, TIMEOUT};
+use crate::{config, on, single, while_stopped, TIMEOUT};
 
 const SHORT: Duration = Duration::from_millis(300);
 
@@ -36,9 +36,8 @@ fn replicas(nodes: usize, settings: &str) -> Option<(Lab, Vec<Replica<Journal>>)
 fn case_api_5_one_replica_restarts_while_another_is_stopped() {
     let Some((lab, mut replicas)) = replicas(5, "") else { return };
     replicas.truncate(4);
-    // Its thread needs this lock, so the replica is as good as stopped. It would be the donor.
-    replicas[0].read_local(|_| {
-        lab.wait_until("its status", || replicas[0].status().waiting == Some(Wait::State));
+    // The stopped replica would be the donor.
+    while_stopped(&lab, &replicas[0], || {
         let restarted = join(&on(&lab, 5));
         assert_eq!((restarted.update(b"a"), replicas[1].update(b"b")), (Ok(1), Ok(2)));
         assert_eq!(Vec::from_iter(restarted.status().members.iter().map(|id| id.node)), [2, 3, 4, 5]);
