@@ -13,6 +13,9 @@ const SPACING: Span = Span::from_millis(10);
 const OVERDUE_MIN: Span = Span::from_millis(50);
 /// A link under observation is pinged this many times per ping interval, but at most once in [`OVERDUE_MIN`].
 const WATCH_RATE: u64 = 32;
+/// Repeated pings are at least this fraction of the silence apart. The ping timeout grows with the cluster, to 84 s with
+/// 256 nodes, and all of them would otherwise ping a dead peer 20 times per second for that long.
+const BACKOFF_DIVISOR: u64 = 64;
 /// Peers that can get extra pings at the full rate.
 pub(super) const FULL_RATE_PEERS: u64 = 16;
 /// A series of lost pings counts as at most this many, so that a clean outage does not look like a lossy link.
@@ -167,7 +170,8 @@ impl Heartbeat {
         let shortest = Span(OVERDUE_MIN.0 + self.restraint.repeated.0);
         if self.overdue {
             // Repeated pings keep moderate loss from taking the link down.
-            interval = interval.min(self.allowance().max(shortest));
+            let Span(silence) = self.waiting.map_or(Span(0), |since| last.since(since));
+            interval = interval.min(self.allowance().max(shortest).max(Span(silence / BACKOFF_DIVISOR)));
         }
         if self.needed {
             // With a long token timeout, the configured interval would delay the peer's return by many seconds.
@@ -257,5 +261,41 @@ impl Heartbeat {
             Some((overdue, timeout)) => ping.min(overdue).min(timeout),
             None => ping,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use evensong_proto::ids::LinkId;
+
+    use super::*;
+
+    /// The times of the pings, in milliseconds, between the first unanswered one and the link's timeout.
+    fn pings_to_a_dead_peer(token: Span) -> Vec<u64> {
+        let (settings, mut heartbeat) = (LinkSettings::new(LinkId(0), token), Heartbeat::default());
+        let mut now = Instant(0);
+        while !heartbeat.is_up() {
+            now = heartbeat.deadline(&settings);
+            let ping = heartbeat.on_ping_sent(now);
+            heartbeat.on_pong(ping, false, &settings, now);
+        }
+        let (first, mut times) = (heartbeat.deadline(&settings), Vec::new());
+        while heartbeat.is_up() {
+            if heartbeat.next_ping(&settings) <= now {
+                times.push(heartbeat.on_ping_sent(now).sent.since(first).0 / 1_000_000);
+            }
+            now = heartbeat.deadline(&settings);
+            heartbeat.tick(&settings, now);
+        }
+        times
+    }
+
+    #[test]
+    fn repeated_pings_slow_down_only_in_a_long_silence() {
+        // The default token timeout of 256 nodes.
+        let times = pings_to_a_dead_peer(Span::from_millis(168_100));
+        let count = |from: u64, to: u64| times.iter().filter(|time| (from..to).contains(time)).count();
+        assert_eq!(count(0, 3000), 60);
+        assert!((30..=90).contains(&count(10_000, 40_000)), "{times:?}");
     }
 }

@@ -5,7 +5,7 @@ use crate::knet::{over_knet, KnetOptions};
 use crate::scenario::Scenario;
 
 const MILLI: u64 = 1_000_000;
-/// Covers the longest interval of pings and path MTU probes.
+/// Longer than the ping interval of the largest ring in the table.
 const IDLE_SECONDS: u64 = 60;
 
 /// The ring sizes to compare.
