@@ -60,7 +60,8 @@ fn resume(daemon: &Daemon, saved: Option<Saved>, options: ReplicaOptions) -> Rep
 }
 
 fn save(replica: &Replica<Journal>) -> Saved {
-    let (bytes, version) = replica.read_with_version(|journal, version| (journal.bytes.clone(), version.to_string()));
+    let saved = replica.read_with_version(|journal, version| (journal.bytes.clone(), version.to_string()));
+    let (bytes, version) = saved.expect("a free state");
     (bytes, version.parse().expect("a version"))
 }
 

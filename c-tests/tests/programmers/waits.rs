@@ -47,11 +47,15 @@ fn case_api_5_one_replica_restarts_while_another_is_stopped() {
 
 #[test]
 fn case_api_5_a_stopped_replica_is_disconnected_instead_of_blocking_the_senders() {
-    let limits = "reader_backlog_soft: 8M\nreader_timeout_ms: 600000";
-    let Some((lab, replicas)) = replicas(3, limits) else { return };
-    replicas[2].read_local(|_| (0..60).for_each(|_| _ = replicas[0].update(&vec![7; 500_000]).expect("a majority")));
-    lab.node(3).wait_for_log("a replica must not stop the others");
-    lab.wait_until("its end", || replicas[2].wait_until_ready(Duration::ZERO) == Err(Error::Disconnected));
+    for (setting, limit) in [("", Duration::from_secs(1)), ("replica_timeout_ms: 4000", Duration::from_secs(4))] {
+        let limits = format!("reader_backlog_soft: 8M\nreader_timeout_ms: 600000\n{setting}");
+        let Some((lab, replicas)) = replicas(3, &limits) else { return };
+        let (start, update) = (Instant::now(), vec![7; 500_000]);
+        replicas[2].read_local(|_| (0..60).for_each(|_| _ = replicas[0].update(&update).expect("a majority")));
+        assert!(start.elapsed() >= limit, "{:?}", start.elapsed());
+        lab.node(3).wait_for_log("(evensong.replica_timeout_ms)");
+        lab.wait_until("its end", || replicas[2].wait_until_ready(Duration::ZERO) == Err(Error::Disconnected));
+    }
 }
 
 #[test]
@@ -61,6 +65,7 @@ fn case_api_5_an_error_names_the_replicas_that_it_waits_for() {
     let stopped = Member { node: 2, pid: std::process::id() };
     replicas[1].read_local(|_| {
         assert_eq!(replicas[1].read(|_| ()), Err(Error::Unavailable(Wait::State)));
+        assert_eq!(replicas[1].read_with_version(|_, _| ()), Err(Error::Unavailable(Wait::State)));
         assert_eq!(replicas[0].update(b"sent"), Err(Error::UnknownOutcome));
         let error = replicas[0].read(|_| ()).expect_err("no majority answers");
         assert_eq!(error, Error::Unavailable(Wait::Replicas(vec![stopped])));

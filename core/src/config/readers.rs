@@ -15,16 +15,24 @@ pub struct ReaderLimits {
     pub slack: u64,
     /// `reader_timeout_ms`: how long a client may block senders without reading.
     pub timeout: Span,
+    /// `replica_timeout_ms`: the same for a replica of the Rust crate, whose group can go on without it.
+    pub replica_timeout: Span,
+}
+
+impl ReaderLimits {
+    /// The limits without any setting.
+    pub const DEFAULT: ReaderLimits = ReaderLimits {
+        // The largest state transfer of pmxcfs, 128 MiB, and its headers.
+        soft: 160 << 20,
+        hard: 256 << 20,
+        slack: 2 * DEFAULT_RING as u64,
+        timeout: Span::from_millis(35_000),
+        replica_timeout: Span::from_millis(1000),
+    };
 }
 
 impl Default for ReaderLimits {
     fn default() -> ReaderLimits {
-        ReaderLimits {
-            // The largest state transfer of pmxcfs, 128 MiB, and its headers.
-            soft: 160 << 20,
-            hard: 256 << 20,
-            slack: 2 * u64::from(DEFAULT_RING),
-            timeout: Span::from_millis(35_000),
-        }
+        ReaderLimits::DEFAULT
     }
 }

@@ -52,9 +52,6 @@ const UNCONTROLLED_FOR: Span = Span::from_millis(5000);
 /// Least time between two log lines about blocked senders.
 const LOG_EVERY: Span = Span::from_millis(1000);
 
-/// How long a reader whose group can do without it may block senders without reading.
-const EXPENDABLE_TIMEOUT: Span = Span::from_millis(1000);
-
 /// What the caller must do about a reader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReaderState {
@@ -426,7 +423,7 @@ impl Flow {
     fn demand(&mut self, id: ClientId, node: &mut Environment<'_>) {
         let stalled = self.clients.get_mut(id).map(|client| client.reader.demand(node.now));
         let (timeout, source) = match node.cpg.is_expendable(id) {
-            true => (EXPENDABLE_TIMEOUT.min(self.limits.timeout), "a replica must not stop the others"),
+            true => (self.limits.replica_timeout, "evensong.replica_timeout_ms"),
             false => (self.limits.timeout, "evensong.reader_timeout_ms"),
         };
         if let Some(stalled) = stalled.filter(|stalled| *stalled >= timeout) {

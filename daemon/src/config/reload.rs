@@ -37,6 +37,7 @@ const FIXED: [(&str, &[&str]); 4] = [
             "foreign_ipc",
             "openais_cpg_flow_control",
             "reader_timeout_ms",
+            "replica_timeout_ms",
             "reader_backlog_soft",
             "reader_backlog_max",
             "spin_us",

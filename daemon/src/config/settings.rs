@@ -223,12 +223,13 @@ pub fn readers(root: &Section, limits: &Limits, problems: &mut Problems) -> Read
             format!("{soft} bytes exceed three quarters of reader_backlog_max ({hard} bytes); lower it, or raise that");
         problems.error(&entry.at, "evensong.reader_backlog_soft", text);
     }
-    let timeout = last("reader_timeout_ms").and_then(|entry| u64::try_from(parse_int(&entry.value)?).ok());
+    let time = |key: &str| u64::try_from(parse_int(&last(key)?.value)?).ok().map(Span::from_millis);
     ReaderLimits {
         soft,
         hard,
         slack: 2 * u64::from(limits.ring_size),
-        timeout: timeout.map_or(defaults.timeout, Span::from_millis),
+        timeout: time("reader_timeout_ms").unwrap_or(defaults.timeout),
+        replica_timeout: time("replica_timeout_ms").unwrap_or(defaults.replica_timeout),
     }
 }
 

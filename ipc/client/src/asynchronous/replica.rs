@@ -105,7 +105,7 @@ impl<S: StateMachine> AsyncReplica<S> {
         self.inspect(|current| read(&current.state)).await
     }
 
-    /// As [`Replica::read_with_version`](crate::Replica::read_with_version), and fails as [`AsyncReplica::read_local`].
+    /// As [`Replica::read_with_version`](crate::Replica::read_with_version).
     pub async fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
         self.inspect(|current| read(&current.state, &current.version)).await
     }

@@ -28,17 +28,19 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use evensong_proto::request::JOIN_EXPENDABLE;
+use parking_lot::MutexGuard;
 
 pub use self::machine::{ReplicaId, Stamp, State, StateMachine, Update};
 pub use self::options::{Loss, OnLoss, ReplicaOptions};
 pub use self::pending::Pending;
+pub(crate) use self::protocol::Current;
+#[cfg(feature = "tokio")]
+pub(crate) use self::shared::Inbox;
 pub(crate) use self::shared::{Request, Shared};
 pub use self::status::{Status, Wait};
 pub(crate) use self::surroundings::Surroundings;
 pub use self::version::Version;
 pub(crate) use self::worker::Worker;
-#[cfg(feature = "tokio")]
-pub(crate) use self::{protocol::Current, shared::Inbox};
 use crate::{Daemon, Error, Result};
 
 /// One copy of a [`State`] or [`StateMachine`], with a thread that keeps it current. Run one on every node. Dropping it
@@ -83,7 +85,7 @@ use crate::{Daemon, Error, Result};
 /// assert_eq!((journal.update(b"lined")?, first.wait()?), (9, 4));
 ///
 /// // A real program writes both to one file, and reads them at its next start.
-/// let (bytes, version) = journal.read_with_version(|journal, version| (journal.0.clone(), version.to_string()));
+/// let (bytes, version) = journal.read_with_version(|journal, version| (journal.0.clone(), version.to_string()))?;
 /// drop(journal);
 /// let journal = Replica::join_with(&Daemon::from_env(), "journal", Journal(bytes), options().resume(version.parse()?))?;
 /// assert_eq!(journal.read(|journal| journal.0.clone())?, b"pipelined");
@@ -106,7 +108,7 @@ use crate::{Daemon, Error, Result};
 ///   started are on fewer than half of the nodes, and so are the others. [`Wait::AbsentNodes`] names the nodes.
 /// - Replicas that are stopped or hang on a minority of the nodes hold up the others for about a second at each change
 ///   of the group, and a new replica for a minute if one stops while it sends the snapshot. The daemon disconnects
-///   one that falls 160 MiB behind.
+///   one that falls 160 MiB behind and then reads nothing for `evensong.replica_timeout_ms`, a second by default.
 ///
 /// # When the guarantee ends
 ///
@@ -203,9 +205,7 @@ impl<S: StateMachine> Replica<S> {
             let (request, pending) = self.shared.prepare_barrier(self.timeout);
             self.push(request)?;
             let restores = pending.wait()?;
-            let current = self.shared.current.try_lock_for(self.timeout);
-            let current = current.ok_or_else(|| self.shared.public(Error::Unavailable(Wait::State)))?;
-            if let Some(state) = current.state_after(restores) {
+            if let Some(state) = self.lock()?.state_after(restores) {
                 return Ok(read(state));
             }
         }
@@ -213,15 +213,22 @@ impl<S: StateMachine> Replica<S> {
 
     /// Reads this replica's state without asking the others, also without quorum. It may be out of date, or still `initial`.
     ///
-    /// It waits while a method of the state runs. Updates wait while `read` runs, so it must not call this replica.
+    /// It waits for as long as a method of the state runs; [`Replica::read_with_version`] is the form with a timeout.
+    /// Updates wait while `read` runs, so it must not call this replica.
     pub fn read_local<R>(&self, read: impl FnOnce(&S) -> R) -> R {
         read(&self.shared.current.lock().state)
     }
 
     /// As [`Replica::read_local`], with the version of the state, so that the application can save both.
-    pub fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> R {
-        let current = self.shared.current.lock();
-        read(&current.state, &current.version)
+    ///
+    /// It fails only if the state is locked for the whole timeout, and then names [`Wait::State`].
+    pub fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
+        self.lock().map(|current| read(&current.state, &current.version))
+    }
+
+    fn lock(&self) -> Result<MutexGuard<'_, Current<S>>> {
+        let current = self.shared.current.try_lock_for(self.timeout);
+        current.ok_or_else(|| self.shared.public(Error::Unavailable(Wait::State)))
     }
 
     fn push(&self, request: Request<S::Output>) -> Result<()> {

@@ -41,7 +41,13 @@ pub(crate) fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options
     let senders = options.programs.iter().filter(|spec| spec.rate > 0);
     let slack = 4 * KIB * mbit + senders.map(|spec| 4 * (u64::from(spec.size) + 32 * KIB)).sum::<u64>();
     let soft = rng.pick(&[128, 512, 2048]) * KIB;
-    options.readers = ReaderLimits { soft, hard: 4 * soft, slack, timeout: Span::from_millis(rng.pick(&[500, 1500])) };
+    options.readers = ReaderLimits {
+        soft,
+        hard: 4 * soft,
+        slack,
+        timeout: Span::from_millis(rng.pick(&[500, 1500])),
+        ..ReaderLimits::DEFAULT
+    };
     if profile == Profile::ReaderFaults {
         let kinds = [Kind::Partition, Kind::Isolate, Kind::OneWay, Kind::Crash, Kind::Stop, Kind::Pause, Kind::Trap];
         options.faults = (0..3).map(|_| rng.pick(&kinds)).collect();

@@ -8,8 +8,13 @@ use evensong_sim::scenario::Scenario;
 use evensong_sim::workload::{End, Spec, FLOOD};
 
 const MILLI: u64 = 1_000_000;
-const SMALL: ReaderLimits =
-    ReaderLimits { soft: 1 << 20, hard: 4 << 20, slack: 1 << 20, timeout: Span::from_millis(1000) };
+const SMALL: ReaderLimits = ReaderLimits {
+    soft: 1 << 20,
+    hard: 4 << 20,
+    slack: 1 << 20,
+    timeout: Span::from_millis(1000),
+    ..ReaderLimits::DEFAULT
+};
 
 fn with_defaults(programs: &[Spec]) -> Options {
     let mut options = Options::with_programs(3, programs.to_vec());

@@ -68,7 +68,13 @@ fn a_single_node_replays_bursts_that_flow_control_cuts_short() {
     let stalled = Spec { stall: (Spec::START, Spec::START + 300 * MILLI), ..Spec::reader(0, 1) };
     let mut options =
         Options::with_programs(1, vec![Spec { count: 20_000, ..Spec::sender(0, 1, FLOOD, 500) }, stalled]);
-    options.readers = ReaderLimits { soft: 1 << 20, hard: 4 << 20, slack: 1 << 20, timeout: Span::from_millis(1000) };
+    options.readers = ReaderLimits {
+        soft: 1 << 20,
+        hard: 4 << 20,
+        slack: 1 << 20,
+        timeout: Span::from_millis(1000),
+        ..ReaderLimits::DEFAULT
+    };
     options.fault_time = Spec::START + 1000 * MILLI;
     let mut world = record_and_replay(options);
     assert_eq!(world.burst_deliveries, 2 * 20_000);
