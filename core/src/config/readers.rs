@@ -15,7 +15,8 @@ pub struct ReaderLimits {
     pub slack: u64,
     /// `reader_timeout_ms`: how long a client may block senders without reading.
     pub timeout: Span,
-    /// `replica_timeout_ms`: the same for a replica of the Rust crate, whose group can go on without it.
+    /// `replica_timeout_ms`: the same for a replica of the Rust crate, whose group can go on without it. At least a
+    /// second, so that one that sends from a callback is exempted from its own hold first.
     pub replica_timeout: Span,
 }
 

@@ -246,7 +246,7 @@ const EVENSONG: &[(&str, Kind)] = &[
     ("foreign_ipc", YES_NO),
     ("openais_cpg_flow_control", YES_NO),
     ("reader_timeout_ms", Int(1, 600_000)),
-    ("replica_timeout_ms", Int(1, 600_000)),
+    ("replica_timeout_ms", Int(1000, 600_000)),
     ("reader_backlog_soft", Size(1 << 20, 1 << 40)),
     ("reader_backlog_max", Size(2 << 20, 1 << 40)),
     ("spin_us", Int(0, 10_000)),

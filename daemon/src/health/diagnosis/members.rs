@@ -123,7 +123,8 @@ fn describe(
         ),
         Kind::ClientBlocked => (
             format!("On {names}, {detail}"),
-            "A reader that stops reading is disconnected after evensong.reader_timeout_ms. A sender that is behind itself must dispatch",
+            "A reader that stops reading is disconnected after evensong.reader_timeout_ms, or replica_timeout_ms for a replica. \
+             A sender that is behind itself must dispatch",
         ),
         Kind::ClientBehind => (
             format!("On {names}, {detail} is behind and not reading: {figure} events queued"),
