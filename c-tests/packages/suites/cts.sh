@@ -30,4 +30,6 @@ limit=14400 with_power_switch on node4 "/usr/share/pacemaker/tests/cts-lab --nod
 	--populate-resources --test-ip-base 192.0.2.100 --experimental-tests \
 	--stonith-type fence_container --stonith-args pcmk_host_list=all ${CTS_ARGS:---once}"
 # cts-lab succeeds although it has found errors in the logs, or an audit has failed.
-on node4 "fails grep -E 'node4 (BadNews:|Audit .* FAILED)' /var/log/cts.log; grep \"Overall Results.*'skipped': 0\" /var/log/cts.log"
+# One complaint says nothing about the daemon: pacemakerd makes it if it polls a child between its exit and its SIGCHLD.
+on node4 "fails grep -v 'pacemakerd.*Could not get executable for PID [0-9]*: No such file' <(grep -E 'node4 (BadNews:|Audit .* FAILED)' /var/log/cts.log)
+	grep \"Overall Results.*'skipped': 0\" /var/log/cts.log"
