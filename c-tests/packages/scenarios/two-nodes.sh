@@ -34,7 +34,8 @@ remove_power() { on node1 'pcs stonith delete power1; pcs stonith delete power2'
 split() {
 	local node deadline
 	both_online
-	on node1 'crm_resource --resource service --move --node node2; crm_resource --wait; crm_resource --resource service --clear'
+	has_service node2 ||
+		on node1 'crm_resource --resource service --move --node node2; crm_resource --wait; crm_resource --resource service --clear'
 	has_service node2
 	# sbd must have seen the healthy cluster before it reacts to a broken one.
 	sleep 5
