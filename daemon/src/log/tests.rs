@@ -1,5 +1,7 @@
 //! Lines as they come out: what priority lets through, where, and when.
 
+use std::os::fd::AsRawFd;
+
 use super::*;
 
 fn quiet(path: &std::path::Path) -> LogConfig {
@@ -104,13 +106,18 @@ fn other_targets_count_also_when_those_in_use_hang() {
     let (pipe, path) = (dir.path().join("fifo"), dir.path().join("log"));
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("makes a FIFO");
     let mut reader = std::fs::OpenOptions::new().read(true).write(true).open(&pipe).expect("opens");
+    let capacity = nix::fcntl::fcntl(reader.as_raw_fd(), nix::fcntl::FcntlArg::F_GETPIPE_SZ).expect("a pipe") as usize;
+    reader.write_all(&vec![0; capacity]).expect("fills the pipe");
     let logger = start(&quiet(&pipe)).expect("starts");
-    for _ in 0..QUEUE_MAX + 1000 {
+    // The queue stays full only once the log's thread has taken one record, and hangs in writing it.
+    let mut offered = 0;
+    while offered - logger.queue.dropped.load(Ordering::Relaxed) <= QUEUE_MAX as u64 {
         put(&logger, Level::Info, &"x".repeat(1000));
+        offered += 1;
     }
     logger.queue.configure(quiet(&path));
-    // It may have taken them on before the pipe was full.
-    assert!(std::io::Read::read(&mut reader, &mut [0; 5000]).is_ok_and(|count| count > 0));
+    // This makes room for a few records, far fewer than are queued.
+    std::io::Read::read_exact(&mut reader, &mut vec![0; capacity / 4]).expect("reads");
     assert!(logger.queue.flush(Duration::from_secs(10)), "it still writes to the pipe");
     put(&logger, Level::Info, "after");
     drop(logger);
