@@ -66,7 +66,7 @@ pub struct TokenHold {
     was_idle: bool,
     /// The token may be resting with another node, which has sent lately.
     rests_elsewhere: bool,
-    /// This node has sent a hold cancel since its last visit.
+    /// Since its last visit, this node has sent a hold cancel or, as the representative of a large ring, received one.
     requested: bool,
 }
 
@@ -240,7 +240,7 @@ impl TokenHold {
 
     pub fn send_cancel(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
         (self.requested, self.rests_elsewhere, self.idle) = (true, false, false);
-        // In a large ring, many members may ask at once. The others need to know only if the token is lost.
+        // The other members of a large ring need to know only if the token is lost.
         let to = if env.is_large() { ring.rep } else { ALL };
         if to != env.me {
             send(outputs, to, Bytes::from(frame::hold_cancel(env.me, ring)));
@@ -248,17 +248,22 @@ impl TokenHold {
     }
 
     /// The token was retransmitted, and its holder may have missed the hold cancel. `queued`: messages wait.
+    ///
+    /// In a large ring only the representative repeats it to all members. If every waiting member did, a late token
+    /// would cause traffic that grows with the square of their number, and that traffic would delay the token further.
     pub fn repeat_cancel(&mut self, queued: bool, ring: RingId, env: &Env, outputs: &mut Outputs) {
         self.requested |= queued && self.may_be_held(true, env);
         if self.requested {
-            send(outputs, ALL, Bytes::from(frame::hold_cancel(env.me, ring)));
+            let to = if env.is_large() && ring.rep != env.me { ring.rep } else { ALL };
+            send(outputs, to, Bytes::from(frame::hold_cancel(env.me, ring)));
         }
     }
 
     /// Another member asks for the token. Returns whether the ring was idle.
-    pub fn on_cancel(&mut self, representative: bool) -> bool {
+    pub fn on_cancel(&mut self, representative: bool, env: &Env) -> bool {
         if representative {
             self.seq_unchanged = 0;
+            self.requested |= env.is_large();
         }
         self.rest.on_request();
         std::mem::take(&mut self.idle)

@@ -1,9 +1,11 @@
 //! Rings of many nodes, on virtual time: they form, deliver, lose a member and take it in again, fall
 //! apart and heal. A debug build has an eighth of the nodes.
 
+use evensong_sim::failover;
 use evensong_sim::growth::Costs;
-use evensong_sim::options::ClientLoad;
+use evensong_sim::options::{ClientLoad, Options};
 use evensong_sim::scenario::{rounds, Scenario};
+use evensong_sim::workload::Spec;
 
 const MILLI: u64 = 1_000_000;
 
@@ -55,6 +57,35 @@ fn as_many_nodes_as_a_ring_may_have_form_one_and_lose_a_member() {
     scenario.run(1000);
     scenario.wait_for_one_ring(scenario.settle_ms());
     delivers(&mut scenario);
+}
+
+/// The datagrams that a ring of 64 sends in 2 s for which a paused daemon has the token, while `waiting` nodes have a message.
+fn datagrams_behind_a_late_token(waiting: usize) -> u64 {
+    const NODES: usize = 64;
+    const FORMED_MS: u64 = 6000;
+    let sender = |host| Spec { start: (FORMED_MS + 400) * MILLI, count: 1, ..Spec::sender(host, 1, 10, 100) };
+    let programs = (0..waiting).map(sender).collect();
+    let totem = failover::options(NODES, None).totem;
+    let mut scenario = Scenario::with(Options { totem, steady: false, ..Options::with_programs(NODES, programs) });
+    // The auditor of the programs excuses stalls only during a cut, and this one drops nothing.
+    scenario.world.network.set_cut(0, 0, true);
+    scenario.run(FORMED_MS);
+    scenario.pause(NODES / 2, 2500);
+    scenario.run(450);
+    let before = scenario.world.network.counters.sent;
+    scenario.run(2000);
+    let sent = scenario.world.network.counters.sent - before;
+    assert_eq!(scenario.program(0).stats.received, 0);
+    scenario.run(200);
+    assert_eq!(scenario.program(0).stats.received, 100 * waiting as u64);
+    sent
+}
+
+/// On hosts with busy CPUs, such traffic would delay the token further.
+#[test]
+fn members_that_wait_for_a_late_token_add_little_traffic() {
+    let [one, all] = [1, 64].map(datagrams_behind_a_late_token);
+    assert!(all <= 2 * one, "{one} datagrams with one waiting member, {all} with all");
 }
 
 fn assert_targets(costs: Costs) {

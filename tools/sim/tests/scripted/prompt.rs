@@ -47,6 +47,16 @@ fn a_ring_at_rest_is_prompt_after_each_kind_of_change() {
     }
 }
 
+/// Hold cancels go to the representative there, but the member that has lost the token must learn of them.
+#[test]
+fn so_is_a_large_ring() {
+    for seed in 0..u64::from(rounds(64)) {
+        let mut scenario = ring(20, 30, seed);
+        scenario.wait_for_one_ring(5000);
+        (0..4).for_each(|_| probe(&mut scenario));
+    }
+}
+
 /// The representative of a ring that forms keeps no token, however soon it does so later.
 #[test]
 fn a_ring_that_is_soon_idle_forms_as_fast_as_any() {
