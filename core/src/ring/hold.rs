@@ -259,14 +259,15 @@ impl TokenHold {
         }
     }
 
-    /// Another member asks for the token. Returns whether the ring was idle.
+    /// Another member asks for the token. Returns whether a late token should now be retransmitted without backoff: if
+    /// the ring was idle, or if this node has to pass the request on. Either holds at most once per visit.
     pub fn on_cancel(&mut self, representative: bool, env: &Env) -> bool {
         if representative {
             self.seq_unchanged = 0;
-            self.requested |= env.is_large();
         }
         self.rest.on_request();
-        std::mem::take(&mut self.idle)
+        let must_pass_on = representative && env.is_large() && !std::mem::replace(&mut self.requested, true);
+        std::mem::take(&mut self.idle) || must_pass_on
     }
 
     /// Another member has sent frames, after which the token `may_rest` with it.
@@ -309,6 +310,8 @@ mod tests {
 
     use super::*;
     use crate::config::NodeConfig;
+    use crate::ring::env::LARGE_RING;
+    use crate::ring::terms::Terms;
 
     const VIEW: View<'_> =
         View { ring: RingId { rep: NodeId(1), seq: 8 }, members: &[NodeId(1), NodeId(2)], operational: true };
@@ -324,6 +327,18 @@ mod tests {
             assert_eq!(hold.admit(token.clone(), true, 2, &env), None);
             assert_eq!([pause - 1, pause].map(|due| hold.poll_deferred(Instant(due))), [None, Some(token.clone())]);
         }
+    }
+
+    /// The other members may be idle already, while this node has backed off behind a lost token.
+    #[test]
+    fn the_first_cancel_ends_the_backoff_of_a_large_rings_representative() {
+        let (mut env, mut hold) = (Env::new(&NodeConfig::default()), TokenHold::default());
+        let timeout = Span::from_millis(8000);
+        env.set_terms(Some(Terms { timeout, stall_limit: timeout }));
+        assert!(!hold.on_cancel(true, &env));
+        env.nodes = LARGE_RING + 1;
+        assert!(!hold.on_cancel(false, &env));
+        assert_eq!([hold.on_cancel(true, &env), hold.on_cancel(true, &env)], [true, false]);
     }
 
     #[test]

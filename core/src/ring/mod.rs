@@ -510,7 +510,7 @@ impl<M> Ring<M> {
     }
 
     fn on_hold_cancel(&mut self, ring: RingId, outputs: &mut Outputs) {
-        // Only on an idle ring: otherwise two requesting nodes would keep resetting each other's backoff.
+        // Not for every cancel: two requesting nodes would keep resetting each other's backoff.
         if self.hold.on_cancel(ring.rep == self.env.me, &self.env) {
             self.sender.hasten(self.activity(), &self.env);
         }
