@@ -1,10 +1,12 @@
-//! Compiles the C programs with the compiler that the cc crate finds.
+//! Which source, headers and libraries make up each of the C programs.
 //!
 //! They are linked against the staged libraries, or (`plainloop`) against the original's, and run
 //! on both: the soname is the same, LD_LIBRARY_PATH chooses.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+
+use evensong_lab::compile::{optimizing_compiler, try_run};
 
 /// Whose headers and libraries a program is compiled with.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,25 +43,11 @@ pub fn rust_program(package: &str) -> Result<PathBuf, String> {
 
 /// Compiles `<sources>/<name>.c` into `<into>/<name>`.
 pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Result<PathBuf, String> {
-    let target = env!("EVENSONG_TARGET");
-    let compiler = cc::Build::new()
-        .target(target)
-        .host(target)
-        .opt_level(2)
-        .debug(false)
-        .warnings(true)
-        .cargo_metadata(false)
-        .out_dir(into)
-        .try_get_compiler()
-        .map_err(|e| format!("no C compiler: {e}"))?;
     let old = OLD_EVS.iter().find(|old| old.0 == name).or((name == STATIC_EVS).then_some(&OLD_EVS[0]));
     let source = sources.join(format!("{}.c", if old.is_some() { "evsbench" } else { name }));
     let output = into.join(name);
     fs::create_dir_all(into).map_err(|e| format!("{}: {e}", into.display()))?;
-    let mut command = compiler.to_command();
-    if !matches!(headers, Headers::System) {
-        evensong_lab::decoys::guard(&mut command);
-    }
+    let mut command = optimizing_compiler()?;
     command.arg("-o").arg(&output).arg(&source).arg("-Wl,--as-needed").arg("-I").arg(sources);
     match (headers, old) {
         (Headers::Staged(usr), Some((_, number, headers, library))) => {
@@ -78,14 +66,10 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
             command.args(options);
         }
         (Headers::System, _) => {
+            evensong_lab::decoys::lift(&mut command);
             command.args(["-lcpg", "-lcorosync_common"]);
         }
     }
     command.args(["-lpthread", "-lm"]);
-    let done = command.output().map_err(|e| format!("{}: {e}", compiler.path().display()))?;
-    if done.status.success() {
-        Ok(output)
-    } else {
-        Err(format!("{} does not compile:\n{}", source.display(), String::from_utf8_lossy(&done.stderr)))
-    }
+    try_run(command, &source).map(|()| output)
 }

@@ -109,7 +109,7 @@ fn add(session: &Session, mut rows: Vec<Row>, sizes: usize, report: &mut Report)
 /// MB/s by routine and size.
 fn alone(session: &Session, span: usize, sizes: &[usize], routines: &[&str], seconds: f64) -> Result<Vec<f64>, String> {
     let list = Vec::from_iter(sizes.iter().map(usize::to_string)).join(",");
-    let program = session.ours.program(&session.program("copybench"));
+    let program = evensong_lab::Program::new(session.program("copybench"));
     let done = program.args([(seconds / 10.0).to_string(), span.to_string(), list]).args(routines).run();
     let rate = |line| serde_json::from_str::<serde_json::Value>(line).ok()?["mb_per_second"].as_f64();
     let rates: Vec<f64> = done.stdout.lines().filter_map(rate).collect();

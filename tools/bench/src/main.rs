@@ -264,15 +264,15 @@ fn extent(cli: &Cli, section: Section) -> Extent {
 fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &mut Report) -> Result<Session, String> {
     let usr = root.join("target/stage/usr");
     let realtime = cli.sched == Class::Rr;
-    let ours = Side::ours("evensong", &usr, work, realtime)?;
+    let ours = Side::ours("evensong", &usr, realtime)?;
     let baseline = cli.baseline.as_ref().map(|stage| {
         let stage = stage.canonicalize().map_err(|e| format!("--baseline {}: {e}", stage.display()))?;
-        Side::ours("baseline", &stage.join("usr"), work, realtime)
+        Side::ours("baseline", &stage.join("usr"), realtime)
     });
     let baseline = baseline.transpose()?;
     let original = match cli.vs {
         Versus::None => Err("disabled by --vs none".to_owned()),
-        _ => Side::original(work, realtime),
+        _ => Side::original(realtime),
     };
     let original = match original {
         Ok(side) => Some(side),
@@ -286,7 +286,6 @@ fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &m
         }
     };
     let programs = work.join("programs");
-    compile::program(&root.join("tools/bench/c"), "cpgidle", &programs, Headers::Staged(&usr))?;
     let total: f64 = sections(cli).into_iter().map(|section| section.spec().estimate(extent(cli, section))).sum();
     let hint = if level(cli) >= Level::Publish { "" } else { ", --full for stable results" };
     println!("Estimated time: {:.1} minutes. Use --only to select sections{hint}.", total / 60.0);

@@ -1,56 +1,8 @@
-//! What `/proc` says about a process, and a child that never outlives its owner.
+//! What `/proc` says about a process.
 
 use evensong_lab::lab::{Lab, Node};
-use nix::sys::signal::{killpg, Signal};
-use nix::unistd::Pid;
 use std::fs;
-use std::process::{Child, ExitStatus};
-use std::time::{Duration, Instant};
-
-/// A child that leads a process group of its own; dropping it ends the whole group.
-pub struct Owned(pub Child);
-
-impl Owned {
-    pub fn pid(&self) -> u32 {
-        self.0.id()
-    }
-
-    /// The exit status, if it has ended.
-    pub fn ended(&mut self) -> Option<ExitStatus> {
-        self.0.try_wait().ok().flatten()
-    }
-
-    fn signal(&self, signal: Signal) {
-        // a group that is gone needs no signal
-        killpg(Pid::from_raw(self.0.id() as i32), signal).ok();
-    }
-
-    /// Asks it to end, and makes it end after `patience`. True when it ended by itself.
-    pub fn stop(&mut self, patience: Duration) -> bool {
-        if self.ended().is_some() {
-            return true;
-        }
-        self.signal(Signal::SIGTERM);
-        let deadline = Instant::now() + patience;
-        while Instant::now() < deadline {
-            if self.ended().is_some() {
-                return true;
-            }
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        self.signal(Signal::SIGKILL);
-        self.0.wait().ok();
-        false
-    }
-}
-
-impl Drop for Owned {
-    fn drop(&mut self) {
-        self.stop(Duration::from_secs(5));
-        // children of the child that it left behind
-        self.signal(Signal::SIGKILL);
-    }
-}
+use std::time::Instant;
 
 /// Scheduling class and priority, as a person would say it.
 pub fn scheduling(pid: u32) -> Option<String> {
@@ -113,7 +65,7 @@ impl CpuMeter {
 }
 
 /// CPU seconds that the threads of a process have used.
-fn cpu_seconds(pid: u32) -> f64 {
+pub fn cpu_seconds(pid: u32) -> f64 {
     let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     let nanoseconds = |task: fs::DirEntry| {
         fs::read_to_string(task.path().join("schedstat")).ok()?.split(' ').next()?.parse::<f64>().ok()

@@ -3,20 +3,19 @@
 //! Each run has a new daemon, and the sides alternate.
 
 use crate::plan::{Extent, Goal};
-use crate::process::{self, Owned};
+use crate::process;
 use crate::report::{Report, Row};
 use crate::section::{Pace, Spec};
 use crate::session::Session;
 use crate::side::{Daemon, Side};
+use evensong_lab::Running;
 use nix::time::{clock_gettime, ClockId};
-use std::io::{BufRead, BufReader};
-use std::process::{ChildStdout, Stdio};
 use std::time::Duration;
 
 pub const SPEC: Spec = Spec {
     key: "resources",
     title: "Resources",
-    programs: &[],
+    programs: &["cpgidle"],
     needs: &[],
     paces: [Pace(1, 0.2, 4.0), Pace(1, 1.5, 17.0), Pace(5, 2.0, 85.0), Pace(3, 3.0, 240.0)],
     all_cases_by_default: false,
@@ -28,12 +27,6 @@ pub const SPEC: Spec = Spec {
 const IDLE_CLIENTS: usize = 10;
 /// After so many messages memory must not have grown.
 const MANY_MESSAGES: f64 = 10e6;
-
-/// A client that has joined, or is about to.
-struct Idle {
-    process: Owned,
-    lines: BufReader<ChildStdout>,
-}
 
 /// The figures of one run.
 #[derive(Default)]
@@ -91,15 +84,15 @@ fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Figures, St
     session.interrupt.check()?;
     let (daemon, start_ms) = timed_start(session, side)?;
     let mut figures = Figures { start_ms, ..Figures::default() };
-    let pid = daemon.process.pid();
-    let gone = || format!("{}: the daemon exited{}", side.name, side.log_tail());
+    let pid = daemon.pid();
+    let gone = || format!("{}: the daemon exited{}", side.name, daemon.log_tail());
     session.interrupt.sleep(extent.seconds.min(0.5))?;
     figures.rss_start = process::resident_kib(pid).ok_or_else(gone)?;
 
     session.screen.now(&format!("{} idle with {IDLE_CLIENTS} clients", side.name));
     let mut clients = Vec::new();
     for _ in 0..IDLE_CLIENTS {
-        let mut client = idle(session, side, false)?;
+        let mut client = idle(session, &daemon, &[])?;
         joined(&mut client)?;
         clients.push(client);
     }
@@ -117,7 +110,7 @@ fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Figures, St
     let arguments = ["-t", &call.to_string(), "-s", "64", "-j"].map(str::to_owned);
     for round in 0..20 {
         session.screen.now(&format!("{} memory after {:.1} million messages", side.name, figures.messages / 1e6));
-        let value = session.call(side, "cpgbench", &arguments, call)?;
+        let value = session.call(&daemon, "cpgbench", &arguments, call)?;
         figures.messages += value["delivered"].as_f64().unwrap_or(0.0);
         session.interrupt.sleep(0.2)?;
         figures.rss_after = process::resident_kib(pid).ok_or_else(gone)?;
@@ -132,39 +125,26 @@ fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Figures, St
 
 /// Starts a daemon under the eyes of a client that already waits for it: milliseconds from exec to joined.
 fn timed_start(session: &Session, side: &Side) -> Result<(Daemon, f64), String> {
-    let mut client = idle(session, side, true)?;
+    let mut daemon = side.prepare();
+    let mut client = idle(session, &daemon, &["-w"])?;
     let before = clock_gettime(ClockId::CLOCK_MONOTONIC).map_err(|e| e.to_string())?;
-    let daemon = side.spawn()?;
-    let joined = joined(&mut client).map_err(|error| format!("{error}{}", side.log_tail()))?;
-    client.process.0.wait().map_err(|e| e.to_string())?;
+    daemon.start();
+    let joined = joined(&mut client).map_err(|error| format!("{error}{}", daemon.log_tail()))?;
+    client.finish();
     Ok((daemon, (joined - Duration::from(before).as_secs_f64()) * 1000.0))
 }
 
 /// A client that has said it is ready to try.
-fn idle(session: &Session, side: &Side, leaves: bool) -> Result<Idle, String> {
-    let mut command = side.client(&session.program("cpgidle"));
-    if leaves {
-        command.arg("-w");
-    }
-    let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-    let mut process = Owned(child.map_err(|e| format!("cpgidle: {e}"))?);
-    let stdout = process.0.stdout.take().ok_or("cpgidle: no output")?;
-    let mut client = Idle { process, lines: BufReader::new(stdout) };
-    match next_line(&mut client)?.as_str() {
+fn idle(session: &Session, daemon: &Daemon, options: &[&str]) -> Result<Running, String> {
+    let mut client = daemon.client(&session.program("cpgidle")).args(options).spawn();
+    match client.line().unwrap_or_default().as_str() {
         "ready" => Ok(client),
-        other => Err(format!("unexpected output from cpgidle: {other}")),
+        other => Err(format!("unexpected output from cpgidle: {other}{}", client.complaints())),
     }
 }
 
 /// Waits until the client has joined; when that was, in seconds of the monotonic clock.
-fn joined(client: &mut Idle) -> Result<f64, String> {
-    let line = next_line(client)?;
-    let time = line.strip_prefix("joined ").and_then(|time| time.parse().ok());
+fn joined(client: &mut Running) -> Result<f64, String> {
+    let time = client.line().and_then(|line| line.strip_prefix("joined ")?.parse().ok());
     time.ok_or_else(|| "cpgidle could not join within ten seconds".to_owned())
-}
-
-fn next_line(client: &mut Idle) -> Result<String, String> {
-    let mut line = String::new();
-    client.lines.read_line(&mut line).map_err(|e| format!("cpgidle: {e}"))?;
-    Ok(line.trim_end().to_owned())
 }

@@ -42,18 +42,6 @@ pub struct Session {
     pub screen: Screen,
 }
 
-/// The daemons of a session that are up.
-struct Up {
-    ours: Daemon,
-    original: Option<Daemon>,
-}
-
-impl Up {
-    fn pids(&self) -> Vec<u32> {
-        [Some(&self.ours), self.original.as_ref()].into_iter().flatten().map(|daemon| daemon.process.pid()).collect()
-    }
-}
-
 impl Session {
     /// A compiled program.
     pub fn program(&self, name: &str) -> PathBuf {
@@ -157,14 +145,16 @@ impl Session {
         report.rows.push(row);
     }
 
-    /// Calls one program once on one side and returns its last JSON line.
-    pub fn call(&self, side: &Side, program: &str, arguments: &[String], seconds: f64) -> Result<Value, String> {
-        let mut command = side.client(&self.program(program));
-        command.args(arguments);
+    /// Calls one program once on one daemon and returns its last JSON line, with round trips as percentiles.
+    pub fn call(&self, daemon: &Daemon, program: &str, arguments: &[String], seconds: f64) -> Result<Value, String> {
+        let client = daemon.client(&self.program(program)).args(arguments);
         let limit = Duration::from_secs_f64(seconds * 4.0 + 30.0);
-        let mut on_line = |line: &str| self.screen.line(&format!("{:<9}{line}", side.name));
-        let values = client::run(&mut command, limit, &self.interrupt, &mut on_line)?;
-        values.into_iter().next_back().ok_or_else(|| format!("{program} printed no JSON line"))
+        let show = |line: &str| self.screen.line(&format!("{:<9}{line}", daemon.side().name));
+        let mut values =
+            client::run(client, limit, &self.interrupt, show).map_err(|why| format!("{program}: {why}"))?;
+        let mut value = values.pop().ok_or_else(|| format!("{program} printed no JSON line"))?;
+        crate::latency::summarize(&mut value).map_err(|why| format!("{program}: {why}"))?;
+        Ok(value)
     }
 
     /// Runs all tests; the report gets their rows. Only an interruption or a daemon that does not
@@ -185,28 +175,20 @@ impl Session {
         Ok(())
     }
 
-    fn start(&self, report: &mut Report) -> Result<Up, String> {
-        let idle = self.program("cpgidle");
-        let ours = self.ours.start(&idle, &self.interrupt)?;
-        self.record_daemon(&self.ours, ours.process.pid())?;
-        let original = match &self.original {
-            Some(side) => {
-                let daemon = side.start(&idle, &self.interrupt)?;
-                self.record_daemon(side, daemon.process.pid())?;
-                Some(daemon)
-            }
-            None => None,
-        };
+    /// Starts evensong and, if it takes part, corosync.
+    fn start(&self, report: &mut Report) -> Result<Vec<Daemon>, String> {
+        let up = Vec::from_iter(std::iter::once(&self.ours).chain(&self.original).map(Side::start));
+        up.iter().try_for_each(|daemon| self.record_daemon(daemon.side(), daemon.pid()))?;
         let daemons = self.daemons.borrow();
         let mut classes: Vec<&str> = daemons.values().map(|facts| facts.scheduling.as_str()).collect();
         classes.dedup();
         if classes.len() > 1 {
             report.notes.push(format!("the daemons ran in different scheduling classes: {}", classes.join(", ")));
         }
-        Ok(Up { ours, original })
+        Ok(up)
     }
 
-    fn run_test(&mut self, test: &Test, up: &mut Up, report: &mut Report) -> Result<Vec<Row>, String> {
+    fn run_test(&mut self, test: &Test, up: &mut [Daemon], report: &mut Report) -> Result<Vec<Row>, String> {
         let new_row = |figure: &crate::plan::Figure| {
             let row = Row::new(test.section.key(), &figure.row, figure.unit, "corosync");
             match test.size {
@@ -217,16 +199,14 @@ impl Session {
         let program = test.program;
         let mut rows: Vec<Row> = test.figures.iter().map(new_row).collect();
         for run in 1..=test.runs {
-            for reference_turn in [false, true] {
-                let Ok(side) = self.side(if reference_turn { Build::Corosync } else { Build::Evensong }) else {
-                    continue;
-                };
+            for turn in 0..up.len() {
+                let (side, reference_turn) = (up[turn].side(), turn > 0);
                 self.screen
                     .now(&format!("{} {program} {}, run {run} of {}", side.name, test.figures[0].row, test.runs));
-                let pids = up.pids();
+                let pids = Vec::from_iter(up.iter().map(Daemon::pid));
                 others::wait_for_quiet(&pids, self.quiet, || self.interrupt.check())?;
                 let watch = Watch::start(&pids);
-                let result = self.call(side, program, &test.arguments, test.seconds);
+                let result = self.call(&up[turn], program, &test.arguments, test.seconds);
                 self.interrupt.check()?;
                 if watch.share(&pids) > others::DISTURBED {
                     rows.iter_mut().for_each(|row| row.disturbed += 1);
@@ -235,7 +215,7 @@ impl Session {
                     let note = format!("{} on {}: {error}", test.figures[0].row, side.name);
                     self.screen.line(&note);
                     report.notes.push(note);
-                    self.revive(up, report)?;
+                    revive(up, report);
                 }
             }
         }
@@ -244,22 +224,19 @@ impl Session {
         }
         Ok(rows)
     }
+}
 
-    /// Starts a daemon again that has ended under the tests, and says so in the report.
-    fn revive(&self, up: &mut Up, report: &mut Report) -> Result<(), String> {
-        let idle = self.program("cpgidle");
-        let original = self.original.as_ref().zip(up.original.as_mut());
-        for (side, daemon) in [Some((&self.ours, &mut up.ours)), original].into_iter().flatten() {
-            if let Some(status) = daemon.process.ended() {
-                report.notes.push(format!(
-                    "the {} daemon exited during the tests ({status}){}",
-                    side.name,
-                    side.log_tail()
-                ));
-                *daemon = side.start(&idle, &self.interrupt)?;
-            }
+/// Starts the daemons again that have exited during a test, and says so in the report.
+fn revive(up: &mut [Daemon], report: &mut Report) {
+    for daemon in up {
+        if !daemon.is_running() {
+            report.notes.push(format!(
+                "the {} daemon exited during the tests{}",
+                daemon.side().name,
+                daemon.log_tail()
+            ));
+            daemon.start();
         }
-        Ok(())
     }
 }
 

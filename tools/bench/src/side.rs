@@ -1,18 +1,13 @@
 //! The two sides of a comparison: which daemon, which libraries, which configuration.
 
-use crate::interrupt::Interrupt;
-use crate::process::{self, Owned};
-use evensong_lab::lab::{Engine, Node};
-use evensong_lab::Program;
 use std::ffi::OsString;
-use std::fs::{self, File};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
-/// Where Debian puts the original.
-pub const ORIGINAL: &str = "/usr/sbin/corosync";
+use evensong_lab::lab::{Engine, Node};
+use evensong_lab::original::DAEMON as COROSYNC;
+use evensong_lab::{Original, Program, Setup};
+
+use crate::process;
 
 /// One side.
 #[derive(Clone)]
@@ -22,90 +17,49 @@ pub struct Side {
     program: PathBuf,
     /// folder with the libraries; none: the system's
     libraries: Option<PathBuf>,
-    config: Option<PathBuf>,
-    run_dir: PathBuf,
-    log: PathBuf,
+    /// The configuration of a daemon without namespaces.
+    config: String,
     /// additional variables for a daemon without namespaces and its clients
     pub environment: Vec<(&'static str, OsString)>,
 }
 
-/// A daemon that runs; dropping it stops it.
-pub struct Daemon {
-    pub process: Owned,
-}
-
 impl Side {
-    /// Ours, from a staged tree, as one node on built-in defaults.
-    pub fn ours(name: &'static str, usr: &Path, work: &Path, realtime: bool) -> Result<Side, String> {
+    /// A staged tree of evensong. Without namespaces it runs as one node on built-in defaults.
+    pub fn ours(name: &'static str, usr: &Path, realtime: bool) -> Result<Side, String> {
         let program = usr.join("sbin/evensongd");
         if !program.exists() {
             return Err(format!("{} does not exist: run `make stage` first", program.display()));
         }
-        let run_dir = work.join(name);
-        fs::create_dir_all(&run_dir).map_err(|e| format!("{}: {e}", run_dir.display()))?;
-        // a file of its own: where the original is installed, its file would be read otherwise
-        let text = format!(
+        // Without a file of its own, the daemon would read that of an installed corosync.
+        let config = format!(
             "totem {{\n  version: 2\n}}\nsystem {{\n  sched_rr: {}\n}}\nevensong {{\n  single_node: yes\n}}\n",
             if realtime { "yes" } else { "no" }
         );
-        let config = Some(write(work.join("evensong.conf"), &text)?);
-        let libraries = Some(usr.join("lib"));
-        Ok(Side {
-            name,
-            program,
-            libraries,
-            config,
-            run_dir,
-            log: work.join(format!("{name}.log")),
-            environment: Vec::new(),
-        })
+        Ok(Side { name, program, libraries: Some(usr.join("lib")), config, environment: Vec::new() })
     }
 
-    /// The original, as one node on the loopback address. Says why when it cannot run here.
-    pub fn original(work: &Path, realtime: bool) -> Result<Side, String> {
-        let program = PathBuf::from(ORIGINAL);
-        if !program.exists() {
-            return Err(format!("{ORIGINAL} is not installed (`make deps COROSYNC=1` installs it)"));
-        }
-        if !nix::unistd::geteuid().is_root() {
-            return Err("corosync requires root".to_owned());
-        }
-        if let Some(pid) = process::running(ORIGINAL).first() {
+    /// Corosync, or the reason why it cannot run here. Without namespaces it runs as one node on the loopback address.
+    pub fn original(realtime: bool) -> Result<Side, String> {
+        Original::possible()?;
+        if let Some(pid) = process::running(COROSYNC).first() {
             return Err(format!(
-                "{ORIGINAL} already runs as process {pid}, and a host can run only one: stop it first"
+                "{COROSYNC} already runs as process {pid}, and a host can run only one: stop it first"
             ));
         }
-        let text = format!(
+        let config = format!(
             "totem {{\n  version: 2\n  cluster_name: bench\n  transport: udpu\n}}\n\
-             system {{\n  state_dir: {}\n  sched_rr: {}\n}}\n\
+             system {{\n  state_dir: @DIR@\n  sched_rr: {}\n}}\n\
              logging {{\n  to_stderr: yes\n  to_logfile: no\n  to_syslog: no\n}}\n\
              nodelist {{\n  node {{\n    name: bench\n    nodeid: 1\n    ring0_addr: 127.0.0.1\n  }}\n}}\n",
-            work.display(),
             if realtime { "yes" } else { "no" }
         );
-        let config = Some(write(work.join("corosync.conf"), &text)?);
-        Ok(Side {
-            name: "corosync",
-            program,
-            libraries: None,
-            config,
-            run_dir: work.to_owned(),
-            log: work.join("corosync.log"),
-            environment: Vec::new(),
-        })
+        Ok(Side { name: "corosync", program: COROSYNC.into(), libraries: None, config, environment: Vec::new() })
     }
 
-    /// A client program in this side's surroundings.
-    pub fn client(&self, program: &Path) -> Command {
-        let mut command = Command::new(program);
-        self.surround(&mut command);
-        command
-    }
-
-    /// The same as a `Program`.
-    pub fn program(&self, path: &Path) -> Program {
-        let program = Program::new(path).env("EVENSONG_RUN_DIR", &self.run_dir);
-        let program = self.environment.iter().fold(program, |program, (name, value)| program.env(name, value));
+    /// A program with this side's libraries.
+    fn client(&self, path: &Path) -> Program {
+        let program =
+            self.environment.iter().fold(Program::new(path), |program, (name, value)| program.env(name, value));
         match &self.libraries {
             Some(folder) => program.env("LD_LIBRARY_PATH", folder),
             None => program.corosync_peer(),
@@ -125,68 +79,28 @@ impl Side {
         }
     }
 
-    fn surround(&self, command: &mut Command) {
-        match &self.libraries {
-            Some(folder) => command.env("LD_LIBRARY_PATH", folder),
-            None => command.env_remove("LD_LIBRARY_PATH"),
+    /// A daemon without namespaces that has not started yet.
+    pub fn prepare(&self) -> Daemon {
+        let process = if self.libraries.is_some() {
+            let setup = Setup::default().executable(self.program.clone()).config(&self.config);
+            let setup = self.environment.iter().fold(setup, |setup, (name, value)| setup.env(name, value));
+            Process::Evensong(setup.prepare())
+        } else {
+            Process::Corosync(Original::prepare(&self.config))
         };
-        command.env("EVENSONG_RUN_DIR", &self.run_dir).envs(self.environment.clone()).process_group(0);
-        if self.libraries.is_some() {
-            evensong_lab::decoys::guard(command);
-        }
+        Daemon { side: self.clone(), process }
     }
 
-    /// Starts the daemon; it may not answer yet.
-    pub fn spawn(&self) -> Result<Daemon, String> {
-        let failed = |e: std::io::Error| format!("{}: {e}", self.program.display());
-        let log = File::options().create(true).append(true).open(&self.log).map_err(failed)?;
-        let mut command = Command::new(&self.program);
-        self.surround(&mut command);
-        command.env_remove("LD_LIBRARY_PATH").arg("-f");
-        if let Some(config) = &self.config {
-            command.arg("-c").arg(config);
-        }
-        let output = log.try_clone().map_err(failed)?;
-        let child = command.stdin(Stdio::null()).stdout(output).stderr(log).spawn().map_err(failed)?;
-        Ok(Daemon { process: Owned(child) })
-    }
-
-    /// Starts the daemon and waits until a first client could join.
-    pub fn start(&self, idle_client: &Path, interrupt: &Interrupt) -> Result<Daemon, String> {
-        let mut daemon = self.spawn()?;
-        let mut client = self.client(idle_client);
-        let child = client.arg("-w").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let mut client = Owned(child.map_err(|e| format!("{}: {e}", idle_client.display()))?);
-        let deadline = Instant::now() + Duration::from_secs(15);
-        loop {
-            interrupt.check()?;
-            if let Some(status) = client.ended() {
-                if status.success() {
-                    return Ok(daemon);
-                }
-                return Err(format!("{}: no client could join{}", self.name, self.log_tail()));
-            }
-            if let Some(status) = daemon.process.ended() {
-                return Err(format!("{}: the daemon exited at startup ({status}){}", self.name, self.log_tail()));
-            }
-            if Instant::now() > deadline {
-                return Err(format!("{}: no client could join within 15 s{}", self.name, self.log_tail()));
-            }
-            std::thread::sleep(Duration::from_millis(10));
-        }
-    }
-
-    /// What the daemon last logged.
-    pub fn log_tail(&self) -> String {
-        let text = fs::read_to_string(&self.log).unwrap_or_default();
-        let lines: Vec<&str> = text.lines().collect();
-        lines[lines.len().saturating_sub(5)..].iter().map(|line| format!("\n    {line}")).collect()
+    /// Starts such a daemon, and waits until clients can connect.
+    pub fn start(&self) -> Daemon {
+        let mut daemon = self.prepare();
+        daemon.start();
+        daemon
     }
 
     /// Version as the daemon itself says it.
     pub fn version(&self) -> String {
-        let output = Command::new(&self.program).arg("-v").output();
-        let text = output.map(|o| String::from_utf8_lossy(&o.stdout).into_owned()).unwrap_or_default();
+        let text = Program::new(&self.program).corosync_peer().arg("-v").run().stdout;
         // ours says first which version it stands in for, as the original would, then what it is
         let own = text.lines().find(|line| line.contains("evensong"));
         own.or(text.lines().next()).unwrap_or("unknown").trim().to_owned()
@@ -194,9 +108,8 @@ impl Side {
 
     /// Which libcpg a program gets on this side, as the dynamic loader resolves it.
     pub fn library(&self, program: &Path) -> Result<String, String> {
-        let output = self.client(program).env("LD_TRACE_LOADED_OBJECTS", "1").output();
-        let output = output.map_err(|e| format!("{}: {e}", program.display()))?;
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        // Set by `env`, so that the loader traces only this program and not the one that starts it.
+        let text = self.client(program).under(&["env", "LD_TRACE_LOADED_OBJECTS=1"]).run().stdout;
         let path = text.lines().find_map(|line| {
             let (name, rest) = line.trim().split_once(" => ")?;
             name.starts_with("libcpg.so").then(|| rest.split(" (").next().unwrap_or(rest).to_owned())
@@ -211,7 +124,59 @@ impl Side {
     }
 }
 
-fn write(path: PathBuf, text: &str) -> Result<PathBuf, String> {
-    fs::write(&path, text).map_err(|e| format!("{}: {e}", path.display()))?;
-    Ok(path)
+/// The daemon of one side on this host, without namespaces. Dropping it ends the daemon.
+pub struct Daemon {
+    side: Side,
+    process: Process,
+}
+
+enum Process {
+    Evensong(evensong_lab::Daemon),
+    Corosync(Original),
+}
+
+impl Daemon {
+    /// Starts it, and waits until clients can connect. Panics if it fails to start.
+    pub fn start(&mut self) {
+        match &mut self.process {
+            Process::Evensong(daemon) => daemon.restart(),
+            Process::Corosync(daemon) => daemon.revive(),
+        }
+    }
+
+    pub fn side(&self) -> &Side {
+        &self.side
+    }
+
+    pub fn pid(&self) -> u32 {
+        match &self.process {
+            Process::Evensong(daemon) => daemon.pid(),
+            Process::Corosync(daemon) => daemon.pid(),
+        }
+    }
+
+    pub fn is_running(&mut self) -> bool {
+        match &mut self.process {
+            Process::Evensong(daemon) => daemon.is_running(),
+            Process::Corosync(daemon) => daemon.is_running(),
+        }
+    }
+
+    /// A program that connects to this daemon.
+    pub fn client(&self, path: &Path) -> Program {
+        match &self.process {
+            Process::Evensong(daemon) => self.side.client(path).env("EVENSONG_RUN_DIR", daemon.run_dir()),
+            Process::Corosync(_) => self.side.client(path),
+        }
+    }
+
+    /// The last lines of its log, each indented on a new line.
+    pub fn log_tail(&self) -> String {
+        let text = match &self.process {
+            Process::Evensong(daemon) => daemon.log(),
+            Process::Corosync(daemon) => daemon.log(),
+        };
+        let lines: Vec<&str> = text.lines().collect();
+        lines[lines.len().saturating_sub(5)..].iter().map(|line| format!("\n    {line}")).collect()
+    }
 }

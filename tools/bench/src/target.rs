@@ -1,11 +1,12 @@
 //! A running build, on one node or several, and the client programs that run on it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use evensong_lab::lab::{Config, Lab, Node};
 use evensong_lab::{Program, Running};
 use serde_json::Value;
 
+use crate::client;
 use crate::session::Session;
 use crate::side::{Daemon, Side};
 
@@ -41,7 +42,7 @@ impl Build {
 enum Host {
     Lab(Box<Lab>),
     /// One node without namespaces, which needs no privileges.
-    Local(Daemon),
+    Local(Box<Daemon>),
 }
 
 /// The daemons of one build. Dropping it stops them.
@@ -66,8 +67,7 @@ impl<'a> Target<'a> {
             }
             let target = if nodes == 1 && session.namespaces.is_err() {
                 let side = session.side(build)?;
-                let daemon = side.start(&session.program("cpgidle"), &session.interrupt)?;
-                Target { build, session, side, host: Host::Local(daemon) }
+                Target { build, session, side, host: Host::Local(Box::new(side.start())) }
             } else {
                 let lab = Lab::build(nodes, 1500)?;
                 lab.configure(if session.realtime { config.clone().realtime() } else { config.clone() });
@@ -82,7 +82,7 @@ impl<'a> Target<'a> {
                     lab.wait_for_ring(&Vec::from_iter(1..=nodes));
                     lab.node(1).pid()
                 }
-                Host::Local(daemon) => daemon.process.pid(),
+                Host::Local(daemon) => daemon.pid(),
             };
             session.record_daemon(target.side, pid)?;
         }
@@ -91,8 +91,8 @@ impl<'a> Target<'a> {
 
     /// Starts one node of a variant of evensong, without namespaces.
     pub fn local(session: &'a Session, side: &'a Side) -> Result<Self, String> {
-        let daemon = side.start(&session.program("cpgidle"), &session.interrupt)?;
-        session.record_daemon(side, daemon.process.pid())?;
+        let daemon = Box::new(side.start());
+        session.record_daemon(side, daemon.pid())?;
         Ok(Target { build: Build::Evensong, session, side, host: Host::Local(daemon) })
     }
 
@@ -119,34 +119,17 @@ impl<'a> Target<'a> {
     pub fn client(&self, node: usize, line: &str) -> Program {
         let mut words = line.split_whitespace();
         let path = self.session.programs_of(self.build).join(words.next().unwrap_or_default());
-        self.lab().map_or_else(|| self.side.program(&path), |lab| lab.node(node).client(&path)).args(words)
+        match &self.host {
+            Host::Lab(lab) => lab.node(node).client(&path).args(words),
+            Host::Local(daemon) => daemon.client(&path).args(words),
+        }
     }
 
     /// Runs a program that measures for `seconds` on node 1. Shows its classic lines and returns its JSON lines.
     pub fn run(&self, label: &str, line: &str, seconds: f64) -> Result<Vec<Value>, String> {
         let limit = Duration::from_secs_f64(seconds * 2.0 + GRACE_SECONDS);
-        let deadline = Instant::now() + limit;
-        let mut running = self.client(1, line).timeout(limit).spawn();
-        let mut values = Vec::new();
-        let mut take = |line: &str| match serde_json::from_str::<Value>(line) {
-            Ok(value) if value.is_object() => values.push(value),
-            _ => self.session.screen.line(&format!("{label:<8} {line}")),
-        };
-        while running.ended().is_none() && Instant::now() < deadline {
-            self.session.interrupt.check()?;
-            match running.line_within(Duration::from_millis(100)) {
-                Some(line) => take(&line),
-                None => std::thread::sleep(Duration::from_millis(1)),
-            }
-        }
-        running.forget();
-        let done = running.finish();
-        done.stdout.lines().for_each(take);
-        match done.status {
-            Some(status) if status.success() => Ok(values),
-            Some(status) => Err(format!("{} ({status})", done.stderr.lines().next().unwrap_or(line))),
-            None => Err(format!("{line}: no result within {} s", limit.as_secs())),
-        }
+        let show = |line: &str| self.session.screen.line(&format!("{label:<8} {line}"));
+        client::run(self.client(1, line), limit, &self.session.interrupt, show).map_err(|why| format!("{line}: {why}"))
     }
 
     /// Messages per second at each size, from a program with the options of `bench.h`.

@@ -57,13 +57,23 @@ impl Against {
 pub fn compiler(cpp: bool) -> Command {
     // Detecting it takes six processes, which is more work than most compilations here.
     static TOOLS: [OnceLock<cc::Tool>; 2] = [OnceLock::new(), OnceLock::new()];
-    let detect = || {
-        let target = env!("EVENSONG_TARGET");
-        let mut build = cc::Build::new();
-        build.target(target).host(target).opt_level(1).debug(true).warnings(true).cargo_metadata(false).cpp(cpp);
-        build.out_dir(stage::scratch()).try_get_compiler().unwrap_or_else(|e| panic!("no compiler: {e}"))
-    };
-    let mut command = TOOLS[usize::from(cpp)].get_or_init(detect).to_command();
+    let for_tests = || detect(cc::Build::new().opt_level(1).debug(true).cpp(cpp)).unwrap_or_else(|why| panic!("{why}"));
+    guarded(TOOLS[usize::from(cpp)].get_or_init(for_tests))
+}
+
+/// The same for programs whose speed is measured.
+pub fn optimizing_compiler() -> Result<Command, String> {
+    detect(cc::Build::new().opt_level(2).debug(false)).map(|tool| guarded(&tool))
+}
+
+fn detect(build: &mut cc::Build) -> Result<cc::Tool, String> {
+    let target = env!("EVENSONG_TARGET");
+    build.target(target).host(target).warnings(true).cargo_metadata(false).out_dir(stage::scratch());
+    build.try_get_compiler().map_err(|e| format!("no C compiler: {e}"))
+}
+
+fn guarded(tool: &cc::Tool) -> Command {
+    let mut command = tool.to_command();
     decoys::guard(&mut command);
     command
 }
@@ -100,16 +110,23 @@ pub fn compile_as(source: &Path, folder: &str, arguments: impl Fn(&mut Command))
 }
 
 /// Runs a compiler; panics with its messages when it fails.
-pub fn run(mut command: Command, what: &Path) {
-    let done = command.output().unwrap_or_else(|e| panic!("{:?}: {e}", command.get_program()));
-    assert!(
-        done.status.success(),
+pub fn run(command: Command, what: &Path) {
+    try_run(command, what).unwrap_or_else(|why| panic!("{why}"));
+}
+
+/// Runs a compiler. The error has its command line and its messages.
+pub fn try_run(mut command: Command, what: &Path) -> Result<(), String> {
+    let done = command.output().map_err(|e| format!("{:?}: {e}", command.get_program()))?;
+    if done.status.success() {
+        return Ok(());
+    }
+    Err(format!(
         "{} does not compile:\n{:?} {:?}\n{}",
         what.display(),
         command.get_program(),
         command.get_args().collect::<Vec<_>>(),
         String::from_utf8_lossy(&done.stderr)
-    );
+    ))
 }
 
 /// Newer than everything that goes in: the source, the headers, and what is staged.

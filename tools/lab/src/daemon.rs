@@ -4,7 +4,7 @@
 //! promise that clients can connect. A guard belongs to the thread that started the daemon, and
 //! the daemon ends with that thread: it cannot be kept in a static.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
@@ -86,8 +86,8 @@ impl Setup {
     }
 
     /// A variable of its environment.
-    pub fn env(mut self, name: &str, value: &str) -> Setup {
-        self.env.push((name.into(), value.into()));
+    pub fn env(mut self, name: &str, value: impl AsRef<OsStr>) -> Setup {
+        self.env.push((name.into(), value.as_ref().to_owned()));
         self
     }
 

@@ -28,10 +28,10 @@ const READY: &str = "ready to provide service";
 /// Where it and its library have files that stay when either is killed.
 const SHARED: &str = "/dev/shm";
 
-/// The original; dropping it ends it, removes its files and its directory and frees the lock, in this order.
+/// One corosync daemon. Dropping it ends the daemon, removes its files and its directory, and frees the lock, in this order.
 pub struct Original {
-    running: Running,
-    /// Of all processes that it was.
+    running: Option<Running>,
+    /// The process id of each start.
     pids: Vec<u32>,
     /// Shared files that were there before it.
     before: BTreeSet<String>,
@@ -43,63 +43,48 @@ impl Original {
     /// Starts it, or says why it cannot run here (after a failure if it is required). Waits while
     /// another test or tool runs one.
     pub fn start() -> Option<Original> {
-        match Original::possible() {
-            Ok(()) => Some(Original::launch()),
-            Err(why) => {
-                not_here(&why);
-                None
-            }
+        if let Err(why) = Original::possible().and_then(|()| require(Path::new("/usr/include/corosync/cpg.h"))) {
+            not_here(&why);
+            return None;
         }
+        let mut original = Original::prepare(crate::daemon::CONFIG);
+        original.revive();
+        Some(original)
     }
 
-    fn possible() -> Result<(), String> {
-        if !Path::new(DAEMON).exists() || !Path::new("/usr/include/corosync/cpg.h").exists() {
-            return Err("corosync is not installed (`make deps COROSYNC=1` installs it)".to_owned());
-        }
+    /// Fails with the reason if the daemon cannot run here.
+    pub fn possible() -> Result<(), String> {
+        require(Path::new(DAEMON))?;
         match nix::unistd::geteuid().is_root() {
             true => Ok(()),
             false => Err("corosync needs root".to_owned()),
         }
     }
 
-    fn launch() -> Original {
+    /// Takes the lock and writes the configuration, in which `@DIR@` stands for the daemon's directory.
+    pub fn prepare(config: &str) -> Original {
         let lock = lock();
         let dir = tempfile::Builder::new().prefix("corosync-").tempdir().expect("a temporary directory");
-        let text = format!(
-            "totem {{\n  version: 2\n  cluster_name: tests\n  transport: udpu\n}}\n\
-             system {{\n  state_dir: {}\n  sched_rr: no\n}}\n\
-             logging {{\n  to_stderr: yes\n  to_logfile: no\n  to_syslog: no\n}}\n\
-             nodelist {{\n  node {{\n    name: tests\n    nodeid: 1\n    ring0_addr: 127.0.0.1\n  }}\n}}\n\
-             quorum {{\n  provider: corosync_votequorum\n}}\n",
-            dir.path().display()
-        );
-        fs::write(dir.path().join(CONFIG), text).expect("the directory is ours");
-        let before = shared_files();
-        let running = Original::ready(&dir);
-        Original { pids: vec![running.pid()], running, before, dir, _lock: lock }
+        let text = config.replace("@DIR@", &dir.path().display().to_string());
+        fs::write(dir.path().join(CONFIG), text).expect("the directory is writable");
+        Original { running: None, pids: Vec::new(), before: shared_files(), dir, _lock: lock }
     }
 
-    /// Runs the daemon with the configuration of a directory, and waits until clients can connect.
-    fn ready(dir: &TempDir) -> Running {
-        let config = dir.path().join(CONFIG);
-        let program = Program::new(DAEMON).arg("-f").arg("-c").arg(&config).corosync_peer();
-        let mut running = program.timeout(Duration::from_secs(600)).spawn();
+    /// Starts the daemon unless it runs, and waits until clients can connect.
+    pub fn revive(&mut self) {
+        if self.is_running() {
+            return;
+        }
+        let program = Program::new(DAEMON).arg("-f").arg("-c").arg(self.dir.path().join(CONFIG)).corosync_peer();
+        let running = self.running.insert(program.timeout(Duration::from_secs(600)).spawn());
+        self.pids.push(running.pid());
         let deadline = Instant::now() + PATIENCE;
         while !running.complaints().contains(READY) {
             if let Some(status) = running.ended() {
-                panic!("the original ended at its start ({status}):\n{}", running.complaints());
+                panic!("corosync exited at startup ({status}):\n{}", running.complaints());
             }
-            assert!(Instant::now() < deadline, "the original is not ready:\n{}", running.complaints());
+            assert!(Instant::now() < deadline, "corosync is not ready:\n{}", running.complaints());
             std::thread::sleep(Duration::from_millis(10));
-        }
-        running
-    }
-
-    /// Starts it again if a program has killed it.
-    pub fn revive(&mut self) {
-        if self.running.ended().is_some() {
-            self.running = Original::ready(&self.dir);
-            self.pids.push(self.running.pid());
         }
     }
 
@@ -108,23 +93,44 @@ impl Original {
         Program::new(path).corosync_peer().env_remove("EVENSONG_RUN_DIR")
     }
 
-    /// Its process id.
+    /// Its process id. Panics if it has not been started.
     pub fn pid(&self) -> u32 {
-        self.running.pid()
+        self.running.as_ref().expect("corosync was started").pid()
+    }
+
+    /// Whether it runs.
+    pub fn is_running(&mut self) -> bool {
+        self.running.as_mut().is_some_and(|running| running.ended().is_none())
+    }
+
+    /// What it has logged since its last start.
+    pub fn log(&self) -> String {
+        self.running.as_ref().map(Running::complaints).unwrap_or_default()
     }
 
     /// Kills it without warning.
     pub fn kill(&mut self) {
-        self.running.signal(Signal::SIGKILL);
-        self.running.wait_within(PATIENCE);
+        self.end(Signal::SIGKILL, PATIENCE);
+    }
+
+    fn end(&mut self, signal: Signal, timeout: Duration) {
+        if let Some(running) = &mut self.running {
+            running.signal(signal);
+            running.wait_within(timeout);
+        }
+    }
+}
+
+fn require(file: &Path) -> Result<(), String> {
+    match file.exists() {
+        true => Ok(()),
+        false => Err("corosync is not installed (`make deps COROSYNC=1` installs it)".to_owned()),
     }
 }
 
 impl Drop for Original {
     fn drop(&mut self) {
-        if self.running.signal(Signal::SIGTERM) {
-            self.running.wait_within(Duration::from_secs(5));
-        }
+        self.end(Signal::SIGTERM, Duration::from_secs(5));
         // An orderly end removes its files; but programs of these tests kill it, and die themselves.
         let is_its = |name: &String| {
             let of =
