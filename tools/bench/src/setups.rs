@@ -6,7 +6,8 @@ use crate::bare;
 use crate::knet::{Suite, ENCRYPTED, PLAIN};
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
-use crate::report::{Column, Report, Row};
+use crate::process;
+use crate::report::{Column, Report, Row, Samples};
 use crate::section::{Pace, Spec};
 use crate::session::Session;
 use crate::target::{Build, Target};
@@ -16,7 +17,7 @@ pub const SPEC: Spec = Spec {
     title: "One sender: the usual deployment, and best cases",
     programs: &["ringbench", "udpflood"],
     needs: &[],
-    paces: [Pace(1, 0.05, 12.0), Pace(1, 0.5, 50.0), Pace(5, 2.0, 520.0), Pace(5, 3.0, 1000.0)],
+    paces: [Pace(1, 0.05, 12.0), Pace(1, 0.5, 50.0), Pace(5, 2.0, 760.0), Pace(5, 3.0, 1000.0)],
     all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,
@@ -27,16 +28,21 @@ const SIZES: [usize; 3] = [64, 1400, 40_000];
 /// Options of `ringbench` for the sender. corosync's rate depends on them, so it gets the best for each size.
 const PACINGS: [&str; 4] = ["-p 50", "-p 1000", "-p 50 -w 50", "-p 200 -w 1000"];
 const PACING_SECONDS: f64 = 0.25;
+/// The index of the size at which CPU time is measured.
+const BULK: usize = 2;
+const GIGABIT_MBIT: u32 = 1000;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Network {
     None,
     /// veth links, which pass a GSO batch as one packet.
     Offload,
-    /// The kernel cuts batches into packets, as for a physical card.
-    NoOffload,
+    /// The sender's kernel segments each batch, and the packets are merged on arrival, as physical cards do.
+    Gro,
     /// The same, and each node sends at most 1 Gbit/s.
     Gigabit,
+    /// Nothing is merged, so the sender runs the bridge and the receivers' network stacks for each packet.
+    NoOffload,
 }
 
 /// A further reference, measured in turn with the builds.
@@ -77,23 +83,30 @@ const ONE_NODE: Setup = Setup {
 };
 
 const USUAL: Setup = Setup {
-    name: "three nodes, encrypted knet without offload",
+    name: "three nodes, encrypted knet with GRO",
     members: 3,
-    network: Network::NoOffload,
+    network: Network::Gro,
     encrypted: true,
     published: true,
     extras: &[Extra::Noise, Extra::Bare],
     release: None,
-    goals: Some([[40.0, 5.0, 4.0], [80.0, 8.0, 6.0]]),
+    goals: Some([[60.0, 10.0, 6.0], [150.0, 25.0, 12.0]]),
 };
 
-const SETUPS: [Setup; 8] = [
+const SETUPS: [Setup; 9] = [
     USUAL,
     Setup {
         name: "three nodes, encrypted knet at 1 Gbit/s",
         network: Network::Gigabit,
         extras: &[],
         goals: None,
+        ..USUAL
+    },
+    Setup {
+        name: "three nodes, encrypted knet without offload",
+        network: Network::NoOffload,
+        extras: &[],
+        goals: Some([[40.0, 5.0, 4.0], [80.0, 8.0, 6.0]]),
         ..USUAL
     },
     Setup {
@@ -166,11 +179,13 @@ impl Setup {
         let targets = Target::form(session, builds, self.nodes(), &config)?;
         for lab in targets.iter().filter_map(Target::lab) {
             suite.inspect(|suite| suite.wait_for_mtu(lab));
-            if matches!(self.network, Network::NoOffload | Network::Gigabit) {
-                lab.single();
+            match self.network {
+                Network::Gro | Network::Gigabit => lab.merge_on_arrival(),
+                Network::NoOffload => lab.single(),
+                Network::None | Network::Offload => {}
             }
             if self.network == Network::Gigabit {
-                (1..=self.members).for_each(|node| lab.uplink(node).shape(1000, DEEP_QUEUE));
+                (1..=self.members).for_each(|node| lab.uplink(node).shape(GIGABIT_MBIT, DEEP_QUEUE));
             }
         }
         Ok(targets)
@@ -180,6 +195,39 @@ impl Setup {
         let checks = if self.network == Network::None { "-H" } else { "" };
         let (_receivers, sender) = target.receivers(self.members, &format!("{checks} {pacing}"), seconds);
         Ok(target.rates(target.build.name(), &sender, &[size], seconds)?[0])
+    }
+
+    /// Milliseconds of CPU time per MB of bulk messages: in the sender's daemon, and the mean of the others.
+    fn cpu_per_mb(&self, target: &Target, pacing: &str, seconds: f64) -> Result<Vec<f64>, String> {
+        let nodes = target.lab().ok_or("no lab")?.nodes();
+        let cpu_seconds = || Vec::from_iter(nodes.iter().map(|node| process::cpu_seconds(node.pid())));
+        let (_receivers, sender) = target.receivers(self.members, pacing, seconds);
+        let before = cpu_seconds();
+        // There is no warm-up, because its messages would cost CPU time without being counted.
+        let line = format!("{sender} -j -t {seconds} -u 0 -s {}", SIZES[BULK]);
+        let result = target.run(target.build.name(), &line, seconds)?.pop().unwrap_or_default();
+        let megabytes = result["delivered"].as_f64().ok_or("ringbench printed no result")? * SIZES[BULK] as f64 / 1e6;
+        let used = Vec::from_iter(cpu_seconds().iter().zip(before).map(|(now, then)| (now - then) * 1e3 / megabytes));
+        Ok(vec![used[0], used[1..].iter().sum::<f64>() / (used.len() - 1) as f64])
+    }
+
+    /// The payload's share of the sender's link, from the `rates` of each size.
+    fn link_shares(&self, rates: &[Row; 3]) -> [(Row, Goal); 3] {
+        let share = |index: usize, name: &str, select: fn(&Samples) -> Vec<f64>| {
+            let name = format!("{}, {} B: {name}", self.name, SIZES[index]);
+            let mut row = Row::new(SPEC.key, &name, "%", "corosync");
+            let percent = |rate: f64| rate * SIZES[index] as f64 * 8.0 / (f64::from(GIGABIT_MBIT) * 1e4);
+            select(&rates[index].ours).into_iter().for_each(|rate| row.ours.push(percent(rate)));
+            select(&rates[index].reference).into_iter().for_each(|rate| row.reference.push(percent(rate)));
+            row
+        };
+        let all = |samples: &Samples| samples.values.clone();
+        let worst = |samples: &Samples| Vec::from_iter(samples.values.iter().copied().reduce(f64::min));
+        [
+            (share(1, "share of the link", all), Goal::ValueAtLeast(70.0)),
+            (share(BULK, "share of the link", all), Goal::None),
+            (share(BULK, "share in the worst run", worst), Goal::ValueAtLeast(80.0)),
+        ]
     }
 
     /// The sender's options for each size.
@@ -218,9 +266,18 @@ impl Setup {
                 Extra::Bare => (self.rows("limit: ", bare::NAME), None, Goal::None),
             });
         }
-        for _ in 0..extent.runs {
+        let mut cpu = ["the sending daemon", "a receiving daemon"].map(|daemon| {
+            Row::new(SPEC.key, &format!("{}, {} B: CPU time of {daemon}", self.name, SIZES[BULK]), "ms/MB", "corosync")
+        });
+        // The worst run counts there, which needs more runs than a median.
+        let needs_more = self.network == Network::Gigabit && !extent.quick;
+        for _ in 0..extent.runs * if needs_more { 2 } else { 1 } {
             for (target, pacings) in targets.iter().zip(&pacings) {
                 session.sample(&mut rows, target.build, report, || rates(target, *pacings))?;
+                if self.network == Network::Gro {
+                    let measure = || self.cpu_per_mb(target, pacings[BULK], extent.seconds);
+                    session.sample(&mut cpu, target.build, report, measure)?;
+                }
             }
             for (rows, twin, _) in &mut extras {
                 session.sample(rows, Column::Reference, report, || match twin {
@@ -234,6 +291,12 @@ impl Setup {
             let release_here = row.baseline.ratio_to(&row.reference).filter(|_| session.baseline_is_first_release());
             session.add(row.clone().plotted(self.name, "evensong", size), self.goal(index, release_here), report);
         }
+        let further = match self.network {
+            Network::Gro => cpu.map(|row| (row, Goal::RatioAtMost { must: 0.25, aim: 0.1 })).into(),
+            Network::Gigabit => self.link_shares(&rows).into(),
+            _ => Vec::new(),
+        };
+        further.into_iter().for_each(|(row, goal)| session.add(row, goal, report));
         for (extra, _, goal) in extras {
             for (extra, row) in extra.into_iter().zip(&rows) {
                 session.add(Row { ours: row.ours.clone(), ..extra }, goal, report);
@@ -259,9 +322,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_share_of_a_link_counts_the_payload() {
+        let mut rates = USUAL.rows("", "corosync");
+        [2500.0, 1250.0, 2500.0].into_iter().for_each(|rate| rates[BULK].ours.push(rate));
+        let [_, (all, _), (worst, _)] = USUAL.link_shares(&rates);
+        assert_eq!((all.ours.value(), worst.ours.values), (Some(80.0), vec![40.0]));
+    }
+
+    #[test]
     fn goals_scale_with_the_ratio_of_the_first_release() {
-        assert_eq!(SETUPS[4].goal(0, None), Goal::RatioAtLeast { must: 35.0, aim: 60.0 });
-        assert_eq!(SETUPS[4].goal(0, Some(12.0)), Goal::RatioAtLeast { must: 17.5, aim: 30.0 });
+        assert_eq!(SETUPS[5].goal(0, None), Goal::RatioAtLeast { must: 35.0, aim: 60.0 });
+        assert_eq!(SETUPS[5].goal(0, Some(12.0)), Goal::RatioAtLeast { must: 17.5, aim: 30.0 });
         assert_eq!(USUAL.goal(0, Some(12.0)), USUAL.goal(0, None));
     }
 }

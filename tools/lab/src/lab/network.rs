@@ -234,6 +234,24 @@ impl Lab {
         }
     }
 
+    /// Makes link 0 cost what it does between real hosts, whose cards merge the packets of a flow on arrival (GRO).
+    ///
+    /// In a lab, a sender's system call also runs the switch and the receivers' network stacks. After [`Lab::single`] it
+    /// does so for each packet, which takes three times as long as its own work. Here the sender still segments every
+    /// batch, but its switch port merges the packets again, and the bridge skips the IP firewall. A loss then hits a
+    /// whole batch. This needs ethtool.
+    pub fn merge_on_arrival(&self) {
+        self.single();
+        let on_switch = |program: Program| _ = program.at(&self.wires.place).run().expect_success();
+        // The setting exists only if the kernel has br_netfilter.
+        on_switch(Program::new("sysctl").args(["-q", "--ignore", "net.bridge.bridge-nf-call-iptables=0"]));
+        for node in &self.nodes {
+            node.shell("ethtool -K eth0 tso off");
+            let features = ["gro", "on", "rx-udp-gro-forwarding", "on"];
+            on_switch(Program::new("ethtool").args(["-K", &port(node.number(), 0)]).args(features));
+        }
+    }
+
     /// Takes a node's interface down.
     pub fn unplug(&self, number: usize) {
         self.node(number).shell("ip link set eth0 down");
