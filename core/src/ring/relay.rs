@@ -4,6 +4,9 @@
 //! Relaying costs each link one copy, but adds every hop to the rotation and passes one member's loss on to the rest.
 //! So a heavy sender tries it when its load delays the token, and keeps it only while it is clearly faster.
 //!
+//! Only a rotation that its load has delayed measures the network. Any other shows how much the clients had to send, or
+//! how far the window has grown, and so decides nothing.
+//!
 //! The choice is a flag in the token. It is the same for all members, because they share one window.
 
 use super::congestion::{Rotation, DELAY_TARGET};
@@ -12,7 +15,7 @@ use crate::wire::token::RTR_MAX;
 
 /// Frames from which a visit is relayed.
 pub const LARGE_VISIT: u32 = 3;
-/// Rotations with a large visit of this node from which a rate is taken.
+/// Consecutive delayed rotations with a large visit of this node from which a rate is taken.
 const SAMPLE_ROTATIONS: u32 = 4;
 /// A pause of the load after which its rates no longer apply.
 const IDLE: Span = Span::from_millis(1000);
@@ -20,14 +23,14 @@ const IDLE: Span = Span::from_millis(1000);
 const BACKOFF_MIN: Span = Span::from_millis(1000);
 const BACKOFF_MAX: Span = Span::from_millis(64_000);
 
-/// The latest rotations with a large visit of this node.
+/// The latest delayed rotations with a large visit of this node.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sample {
     rotations: u32,
     /// Frames per second of the fastest. A busy CPU delays only some.
     rate: u64,
-    /// One of them lost frames, or was hardly delayed by its load.
-    unfit: bool,
+    /// One of them lost frames.
+    lossy: bool,
 }
 
 /// One node's part in the choice.
@@ -63,10 +66,14 @@ impl Relay {
         if load.own < LARGE_VISIT || hold.0 > 0 {
             return;
         }
+        if took.0.saturating_sub(base.0) < DELAY_TARGET.0 / 2 {
+            self.sample = Sample::default();
+            return;
+        }
         let sample = Sample {
             rotations: self.sample.rotations + 1,
             rate: self.sample.rate.max(u64::from(load.frames) * 1_000_000_000 / took.0.max(1)),
-            unfit: self.sample.unfit || !lossless || took.0.saturating_sub(base.0) < DELAY_TARGET.0 / 2,
+            lossy: self.sample.lossy || !lossless,
         };
         let is_hopeless = self.on && sample.rotations > 1 && 2 * sample.rate < self.direct_rate;
         if sample.rotations < SAMPLE_ROTATIONS && !is_hopeless {
@@ -75,10 +82,11 @@ impl Relay {
         }
         self.sample = Sample::default();
         if self.on {
-            self.wish = (2 * sample.rate < 3 * self.direct_rate).then_some(false);
+            // Three nodes can gain a factor of two at most, and busy CPUs take a part of that.
+            self.wish = (4 * sample.rate <= 5 * self.direct_rate).then_some(false);
         } else {
             self.direct_rate = sample.rate;
-            self.wish = (!sample.unfit && now.since(self.changed_at) >= self.backoff).then_some(true);
+            self.wish = (!sample.lossy && now.since(self.changed_at) >= self.backoff).then_some(true);
         }
     }
 
@@ -94,7 +102,8 @@ impl Relay {
         let on = wish.unwrap_or(flag) && missing <= RTR_MAX;
         if on != self.on || on != flag {
             let has_failed = !on && now.since(self.loaded_at) < Span(IDLE.0 / 2);
-            let earlier = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span(0) };
+            // Relaying that has paid for a while makes up for the earlier failures.
+            let earlier = if now.since(self.changed_at) < BACKOFF_MIN { self.backoff } else { Span(0) };
             self.backoff = match (on, has_failed) {
                 (true, _) => self.backoff,
                 (false, true) => Span(4 * earlier.0).clamp(BACKOFF_MIN, BACKOFF_MAX),
@@ -130,6 +139,29 @@ mod tests {
         assert_eq!(flood(&mut relay, 0, 5000, [20, 40], RTR_MAX), [30]);
         assert_eq!(flood(&mut relay, 5000, 2000, [0, 0], 0), [6010]);
         assert_eq!(flood(&mut relay, 7000, 1000, [20, 40], 0), [7030]);
+    }
+
+    #[test]
+    fn rotations_that_the_load_has_not_delayed_decide_nothing() {
+        let lull = |relay: &mut Relay, ms: u64| {
+            let load = RotationLoad { frames: 3, own: 3, largest: 3, ..RotationLoad::default() };
+            let rotation = Rotation { took: Span::from_millis(2), load, lossless: true, ..Rotation::default() };
+            relay.on_rotation(&rotation, Span(0), Instant(ms * 1_000_000));
+            relay.exchange(relay.is_on(), 0, Instant(ms * 1_000_000))
+        };
+        let mut relay = Relay::default();
+        assert!((0..100).all(|ms| !lull(&mut relay, ms)));
+        assert_eq!(flood(&mut relay, 100, 400, [20, 28], 0), [130]);
+        assert!((500..600).all(|ms| lull(&mut relay, ms)));
+    }
+
+    #[test]
+    fn a_dip_after_a_long_gain_costs_only_the_shortest_wait() {
+        let mut relay = Relay::default();
+        assert_eq!(flood(&mut relay, 0, 1000, [20, 20], 0), [30, 70]);
+        assert_eq!(flood(&mut relay, 1000, 3000, [20, 40], 0), [1070]);
+        assert_eq!(flood(&mut relay, 4000, 100, [20, 20], 0), [4030]);
+        assert_eq!(flood(&mut relay, 4100, 2000, [20, 40], 0), [5030]);
     }
 
     #[test]
