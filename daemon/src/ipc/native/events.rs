@@ -12,12 +12,9 @@ use crate::ipc::connection::{BacklogState, Event, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::reassembly::Fragment;
 
-/// The part of the ring buffer that is reused while the client keeps up, so that it stays in the cache. It starts small
-/// and grows by one byte for every [`WARM_GROWTH`] written, because a page fault costs as much as many deliveries.
-const WARM_MIN: u32 = 64 * 1024;
-const WARM_MAX: u32 = 256 * 1024;
-const WARM_MAX_STREAM: u32 = 1 << 20;
-const WARM_GROWTH: u64 = 4;
+/// The part of the ring buffer that is reused while the client keeps up, so that it stays in the cache.
+const WARM: u32 = 256 * 1024;
+const WARM_STREAM: u32 = 1 << 20;
 /// The reused part with several nodes: further token visits arrive before pacing takes effect, and must still fit.
 const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
 
@@ -33,33 +30,30 @@ pub struct EventQueue {
     backlog: BacklogState,
     /// Bytes of the ring buffer that senders should fill.
     quota: u32,
-    /// The limit of the reused part; `None` with several nodes.
-    warm_max: Option<u32>,
+    /// The ring has several nodes.
+    multi_node: bool,
 }
 
 impl EventQueue {
     /// The queue of a new connection.
     pub fn new(memory: &Memory) -> EventQueue {
-        let (producer, quota) = (Producer::new(memory.events(), Return::within(WARM_MIN)), memory.events().size());
-        EventQueue { producer, written: 0, tail: 0, backlog: BacklogState::Empty, quota, warm_max: Some(WARM_MAX) }
+        let (producer, quota) = (Producer::new(memory.events(), Return::within(WARM)), memory.events().size());
+        EventQueue { producer, written: 0, tail: 0, backlog: BacklogState::Empty, quota, multi_node: false }
     }
 
     /// Derives the quota from that of the request ring buffer.
     pub fn set_quota(&mut self, memory: &Memory, request_quota: u32, multi_node: bool) {
         self.quota = event_share(request_quota, memory.events().size());
         self.producer.set_quota(self.quota);
-        self.warm_max = (!multi_node).then_some(WARM_MAX);
-        self.resize_warm_part();
-    }
-
-    fn resize_warm_part(&mut self) {
-        let size = |most: u32| (self.written / WARM_GROWTH).clamp(WARM_MIN.into(), most.into()) as u32;
-        self.producer.set_return(self.warm_max.map(size).map_or(WARM_MULTI_NODE, Return::within));
+        self.multi_node = multi_node;
+        self.producer.set_return(if multi_node { WARM_MULTI_NODE } else { Return::within(WARM) });
     }
 
     /// Widens the reused part for the events that accumulate while a wake-up is held, unless there are many clients.
     pub fn expect_stream(&mut self) {
-        self.warm_max = self.warm_max.map(|_| (self.quota / 8).clamp(WARM_MAX, WARM_MAX_STREAM));
+        if !self.multi_node {
+            self.producer.set_return(Return::within((self.quota / 8).clamp(WARM, WARM_STREAM)));
+        }
     }
 
     /// Encodes an event into the ring buffer or the backlog.
@@ -157,7 +151,6 @@ impl EventQueue {
     /// Publishes the written events. A backlog is announced before them and withdrawn after them, so a client that
     /// sees neither events nor a backlog has read everything.
     pub fn publish(&mut self, memory: &Memory, backlog: BacklogState) {
-        self.resize_warm_part();
         let control = Control(memory);
         let changed = std::mem::replace(&mut self.backlog, backlog) != backlog;
         if changed && backlog != BacklogState::Empty {
