@@ -20,13 +20,16 @@ pub const SPEC: Spec = Spec {
     title: "Chat rooms of 20 users",
     programs: &["chatbench"],
     needs: &[],
-    paces: [Pace(1, 0.2, 5.0), Pace(1, 1.0, 5.0), Pace(5, 120.0, 100.0), Pace(5, 120.0, 1800.0)],
+    paces: [Pace(1, 0.2, 5.0), Pace(1, 1.0, 5.0), Pace(5, 120.0, 180.0), Pace(5, 120.0, 1800.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "messages per user", logarithmic: false }),
     measure,
 };
 
 const BOOST: usize = 2;
+const ROOMS: [usize; 3] = [10, 20, 30];
+/// Messages per user in the published cases.
+const MESSAGES: usize = 300;
 /// A run on evensong that takes longer has lost a message.
 const COMPLETION_SECONDS: f64 = 30.0;
 /// A published run repeats the experiment until it has measured for this long.
@@ -40,14 +43,17 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     }
     let chat = Chat { session, extent, cut_short: Cell::new(0) };
     let (rooms, messages): (&[usize], &[usize]) = match extent {
-        _ if extent.is_selective() => (&[10], &[300]),
+        _ if extent.is_selective() => (&[10], &[MESSAGES]),
         Extent { quick: true, .. } => (&[10], &[100]),
-        _ => (&[10, 20, 30], &[100, 200, 300]),
+        _ => (&ROOMS, &[100, 200, MESSAGES]),
     };
     for &rooms in rooms {
         for boost in [0, BOOST].into_iter().filter(|boost| *boost == 0 || may_boost && !extent.is_selective()) {
             messages.iter().try_for_each(|messages| chat.case(rooms, *messages, boost, report))?;
         }
+    }
+    if may_boost && extent.level >= Level::Publish {
+        ROOMS.iter().try_for_each(|rooms| chat.boost(*rooms, report))?;
     }
     let cut_short = match chat.cut_short.get() {
         0 if extent.level == Level::Publish => {
@@ -82,12 +88,7 @@ impl Chat<'_> {
         let start = |build| Target::form(session, &[build], 1, &Config::default()).map(|mut one| one.remove(0));
         let ours = start(Build::Evensong)?;
         for _ in 0..self.extent.runs {
-            session.sample(&mut cpg, Column::Ours, report, || {
-                match self.run(&ours, "evensong", &line, COMPLETION_SECONDS)? {
-                    (rate, true) => Ok(vec![rate]),
-                    (_, false) => Err(format!("not every message was delivered within {COMPLETION_SECONDS} s")),
-                }
-            })?;
+            session.sample(&mut cpg, Column::Ours, report, || self.complete(&ours, &line))?;
             session.sample(&mut tcp, Column::Reference, report, || {
                 self.bounded(&ours, "TCP", &format!("{line} -m tcp"))
             })?;
@@ -105,6 +106,33 @@ impl Chat<'_> {
             session.add(row, Goal::RatioAtLeast { must: floor, aim: floor }, report);
         }
         Ok(())
+    }
+
+    /// The subject of the experiment: what evensong gains if the send threads have a higher priority than the others.
+    fn boost(&self, rooms: usize, report: &mut Report) -> Result<(), String> {
+        let (session, case) = (self.session, format!("{rooms} rooms, {MESSAGES} messages, boost {BOOST} beside 0"));
+        if !session.begin_case(&case, 1, report) {
+            return Ok(());
+        }
+        let ours = Target::form(session, &[Build::Evensong], 1, &Config::default())?.remove(0);
+        let mut rows = [Row::new(SPEC.key, &case, "msg/s", "boost 0")];
+        for (column, boost) in [(Column::Ours, BOOST), (Column::Reference, 0)].repeat(self.extent.runs) {
+            let line = format!("chatbench -J -r {rooms} -n {MESSAGES} -b {boost}");
+            session.sample(&mut rows, column, report, || self.complete(&ours, &line))?;
+        }
+        let [mut row] = rows;
+        row.ours.use_mean();
+        row.reference.use_mean();
+        session.add(row, Goal::None, report);
+        Ok(())
+    }
+
+    /// The throughput of a run on evensong, which must deliver every message.
+    fn complete(&self, target: &Target, line: &str) -> Result<Vec<f64>, String> {
+        match self.run(target, "evensong", line, COMPLETION_SECONDS)? {
+            (rate, true) => Ok(vec![rate]),
+            (_, false) => Err(format!("not every message was delivered within {COMPLETION_SECONDS} s")),
+        }
     }
 
     /// The throughput, and whether every message was delivered within the limit.
