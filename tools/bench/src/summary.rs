@@ -17,26 +17,40 @@ const FAILOVER: &[Line] = &[
 const USUAL: &[Line] = &[
     ("Peak memory of a sending daemon", "knet", "aes256/sha256, peak RSS of the sender"),
     ("Round trip of a message", "knet", "aes256/sha256, round trip p50"),
-    ("Throughput, 64 B", "setups", "three nodes, encrypted knet without offload, 64 B"),
-    ("Throughput, 1400 B", "setups", "three nodes, encrypted knet without offload, 1400 B"),
-    ("Throughput, 40 kB", "setups", "three nodes, encrypted knet without offload, 40000 B"),
-    ("On 1 Gbit/s links, 1400 B", "setups", "three nodes, encrypted knet at 1 Gbit/s, 1400 B"),
-    ("On 1 Gbit/s links, 40 kB", "setups", "three nodes, encrypted knet at 1 Gbit/s, 40000 B"),
+    ("Throughput, 64 B", "setups", "three nodes, encrypted knet with GRO, 64 B"),
+    ("Throughput, 1400 B", "setups", "three nodes, encrypted knet with GRO, 1400 B"),
+    ("Throughput, 40 kB", "setups", "three nodes, encrypted knet with GRO, 40000 B"),
+    (
+        "Share of a 1 Gbit/s link, 1400 B",
+        "setups",
+        "three nodes, encrypted knet at 1 Gbit/s, 1400 B: share of the link",
+    ),
+    (
+        "Share of a 1 Gbit/s link, 40 kB",
+        "setups",
+        "three nodes, encrypted knet at 1 Gbit/s, 40000 B: share of the link",
+    ),
 ];
 
-const BEST_CASES: &[Line] = &[
+const CPU: &[Line] = &[
+    ("The sender's daemon", "setups", "three nodes, encrypted knet with GRO, 40000 B: CPU time of the sending daemon"),
+    ("A receiver's daemon", "setups", "three nodes, encrypted knet with GRO, 40000 B: CPU time of a receiving daemon"),
+];
+
+const EXTREMES: &[Line] = &[
+    ("Worst case: no offload or GRO, 1400 B", "setups", "three nodes, encrypted knet without offload, 1400 B"),
     ("Best case: links that pass GSO batches, 1400 B", "setups", "three nodes, encrypted knet with offload, 1400 B"),
     ("Best case: one node, sender alone, 1400 B", "setups", "one node, sender alone, 1400 B"),
 ];
 
 const NOISE: &[Line] = &[
-    ("64 B", "setups", "noise: three nodes, encrypted knet without offload, 64 B"),
-    ("1400 B", "setups", "noise: three nodes, encrypted knet without offload, 1400 B"),
-    ("40 kB", "setups", "noise: three nodes, encrypted knet without offload, 40000 B"),
+    ("64 B", "setups", "noise: three nodes, encrypted knet with GRO, 64 B"),
+    ("1400 B", "setups", "noise: three nodes, encrypted knet with GRO, 1400 B"),
+    ("40 kB", "setups", "noise: three nodes, encrypted knet with GRO, 40000 B"),
 ];
 
 const LIMITS: &[Line] = &[
-    ("Without offload, 40 kB", "setups", "limit: three nodes, encrypted knet without offload, 40000 B"),
+    ("The usual deployment, 40 kB", "setups", "limit: three nodes, encrypted knet with GRO, 40000 B"),
     ("Encrypted with offload, 1400 B", "setups", "cost: three nodes, encrypted knet with offload, 1400 B"),
     ("Encrypted with offload, 40 kB", "setups", "cost: three nodes, encrypted knet with offload, 40000 B"),
     ("Round trip beside another node's flood", "network", "light group, round trip p50: flood from another node"),
@@ -76,14 +90,22 @@ const CLASSIC: &[Line] = &[
     ("Chat, 10 rooms", "chat", "10 rooms, 300 messages, boost 0, beside TCP"),
 ];
 
+const CHAT: &[Line] = &[
+    ("10 rooms", "chat", "10 rooms, 300 messages, boost 2 beside 0"),
+    ("20 rooms", "chat", "20 rooms, 300 messages, boost 2 beside 0"),
+    ("30 rooms", "chat", "30 rooms, 300 messages, boost 2 beside 0"),
+];
+
 /// The names of the tables in the documentation.
-const TABLES: [(&str, &[&[Line]]); 6] = [
-    ("headline", &[FAILOVER, USUAL, BEST_CASES]),
+const TABLES: [(&str, &[&[Line]]); 8] = [
+    ("headline", &[FAILOVER, USUAL, EXTREMES]),
+    ("cpu", &[CPU]),
     ("large", &[LARGE]),
     ("rust", &[RUST]),
     ("noise", &[NOISE]),
     ("limits", &[LIMITS]),
     ("classic", &[CLASSIC]),
+    ("boost", &[CHAT]),
 ];
 
 fn rows<'a>(report: &'a Report, groups: &'a [&[Line]]) -> impl Iterator<Item = (&'static str, Option<&'a Row>)> {
@@ -113,8 +135,7 @@ pub fn markdown(name: &str, report: &Report) -> Option<String> {
 /// The table that ends a run.
 pub fn screen(report: &Report) -> String {
     let header = ["three encrypted nodes, unless stated", "evensong", "corosync", "ratio"].map(str::to_owned);
-    let rows =
-        rows(report, &[FAILOVER, USUAL, BEST_CASES, CLASSIC]).filter_map(|(title, row)| Some(cells(title, row?)));
+    let rows = rows(report, &[FAILOVER, USUAL, EXTREMES, CLASSIC]).filter_map(|(title, row)| Some(cells(title, row?)));
     let line = |[title, ours, reference, ratio]: [String; 4]| {
         format!("{:<46} {ours:>12} {ratio:>6}  {reference}\n", title.replace('`', ""))
     };
