@@ -87,7 +87,7 @@ help:
 	@echo 'make demo          three nodes on this host, without root: throughput, a crash, the status; 20 s once built'
 	@echo 'make bench         throughput and latency, compared with corosync if it is installed; about two minutes'
 	@echo '                   (BENCH_ARGS=--full for the long run, BENCH_ARGS=--help for all options)'
-	@echo 'make bench-publish measure the cases of docs/PERFORMANCE.md beside corosync; about 80 minutes'
+	@echo 'make bench-publish measure the cases of docs/PERFORMANCE.md beside corosync; about two hours'
 	@echo 'make bench-docs    regenerate docs/PERFORMANCE.md, its plots and the README table from the saved results'
 	@echo 'make check         unit and golden-frame tests; no root, about a minute once built'
 	@echo 'make test          the whole test suite, then a list of skipped tests; multi-node tests need root'

@@ -82,10 +82,10 @@ struct Cli {
     /// A smoke test with few cases and very short runs: about 90 seconds
     #[arg(long, overrides_with = "full")]
     quick: bool,
-    /// Up to five long runs of each test, with all cases: about two hours
+    /// Up to five long runs of each test, with all cases: about three hours
     #[arg(long)]
     full: bool,
-    /// Measure the documented cases in about 80 minutes, and update docs/performance and the pages generated from it
+    /// Measure the documented cases in about two hours, and update docs/performance and the pages generated from it
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
     /// Keep the other sections of the report in the output directory
