@@ -29,7 +29,7 @@ fn case_a10_labelled_and_point_to_point_addresses_are_found() {
 fn case_a14_state_directory_is_used_and_earlier_state_is_imported_once() {
     let dir = tempfile::tempdir().expect("a directory");
     let new = dir.path();
-    let setup = Setup::default().env("STATE_DIRECTORY", &format!("{0}:{0}/second", new.display()));
+    let setup = Setup::default().env("STATE_DIRECTORY", format!("{0}:{0}/second", new.display()));
     setup.clone().start().stop();
     assert!(!new.join("ringid_1").exists(), "system.state_dir takes precedence");
 

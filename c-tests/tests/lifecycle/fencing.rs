@@ -14,11 +14,7 @@ use crate::life::{logged, until};
 /// A daemon whose event loop fails on SIGWINCH.
 fn faulty(fault: &str) -> Setup {
     let shim = compile_as(&source("life/fault.c"), "shared", |command| _ = command.args(["-shared", "-fPIC"]));
-    Setup::default().env("LD_PRELOAD", &shim.to_string_lossy()).env("FAULT", fault).under(&[
-        "prlimit",
-        "--core=0",
-        "--stack=8388608",
-    ])
+    Setup::default().env("LD_PRELOAD", shim).env("FAULT", fault).under(&["prlimit", "--core=0", "--stack=8388608"])
 }
 
 /// Starts a daemon with a plain file as its watchdog.

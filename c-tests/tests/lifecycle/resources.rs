@@ -72,7 +72,7 @@ fn a_daemon_that_is_killed_leaves_the_watchdog_armed() {
 #[test]
 fn a_watchdog_that_knows_other_times_is_taken_at_its_word() {
     let answers = compile_as(&source("life/watchdog.c"), "shared", |command| _ = command.args(["-shared", "-fPIC"]));
-    let setup = Setup::default().config(&config("")).env("LD_PRELOAD", &answers.display().to_string());
+    let setup = Setup::default().config(&config("")).env("LD_PRELOAD", &answers);
     let mut daemon = setup.prepare();
     let _device = Device::new(daemon.dir());
     daemon.restart();
