@@ -83,7 +83,12 @@ impl Relay {
         self.sample = Sample::default();
         if self.on {
             // Three nodes can gain a factor of two at most, and busy CPUs take a part of that.
-            self.wish = (4 * sample.rate <= 5 * self.direct_rate).then_some(false);
+            let pays = 4 * sample.rate > 5 * self.direct_rate;
+            self.wish = (!pays).then_some(false);
+            // Relaying that still pays after a while makes up for the earlier failures.
+            if pays && now.since(self.changed_at) >= BACKOFF_MIN {
+                self.backoff = Span(0);
+            }
         } else {
             self.direct_rate = sample.rate;
             self.wish = (!sample.lossy && now.since(self.changed_at) >= self.backoff).then_some(true);
@@ -102,8 +107,7 @@ impl Relay {
         let on = wish.unwrap_or(flag) && missing <= RTR_MAX;
         if on != self.on || on != flag {
             let has_failed = !on && now.since(self.loaded_at) < Span(IDLE.0 / 2);
-            // Relaying that has paid for a while makes up for the earlier failures.
-            let earlier = if now.since(self.changed_at) < BACKOFF_MIN { self.backoff } else { Span(0) };
+            let earlier = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span(0) };
             self.backoff = match (on, has_failed) {
                 (true, _) => self.backoff,
                 (false, true) => Span(4 * earlier.0).clamp(BACKOFF_MIN, BACKOFF_MAX),
@@ -162,6 +166,18 @@ mod tests {
         assert_eq!(flood(&mut relay, 1000, 3000, [20, 40], 0), [1070]);
         assert_eq!(flood(&mut relay, 4000, 100, [20, 20], 0), [4030]);
         assert_eq!(flood(&mut relay, 4100, 2000, [20, 40], 0), [5030]);
+    }
+
+    #[test]
+    fn failed_trials_become_rare_even_if_each_takes_seconds() {
+        let (mut relay, took) = (Relay::default(), Span::from_millis(500));
+        let load = RotationLoad { frames: 20, own: 20, largest: 20, ..RotationLoad::default() };
+        let starts_trial = |rotation: &u64| {
+            let (was_on, now) = (relay.is_on(), Instant(rotation * took.0));
+            relay.on_rotation(&Rotation { took, load, lossless: true, ..Rotation::default() }, Span(0), now);
+            relay.exchange(was_on, 0, now) && !was_on
+        };
+        assert_eq!(Vec::from_iter((1..=160).filter(starts_trial)), [4, 12, 24, 60]);
     }
 
     #[test]
